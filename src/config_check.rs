@@ -64,7 +64,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
-    section("Rejected", notices.refused.iter().map(|one| row(&one.key, Some(one.why))).collect());
+    section("Rejected", notices.unsupported.iter().map(|one| row(&one.key, Some(one.why))).collect());
     section(
         "Unknown keys (ignored)",
         settings.unknown_keys().map(|it| (it.key, it.printable, it.hint)).collect(),
@@ -81,7 +81,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         let _ = writeln!(report, "Security:\n  {}", output::visible(cause));
     }
     let (verdict, code) =
-        match (notices.refused.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {
+        match (notices.unsupported.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {
             (false, _) => ("A node would not start with these settings.".to_owned(), 1),
             (true, Some(_)) => {
                 (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)

@@ -7,7 +7,7 @@ mod limits;
 
 use crate::help;
 use crate::settings::OWN_KEYS;
-use metadata::config::key::{Class, Key, Preset, Table, Update};
+use metadata::config::key::{Class, DefaultValue, Key, Table, Update};
 use metadata::config::keys;
 use std::path::Path;
 
@@ -74,10 +74,10 @@ fn section(title: &str, table: &Table, extra: Option<Column>) -> String {
     sorted.sort_by_key(|key| key.name);
     for key in sorted {
         let default = match key.preset {
-            Preset::Required => "required".to_owned(),
-            Preset::Null => String::new(),
-            Preset::Text("") => "empty".to_owned(),
-            Preset::Text(text) => format!("`{text}`"),
+            DefaultValue::Required => "required".to_owned(),
+            DefaultValue::Null => String::new(),
+            DefaultValue::Text("") => "empty".to_owned(),
+            DefaultValue::Text(text) => format!("`{text}`"),
         };
         let internal = if key.internal { " (internal)" } else { "" };
         let kind = key.kind.name().to_lowercase();
@@ -91,7 +91,7 @@ fn treatment(key: &Key) -> String {
     match key.class {
         Class::Honoured => "Honoured".to_owned(),
         Class::Tuning => "No effect".to_owned(),
-        Class::Refused { unless, why } => {
+        Class::Unsupported { unless, why } => {
             let accepted = unless.iter().filter(|value| !value.is_empty());
             let accepted: String = accepted.map(|value| format!(" and `{value}`")).collect();
             format!("Rejected, except the default{accepted}: {why}")

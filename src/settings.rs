@@ -241,7 +241,7 @@ impl Settings {
     /// Fails with the keys whose values cannot be ignored and are not supported.
     pub fn check_supported(&self) -> Result<StaticConfig, String> {
         let refused: Vec<String> =
-            self.notices.refused.iter().map(|r| format!("{}: {}", r.key, r.why)).collect();
+            self.notices.unsupported.iter().map(|r| format!("{}: {}", r.key, r.why)).collect();
         if refused.is_empty() {
             self.secured()
         } else {

@@ -57,13 +57,13 @@ impl ApiKey {
 
     /// The API's index in [`Self::all`].
     #[must_use]
-    pub fn place(self) -> usize {
+    pub fn index(self) -> usize {
         usize::from(PLACES[self as usize])
     }
 
     #[must_use]
     pub fn info(self) -> &'static ApiInfo {
-        &APIS[self.place()]
+        &APIS[self.index()]
     }
 
     /// Kafka's name for the API.

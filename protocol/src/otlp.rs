@@ -28,7 +28,7 @@ pub enum Kind {
     /// A total since the client's last push if `is_delta`, otherwise since the client started.
     Sum { is_delta: bool, is_monotonic: bool },
     /// A histogram or summary, which is not decoded.
-    Spread,
+    Distribution,
 }
 
 /// One data point of a metric.
@@ -78,12 +78,12 @@ fn read_metric<'a>(
             (1, Field::Bytes(bytes)) => name = text(bytes)?,
             (5, Field::Bytes(gauge)) => data = Some((Kind::Gauge, gauge)),
             (7, Field::Bytes(sum)) => data = Some((kind_of_sum(sum)?, sum)),
-            (9..=11, Field::Bytes(spread)) => data = Some((Kind::Spread, spread)),
+            (9..=11, Field::Bytes(spread)) => data = Some((Kind::Distribution, spread)),
             _ => {}
         }
     }
     let Some((kind, data)) = data else { return Ok(()) };
-    if kind == Kind::Spread {
+    if kind == Kind::Distribution {
         visit(Point { name, kind, value: 0.0, attributes: &[], resource });
         return Ok(());
     }
@@ -225,7 +225,7 @@ impl<'a> Fields<'a> {
 
 #[cfg(test)]
 mod tests {
-    use bodies::otlp::{attributes, field, gauge, measured, sum};
+    use bodies::otlp::{attributes, field, gauge, metrics_data, sum};
 
     use super::*;
     use crate::Rng;
@@ -256,13 +256,14 @@ a.sum Sum { is_delta: true, is_monotonic: true } 1 [("node_id", "1")] [("group_i
 a.odd Sum { is_delta: false, is_monotonic: false } -3 [("n", "7")] [("group_id", "g")]
 a.spread Spread 0 [] [("group_id", "g")]
 "#;
-        assert_eq!(decode(&measured(&[("group_id", "g")], &metrics)), (expected.to_owned(), Ok(())));
+        assert_eq!(decode(&metrics_data(&[("group_id", "g")], &metrics)), (expected.to_owned(), Ok(())));
     }
 
     #[test]
     fn malformed_metrics_data_is_rejected_without_a_panic() {
         let node: &[_] = &[("node_id", "1")];
-        let whole = measured(&[("group_id", "g")], &[gauge("a", &[(node, 2.5)]), sum("b", &[(node, 1.0)])]);
+        let whole =
+            metrics_data(&[("group_id", "g")], &[gauge("a", &[(node, 2.5)]), sum("b", &[(node, 1.0)])]);
         for len in 1..whole.len() {
             assert_eq!(decode(&whole[..len]).1, Err(Malformed), "cut at {len}");
         }

@@ -64,7 +64,7 @@ pub struct FetchResponseWriter {
 /// One partition of a Fetch response, without its records. The defaults are those of
 /// [`fetch::PartitionData`].
 #[derive(Clone, Copy, Debug)]
-pub struct FetchRow<'a> {
+pub struct FetchPartitionEntry<'a> {
     pub partition_index: i32,
     pub error_code: i16,
     pub high_watermark: i64,
@@ -77,7 +77,7 @@ pub struct FetchRow<'a> {
     pub preferred_read_replica: i32,
 }
 
-impl Default for FetchRow<'_> {
+impl Default for FetchPartitionEntry<'_> {
     fn default() -> Self {
         Self {
             partition_index: 0,
@@ -148,7 +148,7 @@ impl FetchResponseWriter {
     pub fn partition(
         &mut self,
         out: &mut Vec<u8>,
-        partition: &FetchRow<'_>,
+        partition: &FetchPartitionEntry<'_>,
         records_size: Option<usize>,
     ) -> Result<usize, EncodeError> {
         let flexible = self.remaining.flexible;
@@ -214,7 +214,7 @@ pub struct ProduceResponseWriter {
 
 /// One partition of a Produce response. The defaults are those of [`produce::PartitionProduceResponse`].
 #[derive(Clone, Copy, Debug)]
-pub struct ProduceRow<'a> {
+pub struct ProducePartitionEntry<'a> {
     pub index: i32,
     pub error_code: i16,
     pub base_offset: i64,
@@ -225,7 +225,7 @@ pub struct ProduceRow<'a> {
     pub current_leader: produce::LeaderIdAndEpoch,
 }
 
-impl Default for ProduceRow<'_> {
+impl Default for ProducePartitionEntry<'_> {
     fn default() -> Self {
         Self {
             index: 0,
@@ -268,7 +268,11 @@ impl ProduceResponseWriter {
 
     /// Writes a partition.
     #[inline]
-    pub fn partition(&mut self, out: &mut Vec<u8>, partition: &ProduceRow<'_>) -> Result<(), EncodeError> {
+    pub fn partition(
+        &mut self,
+        out: &mut Vec<u8>,
+        partition: &ProducePartitionEntry<'_>,
+    ) -> Result<(), EncodeError> {
         let flexible = self.remaining.flexible;
         put_i32(out, partition.index);
         put_i16(out, partition.error_code);

@@ -95,8 +95,8 @@ fn batch_validation_stays_within_its_memory_budget() {
     let rules = ValidateRules {
         batch_size_max: 20 << 20,
         now: Timestamp(5),
-        unpacked_size_max: 300 << 20,
-        repacked_size_max: 4 << 20,
+        decompressed_size_max: 300 << 20,
+        recompressed_size_max: 4 << 20,
         ..ValidateRules::default()
     };
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
@@ -110,14 +110,14 @@ fn batch_validation_stays_within_its_memory_budget() {
             );
         });
         assert!(peak < 300 << 10, "{codec:?} took {peak}");
-        let budget = ValidateRules { unpacked_size_max: 8 << 20, ..rules };
-        assert_eq!(validate(&batch, &budget, &mut scratch), Err(Reject::UnpackedTooLarge), "{codec:?}");
+        let budget = ValidateRules { decompressed_size_max: 8 << 20, ..rules };
+        assert_eq!(validate(&batch, &budget, &mut scratch), Err(Reject::DecompressedTooLarge), "{codec:?}");
         // Recompression buffers the batch, so its budget limits memory.
         let plain = ValidateRules { target: Some(Compression::NONE), ..rules };
         let peak = peak_above(|| {
             assert_eq!(
                 rewrite(&batch, &plain, &mut scratch).unwrap_err(),
-                Reject::UnpackedTooLarge,
+                Reject::DecompressedTooLarge,
                 "{codec:?}"
             );
         });

@@ -128,7 +128,7 @@ impl RaftConfig {
 
     /// Whether `controller.quorum.bootstrap.servers` lists any other node.
     #[must_use]
-    pub fn names_others(&self) -> bool {
+    pub fn has_other_bootstrap_servers(&self) -> bool {
         let is_own = |(host, port): &(String, u16)| {
             let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1");
             self.endpoints.list().iter().any(|own| own.port == *port && (is_here || own.host == *host))

@@ -8,7 +8,7 @@ use protocol::{BrokerId, LeaderEpoch, Mono, Now};
 
 use crate::config::{EPOCH_STEP_MAX, UPDATE_VOTER_PERIOD_MS};
 use crate::event::{Fault, RaftEffect, RaftEffects};
-use crate::message::{BeginQuorumEpoch, Code, EndQuorumEpoch, Request, Response, Standing, Vote, code};
+use crate::message::{BeginQuorumEpoch, Code, EndQuorumEpoch, LeaderStatus, Request, Response, Vote, code};
 use crate::quorum_state::Election;
 use crate::raft::Raft;
 use crate::role::{Ballot, Follower, Role};
@@ -77,7 +77,7 @@ impl Raft {
         &mut self,
         now: Now,
         peer: BrokerId,
-        at: &Standing,
+        at: &LeaderStatus,
         granted: bool,
         fx: &mut RaftEffects,
     ) -> bool {
@@ -197,7 +197,7 @@ impl Raft {
     pub(crate) fn on_common_response(
         &mut self,
         now: Now,
-        at: &Standing,
+        at: &LeaderStatus,
         fx: &mut RaftEffects,
     ) -> Option<bool> {
         let leader = (at.leader.0 >= 0).then_some(at.leader);

@@ -145,7 +145,7 @@ impl Raft {
     }
 
     fn fetch_from(&mut self, now: Now, peer: Peer, fx: &mut RaftEffects) -> Mono {
-        if self.must_sync() && self.log.synced < self.log.end && !bugs::is_back("KAFKA-13884") {
+        if self.must_sync() && self.log.synced < self.log.end && !bugs::is_injected("KAFKA-13884") {
             return Mono::NEVER;
         }
         let cluster_id = Some(self.config.cluster_id.clone());

@@ -109,7 +109,7 @@ impl Leader {
 
 impl Raft {
     fn check_quorum_ms(&self) -> i64 {
-        if bugs::is_back("KAFKA-15489") {
+        if bugs::is_injected("KAFKA-15489") {
             return i32::MAX.into();
         }
         self.config.fetch_timeout_ms.saturating_mul(CHECK_QUORUM_PERCENT) / 100

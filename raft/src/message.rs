@@ -145,19 +145,19 @@ pub struct UpdateVoter {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Response {
     /// A top-level error, without partition data.
-    Refused(Code),
+    TopLevelError(Code),
     Vote {
-        at: Standing,
+        at: LeaderStatus,
         granted: bool,
     },
-    BeginQuorumEpoch(Standing),
-    EndQuorumEpoch(Standing),
+    BeginQuorumEpoch(LeaderStatus),
+    EndQuorumEpoch(LeaderStatus),
     Fetch(Fetched),
     FetchSnapshot(FetchedSnapshot),
     DescribeQuorum(Box<Quorum>),
     AddVoter(VoterChange),
     RemoveVoter(VoterChange),
-    UpdateVoter(Standing),
+    UpdateVoter(LeaderStatus),
     /// Inbound only. Holds the lowest and highest `kraft.version`, if the feature is listed.
     ApiVersions {
         error: Code,
@@ -167,7 +167,7 @@ pub enum Response {
 
 /// The fields that all responses share: the partition error and the responder's current leader and epoch.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct LeaderStatus {
     pub error: Code,
     /// -1 when not known.
     pub leader: BrokerId,
@@ -189,7 +189,7 @@ pub struct ReadLog {
 /// A Fetch response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fetched {
-    pub at: Standing,
+    pub at: LeaderStatus,
     /// -1 when not known.
     pub high_watermark: Offset,
     pub log_start: Offset,
@@ -211,7 +211,7 @@ pub enum Records {
 /// A FetchSnapshot response.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FetchedSnapshot {
-    pub at: Standing,
+    pub at: LeaderStatus,
     pub snapshot: SnapshotId,
     pub size: i64,
     pub position: i64,

@@ -16,7 +16,7 @@ use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects, RaftEvent, RequestToken, SyncToken};
 use crate::leader_address::LeaderAddress;
 use crate::log::LogState;
-use crate::message::{Code, Request, Response, Standing, VoterChange, code};
+use crate::message::{Code, LeaderStatus, Request, Response, VoterChange, code};
 use crate::peers::{Peers, Readiness};
 use crate::quorum_state::{self, Election};
 use crate::recovery::Recovery;
@@ -170,7 +170,7 @@ impl Raft {
             RaftEvent::Request { token, request } => self.on_request(now, token, request, fx),
             RaftEvent::Response { call, response } => {
                 if let Some(peer) = self.peers.waiting_for(call) {
-                    let is_fetch = matches!(response, Response::Fetch(_) | Response::Refused(_));
+                    let is_fetch = matches!(response, Response::Fetch(_) | Response::TopLevelError(_));
                     let epoch = self.election.epoch;
                     let is_ok = self.on_response(now, peer, response, fx);
                     if is_fetch && epoch == self.election.epoch {
@@ -381,8 +381,8 @@ impl Raft {
     }
 
     /// Builds the fields that all responses share.
-    pub(crate) fn leader_status(&self, error: Code) -> Standing {
-        Standing {
+    pub(crate) fn leader_status(&self, error: Code) -> LeaderStatus {
+        LeaderStatus {
             error,
             leader: self.election.leader.unwrap_or(BrokerId::NONE),
             epoch: self.election.epoch,
@@ -515,7 +515,7 @@ impl Raft {
                 Request::AddVoter(_) => Response::AddVoter(VoterChange { error, message }),
                 Request::RemoveVoter(_) => Response::RemoveVoter(VoterChange { error, message }),
                 Request::UpdateVoter(_) => Response::UpdateVoter(self.leader_status(error)),
-                _ => Response::Refused(error),
+                _ => Response::TopLevelError(error),
             };
             fx.push(RaftEffect::Reply { token, response });
             return;
@@ -530,7 +530,7 @@ impl Raft {
             Request::AddVoter(add) => self.on_add_voter(now, token, add, fx),
             Request::RemoveVoter(remove) => self.on_remove_voter(now, token, &remove, fx),
             Request::UpdateVoter(update) => Some(self.on_update_voter(now, &update, fx)),
-            Request::ApiVersions => Some(Response::Refused(code::INVALID_REQUEST)),
+            Request::ApiVersions => Some(Response::TopLevelError(code::INVALID_REQUEST)),
         };
         if let Some(response) = response {
             fx.push(RaftEffect::Reply { token, response });
@@ -540,7 +540,7 @@ impl Raft {
     /// Returns true if the next request to the peer needs no backoff.
     fn on_response(&mut self, now: Now, peer: BrokerId, response: Response, fx: &mut RaftEffects) -> bool {
         match response {
-            Response::Refused(error) => {
+            Response::TopLevelError(error) => {
                 if error == code::UNSUPPORTED_VERSION && matches!(self.role, Role::Prospective { .. }) {
                     // The voter does not support pre-vote, so skip that phase.
                     self.become_candidate(now, fx);

@@ -57,7 +57,7 @@ impl Raft {
     /// Returns the voter set for an upgrade to `kraft.version` 1, if this node leads and all voters have
     /// reported support for it.
     #[must_use]
-    pub fn raised_voters(&self) -> Option<VoterSet> {
+    pub fn voters_for_upgrade(&self) -> Option<VoterSet> {
         let Role::Leader(leader) = &self.role else { return None };
         let able = leader.updates.iter().filter(|voter| voter.kraft_version_max >= 1).cloned();
         let set = VoterSet::new(std::iter::once(self.config.as_voter()).chain(able).collect());
@@ -102,13 +102,14 @@ impl Raft {
     }
 
     /// Upgrades `kraft.version` to 1 and returns the offsets of the two control records.
-    pub fn raise_kraft_version(
+    pub fn upgrade_kraft_version(
         &mut self,
         now: Now,
         epoch: LeaderEpoch,
         fx: &mut RaftEffects,
     ) -> Result<Proposed, ProposeError> {
-        let voters = self.raised_voters().filter(|_| epoch == self.election.epoch && !self.is_stopping());
+        let voters =
+            self.voters_for_upgrade().filter(|_| epoch == self.election.epoch && !self.is_stopping());
         let voters = voters.ok_or(ProposeError::NotLeader)?;
         let first = self.log.end;
         self.append_controls(now, &[Control::KraftVersion(1), Control::Voters(voters)], fx);

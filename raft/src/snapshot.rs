@@ -24,7 +24,7 @@ pub const DELETED_SUFFIX: &str = ".checkpoint.deleted";
 /// The state of a snapshot file, according to its suffix.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileKind {
-    Whole,
+    Complete,
     /// Left by a node that died while writing; to be removed.
     Part,
     /// Renamed for deletion; to be removed.
@@ -51,7 +51,7 @@ pub fn parse_file_name(name: &str) -> Option<(SnapshotId, FileKind)> {
     } else if name.ends_with(DELETED_SUFFIX) {
         FileKind::Deleted
     } else if name.ends_with(SUFFIX) {
-        FileKind::Whole
+        FileKind::Complete
     } else {
         return None;
     };
@@ -61,7 +61,8 @@ pub fn parse_file_name(name: &str) -> Option<(SnapshotId, FileKind)> {
     };
     let end = number(0..20)?.parse().ok()?;
     let epoch = number(21..31)?.parse().ok()?;
-    if name.as_bytes().get(20) != Some(&b'-') || (kind == FileKind::Whole && name.len() != 31 + SUFFIX.len())
+    if name.as_bytes().get(20) != Some(&b'-')
+        || (kind == FileKind::Complete && name.len() != 31 + SUFFIX.len())
     {
         return None;
     }

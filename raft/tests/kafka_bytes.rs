@@ -88,8 +88,8 @@ fn a_truncated_snapshot_is_incomplete_or_an_error() {
 #[test]
 fn snapshot_names_are_kafkas() {
     for (name, expected) in [
-        ("00000000000000000000-0000000000.checkpoint", Some((id(0, 0), FileKind::Whole))),
-        ("00000000000000000201-0000000001.checkpoint", Some((id(201, 1), FileKind::Whole))),
+        ("00000000000000000000-0000000000.checkpoint", Some((id(0, 0), FileKind::Complete))),
+        ("00000000000000000201-0000000001.checkpoint", Some((id(201, 1), FileKind::Complete))),
         ("00000000000000000201-0000000001-123456.checkpoint.part", Some((id(201, 1), FileKind::Part))),
         ("00000000000000000201-0000000001.checkpoint.deleted", Some((id(201, 1), FileKind::Deleted))),
         ("99999999999999999999-0000000001.checkpoint", None),

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use protocol::records::BatchBuilder;
 use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset, Rng, Timestamp, Uuid};
 use raft::message::{
-    AddVoter, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot, Fetched, FetchedSnapshot, Records,
-    RemoveVoter, Request, Response, SnapshotBytes, Standing, UpdateVoter, Vote, VoterChange,
+    AddVoter, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot, Fetched, FetchedSnapshot, LeaderStatus,
+    Records, RemoveVoter, Request, Response, SnapshotBytes, UpdateVoter, Vote, VoterChange,
 };
 use raft::{
     CallToken, Endpoint, Endpoints, LogPosition, Raft, RaftConfig, RaftEffect, RaftEffects, RaftEvent,
@@ -52,10 +52,10 @@ impl Chaos {
         LeaderEpoch(self.int())
     }
 
-    fn leader_status(&mut self) -> Standing {
+    fn leader_status(&mut self) -> LeaderStatus {
         let error = [0, 0, 0, 6, 74, 75, 42, 125, 98, 8, -1][self.0.below(11) as usize];
         let leader = BrokerId(self.int());
-        Standing { error, leader, epoch: self.epoch(), endpoints: self.endpoints() }
+        LeaderStatus { error, leader, epoch: self.epoch(), endpoints: self.endpoints() }
     }
 
     fn request(&mut self) -> Request {
@@ -141,7 +141,7 @@ impl Chaos {
     fn response(&mut self, end: Offset) -> Response {
         let at = self.leader_status();
         match self.0.below(12) {
-            0 => Response::Refused([35, 8, 31, -1][self.0.below(4) as usize]),
+            0 => Response::TopLevelError([35, 8, 31, -1][self.0.below(4) as usize]),
             1 | 2 => Response::Vote { at, granted: self.flag() },
             3 => Response::BeginQuorumEpoch(at),
             4 => Response::EndQuorumEpoch(at),

@@ -70,7 +70,7 @@ fn leader() -> Raft {
 
 fn respond(raft: &mut Raft, key: ApiKey, version: i16, body: &[u8]) -> Option<Vec<u8>> {
     let request = match wire::decode_request(key, version, body)?.ok()? {
-        Inbound::Answer(body) => return body.ok(),
+        Inbound::ErrorResponse(body) => return body.ok(),
         Inbound::Request(request) => request,
     };
     let mut fx = RaftEffects::new();
@@ -119,7 +119,7 @@ fn malformed_requests_do_not_change_the_leader() {
 fn requests_for_other_partitions_get_kafkas_errors() {
     // DescribeQuorum of topic "t", partition 3.
     let body = wire::decode_request(ApiKey::DescribeQuorum, 0, &bytes("0202740200000003000000"));
-    let Some(Ok(Inbound::Answer(Ok(body)))) = body else { panic!("{body:?}") };
+    let Some(Ok(Inbound::ErrorResponse(Ok(body)))) = body else { panic!("{body:?}") };
     assert_eq!(
         &body[..],
         bytes(
@@ -139,9 +139,9 @@ fn requests_for_other_partitions_get_kafkas_errors() {
     };
     request.encode(&mut fetch, 12).expect("encodes");
     let body = wire::decode_request(ApiKey::Fetch, 12, &fetch);
-    let Some(Ok(Inbound::Answer(Ok(body)))) = body else { panic!("{body:?}") };
+    let Some(Ok(Inbound::ErrorResponse(Ok(body)))) = body else { panic!("{body:?}") };
     let read = wire::decode_response(ApiKey::Fetch, 12, &body.into(), "CONTROLLER");
-    assert_eq!(read, Some(Ok(Response::Refused(code::INVALID_REQUEST))));
+    assert_eq!(read, Some(Ok(Response::TopLevelError(code::INVALID_REQUEST))));
 }
 
 #[test]

@@ -255,9 +255,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 // The requester may have stopped waiting.
                 Command::Pulse(ack) => drop(ack.send(())),
                 Command::Report(query) => {
-                    if let Some(report) = self.machine.report(&query.question) {
+                    if let Some(report) = self.machine.report(&query.request) {
                         let traffic = self.sockets.traffic().to_vec();
-                        (query.tell)(Observation { report, traffic });
+                        (query.on_report)(Observation { report, traffic });
                     }
                 }
                 Command::Stop => events.push(Event::Stop),

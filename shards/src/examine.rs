@@ -23,9 +23,9 @@ pub struct Examined {
     /// The cluster that the metadata log describes, as far as it can be read.
     pub image: Image,
     /// The errors that would prevent a startup; empty if the node would start.
-    pub refusals: Vec<String>,
+    pub errors: Vec<String>,
     /// The messages that a startup would log.
-    pub said: Vec<String>,
+    pub messages: Vec<String>,
 }
 
 /// Raises the descriptor limit as a node does, since an examined log keeps one file open per segment.
@@ -42,9 +42,9 @@ pub fn examine(
     disk: &dyn Disk,
     wall: Timestamp,
 ) -> Examined {
-    let (mut refusals, mut said) = (Vec::new(), Vec::new());
+    let (mut errors, mut messages) = (Vec::new(), Vec::new());
     let mut image = image(disk, Path::new(&config.node.metadata_log_dir));
-    refusals.extend(reject_tiered(disk, &config).err().map(|why| why.to_string()));
+    errors.extend(reject_tiered(disk, &config).err().map(|why| why.to_string()));
     let host = "localhost".to_owned();
     let origin = Origin {
         config,
@@ -58,19 +58,19 @@ pub fn examine(
     };
     let mut log_line = |line: LogLine| {
         let fields = line.fields.iter().map(|(name, value)| format!(" {name}={value}"));
-        said.push(line.message.to_owned() + &fields.collect::<String>());
+        messages.push(line.message.to_owned() + &fields.collect::<String>());
     };
     match identity::read(origin, disk, &mut log_line) {
         Ok(identity) => {
             let now = Now { mono: Mono(1), wall };
             match Quorum::examine(Arc::new(identity), disk, now) {
                 Ok(initial_image) => image = initial_image,
-                Err(why) => refusals.push(why),
+                Err(why) => errors.push(why),
             }
         }
-        Err(why) => refusals.push(AssembleError::Dirs(why).to_string()),
+        Err(why) => errors.push(AssembleError::Dirs(why).to_string()),
     }
-    Examined { image, refusals, said }
+    Examined { image, errors, messages }
 }
 
 /// Replays the readable part of the metadata log in `log_dir`. The image is empty if there is no log.

@@ -20,9 +20,9 @@ use crate::stats::{Snapshot, Stats};
 
 /// A query on its way to a core.
 pub struct PendingReport {
-    pub question: ReportRequest,
+    pub request: ReportRequest,
     /// Receives the result on the core's thread.
-    pub tell: Box<dyn FnOnce(Observation) + Send>,
+    pub on_report: Box<dyn FnOnce(Observation) + Send>,
 }
 
 /// A core's result for a query.
@@ -50,16 +50,21 @@ impl Observer {
         self.inboxes.len()
     }
 
-    /// Queries a core. `tell` is dropped uncalled if the core has no such report or has stopped.
-    pub fn ask(&self, core: usize, question: ReportRequest, tell: impl FnOnce(Observation) + Send + 'static) {
-        self.inboxes[core].put(Command::Report(PendingReport { question, tell: Box::new(tell) }));
+    /// Queries a core. `on_report` is dropped uncalled if the core has no such report or has stopped.
+    pub fn request_report(
+        &self,
+        core: usize,
+        request: ReportRequest,
+        on_report: impl FnOnce(Observation) + Send + 'static,
+    ) {
+        self.inboxes[core].put(Command::Report(PendingReport { request, on_report: Box::new(on_report) }));
     }
 
     /// The queries for all partitions of this broker, each with the core that it is for.
     #[must_use]
     pub fn partitions_of(&self, image: &Image) -> Vec<(usize, ReportRequest)> {
         let requests = report::partition_report_requests(image, &self.identity);
-        requests.into_iter().map(|(CoreId(core), question)| (usize::from(core), question)).collect()
+        requests.into_iter().map(|(CoreId(core), request)| (usize::from(core), request)).collect()
     }
 
     /// Counts of rejected and evicted connections, by reason.

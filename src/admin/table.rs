@@ -698,7 +698,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["share-fetch", "no-room"], of_shards(v, |s| s.share.rejected).into());
         out(&["share-record", "corrupt"], of_shards(v, |s| s.share.corrupt_skipped).into());
         out(&["dead-letter", "unwritable"], of_shards(v, |s| s.share.dead_letters_dropped).into());
-        out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_refusals)).into());
+        out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_rejections)).into());
         out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
         out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_over_capacity).into());

@@ -315,7 +315,7 @@ async fn query_all(
     for (core, request) in requests {
         let (sender, receiver) = oneshot::channel();
         // The requester may have timed out.
-        observer.ask(core, request, move |seen| drop(sender.send(seen)));
+        observer.request_report(core, request, move |seen| drop(sender.send(seen)));
         in_flight.spawn(async move {
             match tokio::time::timeout(QUERY_TIMEOUT, receiver).await {
                 Ok(Ok(seen)) => Ok((core, seen)),

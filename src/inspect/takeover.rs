@@ -28,7 +28,7 @@ const METADATA_DIR: &str = "__cluster_metadata-0";
 /// The lines of the report, by section.
 #[derive(Default)]
 struct Findings {
-    refusals: Vec<String>,
+    errors: Vec<String>,
     /// Records that a start would remove.
     truncations: Vec<String>,
     changes: Vec<String>,
@@ -38,15 +38,15 @@ struct Findings {
 pub fn report(dirs: &[&Path]) -> (String, u8) {
     let mut found = Findings::default();
     if let Err(why) = scan(dirs, &mut found) {
-        found.refusals.push(why);
+        found.errors.push(why);
     }
     let mut text = String::new();
-    if !found.refusals.is_empty() {
+    if !found.errors.is_empty() {
         found.changes.clear();
         found.truncations.clear();
     }
     for (what, lines) in [
-        ("A node would not start", &found.refusals),
+        ("A node would not start", &found.errors),
         ("What a start changes", &found.changes),
         ("Warning: a start would truncate records. Copy these directories first", &found.truncations),
     ] {
@@ -54,11 +54,11 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
             let _ = writeln!(text, "{what}:\n  {}", lines.join("\n  "));
         }
     }
-    let end = match found.refusals.is_empty() {
+    let end = match found.errors.is_empty() {
         true => "A node may start here. Check its server.properties with `corelog config check FILE`.\n",
         false => "Nothing was changed.\n",
     };
-    (text + end, u8::from(!found.refusals.is_empty()))
+    (text + end, u8::from(!found.errors.is_empty()))
 }
 
 fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
@@ -68,7 +68,7 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     let mut first: Option<MetaProperties> = None;
     for dir in &dirs {
         if LogDirs::is_in_use(dir) {
-            found.refusals.push(format!("{}: a broker runs on it; stop it first", dir.display()));
+            found.errors.push(format!("{}: a broker runs on it; stop it first", dir.display()));
         }
         let none = || {
             format!(
@@ -107,8 +107,8 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     }
     let config = config(&dirs, &partitions, first.node_id)?;
     let examined = shards::examine::examine(config, first.cluster_id, held, &disk, now);
-    found.refusals.extend(examined.refusals);
-    found.changes.extend(examined.said);
+    found.errors.extend(examined.errors);
+    found.changes.extend(examined.messages);
     for (dir, log_dir) in dirs.iter().zip(&partitions) {
         changes(dir, log_dir, &examined.image, found);
     }
@@ -252,7 +252,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
                     false => add_line(partition, harmless.to_string()),
                 }
             }
-            Err(error) => out.refusals.push(format!("{}: {error}", partition.path.display())),
+            Err(error) => out.errors.push(format!("{}: {error}", partition.path.display())),
         }
     }
     let how = match found.clean_shutdown {

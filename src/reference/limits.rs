@@ -59,7 +59,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
     ]),
     ("Node and storage", &[
         ("Shards", "shards/src/cpus.rs", "SHARDS_MAX"),
-        ("A decompressed batch that can be compacted", "storage/src/jobs/clean/filter.rs", "UNPACKED_BYTES_MAX"),
+        ("A decompressed batch that can be compacted", "storage/src/jobs/clean/filter.rs", "DECOMPRESSED_BYTES_MAX"),
         ("Records from remote storage in one Fetch response", "shards/broker/src/api/fetch/remote.rs", "RESPONSE_BYTES_MAX"),
         ("Pending remote reads; more get no records", "storage/objects/src/store.rs", "PENDING_READS_MAX"),
         ("Pending copies and deletions of remote segments", "storage/objects/src/store.rs", "PENDING_WRITES_MAX"),

@@ -113,7 +113,7 @@ pub enum Broken {
 
 /// The offsets and size of a batch of any format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Place {
+pub struct BatchBounds {
     pub magic: u8,
     /// The first offset in format 2. In formats 0 and 1 it is the last offset, the only one in the header.
     pub base: Offset,
@@ -122,7 +122,7 @@ pub struct Place {
     pub size: u32,
 }
 
-impl Place {
+impl BatchBounds {
     /// Parses the batch at the start of `bytes`. If there are too few, the error has the number needed.
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, Broken> {
@@ -162,7 +162,7 @@ impl Place {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Header {
     pub magic: u8,
-    /// As in [`Place::base`].
+    /// As in [`BatchBounds::base`].
     pub base: Offset,
     pub last: Offset,
     /// The total size on disk, in bytes.
@@ -185,7 +185,7 @@ impl Header {
     /// Reads the header of the batch that begins at `bytes`; they may end before the batch does.
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, Broken> {
-        let Place { magic, base, last, size } = Place::parse(bytes)?;
+        let BatchBounds { magic, base, last, size } = BatchBounds::parse(bytes)?;
         let mut header = Self {
             magic,
             base,

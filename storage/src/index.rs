@@ -114,7 +114,7 @@ pub struct Index<E> {
 
 /// The result of an index look-up.
 #[derive(Clone, Debug)]
-pub enum Found<E: Entry> {
+pub enum IndexLookup<E: Entry> {
     /// The entry with the largest key not above the target; none if all are larger.
     Entry(Option<E>),
     /// The index file must be searched.
@@ -173,20 +173,20 @@ impl<E: Entry> Index<E> {
 
     /// Looks `key` up.
     #[must_use]
-    pub fn lookup(&self, key: E::Key) -> Found<E> {
+    pub fn lookup(&self, key: E::Key) -> IndexLookup<E> {
         self.lookup_as(key, |entry| entry)
     }
 
     /// Looks up by a secondary key, which must also be increasing.
     #[must_use]
-    pub fn lookup_as<V: Entry>(&self, key: V::Key, view: impl Fn(E) -> V) -> Found<V> {
+    pub fn lookup_as<V: Entry>(&self, key: V::Key, view: impl Fn(E) -> V) -> IndexLookup<V> {
         let below = self.tail.partition_point(|entry| view(*entry).key() <= key);
         if below > 0 {
-            Found::Entry(Some(view(self.tail[below - 1])))
+            IndexLookup::Entry(Some(view(self.tail[below - 1])))
         } else if self.persisted == 0 {
-            Found::Entry(None)
+            IndexLookup::Entry(None)
         } else {
-            Found::Search(PageSearch { key, low: 0, high: self.persisted, best: None })
+            IndexLookup::Search(PageSearch { key, low: 0, high: self.persisted, best: None })
         }
     }
 }
@@ -256,8 +256,8 @@ mod tests {
     fn search(index: &Index<OffsetEntry>, file: &[u8], key: i64) -> (Option<u32>, u32) {
         let mut reads = 0;
         match index.lookup(Offset(key)) {
-            Found::Entry(entry) => (entry.map(|e| e.position), reads),
-            Found::Search(mut search) => loop {
+            IndexLookup::Entry(entry) => (entry.map(|e| e.position), reads),
+            IndexLookup::Search(mut search) => loop {
                 reads += 1;
                 let (at, len) = search.wanted();
                 let page = &file[at as usize..at as usize + len as usize];

@@ -15,7 +15,7 @@ use protocol::{Offset, Timestamp};
 
 use crate::batch::{Broken, Header};
 use crate::file::FileRef;
-use crate::index::{ByPosition, Found, Index, OffsetEntry, PageSearch, TimeEntry};
+use crate::index::{ByPosition, Index, IndexLookup, OffsetEntry, PageSearch, TimeEntry};
 use crate::segment::SegmentId;
 
 /// A byte range to read for a look-up or a [`BatchLocation`].
@@ -53,7 +53,7 @@ pub enum Outcome {
         upto: u32,
     },
     /// The scan has hit a corrupt batch.
-    Damaged {
+    Corrupt {
         segment: SegmentId,
         /// The position of the corruption.
         position: u32,
@@ -135,8 +135,8 @@ impl Lookup {
         let mut lookup = Self::new(segment_view, Target::Time(target, from));
         lookup.index = Some(index.clone());
         match times.lookup(target) {
-            Found::Entry(entry) => lookup.on_time_entry(entry),
-            Found::Search(search) => lookup.stage = Stage::Time(search),
+            IndexLookup::Entry(entry) => lookup.on_time_entry(entry),
+            IndexLookup::Search(search) => lookup.stage = Stage::Time(search),
         }
         lookup
     }
@@ -145,8 +145,8 @@ impl Lookup {
     pub(crate) fn by_position(segment_view: SegmentView, index: &Index<OffsetEntry>, position: u32) -> Self {
         let mut lookup = Self::new(segment_view, Target::Position(position, Offset::ZERO));
         match index.lookup_as(position, ByPosition) {
-            Found::Entry(entry) => lookup.on_index_entry(entry.map(|entry| entry.0)),
-            Found::Search(search) => lookup.stage = Stage::Position(search),
+            IndexLookup::Entry(entry) => lookup.on_index_entry(entry.map(|entry| entry.0)),
+            IndexLookup::Search(search) => lookup.stage = Stage::Position(search),
         }
         lookup
     }
@@ -260,10 +260,10 @@ impl Lookup {
         }
     }
 
-    fn on_index_result(&mut self, result: Found<OffsetEntry>) {
+    fn on_index_result(&mut self, result: IndexLookup<OffsetEntry>) {
         match result {
-            Found::Entry(entry) => self.on_index_entry(entry),
-            Found::Search(search) => self.stage = Stage::Index(search),
+            IndexLookup::Entry(entry) => self.on_index_entry(entry),
+            IndexLookup::Search(search) => self.stage = Stage::Index(search),
         }
     }
 
@@ -332,7 +332,7 @@ impl Lookup {
                 }
                 Ok(_) | Err(_) => {
                     if self.trusted {
-                        return Some(Outcome::Damaged {
+                        return Some(Outcome::Corrupt {
                             segment: self.segment,
                             position: self.position,
                             from: self.next,
@@ -355,7 +355,7 @@ impl Lookup {
         let position = self.position + header.size;
         let next = Header::parse(bytes.get(header.size as usize..)?).ok()?;
         let is_known = self.holes.iter().any(|hole| hole.0 == position);
-        (position < self.upto && !is_known && header.is_raised(self.next, &next)).then(|| Outcome::Damaged {
+        (position < self.upto && !is_known && header.is_raised(self.next, &next)).then(|| Outcome::Corrupt {
             segment: self.segment,
             position,
             from: header.last.plus(1),

@@ -6,7 +6,7 @@ use protocol::records::{BatchView, MixedBatch, RecordStream};
 use protocol::{Offset, Timestamp};
 
 /// The limit on a batch's decompressed size during a search.
-const UNPACKED_BYTES_MAX: u64 = 2_147_483_647;
+const DECOMPRESSED_BYTES_MAX: u64 = 2_147_483_647;
 
 /// The offset and timestamp of the first record that satisfies `fits`, in the first batch of `bytes`.
 pub fn find_record(bytes: &[u8], fits: impl Fn(Offset, Timestamp) -> bool) -> Option<(Offset, Timestamp)> {
@@ -14,7 +14,7 @@ pub fn find_record(bytes: &[u8], fits: impl Fn(Offset, Timestamp) -> bool) -> Op
         MixedBatch::V2(batch) => find_in_batch(&batch, fits),
         MixedBatch::Old(message) => {
             let (mut scratch, mut buffer) = (Scratch::default(), Vec::new());
-            let mut records = message.records(UNPACKED_BYTES_MAX, &mut scratch, &mut buffer).ok()?;
+            let mut records = message.records(DECOMPRESSED_BYTES_MAX, &mut scratch, &mut buffer).ok()?;
             records.find_map(|record| {
                 let candidate = (record.offset, record.timestamp);
                 fits(candidate.0, candidate.1).then_some(candidate)
@@ -38,7 +38,7 @@ fn find_in_batch(
     }
     let mut scratch = Scratch::default();
     let codec = batch.codec().ok()?;
-    let mut stream = RecordStream::new(batch, codec, UNPACKED_BYTES_MAX, i32::MAX, &mut scratch);
+    let mut stream = RecordStream::new(batch, codec, DECOMPRESSED_BYTES_MAX, i32::MAX, &mut scratch);
     while let Ok(Some(record)) = stream.next_record() {
         if let Some(found) = candidate(record.offset_delta, record.timestamp_delta) {
             return Some(found);

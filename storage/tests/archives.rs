@@ -222,7 +222,7 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
                         }
                         Outcome::Found(spot) => break Some(spot),
                         Outcome::Past { .. } => break None,
-                        Outcome::Damaged { .. } => panic!("{partition}: corrupt"),
+                        Outcome::Corrupt { .. } => panic!("{partition}: corrupt"),
                     }
                 },
             };

@@ -435,7 +435,7 @@ fn a_read_planned_before_a_swap_continues_in_the_old_file() {
     // Corruption found in the old file does not apply to the copy.
     let from = Offset(2);
     let position = range.position as u32;
-    world.log.learn(&Outcome::Damaged { segment: range.segment, position, from, target: from });
+    world.log.learn(&Outcome::Corrupt { segment: range.segment, position, from, target: from });
     assert!(world.log.scan_corruption(range.segment, position, from).is_none());
     let new = locate_range(&mut world);
     assert!(new.segment != range.segment && new.position == 0 && !new.resident);

@@ -244,7 +244,7 @@ impl World {
             let (bytes, _, (segment, at)) =
                 match support::read_range(&mut self.log, &self.disk, offset, max, true) {
                     Ok(found) => found,
-                    Err(ReadError::Damaged) => {
+                    Err(ReadError::Corrupt) => {
                         let known = self.lost.iter().find(|(from, end)| *from <= offset && offset < *end);
                         let hole =
                             self.log.holes().iter().find(|hole| hole.from <= offset && offset < hole.end);

@@ -41,7 +41,7 @@ fn partitions_of_a_topic_share_identical_files() {
     assert!(disk.operations() - before < 5 * 200, "no partition costs a sync");
     for (partition, created) in new.iter().zip(created) {
         if taken.starts_with(&partition.path) {
-            assert!(create::is_there(&created.unwrap_err()));
+            assert!(create::is_already_exists(&created.unwrap_err()));
             assert_eq!(list(&disk, &partition.path).len(), 1);
             continue;
         }

@@ -265,7 +265,7 @@ fn fetch_committed(
     let partition = response.responses.iter().flat_map(|topic| &topic.partitions).next();
     let partition = partition.ok_or(Error::Missing("partition"))?;
     check_code(partition.error_code)?;
-    let (_, next) = client::unpack_records(partition.records.as_deref().unwrap_or_default(), offset)?;
+    let (_, next) = client::decode_records(partition.records.as_deref().unwrap_or_default(), offset)?;
     if next > offset { Ok(next) } else { Err(Error::Missing("batch")) }
 }
 

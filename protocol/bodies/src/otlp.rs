@@ -47,6 +47,6 @@ pub fn sum(name: &str, all: &[Point<'_>]) -> Vec<u8> {
 
 /// Encodes the payload of one PushTelemetry request, with the client's resource attributes.
 #[must_use]
-pub fn measured(client: &[(&str, &str)], metrics: &[Vec<u8>]) -> Vec<u8> {
+pub fn metrics_data(client: &[(&str, &str)], metrics: &[Vec<u8>]) -> Vec<u8> {
     field(1, &[&field(1, &[&attributes(1, client)]), &field(2, &[&metrics.concat()])])
 }

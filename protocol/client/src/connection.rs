@@ -205,14 +205,18 @@ impl Connection {
 
     /// Sends a request and returns its correlation id. `recv` reads the responses in order.
     pub fn send<'q, R: Request<'q>>(&mut self, request: &R, version: i16) -> Result<i32, Error> {
-        let correlation_id = self.send_unanswered(request, version)?;
+        let correlation_id = self.send_without_response(request, version)?;
         self.pending.push_back((correlation_id, R::KEY, version));
         Ok(correlation_id)
     }
 
     /// Sends a request that gets no response (Produce with `acks=0`), or whose response `recv_frame` will
     /// read.
-    pub fn send_unanswered<'q, R: Request<'q>>(&mut self, request: &R, version: i16) -> Result<i32, Error> {
+    pub fn send_without_response<'q, R: Request<'q>>(
+        &mut self,
+        request: &R,
+        version: i16,
+    ) -> Result<i32, Error> {
         self.maybe_reauthenticate()?;
         let correlation_id = self.next_correlation_id;
         self.next_correlation_id = self.next_correlation_id.wrapping_add(1);

@@ -24,10 +24,7 @@ pub enum Error {
     /// No request is in flight.
     NothingPending,
     /// The response's correlation id is not that of the oldest request in flight.
-    Correlation {
-        expected: i32,
-        found: i32,
-    },
+    Correlation { expected: i32, found: i32 },
     /// The caller expects the response of another API than that of the oldest request in flight.
     Api {
         /// The API key and version of that request.
@@ -40,10 +37,7 @@ pub enum Error {
     /// The broker and this client have no common version of the API.
     NoVersion(ApiKey),
     /// The response has an error code.
-    Kafka {
-        code: i16,
-        message: Option<String>,
-    },
+    Kafka { code: i16, message: Option<String> },
     /// The response lacks the requested item.
     Missing(&'static str),
     /// A fetched batch is corrupt.

@@ -14,6 +14,6 @@ pub use connection::{Connection, FRAME_SIZE_MAX, Versions};
 pub use error::Error;
 pub use mechanisms::kerberos::export_config as export_kerberos_config;
 pub use records::{
-    Aborted, FetchOptions, Fetched, FetchedRecord, ProduceOptions, Produced, unpack_committed, unpack_records,
+    Aborted, FetchOptions, Fetched, FetchedRecord, ProduceOptions, Produced, decode_committed, decode_records,
 };
 pub use secure::{Security, jaas_file, random_secret};

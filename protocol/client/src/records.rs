@@ -3,7 +3,7 @@
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::compress::{Codec, Scratch, decompress};
-use protocol::records::{BatchError, BatchView, ControlType, MixedBatch, OldError, Records};
+use protocol::records::{BatchError, BatchView, ControlType, LegacyError, MixedBatch, Records};
 use protocol::{ApiKey, Offset, ProducerId, Timestamp};
 
 use crate::connection::Connection;
@@ -14,7 +14,7 @@ const PRODUCE_BY_NAME_MAX: i16 = 12;
 const FETCH_BY_NAME_MAX: i16 = 12;
 
 /// The maximum decompressed size of a fetched batch.
-const UNPACKED_SIZE_MAX: u64 = 1 << 30;
+const DECOMPRESSED_SIZE_MAX: u64 = 1 << 30;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ProduceOptions<'a> {
@@ -110,7 +110,7 @@ impl Connection {
             topic_data,
         };
         if options.acks == 0 {
-            self.send_unanswered(&request, version)?;
+            self.send_without_response(&request, version)?;
             let (base_offset, log_start_offset) = (Offset::NONE, Offset::NONE);
             return Ok(Produced { base_offset, log_append_time: Timestamp::NONE, log_start_offset });
         }
@@ -156,7 +156,7 @@ impl Connection {
         let aborted = entry.aborted_transactions.iter().flatten();
         let aborted = aborted.map(|entry| (Offset(entry.first_offset), ProducerId(entry.producer_id)));
         let bytes = entry.records.as_deref().unwrap_or_default();
-        let (records, next_offset) = unpack_committed(bytes, offset, aborted.collect())?;
+        let (records, next_offset) = decode_committed(bytes, offset, aborted.collect())?;
         Ok(Fetched {
             high_watermark: Offset(entry.high_watermark),
             last_stable_offset: Offset(entry.last_stable_offset),
@@ -170,13 +170,13 @@ impl Connection {
 /// Decodes the fetched records from offset `from` on. Also returns the offset after the last complete batch,
 /// or `from` if there is none. Reads all message formats, verifies CRCs, and skips control batches and a
 /// partial batch at the end.
-pub fn unpack_records(bytes: &[u8], from: Offset) -> Result<(Vec<FetchedRecord>, Offset), Error> {
-    unpack_committed(bytes, from, Vec::new())
+pub fn decode_records(bytes: &[u8], from: Offset) -> Result<(Vec<FetchedRecord>, Offset), Error> {
+    decode_committed(bytes, from, Vec::new())
 }
 
-/// Like `unpack_records`, but skips aborted transactions. `aborted` has the first offset and producer id of
+/// Like `decode_records`, but skips aborted transactions. `aborted` has the first offset and producer id of
 /// each, from the Fetch response.
-pub fn unpack_committed(
+pub fn decode_committed(
     mut bytes: &[u8],
     from: Offset,
     aborted: Vec<(Offset, ProducerId)>,
@@ -185,7 +185,7 @@ pub fn unpack_committed(
     let (mut records, mut next, mut plain) = (Vec::new(), from, Vec::new());
     while !bytes.is_empty() {
         let batch = match MixedBatch::parse(bytes) {
-            Err(OldError::Batch(BatchError::Torn { .. })) => break,
+            Err(LegacyError::Batch(BatchError::Torn { .. })) => break,
             parsed => parsed.map_err(old_error)?,
         };
         batch.check_crc().map_err(Error::Batch)?;
@@ -195,7 +195,7 @@ pub fn unpack_committed(
         match batch {
             MixedBatch::Old(message) => {
                 let inside =
-                    message.records(UNPACKED_SIZE_MAX, &mut scratch, &mut plain).map_err(old_error)?;
+                    message.records(DECOMPRESSED_SIZE_MAX, &mut scratch, &mut plain).map_err(old_error)?;
                 records.extend(inside.filter(|record| record.offset >= from).map(|record| FetchedRecord {
                     offset: record.offset,
                     timestamp: record.timestamp,
@@ -211,7 +211,7 @@ pub fn unpack_committed(
                 let payload = if codec == Codec::None {
                     batch.payload()
                 } else {
-                    decompress(codec, 2, batch.payload(), UNPACKED_SIZE_MAX, &mut scratch, &mut plain)
+                    decompress(codec, 2, batch.payload(), DECOMPRESSED_SIZE_MAX, &mut scratch, &mut plain)
                         .map_err(|_| Error::Unpack)?;
                     &plain
                 };
@@ -269,9 +269,9 @@ impl Aborted {
     }
 }
 
-fn old_error(error: OldError) -> Error {
+fn old_error(error: LegacyError) -> Error {
     match error {
-        OldError::Batch(error) => Error::Batch(error),
+        LegacyError::Batch(error) => Error::Batch(error),
         _ => Error::Unpack,
     }
 }

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use client::{Connection, Error, FetchOptions, ProduceOptions, unpack_committed, unpack_records};
+use client::{Connection, Error, FetchOptions, ProduceOptions, decode_committed, decode_records};
 use protocol::client::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use protocol::client::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use protocol::client::metadata::{MetadataRequest, MetadataResponse};
@@ -334,18 +334,18 @@ fn fetch_gives_records_from_the_offset_on() {
 fn fetch_skips_a_partial_batch_but_fails_on_a_corrupt_batch() {
     let log = log();
     for cut in 0..log.len() {
-        let (records, next) = unpack_records(&log[..cut], Offset(10)).unwrap();
+        let (records, next) = decode_records(&log[..cut], Offset(10)).unwrap();
         assert!(records.len() <= 3 && next.0 <= 14);
     }
     for at in 70..log.len() {
         let mut flipped = log.clone();
         flipped[at] ^= 1;
-        let _ = unpack_records(&flipped, Offset(10));
+        let _ = decode_records(&flipped, Offset(10));
     }
     let mut flipped = log;
     flipped[80] ^= 1;
-    assert!(matches!(unpack_records(&flipped, Offset(10)), Err(Error::Batch(_))));
-    assert_eq!(unpack_records(b"", Offset(3)).unwrap(), (vec![], Offset(3)));
+    assert!(matches!(decode_records(&flipped, Offset(10)), Err(Error::Batch(_))));
+    assert_eq!(decode_records(b"", Offset(3)).unwrap(), (vec![], Offset(3)));
 }
 
 /// Producers 7 and 8 write in turn: 7 at 0, 8 at 1, 7 is aborted at 2, writes again at 3, and is committed at
@@ -367,7 +367,7 @@ fn read_committed_skips_aborted_records() {
     };
     let log = [record(0, 7, 0), record(1, 8, 0), marker(2, false), record(3, 7, 1), marker(4, true)].concat();
     let read = |aborted| {
-        let (records, next) = unpack_committed(&log, Offset(0), aborted).unwrap();
+        let (records, next) = decode_committed(&log, Offset(0), aborted).unwrap();
         assert_eq!(next, Offset(5));
         records.iter().map(|record| record.offset.0).collect::<Vec<_>>()
     };

@@ -4,8 +4,8 @@
 use libfuzzer_sys::fuzz_target;
 use protocol::compress::{Codec, Compression, Scratch, decompress};
 use protocol::records::{
-    BatchView, Batches, MixedBatch, MixedBatches, Record, RecordStream, Records, Rewrite, ValidateRules,
-    Verdict, batch_crc, rewrite, set_max_timestamp, validate,
+    BatchSummary, BatchView, Batches, MixedBatch, MixedBatches, Record, RecordStream, Records, Rewrite,
+    ValidateRules, batch_crc, rewrite, set_max_timestamp, validate,
 };
 
 const BUDGET: u64 = 1 << 20;
@@ -45,7 +45,7 @@ fuzz_target!(|bytes: &[u8]| {
     let rules = ValidateRules {
         timestamp_after_ms_max: i64::MAX,
         batch_size_max: usize::MAX,
-        unpacked_size_max: BUDGET,
+        decompressed_size_max: BUDGET,
         compacted: choice & 0x80 != 0,
         ..ValidateRules::default()
     };
@@ -57,7 +57,7 @@ fuzz_target!(|bytes: &[u8]| {
             // A batch that had the LogAppendTime bit has lost it, so its records' own timestamps count now.
             if BatchView::parse(&batch).expect("the batch is valid").timestamp_type() == rules.timestamp_type
             {
-                assert_eq!(again, Ok(Verdict { rewrite: Rewrite::Nothing, ..verdict }));
+                assert_eq!(again, Ok(BatchSummary { rewrite: Rewrite::Nothing, ..verdict }));
             }
         }
         assert_eq!(

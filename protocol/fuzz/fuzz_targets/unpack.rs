@@ -6,7 +6,7 @@ mod allocation;
 
 use allocation::counted;
 use libfuzzer_sys::fuzz_target;
-use protocol::compress::{Codec, Compression, Scratch, UnpackError, compress, decompress};
+use protocol::compress::{Codec, Compression, DecompressError, Scratch, compress, decompress};
 
 /// The memory allowed for a chunk and the codec's own tables, in addition to the output.
 const OVERHEAD_MAX: usize = 1 << 20;
@@ -39,7 +39,7 @@ fuzz_target!(|bytes: &[u8]| {
         Ok(()) => {
             assert_eq!(unpack(size, &mut Scratch::new()), (Ok(()), plain));
             if size > 0 {
-                assert_eq!(unpack(size - 1, &mut scratch).0, Err(UnpackError::Budget));
+                assert_eq!(unpack(size - 1, &mut scratch).0, Err(DecompressError::Budget));
             }
         }
         Err(error) => assert_eq!(unpack(budget, &mut scratch), (Err(error), plain)),

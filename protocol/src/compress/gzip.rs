@@ -3,7 +3,7 @@
 
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 
-use crate::compress::UnpackError;
+use crate::compress::DecompressError;
 use crate::compress::unpack::{CHUNK_SIZE, Chunk, take};
 
 /// Ten bytes of header and eight of trailer.
@@ -48,7 +48,7 @@ impl GzipState {
         inflate: &mut Inflate,
         input: &mut &[u8],
         chunk: &mut Chunk,
-    ) -> Result<(), UnpackError> {
+    ) -> Result<(), DecompressError> {
         let out = chunk.writable(CHUNK_SIZE);
         let mut filled = 0;
         while filled < CHUNK_SIZE {
@@ -56,10 +56,10 @@ impl GzipState {
                 if filled > 0 {
                     break;
                 }
-                let trailer = take(input, 8).ok_or(UnpackError::Corrupt)?;
+                let trailer = take(input, 8).ok_or(DecompressError::Corrupt)?;
                 let (crc, size) = trailer.split_at(4);
                 if crc != self.crc.sum().to_le_bytes() || size != self.crc.amount().to_le_bytes() {
-                    return Err(UnpackError::Corrupt);
+                    return Err(DecompressError::Corrupt);
                 }
                 self.phase = Phase::Between;
             }
@@ -67,7 +67,7 @@ impl GzipState {
                 let begins =
                     (self.phase == Phase::Start || input.len() >= MEMBER_SIZE_MIN) && skip_header(input);
                 match (begins, &self.phase) {
-                    (false, Phase::Start) => return Err(UnpackError::Corrupt),
+                    (false, Phase::Start) => return Err(DecompressError::Corrupt),
                     (false, _) => break,
                     (true, _) => {}
                 }
@@ -79,7 +79,7 @@ impl GzipState {
             let status = inflate
                 .0
                 .decompress(input, &mut out[filled..], FlushDecompress::None)
-                .map_err(|_| UnpackError::Corrupt)?;
+                .map_err(|_| DecompressError::Corrupt)?;
             let read = (inflate.0.total_in() - in_before) as usize;
             let written = (inflate.0.total_out() - out_before) as usize;
             self.crc.update(&out[filled..filled + written]);
@@ -93,7 +93,7 @@ impl GzipState {
                 if filled > 0 {
                     break;
                 }
-                return Err(UnpackError::Corrupt);
+                return Err(DecompressError::Corrupt);
             }
         }
         chunk.set_len(filled);

@@ -5,7 +5,7 @@
 //! - the header checksum is ignored in message format 0, where old clients computed it over the wrong bytes.
 
 use crate::compress::unpack::{Chunk, take};
-use crate::compress::{UnpackError, lz4_hc};
+use crate::compress::{DecompressError, lz4_hc};
 
 const MAGIC: [u8; 4] = 0x184d_2204u32.to_le_bytes();
 const FLAG_VERSION_1: u8 = 0x40;
@@ -39,16 +39,16 @@ impl Lz4State {
         Self { skip_header_checksum, phase: Phase::Start }
     }
 
-    pub fn fill(&mut self, input: &mut &[u8], chunk: &mut Chunk) -> Result<(), UnpackError> {
+    pub fn fill(&mut self, input: &mut &[u8], chunk: &mut Chunk) -> Result<(), DecompressError> {
         loop {
             match self.phase {
                 Phase::Start => {
                     let (flags, block_size_max) =
-                        header(input, self.skip_header_checksum).ok_or(UnpackError::Corrupt)?;
+                        header(input, self.skip_header_checksum).ok_or(DecompressError::Corrupt)?;
                     self.phase = Phase::Blocks { flags, block_size_max };
                 }
                 Phase::Blocks { flags, block_size_max } => {
-                    if !block(input, flags, block_size_max, chunk).ok_or(UnpackError::Corrupt)? {
+                    if !block(input, flags, block_size_max, chunk).ok_or(DecompressError::Corrupt)? {
                         self.phase = Phase::Ended;
                     } else if !chunk.is_empty() {
                         return Ok(());

@@ -11,7 +11,7 @@ mod snappy;
 mod unpack;
 mod zstandard;
 
-pub use unpack::{Scratch, UnpackError, Unpacker};
+pub use unpack::{DecompressError, Decompressor, Scratch};
 
 use std::ops::RangeInclusive;
 
@@ -127,10 +127,10 @@ pub fn decompress(
     budget: u64,
     scratch: &mut Scratch,
     out: &mut Vec<u8>,
-) -> Result<(), UnpackError> {
-    let mut unpacker = Unpacker::new(scratch, codec, magic, payload, budget);
+) -> Result<(), DecompressError> {
+    let mut decompressor = Decompressor::new(scratch, codec, magic, payload, budget);
     loop {
-        let chunk = unpacker.next_chunk()?;
+        let chunk = decompressor.next_chunk()?;
         if chunk.is_empty() {
             return Ok(());
         }

@@ -4,7 +4,7 @@
 //! repeat between blocks, and only a repeated header's version is checked. A truncated size ends the stream,
 //! as in xerial's reader. Input without the magic is one raw block, as librdkafka writes it.
 
-use crate::compress::UnpackError;
+use crate::compress::DecompressError;
 use crate::compress::unpack::{Chunk, take};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
@@ -23,13 +23,13 @@ pub enum SnappyState {
 }
 
 impl SnappyState {
-    pub fn fill(&mut self, input: &mut &[u8], budget: u64, chunk: &mut Chunk) -> Result<(), UnpackError> {
+    pub fn fill(&mut self, input: &mut &[u8], budget: u64, chunk: &mut Chunk) -> Result<(), DecompressError> {
         loop {
             match self {
                 Self::Ended => return Ok(()),
-                Self::Start if input.is_empty() => return Err(UnpackError::Corrupt),
+                Self::Start if input.is_empty() => return Err(DecompressError::Corrupt),
                 Self::Start if input.len() >= HEADER_SIZE && input.starts_with(&MAGIC) => {
-                    take(input, HEADER_SIZE).ok_or(UnpackError::Corrupt)?;
+                    take(input, HEADER_SIZE).ok_or(DecompressError::Corrupt)?;
                     *self = Self::Framed;
                 }
                 Self::Start => {
@@ -42,17 +42,18 @@ impl SnappyState {
                         continue;
                     };
                     if size == MAGIC[..4] {
-                        let header = take(input, HEADER_SIZE).ok_or(UnpackError::Corrupt)?;
+                        let header = take(input, HEADER_SIZE).ok_or(DecompressError::Corrupt)?;
                         if !header.starts_with(&MAGIC) {
                             *self = Self::Ended;
                         } else if version(header) < 1 {
-                            return Err(UnpackError::Corrupt);
+                            return Err(DecompressError::Corrupt);
                         }
                         continue;
                     }
-                    let size = usize::try_from(i32::from_be_bytes(size)).map_err(|_| UnpackError::Corrupt)?;
+                    let size =
+                        usize::try_from(i32::from_be_bytes(size)).map_err(|_| DecompressError::Corrupt)?;
                     *input = &input[4..];
-                    let compressed = take(input, size).ok_or(UnpackError::Corrupt)?;
+                    let compressed = take(input, size).ok_or(DecompressError::Corrupt)?;
                     block(compressed, budget, chunk)?;
                     // An empty block is legal and would read as the end.
                     if !chunk.is_empty() {
@@ -68,20 +69,20 @@ fn version(header: &[u8]) -> i32 {
     i32::from_be_bytes([header[8], header[9], header[10], header[11]])
 }
 
-fn block(compressed: &[u8], budget: u64, chunk: &mut Chunk) -> Result<(), UnpackError> {
+fn block(compressed: &[u8], budget: u64, chunk: &mut Chunk) -> Result<(), DecompressError> {
     if compressed.is_empty() {
-        return Err(UnpackError::Corrupt);
+        return Err(DecompressError::Corrupt);
     }
-    let size = snap::raw::decompress_len(compressed).map_err(|_| UnpackError::Corrupt)?;
+    let size = snap::raw::decompress_len(compressed).map_err(|_| DecompressError::Corrupt)?;
     if size > compressed.len().saturating_mul(RATIO_MAX) {
-        return Err(UnpackError::Corrupt);
+        return Err(DecompressError::Corrupt);
     }
     if size as u64 > budget {
-        return Err(UnpackError::Budget);
+        return Err(DecompressError::Budget);
     }
     match snap::raw::Decoder::new().decompress(compressed, chunk.writable(size)) {
         Ok(written) if written == size => chunk.set_len(size),
-        _ => return Err(UnpackError::Corrupt),
+        _ => return Err(DecompressError::Corrupt),
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ pub(super) const CHUNK_SIZE: usize = 64 * 1024;
 const CHUNK_SIZE_KEPT: usize = 1024 * 1024;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum UnpackError {
+pub enum DecompressError {
     /// The input is not valid for the codec.
     Corrupt,
     /// The output would exceed the budget.
@@ -108,7 +108,7 @@ enum State {
 }
 
 /// Decompresses one payload.
-pub struct Unpacker<'s, 'p> {
+pub struct Decompressor<'s, 'p> {
     scratch: &'s mut Scratch,
     /// The remaining compressed input.
     input: &'p [u8],
@@ -116,7 +116,7 @@ pub struct Unpacker<'s, 'p> {
     budget: u64,
 }
 
-impl<'s, 'p> Unpacker<'s, 'p> {
+impl<'s, 'p> Decompressor<'s, 'p> {
     /// Reads no input yet. `magic` is the format of the enclosing batch.
     #[must_use]
     pub fn new(scratch: &'s mut Scratch, codec: Codec, magic: i8, payload: &'p [u8], budget: u64) -> Self {
@@ -132,7 +132,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
     }
 
     /// Returns the next chunk. It is empty at the end of the stream and after an error.
-    pub fn next_chunk(&mut self) -> Result<&[u8], UnpackError> {
+    pub fn next_chunk(&mut self) -> Result<&[u8], DecompressError> {
         self.scratch.chunk.set_len(0);
         let filled = self.fill();
         if filled.is_err() || self.scratch.chunk.is_empty() {
@@ -145,7 +145,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
             None => {
                 self.scratch.chunk.set_len(0);
                 self.state = State::Ended;
-                return Err(UnpackError::Budget);
+                return Err(DecompressError::Budget);
             }
         }
         Ok(self.scratch.chunk.filled())
@@ -157,7 +157,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
         self.scratch.chunk.filled()
     }
 
-    fn fill(&mut self) -> Result<(), UnpackError> {
+    fn fill(&mut self) -> Result<(), DecompressError> {
         let Scratch { chunk, gzip, zstd, .. } = &mut *self.scratch;
         match &mut self.state {
             State::Plain => {
@@ -175,7 +175,7 @@ impl<'s, 'p> Unpacker<'s, 'p> {
     }
 }
 
-impl Drop for Unpacker<'_, '_> {
+impl Drop for Decompressor<'_, '_> {
     fn drop(&mut self) {
         self.scratch.chunk.set_len(0);
         self.scratch.trim();

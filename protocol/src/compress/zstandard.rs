@@ -6,7 +6,7 @@
 
 use zstd::zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, compress_bound};
 
-use crate::compress::UnpackError;
+use crate::compress::DecompressError;
 use crate::compress::unpack::{CHUNK_SIZE, Chunk};
 
 /// A reusable decompression context.
@@ -37,9 +37,9 @@ impl ZstdState {
         context: &mut Context,
         input: &mut &[u8],
         chunk: &mut Chunk,
-    ) -> Result<(), UnpackError> {
+    ) -> Result<(), DecompressError> {
         if !self.begun {
-            context.0.reset(ResetDirective::SessionOnly).map_err(|_| UnpackError::Corrupt)?;
+            context.0.reset(ResetDirective::SessionOnly).map_err(|_| DecompressError::Corrupt)?;
             self.begun = true;
         }
         let out = chunk.writable(CHUNK_SIZE);
@@ -48,7 +48,7 @@ impl ZstdState {
             let mut source = InBuffer::around(input);
             let mut sink = OutBuffer::around(&mut out[filled..]);
             let hint =
-                context.0.decompress_stream(&mut sink, &mut source).map_err(|_| UnpackError::Corrupt)?;
+                context.0.decompress_stream(&mut sink, &mut source).map_err(|_| DecompressError::Corrupt)?;
             let (read, written) = (source.pos(), sink.pos());
             *input = &input[read..];
             filled += written;
@@ -59,7 +59,7 @@ impl ZstdState {
                 if filled > 0 {
                     break;
                 }
-                return Err(UnpackError::Corrupt);
+                return Err(DecompressError::Corrupt);
             }
         }
         chunk.set_len(filled);

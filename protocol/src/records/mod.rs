@@ -17,10 +17,10 @@ pub use batch::{
 };
 pub use builder::BatchBuilder;
 pub use control::{ControlType, EndTxnMarker};
-pub use old::{MixedBatch, MixedBatches, OldError, OldMessage, OldRecord, OldRecords};
+pub use old::{LegacyError, LegacyMessage, LegacyRecord, LegacyRecords, MixedBatch, MixedBatches};
 pub use record::{Header, Headers, Record, RecordError, Records};
 pub use stream::{PartialRecord, RecordStream, StreamError};
 pub use validate::{
-    Invalid, RECORD_REJECTS_COUNT_MAX, RecordReject, RecordRejects, Reject, Rewrite, Unknown, ValidateRules,
-    Verdict, must_repack, rewrite, validate,
+    BatchSummary, Invalid, RECORD_REJECTS_COUNT_MAX, RecordReject, RecordRejects, Reject, Rewrite, Unknown,
+    ValidateRules, must_recompress, rewrite, validate,
 };

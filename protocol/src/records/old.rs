@@ -6,7 +6,7 @@
 
 use flate2::Crc;
 
-use crate::compress::{Codec, Scratch, UnpackError, decompress};
+use crate::compress::{Codec, DecompressError, Scratch, decompress};
 use crate::records::batch::{BatchError, BatchView, LOG_OVERHEAD, TimestampType, peek_header};
 use crate::types::{Offset, Timestamp};
 
@@ -21,7 +21,7 @@ const LOG_APPEND_TIME_BIT: u8 = 0x08;
 
 /// Why a message cannot be read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum OldError {
+pub enum LegacyError {
     /// The message is incomplete, or its header or CRC is wrong.
     Batch(BatchError),
     /// The key and value sizes do not match the message size.
@@ -33,12 +33,12 @@ pub enum OldError {
     /// A wrapper of format 1 with an offset below that of its last message.
     Offset,
     /// The compressed data is corrupt or exceeds the budget.
-    Unpack(UnpackError),
+    Unpack(DecompressError),
 }
 
 /// One whole message of format 0 or 1, borrowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OldMessage<'a> {
+pub struct LegacyMessage<'a> {
     bytes: &'a [u8],
     key: Option<&'a [u8]>,
     value: Option<&'a [u8]>,
@@ -46,7 +46,7 @@ pub struct OldMessage<'a> {
 
 /// One record out of a message, its offset made absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OldRecord<'a> {
+pub struct LegacyRecord<'a> {
     pub offset: Offset,
     /// -1 in format 0.
     pub timestamp: Timestamp,
@@ -56,21 +56,21 @@ pub struct OldRecord<'a> {
     pub value: Option<&'a [u8]>,
 }
 
-impl<'a> OldMessage<'a> {
+impl<'a> LegacyMessage<'a> {
     /// Parses the first message in `bytes` and ignores the rest. Does not verify the CRC.
-    pub fn parse(bytes: &'a [u8]) -> Result<Self, OldError> {
-        let head = peek_header(bytes).map_err(OldError::Batch)?;
+    pub fn parse(bytes: &'a [u8]) -> Result<Self, LegacyError> {
+        let head = peek_header(bytes).map_err(LegacyError::Batch)?;
         if head.magic > 1 {
-            return Err(OldError::Batch(BatchError::Magic(head.magic)));
+            return Err(LegacyError::Batch(BatchError::Magic(head.magic)));
         }
         let torn = BatchError::Torn { have: bytes.len(), need: head.total_len };
-        let bytes = bytes.get(..head.total_len).ok_or(OldError::Batch(torn))?;
+        let bytes = bytes.get(..head.total_len).ok_or(LegacyError::Batch(torn))?;
         let body_at = if head.magic == 0 { BODY_AT } else { BODY_AT + 8 };
-        let mut rest = bytes.get(body_at..).ok_or(OldError::Structure)?;
-        let key = take_nullable(&mut rest).ok_or(OldError::Structure)?;
-        let value = take_nullable(&mut rest).ok_or(OldError::Structure)?;
+        let mut rest = bytes.get(body_at..).ok_or(LegacyError::Structure)?;
+        let key = take_nullable(&mut rest).ok_or(LegacyError::Structure)?;
+        let value = take_nullable(&mut rest).ok_or(LegacyError::Structure)?;
         if !rest.is_empty() {
-            return Err(OldError::Structure);
+            return Err(LegacyError::Structure);
         }
         Ok(Self { bytes, key, value })
     }
@@ -148,45 +148,45 @@ impl<'a> OldMessage<'a> {
         budget: u64,
         scratch: &mut Scratch,
         buffer: &'b mut Vec<u8>,
-    ) -> Result<OldRecords<'b>, OldError>
+    ) -> Result<LegacyRecords<'b>, LegacyError>
     where
         'a: 'b,
     {
-        let codec = self.codec().map_err(|_| OldError::Codec)?;
+        let codec = self.codec().map_err(|_| LegacyError::Codec)?;
         if codec == Codec::None {
-            return Ok(OldRecords { bytes: self.bytes, base: 0, stamped: None });
+            return Ok(LegacyRecords { bytes: self.bytes, base: 0, stamped: None });
         }
-        let payload = self.value.ok_or(OldError::Empty)?;
+        let payload = self.value.ok_or(LegacyError::Empty)?;
         buffer.clear();
-        decompress(codec, self.magic(), payload, budget, scratch, buffer).map_err(OldError::Unpack)?;
+        decompress(codec, self.magic(), payload, budget, scratch, buffer).map_err(LegacyError::Unpack)?;
         // A truncated last message is ignored, as in Kafka.
         let mut end = 0;
         let mut last_inner = None;
-        while let Some(message) = match OldMessage::parse(&buffer[end..]) {
-            Err(OldError::Batch(BatchError::Torn { .. })) => None,
+        while let Some(message) = match LegacyMessage::parse(&buffer[end..]) {
+            Err(LegacyError::Batch(BatchError::Torn { .. })) => None,
             other => Some(other?),
         } {
             if message.codec() != Ok(Codec::None) {
-                return Err(OldError::Codec);
+                return Err(LegacyError::Codec);
             }
             last_inner = Some(message.last_offset());
             end += message.bytes.len();
         }
-        let last_inner = last_inner.ok_or(OldError::Empty)?;
+        let last_inner = last_inner.ok_or(LegacyError::Empty)?;
         let base = match (self.magic(), self.last_offset().0) {
             // Some producers' wrappers had offset 0.
             (0, _) | (_, 0) => 0,
-            (_, last) if last < last_inner.0 => return Err(OldError::Offset),
+            (_, last) if last < last_inner.0 => return Err(LegacyError::Offset),
             (_, last) => last.saturating_sub(last_inner.0),
         };
         let stamped = (self.timestamp_type() == Some(TimestampType::LogAppendTime)).then(|| self.timestamp());
-        Ok(OldRecords { bytes: &buffer[..end], base, stamped })
+        Ok(LegacyRecords { bytes: &buffer[..end], base, stamped })
     }
 }
 
 /// The records of one message.
 #[derive(Clone, Debug)]
-pub struct OldRecords<'a> {
+pub struct LegacyRecords<'a> {
     /// Whole messages, checked.
     bytes: &'a [u8],
     /// Added to every offset.
@@ -195,18 +195,18 @@ pub struct OldRecords<'a> {
     stamped: Option<Timestamp>,
 }
 
-impl<'a> Iterator for OldRecords<'a> {
-    type Item = OldRecord<'a>;
+impl<'a> Iterator for LegacyRecords<'a> {
+    type Item = LegacyRecord<'a>;
 
-    fn next(&mut self) -> Option<OldRecord<'a>> {
-        let message = OldMessage::parse(self.bytes).ok()?;
+    fn next(&mut self) -> Option<LegacyRecord<'a>> {
+        let message = LegacyMessage::parse(self.bytes).ok()?;
         self.bytes = &self.bytes[message.bytes.len()..];
         let timestamp = match self.stamped {
             Some(stamped) if message.magic() == 1 => stamped,
             _ => message.timestamp(),
         };
         let offset = message.last_offset().plus(self.base);
-        Some(OldRecord { offset, timestamp, key: message.key, value: message.value })
+        Some(LegacyRecord { offset, timestamp, key: message.key, value: message.value })
     }
 }
 
@@ -214,15 +214,15 @@ impl<'a> Iterator for OldRecords<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum MixedBatch<'a> {
     V2(BatchView<'a>),
-    Old(OldMessage<'a>),
+    Old(LegacyMessage<'a>),
 }
 
 impl<'a> MixedBatch<'a> {
     /// Parses the first batch in `bytes`. Does not verify the CRC.
-    pub fn parse(bytes: &'a [u8]) -> Result<Self, OldError> {
-        match peek_header(bytes).map_err(OldError::Batch)?.magic {
-            2 => BatchView::parse(bytes).map(Self::V2).map_err(OldError::Batch),
-            _ => OldMessage::parse(bytes).map(Self::Old),
+    pub fn parse(bytes: &'a [u8]) -> Result<Self, LegacyError> {
+        match peek_header(bytes).map_err(LegacyError::Batch)?.magic {
+            2 => BatchView::parse(bytes).map(Self::V2).map_err(LegacyError::Batch),
+            _ => LegacyMessage::parse(bytes).map(Self::Old),
         }
     }
 
@@ -277,7 +277,7 @@ impl<'a> MixedBatches<'a> {
 }
 
 impl<'a> Iterator for MixedBatches<'a> {
-    type Item = Result<MixedBatch<'a>, OldError>;
+    type Item = Result<MixedBatch<'a>, LegacyError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.bytes.is_empty() {

@@ -3,7 +3,7 @@
 //!
 //! Like Kafka's skipping iterator, it does not check that a record's fields add up to its declared size.
 
-use crate::compress::{Codec, Scratch, UnpackError, Unpacker};
+use crate::compress::{Codec, DecompressError, Decompressor, Scratch};
 use crate::records::batch::BatchView;
 use crate::records::record::{Record, RecordError};
 use crate::varint::{VARINT_SIZE_MAX, VARLONG_SIZE_MAX, read_varint, read_varlong};
@@ -12,13 +12,13 @@ use crate::varint::{VARINT_SIZE_MAX, VARLONG_SIZE_MAX, read_varint, read_varlong
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StreamError {
     /// The compressed data is corrupt or exceeds the budget.
-    Unpack(UnpackError),
+    Unpack(DecompressError),
     /// A decompressed record is malformed.
     Record(RecordError),
 }
 
-impl From<UnpackError> for StreamError {
-    fn from(error: UnpackError) -> Self {
+impl From<DecompressError> for StreamError {
+    fn from(error: DecompressError) -> Self {
         Self::Unpack(error)
     }
 }
@@ -42,7 +42,7 @@ pub struct PartialRecord {
 
 /// Streams the records of one batch without buffering them.
 pub struct RecordStream<'s, 'p> {
-    unpacker: Unpacker<'s, 'p>,
+    decompressor: Decompressor<'s, 'p>,
     /// The read position in the current chunk.
     position: usize,
     left: i32,
@@ -60,8 +60,8 @@ impl<'s, 'p> RecordStream<'s, 'p> {
         body_size_max: i32,
         scratch: &'s mut Scratch,
     ) -> Self {
-        let unpacker = Unpacker::new(scratch, codec, batch.magic(), batch.payload(), budget);
-        Self { unpacker, position: 0, left: batch.record_count().max(0), body_size_max }
+        let decompressor = Decompressor::new(scratch, codec, batch.magic(), batch.payload(), budget);
+        Self { decompressor, position: 0, left: batch.record_count().max(0), body_size_max }
     }
 
     /// Returns `None` after the declared number of records. Trailing bytes are an error.
@@ -119,14 +119,14 @@ impl<'s, 'p> RecordStream<'s, 'p> {
 
     #[inline]
     fn ahead(&self) -> &[u8] {
-        &self.unpacker.chunk()[self.position..]
+        &self.decompressor.chunk()[self.position..]
     }
 
     #[inline]
-    fn byte(&mut self) -> Result<Option<u8>, UnpackError> {
+    fn byte(&mut self) -> Result<Option<u8>, DecompressError> {
         if self.ahead().is_empty() {
             self.position = 0;
-            self.unpacker.next_chunk()?;
+            self.decompressor.next_chunk()?;
         }
         let byte = self.ahead().first().copied();
         self.position += usize::from(byte.is_some());
@@ -180,7 +180,7 @@ impl<'s, 'p> RecordStream<'s, 'p> {
                 return Ok(());
             }
             self.position = 0;
-            if self.unpacker.next_chunk()?.is_empty() {
+            if self.decompressor.next_chunk()?.is_empty() {
                 return Err(RecordError::Truncated.into());
             }
         }

@@ -12,7 +12,7 @@
 //! corrected by recompression, and otherwise rejected. A compressed stream with too few records gives
 //! INVALID_RECORD, and a truncated codec frame gives UNKNOWN_SERVER_ERROR.
 
-use crate::compress::{Codec, Compression, Scratch, UnpackError, decompress};
+use crate::compress::{Codec, Compression, DecompressError, Scratch, decompress};
 use crate::records::batch::{BATCH_OVERHEAD, BatchError, BatchView, HEAD_SIZE, LOG_OVERHEAD, TimestampType};
 use crate::records::builder::BatchBuilder;
 use crate::records::record::{RecordError, Records};
@@ -37,9 +37,9 @@ pub struct ValidateRules {
     /// `max.decompressed.message.bytes`: the largest record body in a compressed batch.
     pub record_size_max: i32,
     /// Our own limit on a batch's decompressed size during validation, which costs time but no memory.
-    pub unpacked_size_max: u64,
+    pub decompressed_size_max: u64,
     /// Our own limit on the decompressed size during recompression, which buffers the whole batch.
-    pub repacked_size_max: u64,
+    pub recompressed_size_max: u64,
     /// Whether `cleanup.policy` contains `compact`, which requires keys.
     pub compacted: bool,
     /// `message.timestamp.type`.
@@ -61,8 +61,8 @@ impl Default for ValidateRules {
             produce_version: i16::MAX,
             batch_size_max: 1_048_588,
             record_size_max: 2_147_483_639,
-            unpacked_size_max: 2_147_483_647,
-            repacked_size_max: 256 << 20,
+            decompressed_size_max: 2_147_483_647,
+            recompressed_size_max: 256 << 20,
             compacted: false,
             timestamp_type: TimestampType::CreateTime,
             timestamp_before_ms_max: i64::MAX,
@@ -75,7 +75,7 @@ impl Default for ValidateRules {
 
 /// The result of validating a batch that may be appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Verdict {
+pub struct BatchSummary {
     /// The size of the batch. Any further bytes in the records field are dropped.
     pub batch_size: usize,
     /// Also the number of offsets that the batch takes.
@@ -96,7 +96,7 @@ pub enum Rewrite {
     /// `set_max_timestamp` with the rules' timestamp type and the verdict's max timestamp.
     MaxTimestamp,
     /// The topic's `compression.type` differs, so `rewrite` must recompress the batch.
-    Repack,
+    Recompress,
 }
 
 /// A batch that may not be appended; each variant is one Kafka error code.
@@ -107,7 +107,7 @@ pub enum Reject {
     /// MESSAGE_TOO_LARGE (10), with the size as sent or after recompression.
     TooLarge(usize),
     /// UNSUPPORTED_COMPRESSION_TYPE (76): zstd in a Produce below version 7.
-    ZstdTooEarly,
+    ZstdUnsupported,
     /// INVALID_RECORD (87) without record errors.
     Invalid(Invalid),
     /// INVALID_RECORD (87) with record errors, or INVALID_TIMESTAMP (32) if any of them is about a timestamp.
@@ -115,7 +115,7 @@ pub enum Reject {
     /// UNKNOWN_SERVER_ERROR (-1), for input on which Kafka throws an unexpected exception.
     Unknown(Unknown),
     /// The decompressed size exceeds our own limit. Kafka has no such limit.
-    UnpackedTooLarge,
+    DecompressedTooLarge,
 }
 
 /// Why a whole batch is rejected with INVALID_RECORD.
@@ -188,7 +188,11 @@ pub enum RecordReject {
 }
 
 /// Checks one partition's records field of a Produce request.
-pub fn validate(records: &[u8], rules: &ValidateRules, scratch: &mut Scratch) -> Result<Verdict, Reject> {
+pub fn validate(
+    records: &[u8],
+    rules: &ValidateRules,
+    scratch: &mut Scratch,
+) -> Result<BatchSummary, Reject> {
     let (batch, codec) = check_header(records, rules)?;
     let mut validator = RecordValidator::new(&batch, rules);
     if codec == Codec::None {
@@ -198,7 +202,7 @@ pub fn validate(records: &[u8], rules: &ValidateRules, scratch: &mut Scratch) ->
         }
     } else if target_of(codec, rules) == codec {
         let mut stream =
-            RecordStream::new(&batch, codec, rules.unpacked_size_max, rules.record_size_max, scratch);
+            RecordStream::new(&batch, codec, rules.decompressed_size_max, rules.record_size_max, scratch);
         while let Some(record) = stream.next_record()? {
             validator.check_record(record.timestamp_delta, record.offset_delta, record.has_key);
         }
@@ -214,7 +218,7 @@ pub fn validate(records: &[u8], rules: &ValidateRules, scratch: &mut Scratch) ->
 /// Whether the topic's codec differs from the batch's, so that a valid batch must be recompressed. Reads only
 /// the header, so that the caller can start `rewrite` as a job at once.
 #[must_use]
-pub fn must_repack(records: &[u8], rules: &ValidateRules) -> bool {
+pub fn must_recompress(records: &[u8], rules: &ValidateRules) -> bool {
     let codec = BatchView::parse(records).ok().and_then(|batch| batch.codec().ok());
     codec.is_some_and(|codec| target_of(codec, rules) != codec)
 }
@@ -225,7 +229,7 @@ pub fn rewrite(
     records: &[u8],
     rules: &ValidateRules,
     scratch: &mut Scratch,
-) -> Result<(Vec<u8>, Verdict), Reject> {
+) -> Result<(Vec<u8>, BatchSummary), Reject> {
     let (batch, codec) = check_header(records, rules)?;
     let target = rules.target.unwrap_or(Compression::new(codec));
     if target.codec() == codec {
@@ -262,7 +266,7 @@ fn check_header<'a>(records: &'a [u8], rules: &ValidateRules) -> Result<(BatchVi
     let early = rules.produce_version < 7;
     // Even the shortest frame contains the codec bits.
     if early && records[22] & 7 == Codec::Zstd as u8 {
-        return Err(Reject::ZstdTooEarly);
+        return Err(Reject::ZstdUnsupported);
     }
     if frame(&records[total_len..])?.is_some() {
         return Err(Reject::Invalid(Invalid::SeveralBatches));
@@ -336,8 +340,8 @@ fn invalid_record(error: RecordError) -> Reject {
 impl From<StreamError> for Reject {
     fn from(error: StreamError) -> Self {
         match error {
-            StreamError::Unpack(UnpackError::Corrupt) => Self::Unknown(Unknown::Undecodable),
-            StreamError::Unpack(UnpackError::Budget) => Self::UnpackedTooLarge,
+            StreamError::Unpack(DecompressError::Corrupt) => Self::Unknown(Unknown::Undecodable),
+            StreamError::Unpack(DecompressError::Budget) => Self::DecompressedTooLarge,
             StreamError::Record(error) => invalid_record(error),
         }
     }
@@ -358,7 +362,7 @@ fn validate_buffered<'a>(
     let (bytes, unpacked) = if codec == Codec::None {
         (batch.payload(), Ok(()))
     } else {
-        let budget = rules.unpacked_size_max.min(rules.repacked_size_max);
+        let budget = rules.decompressed_size_max.min(rules.recompressed_size_max);
         let unpacked = decompress(codec, batch.magic(), batch.payload(), budget, scratch, &mut whole);
         (&whole[..], unpacked)
     };
@@ -463,7 +467,7 @@ impl<'r> RecordValidator<'r> {
         }
     }
 
-    fn verdict(self, codec: Codec) -> Result<Verdict, Reject> {
+    fn verdict(self, codec: Codec) -> Result<BatchSummary, Reject> {
         if self.rejects.count > 0 {
             return Err(Reject::Records(self.rejects));
         }
@@ -475,13 +479,13 @@ impl<'r> RecordValidator<'r> {
         let header_right =
             self.batch_type == self.rules.timestamp_type && self.header_max_timestamp == max_timestamp;
         let rewrite = if target_of(codec, self.rules) != codec {
-            Rewrite::Repack
+            Rewrite::Recompress
         } else if header_right {
             Rewrite::Nothing
         } else {
             Rewrite::MaxTimestamp
         };
-        Ok(Verdict {
+        Ok(BatchSummary {
             batch_size: self.batch_size,
             record_count: self.record_count,
             max_timestamp,

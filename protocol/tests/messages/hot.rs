@@ -4,7 +4,8 @@ use bodies::{Tables, random};
 use protocol::client::describe_configs::DescribeConfigsResponse;
 use protocol::client::{fetch, produce};
 use protocol::writers::{
-    DescribeConfigsResponseWriter, FetchResponseWriter, FetchRow, ProduceResponseWriter, ProduceRow,
+    DescribeConfigsResponseWriter, FetchPartitionEntry, FetchResponseWriter, ProducePartitionEntry,
+    ProduceResponseWriter,
 };
 use protocol::{Reader, Rng};
 
@@ -73,7 +74,11 @@ fn views_and_writers_allocate_nothing() {
                 writer.topic(&mut out, name, topic.topic_id, partitions.len()).unwrap();
                 for partition in partitions {
                     let size = partition.records.map_or(0, <[u8]>::len) as i64;
-                    let row = ProduceRow { index: partition.index, base_offset: size, ..Default::default() };
+                    let row = ProducePartitionEntry {
+                        index: partition.index,
+                        base_offset: size,
+                        ..Default::default()
+                    };
                     writer.partition(&mut out, &row).unwrap();
                 }
             }
@@ -105,7 +110,7 @@ fn fetch_writer_writes_what_full_encoding_writes() {
             for topic in &full.responses {
                 writer.topic(&mut out, &topic.topic, topic.topic_id, topic.partitions.len()).unwrap();
                 for partition in &topic.partitions {
-                    let row = FetchRow {
+                    let row = FetchPartitionEntry {
                         partition_index: partition.partition_index,
                         error_code: partition.error_code,
                         high_watermark: partition.high_watermark,
@@ -146,7 +151,7 @@ fn produce_writer_writes_what_full_encoding_writes() {
                 let partitions = &topic.partition_responses;
                 writer.topic(&mut out, &topic.name, topic.topic_id, partitions.len()).unwrap();
                 for partition in partitions {
-                    let row = ProduceRow {
+                    let row = ProducePartitionEntry {
                         index: partition.index,
                         error_code: partition.error_code,
                         base_offset: partition.base_offset,
@@ -195,7 +200,7 @@ fn fetch_writer_uses_the_schemas_partition_defaults() {
     let mut out = Vec::new();
     let mut writer = FetchResponseWriter::begin(&mut out, 18, 0, 0, 0, 1).unwrap();
     writer.topic(&mut out, "", protocol::Uuid::ZERO, 1).unwrap();
-    writer.partition(&mut out, &FetchRow::default(), None).unwrap();
+    writer.partition(&mut out, &FetchPartitionEntry::default(), None).unwrap();
     writer.end(&mut out, &[]).unwrap();
     let full = fetch::FetchResponse::decode(&mut Reader::new(&out), 18).unwrap();
     assert_eq!(full.responses[0].partitions[0], fetch::PartitionData::default());

@@ -1,7 +1,7 @@
 //! Round trips and corrupt input for every compression codec.
 
 use protocol::Rng;
-use protocol::compress::{Codec, Compression, Scratch, UnpackError, compress, decompress};
+use protocol::compress::{Codec, Compression, DecompressError, Scratch, compress, decompress};
 
 const CODECS: [Codec; 5] = [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
@@ -26,7 +26,12 @@ fn sample(rng: &mut Rng, size: usize) -> Vec<u8> {
     bytes
 }
 
-fn unpack(codec: Codec, packed: &[u8], budget: u64, scratch: &mut Scratch) -> Result<Vec<u8>, UnpackError> {
+fn unpack(
+    codec: Codec,
+    packed: &[u8],
+    budget: u64,
+    scratch: &mut Scratch,
+) -> Result<Vec<u8>, DecompressError> {
     let mut out = Vec::new();
     decompress(codec, 2, packed, budget, scratch, &mut out).map(|()| out)
 }
@@ -59,7 +64,7 @@ fn every_codec_and_level_round_trips() {
                 );
                 if !input.is_empty() {
                     let short = unpack(codec, &packed[1..], input.len() as u64 - 1, &mut scratch);
-                    assert_eq!(short, Err(UnpackError::Budget), "{codec:?} {level} {}", input.len());
+                    assert_eq!(short, Err(DecompressError::Budget), "{codec:?} {level} {}", input.len());
                 }
             }
         }
@@ -97,7 +102,7 @@ fn truncated_stream_is_corrupt_or_yields_a_prefix() {
             let step = 1 + packed.len() / 700;
             for cut in (0..packed.len()).step_by(step) {
                 match unpack(*codec, &packed[..cut], 1 << 20, &mut scratch) {
-                    Err(error) => assert_eq!(error, UnpackError::Corrupt),
+                    Err(error) => assert_eq!(error, DecompressError::Corrupt),
                     Ok(out) => assert!(input.starts_with(&out) && out.len() < input.len(), "{codec:?} {cut}"),
                 }
             }
@@ -156,10 +161,10 @@ fn gzip_accepts_concatenated_members_and_trailing_bytes() {
     header.extend_from_slice(&member[10..]);
     assert_eq!(unpack(Codec::Gzip, &header, 100, &mut scratch).unwrap(), b"payload");
     header[5] ^= 1;
-    assert_eq!(unpack(Codec::Gzip, &header, 100, &mut scratch), Err(UnpackError::Corrupt));
+    assert_eq!(unpack(Codec::Gzip, &header, 100, &mut scratch), Err(DecompressError::Corrupt));
     let crc_at = member.len() - 8;
     member[crc_at] ^= 1;
-    assert_eq!(unpack(Codec::Gzip, &member, 100, &mut scratch), Err(UnpackError::Corrupt));
+    assert_eq!(unpack(Codec::Gzip, &member, 100, &mut scratch), Err(DecompressError::Corrupt));
 }
 
 #[test]
@@ -175,11 +180,11 @@ fn snappy_is_read_framed_bare_and_concatenated() {
     let whole = framed.len();
     framed.extend_from_slice(&[0, 0, 0]);
     assert_eq!(unpack(Codec::Snappy, &framed, 100, &mut scratch).unwrap(), b"one two");
-    assert_eq!(unpack(Codec::Snappy, &framed[..whole - 1], 100, &mut scratch), Err(UnpackError::Corrupt));
-    assert_eq!(unpack(Codec::Snappy, b"", 100, &mut scratch), Err(UnpackError::Corrupt));
+    assert_eq!(unpack(Codec::Snappy, &framed[..whole - 1], 100, &mut scratch), Err(DecompressError::Corrupt));
+    assert_eq!(unpack(Codec::Snappy, b"", 100, &mut scratch), Err(DecompressError::Corrupt));
     // A block that declares 4 GiB without the data is rejected.
     let claim = [0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0];
-    assert_eq!(unpack(Codec::Snappy, &claim, u64::MAX, &mut scratch), Err(UnpackError::Corrupt));
+    assert_eq!(unpack(Codec::Snappy, &claim, u64::MAX, &mut scratch), Err(DecompressError::Corrupt));
 }
 
 #[test]
@@ -194,7 +199,7 @@ fn lz4_accepts_the_same_frames_as_kafka() {
     // A wrong header checksum is accepted only in format 0.
     let mut checksum = frame.clone();
     checksum[6] ^= 1;
-    assert_eq!(unpack(Codec::Lz4, &checksum, 1000, &mut scratch), Err(UnpackError::Corrupt));
+    assert_eq!(unpack(Codec::Lz4, &checksum, 1000, &mut scratch), Err(DecompressError::Corrupt));
     let mut out = Vec::new();
     assert_eq!(decompress(Codec::Lz4, 0, &checksum, 1000, &mut scratch, &mut out), Ok(()));
     assert_eq!(out, good);
@@ -205,7 +210,7 @@ fn lz4_accepts_the_same_frames_as_kafka() {
         wrong[at] ^= bits;
         let mut out = Vec::new();
         let read = decompress(Codec::Lz4, 0, &wrong, 1000, &mut scratch, &mut out);
-        assert_eq!(read, Err(UnpackError::Corrupt), "{at} {bits}");
+        assert_eq!(read, Err(DecompressError::Corrupt), "{at} {bits}");
     }
     // A frame from another encoder, with every option that is skipped or verified.
     let info = lz4_flex::frame::FrameInfo::new()
@@ -219,7 +224,7 @@ fn lz4_accepts_the_same_frames_as_kafka() {
     assert_eq!(unpack(Codec::Lz4, &full, 1000, &mut scratch).as_ref(), Ok(&good));
     let mut block = full.clone();
     block[20] ^= 1;
-    assert_eq!(unpack(Codec::Lz4, &block, 1000, &mut scratch), Err(UnpackError::Corrupt));
+    assert_eq!(unpack(Codec::Lz4, &block, 1000, &mut scratch), Err(DecompressError::Corrupt));
     let mut content = full;
     *content.last_mut().unwrap() ^= 1;
     assert_eq!(
@@ -255,7 +260,7 @@ fn zstd_accepts_concatenated_frames_and_empty_input() {
     assert_eq!(unpack(Codec::Zstd, &packed, 100, &mut scratch).unwrap(), b"one two");
     assert_eq!(
         unpack(Codec::Zstd, &packed[..packed.len() - 1], 100, &mut scratch),
-        Err(UnpackError::Corrupt)
+        Err(DecompressError::Corrupt)
     );
     // The context is reusable after an error.
     assert_eq!(unpack(Codec::Zstd, &packed, 100, &mut scratch).unwrap(), b"one two");

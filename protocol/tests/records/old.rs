@@ -3,7 +3,7 @@
 use crate::golden::{self, Golden};
 use protocol::Rng;
 use protocol::compress::Scratch;
-use protocol::records::{BatchError, MixedBatch, MixedBatches, OldError, OldMessage, TimestampType};
+use protocol::records::{BatchError, LegacyError, LegacyMessage, MixedBatch, MixedBatches, TimestampType};
 
 fn old() -> Vec<Golden> {
     Golden::all().into_iter().filter(|golden| golden.magic() < 2).collect()
@@ -14,7 +14,7 @@ fn records_of_formats_0_and_1_match_kafkas_decoding() {
     let (mut scratch, mut buffer) = (Scratch::new(), Vec::new());
     for golden in old() {
         let name = golden.name();
-        let message = OldMessage::parse(&golden.bytes).unwrap();
+        let message = LegacyMessage::parse(&golden.bytes).unwrap();
         assert_eq!(i64::from(message.magic()), golden.magic(), "{name}");
         assert_eq!(message.last_offset().0, golden.int("last_offset"), "{name}");
         assert_eq!(message.codec(), Ok(golden.codec()), "{name}");
@@ -49,7 +49,7 @@ fn log_may_mix_message_formats() {
         assert_eq!(batch.check_crc(), Ok(()));
     }
     let torn: Vec<_> = MixedBatches::new(&bytes[..bytes.len() - 1]).collect();
-    assert!(matches!(torn.last(), Some(Err(OldError::Batch(BatchError::Torn { .. })))));
+    assert!(matches!(torn.last(), Some(Err(LegacyError::Batch(BatchError::Torn { .. })))));
 }
 
 #[test]
@@ -57,12 +57,12 @@ fn hostile_messages_are_errors() {
     let (mut rng, mut scratch, mut buffer) = (Rng::new(21), Scratch::new(), Vec::new());
     for golden in old() {
         for cut in 0..golden.bytes.len() {
-            assert!(OldMessage::parse(&golden.bytes[..cut]).is_err());
+            assert!(LegacyMessage::parse(&golden.bytes[..cut]).is_err());
         }
         for bit in 0..golden.bytes.len() * 8 {
             let mut bytes = golden.bytes.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            let Ok(message) = OldMessage::parse(&bytes) else { continue };
+            let Ok(message) = LegacyMessage::parse(&bytes) else { continue };
             // The checksum covers all but the offset, the length and itself.
             assert_eq!(message.check_crc().is_ok(), bit < 64, "{} {bit}", golden.name());
             if let Ok(records) = message.records(1 << 16, &mut scratch, &mut buffer) {
@@ -73,7 +73,7 @@ fn hostile_messages_are_errors() {
             let mut bytes = golden.bytes.clone();
             let at = rng.below(bytes.len() as u64) as usize;
             rng.fill(&mut bytes[at..]);
-            let _ = OldMessage::parse(&bytes)
+            let _ = LegacyMessage::parse(&bytes)
                 .map(|message| message.records(1 << 16, &mut scratch, &mut buffer).is_ok());
         }
     }

@@ -3,9 +3,9 @@
 use crate::golden::Golden;
 use protocol::compress::{Codec, Compression, Scratch, decompress};
 use protocol::records::{
-    BATCH_OVERHEAD, BatchBuilder, BatchError, BatchView, Header, Invalid, RecordError, RecordReject, Records,
-    Reject, Rewrite, TimestampType, Unknown, ValidateRules, Verdict, must_repack, rewrite, set_max_timestamp,
-    stamp, validate,
+    BATCH_OVERHEAD, BatchBuilder, BatchError, BatchSummary, BatchView, Header, Invalid, RecordError,
+    RecordReject, Records, Reject, Rewrite, TimestampType, Unknown, ValidateRules, must_recompress, rewrite,
+    set_max_timestamp, stamp, validate,
 };
 use protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Rng, Timestamp};
 
@@ -16,7 +16,7 @@ fn rules() -> ValidateRules {
     ValidateRules { now: NOW, ..ValidateRules::default() }
 }
 
-fn check(bytes: &[u8], rules: &ValidateRules) -> Result<Verdict, Reject> {
+fn check(bytes: &[u8], rules: &ValidateRules) -> Result<BatchSummary, Reject> {
     validate(bytes, rules, &mut Scratch::new())
 }
 
@@ -56,7 +56,7 @@ fn good_batches_pass_untouched_in_every_codec() {
     for codec in CODECS {
         let batch = three(codec).finish();
         let verdict = check(&batch, &rules()).unwrap();
-        let expected = Verdict {
+        let expected = BatchSummary {
             batch_size: batch.len(),
             record_count: 3,
             max_timestamp: Timestamp(NOW.0 + 5),
@@ -155,7 +155,7 @@ fn batch_header_is_validated_in_kafkas_order() {
         assert_eq!(case(22, &[id]), Err(Reject::Unknown(Unknown::Codec(id))));
     }
     let zstd = three(Codec::Zstd).finish();
-    assert_eq!(check(&zstd, &ValidateRules { produce_version: 6, ..rules() }), Err(Reject::ZstdTooEarly));
+    assert_eq!(check(&zstd, &ValidateRules { produce_version: 6, ..rules() }), Err(Reject::ZstdUnsupported));
     assert!(check(&zstd, &ValidateRules { produce_version: 7, ..rules() }).is_ok());
 }
 
@@ -197,7 +197,7 @@ fn wrong_offset_deltas_in_a_compressed_batch_are_rejected_unless_recompressed() 
         let batch = batch.finish();
         assert_eq!(check(&batch, &rules()), Err(Reject::Unknown(Unknown::OffsetDeltas)));
         let plain = ValidateRules { target: Some(Compression::NONE), ..rules() };
-        assert_eq!(check(&batch, &plain).unwrap().rewrite, Rewrite::Repack);
+        assert_eq!(check(&batch, &plain).unwrap().rewrite, Rewrite::Recompress);
         let (bytes, _) = rewrite(&batch, &plain, &mut Scratch::new()).unwrap();
         let batch = BatchView::parse(&bytes).unwrap();
         let deltas: Vec<_> = batch.records().unwrap().map(|record| record.unwrap().offset_delta).collect();
@@ -331,11 +331,14 @@ fn recompression_keeps_records_and_producer_for_every_pair_of_codecs() {
                 let producer = (ProducerId(9), ProducerEpoch(2), 40);
                 let batch =
                     three(source).producer(producer.0, producer.1, producer.2).transactional(true).finish();
-                assert_eq!(must_repack(&batch, &rules), source != target);
+                assert_eq!(must_recompress(&batch, &rules), source != target);
                 let verdict = validate(&batch, &rules, &mut scratch).unwrap();
-                assert_eq!(verdict.rewrite == Rewrite::Repack, source != target);
+                assert_eq!(verdict.rewrite == Rewrite::Recompress, source != target);
                 let (bytes, again) = rewrite(&batch, &rules, &mut scratch).unwrap();
-                assert_eq!(again, Verdict { rewrite: Rewrite::Nothing, batch_size: bytes.len(), ..verdict });
+                assert_eq!(
+                    again,
+                    BatchSummary { rewrite: Rewrite::Nothing, batch_size: bytes.len(), ..verdict }
+                );
                 let new = BatchView::parse(&bytes).unwrap();
                 assert_eq!(new.check_crc(), Ok(()));
                 assert_eq!(new.codec(), Ok(target));
@@ -364,8 +367,8 @@ fn recompression_may_make_a_batch_too_large() {
     if batch.len() < plain {
         assert_eq!(rewrite(&batch, &rules, &mut Scratch::new()).unwrap_err(), Reject::TooLarge(plain));
     }
-    let tiny = ValidateRules { repacked_size_max: 10, batch_size_max: 1 << 20, ..rules };
-    assert_eq!(rewrite(&batch, &tiny, &mut Scratch::new()).unwrap_err(), Reject::UnpackedTooLarge);
+    let tiny = ValidateRules { recompressed_size_max: 10, batch_size_max: 1 << 20, ..rules };
+    assert_eq!(rewrite(&batch, &tiny, &mut Scratch::new()).unwrap_err(), Reject::DecompressedTooLarge);
 }
 
 #[test]

@@ -6,8 +6,8 @@ use std::io::Read;
 
 use protocol::compress::{Codec, Compression, Scratch, decompress};
 use protocol::records::{
-    BatchView, Reject, Rewrite, TimestampType, ValidateRules, Verdict, rewrite, set_max_timestamp, stamp,
-    validate,
+    BatchSummary, BatchView, Reject, Rewrite, TimestampType, ValidateRules, rewrite, set_max_timestamp,
+    stamp, validate,
 };
 use protocol::{ErrorCode, Timestamp};
 
@@ -61,8 +61,8 @@ fn hex(text: &str) -> Vec<u8> {
 fn code(reject: &Reject) -> i16 {
     let error = match reject {
         Reject::Corrupt(_) => ErrorCode::CorruptMessage,
-        Reject::TooLarge(_) | Reject::UnpackedTooLarge => ErrorCode::MessageTooLarge,
-        Reject::ZstdTooEarly => ErrorCode::UnsupportedCompressionType,
+        Reject::TooLarge(_) | Reject::DecompressedTooLarge => ErrorCode::MessageTooLarge,
+        Reject::ZstdUnsupported => ErrorCode::UnsupportedCompressionType,
         Reject::Records(rejects) if rejects.any_timestamp => ErrorCode::InvalidTimestamp,
         Reject::Invalid(_) | Reject::Records(_) => ErrorCode::InvalidRecord,
         Reject::Unknown(_) => ErrorCode::UnknownServerError,
@@ -71,14 +71,14 @@ fn code(reject: &Reject) -> i16 {
 }
 
 /// Returns the bytes that we would append, with the offset and leader epoch that Kafka assigned.
-fn to_store(case: &Case<'_>, verdict: Verdict, at: &BatchView<'_>, scratch: &mut Scratch) -> Vec<u8> {
+fn to_store(case: &Case<'_>, verdict: BatchSummary, at: &BatchView<'_>, scratch: &mut Scratch) -> Vec<u8> {
     // Kafka's append time is later than the recorded time of the request.
     let rules = match case.rules.timestamp_type {
         TimestampType::CreateTime => case.rules,
         TimestampType::LogAppendTime => ValidateRules { now: at.max_timestamp(), ..case.rules },
     };
     let mut bytes = match verdict.rewrite {
-        Rewrite::Repack => rewrite(&case.batch, &rules, scratch).unwrap().0,
+        Rewrite::Recompress => rewrite(&case.batch, &rules, scratch).unwrap().0,
         Rewrite::Nothing => case.batch[..verdict.batch_size].to_vec(),
         Rewrite::MaxTimestamp => {
             let mut bytes = case.batch[..verdict.batch_size].to_vec();
@@ -117,7 +117,7 @@ fn validation_matches_kafkas_recorded_results() {
         }
         *seen.entry(case.code).or_insert(0) += 1;
         let verdict = validate(&case.batch, &case.rules, &mut scratch);
-        let repacked = matches!(verdict, Ok(Verdict { rewrite: Rewrite::Repack, .. }));
+        let repacked = matches!(verdict, Ok(BatchSummary { rewrite: Rewrite::Recompress, .. }));
         let outcome = if repacked {
             rewrite(&case.batch, &case.rules, &mut scratch).map(|_| ())
         } else {

@@ -189,7 +189,7 @@ impl QuotaEntity {
 
 /// Identifies the clients that share a quota: a user, a client id, or both. An unused part is empty.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
-pub struct Payer {
+pub struct QuotaKey {
     /// The principal's name without its type.
     pub user: Arc<str>,
     pub client_id: Arc<str>,
@@ -198,7 +198,7 @@ pub struct Payer {
 /// Returns the quota that applies to a client, if any, and the key under which it is shared. Precedence is
 /// user with client id, then user, then client id. A name takes precedence over the default.
 #[must_use]
-pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option<(Payer, f64)> {
+pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option<(QuotaKey, f64)> {
     let (one, any) = (|name: &str| Some(Some(name.to_owned())), Some(None));
     let candidates = [
         (one(user), one(client_id)),
@@ -214,7 +214,7 @@ pub fn quota_of(image: &Image, key: &str, user: &str, client_id: &str) -> Option
     let candidates =
         candidates.into_iter().filter(|(_, of_client)| of_client.is_none() || !client_id.is_empty());
     candidates.into_iter().find_map(|(of_user, of_client)| {
-        let payer = Payer {
+        let payer = QuotaKey {
             user: bounded_name(if of_user.is_some() { user } else { "" }),
             client_id: bounded_name(if of_client.is_some() { client_id } else { "" }),
         };

@@ -3,7 +3,7 @@
 //! on every level.
 
 use metadata::config::Props;
-use metadata::config::describe::{self, Described, Source};
+use metadata::config::describe::{self, ConfigEntry, Source};
 use metadata::config::dynamic::Layers;
 use metadata::config::static_config::StaticConfig;
 
@@ -58,14 +58,14 @@ fn source_text(source: Source) -> &'static str {
         Source::Broker => "dynamic-broker",
         Source::ClusterDefault => "dynamic-default-broker",
         Source::File => "static-broker",
-        Source::Preset => "default",
+        Source::Default => "default",
         Source::BrokerLogger => "dynamic-broker-logger",
         Source::ClientMetrics => "client-metrics",
         Source::Group => "group",
     }
 }
 
-fn text(described: &Described) -> String {
+fn text(described: &ConfigEntry) -> String {
     let value = |value: &Option<String>| match value.as_deref() {
         None => "null".to_string(),
         Some("") => "\"\"".to_string(),
@@ -107,7 +107,7 @@ fn hidden_value(name: &str) -> &'static str {
 }
 
 #[track_caller]
-fn check(described: &[Described], rows: &[Row], kind: &str, resource: &str) {
+fn check(described: &[ConfigEntry], rows: &[Row], kind: &str, resource: &str) {
     let rows: Vec<&Row> = rows.iter().filter(|row| row.kind == kind && row.resource == resource).collect();
     assert!(!rows.is_empty());
     for (entry, row) in described.iter().zip(&rows) {
@@ -270,5 +270,5 @@ fn unsupported_dynamic_configs_are_reported() {
     let broker = Props::from([("listener.security.protocol.map".to_string(), map)]);
     let layers = Layers::resolve(&file, &Props::new(), &broker);
     assert_eq!(layers.ignored, None);
-    assert_eq!(layers.refused()[0].key, "listeners");
+    assert_eq!(layers.unsupported()[0].key, "listeners");
 }

@@ -115,7 +115,7 @@ log.retention.check.interval.ms=300000
 fn kafkas_stock_server_properties_is_fully_supported() {
     let props = properties::into_props(properties::parse(STOCK.as_bytes()).unwrap());
     let (config, notices) = StaticConfig::load(props).unwrap();
-    assert!(notices.refused.is_empty() && notices.unknown.is_empty(), "{notices:?}");
+    assert!(notices.unsupported.is_empty() && notices.unknown.is_empty(), "{notices:?}");
     assert_eq!(notices.tuning, ["num.recovery.threads.per.data.dir"]);
     assert_eq!(endpoints(&config.node.advertised_broker), "PLAINTEXT/PLAINTEXT/localhost/9092");
     assert_eq!(endpoints(&config.node.advertised_controller), "CONTROLLER/PLAINTEXT/localhost/9093");
@@ -142,8 +142,9 @@ fn unsupported_plugins_are_rejected_by_key() {
         ),
     ] {
         let (_, notices) = StaticConfig::load(with(changes)).unwrap();
-        let refused: Vec<&str> = notices.refused.iter().map(|refused| refused.key.as_str()).collect();
-        assert_eq!(refused, [key]);
+        let unsupported: Vec<&str> =
+            notices.unsupported.iter().map(|unsupported| unsupported.key.as_str()).collect();
+        assert_eq!(unsupported, [key]);
     }
 }
 
@@ -158,7 +159,7 @@ fn group_plugins_are_accepted_only_under_kafkas_own_class_names() {
             .to_owned(),
         "group.share.persister.class.name=".to_owned(),
     ] {
-        assert!(StaticConfig::load(with(&change)).unwrap().1.refused.is_empty(), "{change}");
+        assert!(StaticConfig::load(with(&change)).unwrap().1.unsupported.is_empty(), "{change}");
     }
     for class in ["com.example.Assignor".to_owned(), format!("{package}.assignor.RangeAssignor")] {
         for key in ["group.share.assignors", "group.streams.assignors"] {
@@ -181,7 +182,7 @@ fn unknown_keys_and_keys_without_effect_are_reported_and_kept() {
     let (config, notices) = StaticConfig::load(with(&changes)).unwrap();
     assert_eq!(notices.unknown, ["listener.name.a.nonsense", "no.such.key", "zookeeper.connect"]);
     assert_eq!(notices.tuning, ["num.io.threads", "rsm.config.dir"]);
-    assert!(notices.refused.is_empty());
+    assert!(notices.unsupported.is_empty());
     assert_eq!(config.originals()["no.such.key"], "1");
     assert_eq!(config.fixed.broker_rack.as_deref(), Some("${file:/x:y}"));
 }

@@ -20,7 +20,8 @@ use protocol::{ApiKey, BrokerId, DecodeError, EncodeError, LeaderEpoch, Offset, 
 
 use super::{PARTITION, TOPIC};
 use crate::message::{
-    Code, Fetched, FetchedSnapshot, Records, Request, Response, SnapshotBytes, Standing, VoterChange, code,
+    Code, Fetched, FetchedSnapshot, LeaderStatus, Records, Request, Response, SnapshotBytes, VoterChange,
+    code,
 };
 use crate::types::{Endpoint, Endpoints, LogPosition, ReplicaKey};
 
@@ -47,7 +48,7 @@ fn cow(text: &Option<String>) -> Option<Cow<'_, str>> {
 }
 
 /// Appends a request body. Fails if the version cannot represent the request, such as a pre-vote before Vote
-/// v2. The caller then reports `Response::Refused` with UNSUPPORTED_VERSION, as a peer would.
+/// v2. The caller then reports `Response::TopLevelError` with UNSUPPORTED_VERSION, as a peer would.
 pub fn encode_request(out: &mut Vec<u8>, version: i16, request: &Request) -> Result<(), EncodeError> {
     match request {
         Request::Vote(x) => {
@@ -319,9 +320,9 @@ pub fn decode_response(
 
 fn or_top_level_error<P>(error: Code, partition: Option<&P>, read: impl FnOnce(&P) -> Response) -> Response {
     match partition {
-        _ if error != code::NONE => Response::Refused(error),
+        _ if error != code::NONE => Response::TopLevelError(error),
         Some(partition) => read(partition),
-        None => Response::Refused(code::UNKNOWN_SERVER_ERROR),
+        None => Response::TopLevelError(code::UNKNOWN_SERVER_ERROR),
     }
 }
 
@@ -346,14 +347,14 @@ fn leader_status<'a>(
     epoch: i32,
     mut nodes: impl Iterator<Item = (i32, &'a Cow<'a, str>, Option<u16>)>,
     listener: &str,
-) -> Standing {
+) -> LeaderStatus {
     let endpoints = match nodes.find(|(id, ..)| *id == leader) {
         Some((_, host, Some(port))) if leader >= 0 => {
             Endpoints::new(vec![Endpoint { name: listener.to_owned(), host: host.to_string(), port }])
         }
         _ => Endpoints::EMPTY,
     };
-    Standing { error, leader: BrokerId(leader), epoch: LeaderEpoch(epoch), endpoints }
+    LeaderStatus { error, leader: BrokerId(leader), epoch: LeaderEpoch(epoch), endpoints }
 }
 
 fn fetched<'a>(

@@ -18,9 +18,9 @@ use protocol::{ApiKey, BrokerId, DecodeError, EncodeError, ErrorCode, LeaderEpoc
 
 use super::{PARTITION, TOPIC};
 use crate::message::{
-    AddVoter, BeginQuorumEpoch, Code, EndQuorumEpoch, Fetch, FetchSnapshot, Fetched, FetchedSnapshot, Quorum,
-    Records, RemoveVoter, ReplicaStatus, Request, Response, SnapshotBytes, Standing, UpdateVoter, Vote,
-    VoterChange, code,
+    AddVoter, BeginQuorumEpoch, Code, EndQuorumEpoch, Fetch, FetchSnapshot, Fetched, FetchedSnapshot,
+    LeaderStatus, Quorum, Records, RemoveVoter, ReplicaStatus, Request, Response, SnapshotBytes, UpdateVoter,
+    Vote, VoterChange, code,
 };
 use crate::types::{Endpoint, Endpoints, LogPosition, ReplicaKey};
 
@@ -31,7 +31,7 @@ pub enum Inbound {
     Request(Request),
     /// The request is not for the metadata partition. Holds the encoded error response, or the encoding
     /// failure.
-    Answer(Result<Vec<u8>, EncodeError>),
+    ErrorResponse(Result<Vec<u8>, EncodeError>),
 }
 
 fn text(field: Option<Cow<'_, str>>) -> Option<String> {
@@ -112,13 +112,13 @@ pub fn decode_request(key: ApiKey, version: i16, body: &[u8]) -> Option<Result<I
 
 /// Builds the top-level error with which most APIs reject a request for another partition.
 fn reject(key: ApiKey, version: i16) -> Inbound {
-    let response = Response::Refused(code::INVALID_REQUEST);
+    let response = Response::TopLevelError(code::INVALID_REQUEST);
     respond(|out| encode_response(out, key, version, &response, ""))
 }
 
 fn respond(write: impl FnOnce(&mut Vec<u8>) -> Result<(), EncodeError>) -> Inbound {
     let mut out = Vec::new();
-    Inbound::Answer(write(&mut out).map(|()| out))
+    Inbound::ErrorResponse(write(&mut out).map(|()| out))
 }
 
 fn vote_request(r: &mut Reader<'_>, version: i16) -> Result<Inbound, DecodeError> {
@@ -266,7 +266,7 @@ pub fn encode_response(
     listener: &str,
 ) -> Result<(), EncodeError> {
     match response {
-        Response::Refused(error) => encode_top_level_error(out, key, version, *error),
+        Response::TopLevelError(error) => encode_top_level_error(out, key, version, *error),
         Response::Vote { at, granted } => {
             let partition = vote::ResponsePartitionData {
                 partition_index: PARTITION,
@@ -356,7 +356,7 @@ pub fn encode_response(
 
 /// The leader's endpoint on that listener, if the version can carry it.
 fn leader_endpoint<'a>(
-    at: &'a Standing,
+    at: &'a LeaderStatus,
     listener: &str,
     carried: bool,
 ) -> impl Iterator<Item = &'a Endpoint> {

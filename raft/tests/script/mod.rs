@@ -8,8 +8,8 @@ use protocol::records::{BatchBuilder, Batches};
 use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset, Rng, Timestamp, Uuid};
 use raft::control::{self, Control};
 use raft::message::{
-    AddVoter, BeginQuorumEpoch, EndQuorumEpoch, Fetch, Fetched, Records, RemoveVoter, Request, Response,
-    Standing, UpdateVoter, Vote, code,
+    AddVoter, BeginQuorumEpoch, EndQuorumEpoch, Fetch, Fetched, LeaderStatus, Records, RemoveVoter, Request,
+    Response, UpdateVoter, Vote, code,
 };
 use raft::{
     CallToken, Endpoint, Endpoints, LogPosition, Raft, RaftConfig, RaftEffect, RaftEffects, RaftEvent,
@@ -305,7 +305,7 @@ fn request(command: &str, words: &Words<'_>) -> Option<Request> {
 
 fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
     let default_leader = if command == "fetched" { peer.0 } else { -1 };
-    let status = Standing {
+    let status = LeaderStatus {
         error: words.int("error", 0) as i16,
         leader: BrokerId(words.int("leader", default_leader)),
         epoch: words.epoch(),
@@ -315,7 +315,7 @@ fn response(command: &str, words: &Words<'_>, peer: BrokerId) -> Response {
     };
     match command {
         "voted" => Response::Vote { at: status, granted: words.has("granted") },
-        "unsupported" => Response::Refused(code::UNSUPPORTED_VERSION),
+        "unsupported" => Response::TopLevelError(code::UNSUPPORTED_VERSION),
         "versions" => Response::ApiVersions {
             error: code::NONE,
             kraft_versions: Some((words.int("min", 0) as i16, words.int("max", 0) as i16)),
@@ -404,12 +404,12 @@ fn format_request(request: &Request) -> String {
 }
 
 fn format_response(response: &Response) -> String {
-    let status = |at: &Standing| {
+    let status = |at: &LeaderStatus| {
         let error = if at.error == 0 { String::new() } else { format!("error {} ", at.error) };
         format!("{error}epoch {} leader {}", at.epoch, at.leader)
     };
     match response {
-        Response::Refused(error) => format!("refused {error}"),
+        Response::TopLevelError(error) => format!("refused {error}"),
         Response::Vote { at, granted } => {
             format!("{} {}", if *granted { "granted" } else { "rejected" }, status(at))
         }

@@ -403,7 +403,7 @@ impl World {
                             self.transmit(node, target, Arrival::Request { from, call, version, request });
                         }
                         None => {
-                            let response = Response::Refused(code::UNSUPPORTED_VERSION);
+                            let response = Response::TopLevelError(code::UNSUPPORTED_VERSION);
                             self.send(node, MS, Arrival::Response { call, response });
                         }
                     }

@@ -77,8 +77,8 @@ pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<ErrorDetails>>) {
             )
         }
         Reject::Corrupt(_) => (ErrorCode::CorruptMessage, None),
-        Reject::TooLarge(_) | Reject::UnpackedTooLarge => (ErrorCode::MessageTooLarge, None),
-        Reject::ZstdTooEarly => (ErrorCode::UnsupportedCompressionType, None),
+        Reject::TooLarge(_) | Reject::DecompressedTooLarge => (ErrorCode::MessageTooLarge, None),
+        Reject::ZstdUnsupported => (ErrorCode::UnsupportedCompressionType, None),
         Reject::Invalid(_) => (ErrorCode::InvalidRecord, None),
         Reject::Records(rejects) => {
             let (code, why) = of_records(rejects);
@@ -92,7 +92,9 @@ pub fn of_reject(reject: &Reject) -> (ErrorCode, Option<Box<ErrorDetails>>) {
 #[must_use]
 pub fn names_log_start(reject: &Reject, version: i16) -> bool {
     match reject {
-        Reject::Corrupt(_) | Reject::TooLarge(_) | Reject::UnpackedTooLarge | Reject::ZstdTooEarly => false,
+        Reject::Corrupt(_) | Reject::TooLarge(_) | Reject::DecompressedTooLarge | Reject::ZstdUnsupported => {
+            false
+        }
         Reject::Invalid(invalid) => {
             !matches!(invalid, Invalid::NoBatch | Invalid::OldFormat | Invalid::SeveralBatches)
         }

@@ -308,7 +308,7 @@ impl Metrics {
     /// Returns an API's metrics, and allocates them on first use.
     #[inline]
     pub fn api(&mut self, key: ApiKey) -> &mut ApiCounts {
-        let place = key.place();
+        let place = key.index();
         if !matches!(self.apis.get(place), Some(Some(_))) {
             self.begin(place);
         }

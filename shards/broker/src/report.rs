@@ -222,7 +222,7 @@ pub struct QuorumReport {
     /// The count of new leaders observed in this run.
     pub leaders_seen: u64,
     /// Requests that the controller has rejected because of its backlog of uncommitted records.
-    pub backlog_refusals: u64,
+    pub backlog_rejections: u64,
     /// Whether this node is the active controller.
     pub is_active: bool,
 }

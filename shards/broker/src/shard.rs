@@ -215,13 +215,13 @@ impl Shard {
             JobResult::DirsRenamed(left) => {
                 self.partitions.on_dirs_renamed(now, &mut self.node, left, effects)
             }
-            JobResult::SetAside(_) => self.partitions.set_aside(&mut self.node),
+            JobResult::SetAside(_) => self.partitions.on_stray_renamed(&mut self.node),
             JobResult::FreeSpace(dir, room) => self.partitions.on_free_space(&mut self.node, dir, room),
             JobResult::Probed(dir, result) => {
                 self.partitions.on_probed(now, &mut self.node, dir, result, effects)
             }
             JobResult::CheckpointsWritten(dir, result, table) => {
-                self.dirs.written(&mut self.node, dir, result, table, effects);
+                self.dirs.on_written(&mut self.node, dir, result, table, effects);
             }
             JobResult::CoordinatorLoaded(loaded) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
@@ -247,7 +247,7 @@ impl Shard {
 
     fn on_read(&mut self, now: Now, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
         match token.issuer() {
-            Issuer::Partition => self.partitions.read(&mut self.node, token, result, effects),
+            Issuer::Partition => self.partitions.on_read(&mut self.node, token, result, effects),
             Issuer::Request => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_read(&mut turn, token, result);

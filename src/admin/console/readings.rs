@@ -200,7 +200,7 @@ impl Replica {
 /// One query at a time, so that a reading takes only a slice of any shard's turn.
 pub fn query(observer: &Observer, core: usize, request: ReportRequest) -> Result<Observation, Failure> {
     let (sender, result) = mpsc::sync_channel(1);
-    observer.ask(core, request, move |seen| drop(sender.try_send(seen)));
+    observer.request_report(core, request, move |seen| drop(sender.try_send(seen)));
     result.recv_timeout(QUERY_TIMEOUT).map_err(|_| silent(core))
 }
 

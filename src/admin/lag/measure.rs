@@ -108,7 +108,7 @@ impl Measurer {
 
     fn query(&self, shard: usize, request: ReportRequest) -> Option<Report> {
         let (sender, receiver) = mpsc::channel();
-        self.observer.ask(shard, request, move |seen| drop(sender.send(seen.report)));
+        self.observer.request_report(shard, request, move |seen| drop(sender.send(seen.report)));
         receiver.recv_timeout(SHARD_TIMEOUT).ok()
     }
 }

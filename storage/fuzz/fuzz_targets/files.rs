@@ -6,7 +6,7 @@ use protocol::records::{MixedBatch, MixedBatches};
 use protocol::{LeaderEpoch, Offset, Timestamp};
 use storage::batch::{BatchInfo, Header};
 use storage::epochs::Epochs;
-use storage::index::{Found, Index, OffsetEntry};
+use storage::index::{Index, IndexLookup, OffsetEntry};
 use storage::meta_properties::MetaProperties;
 use storage::names::{self, DirName};
 use storage::producers::Producers;
@@ -55,7 +55,7 @@ fuzz_target!(|bytes: &[u8]| {
         7 => {
             // The search terminates even if the file has the wrong length or unsorted keys.
             let index = Index::<OffsetEntry>::new(b as u32 * 8);
-            let Found::Search(mut search) = index.lookup(Offset(a * 3)) else { return };
+            let IndexLookup::Search(mut search) = index.lookup(Offset(a * 3)) else { return };
             for _ in 0..16 {
                 let (at, len) = search.wanted();
                 let from = bytes.len().min(at as usize);

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::{LeaderEpoch, Offset, Timestamp};
-use storage::batch::{HEADER_BYTES, Header, Place};
+use storage::batch::{BatchBounds, HEADER_BYTES, Header};
 use storage::checker::Checker;
 use storage::index::{Entry, OffsetEntry, TimeEntry};
 use storage::search::find_record;
@@ -146,7 +146,7 @@ impl<'a> SegmentLog<'a> {
         let len = bytes_max.min(READ_BYTES_MAX).min(self.segment.size_bytes - start.position).max(first.size);
         let mut bytes = self.bytes(start.position, first.size, len).await?;
         let (mut len, mut floor, mut ends_with_gap) = (0, start.floor, false);
-        while let Ok(place) = Place::parse(&bytes[len..])
+        while let Ok(place) = BatchBounds::parse(&bytes[len..])
             && place.size as usize <= bytes.len() - len
             && place.last < end
         {

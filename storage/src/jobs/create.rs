@@ -81,6 +81,6 @@ fn remove_partial_dir(disk: &dyn Disk, dir: &Path) {
 
 /// Whether the error means that the directory already exists.
 #[must_use]
-pub fn is_there(error: &io::Error) -> bool {
+pub fn is_already_exists(error: &io::Error) -> bool {
     error.kind() == ErrorKind::AlreadyExists
 }

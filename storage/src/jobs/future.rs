@@ -18,7 +18,7 @@ use protocol::{Offset, Uuid};
 use super::dir::write_partition_metadata;
 use super::perform::{ignore_missing, missing_as_none, rename_with_reserve};
 use super::unsynced::never_retried;
-use crate::batch::{EXTENT_BYTES, Place};
+use crate::batch::{BatchBounds, EXTENT_BYTES};
 use crate::file::{Disk, File, FileRef, OpenMode, read_full};
 use crate::log::moving::Part;
 use crate::names;
@@ -359,7 +359,7 @@ impl Copied {
                 // The header crosses the end of the buffer.
                 None => drop(read_full(source, &mut begin, at)?),
             }
-            let extent = Place::parse(&begin).ok();
+            let extent = BatchBounds::parse(&begin).ok();
             self.next = extent.map(|extent| (at + u64::from(extent.size), extent.last.plus(1)));
         }
         Ok(())

@@ -37,7 +37,7 @@ pub fn replace(disk: &dyn Disk, work: &Replace) -> io::Result<()> {
     disk.sync_dir(dir)?;
     // Once the copy's `.log` has its final name, the old segments are gone and that name refers to the copy.
     let swap = with_suffix(&names::segment_path(dir, base, names::LOG), names::SWAP);
-    if is_there(disk, &swap)? {
+    if exists(disk, &swap)? {
         for &old in bases {
             for suffix in COPIED {
                 rename(old, suffix, "", names::DELETED)?;
@@ -66,7 +66,7 @@ pub fn remove_copy(disk: &dyn Disk, dir: &Path, base: Offset) -> io::Result<()> 
     Ok(())
 }
 
-fn is_there(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
+fn exists(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
     match disk.open(path, OpenMode::Read) {
         Ok(_) => Ok(true),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

@@ -75,13 +75,13 @@ pub enum ReadError {
     /// Below the local log start or above the log end.
     OutOfRange,
     /// Inside a hole.
-    Damaged,
+    Corrupt,
 }
 
 enum Position {
     Known { at: u32, size: Option<u32> },
     NextSegment,
-    Damaged,
+    Corrupt,
     Unknown,
 }
 
@@ -108,7 +108,7 @@ impl Log {
             return Ok(Located::Empty);
         }
         if self.hole_at(offset).is_some() {
-            return Err(ReadError::Damaged);
+            return Err(ReadError::Corrupt);
         }
         let Some(mut at) = self.segment_index(offset) else { return Err(ReadError::OutOfRange) };
         loop {
@@ -126,8 +126,8 @@ impl Log {
                 }
                 Position::NextSegment if at + 1 < self.segments.len() => at += 1,
                 Position::NextSegment => return Ok(Located::Empty),
-                Position::Damaged => return Err(ReadError::Damaged),
-                Position::Unknown if self.widen_hole(at, offset) => return Err(ReadError::Damaged),
+                Position::Corrupt => return Err(ReadError::Corrupt),
+                Position::Unknown if self.widen_hole(at, offset) => return Err(ReadError::Corrupt),
                 Position::Unknown => {
                     return Ok(self.look_up(at, offset));
                 }
@@ -158,7 +158,7 @@ impl Log {
             match self.position_of(at, limit) {
                 Position::Known { at: end, .. } => upto = upto.min(end),
                 Position::NextSegment => {}
-                Position::Damaged => {}
+                Position::Corrupt => {}
                 Position::Unknown => {
                     return self.look_up(at, limit);
                 }
@@ -216,7 +216,7 @@ impl Log {
             Outcome::Past { segment, target, upto } => {
                 BatchLocation { segment, from: target, last: Offset(i64::MAX), position: PAST, size: upto }
             }
-            Outcome::Damaged { segment, from, target, .. } => {
+            Outcome::Corrupt { segment, from, target, .. } => {
                 BatchLocation { segment, from, last: target, position: DAMAGED, size: 0 }
             }
         };
@@ -257,7 +257,7 @@ impl Log {
         }
     }
 
-    /// Plans a scan of the corruption that `Outcome::Damaged` or a CRC mismatch has reported. Run it with
+    /// Plans a scan of the corruption that `Outcome::Corrupt` or a CRC mismatch has reported. Run it with
     /// `jobs::perform::scan_corruption`, pass the result to [`Log::mark_hole`], and retry the read.
     #[must_use]
     pub fn scan_corruption(&self, segment: SegmentId, position: u32, from: Offset) -> Option<CorruptionScan> {
@@ -468,7 +468,7 @@ impl Log {
                     // The segment has grown since.
                     PAST if location.size != segment.written.size => continue,
                     PAST => Position::NextSegment,
-                    DAMAGED => Position::Damaged,
+                    DAMAGED => Position::Corrupt,
                     at => Position::Known { at, size: Some(location.size) },
                 };
             }

@@ -116,7 +116,7 @@ impl Log {
 
     /// Marks all files as deleted, since the directory is renamed and another log may reuse its name. Planned
     /// reads continue in open files.
-    pub fn give_up(&self) {
+    pub fn mark_deleted(&self) {
         self.segments.iter().for_each(Segment::set_gone);
     }
 

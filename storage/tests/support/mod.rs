@@ -126,7 +126,7 @@ pub fn read_range(
                 assert!(lookups < 5, "look-ups terminate");
                 let outcome = perform::run_lookup(disk, &mut lookup).unwrap();
                 log.learn(&outcome);
-                if let Outcome::Damaged { segment, position, from, .. } = outcome
+                if let Outcome::Corrupt { segment, position, from, .. } = outcome
                     && let Some(scan) = log.scan_corruption(segment, position, from)
                     && let Some(hole) = perform::scan_corruption(disk, &scan).unwrap()
                 {

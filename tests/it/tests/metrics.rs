@@ -1,6 +1,6 @@
 //! Checks a node's HTTP metrics and probes against the traffic it served.
 
-use bodies::otlp::{gauge, measured, sum};
+use bodies::otlp::{gauge, metrics_data, sum};
 use client::{Connection, FetchOptions, ProduceOptions};
 use it::http::{call, get};
 use it::node::Node;
@@ -209,7 +209,7 @@ fn client_telemetry_appears_in_broker_metrics() {
         gauge("up", &[(&[], 0.0)]),
         gauge("kafka.log.log.size", &[(&[], 0.0)]),
     ];
-    let metrics = measured(&[("group_id", "g")], &metrics).into();
+    let metrics = metrics_data(&[("group_id", "g")], &metrics).into();
     let push = PushTelemetryRequest {
         client_instance_id: asks.client_instance_id,
         subscription_id,
@@ -235,7 +235,7 @@ fn client_telemetry_appears_in_broker_metrics() {
         let mut successor = connect(&node);
         call(&mut successor);
         let metrics =
-            measured(&[("group_id", "g")], &[gauge("org.apache.kafka.consumer.lag", &[(hostile, lag)])]);
+            metrics_data(&[("group_id", "g")], &[gauge("org.apache.kafka.consumer.lag", &[(hostile, lag)])]);
         let push = PushTelemetryRequest { metrics: metrics.into(), ..push.clone() };
         assert_eq!(successor.call_highest(&push).expect("a response").error_code, 0);
         assert_eq!(Scrape::of(admin).sum("org_apache_kafka_consumer_lag", &who), lag);

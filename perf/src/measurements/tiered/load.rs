@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use protocol::Timestamp;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use storage::batch::Place;
+use storage::batch::BatchBounds;
 
 use super::Run;
 use crate::clock::{self, SECOND};
@@ -154,7 +154,7 @@ impl Tiered {
                 }
                 let (next, mut records) =
                     (&mut next[entry.partition_index as usize], entry.records.as_deref().unwrap_or_default());
-                while let Ok(place) = Place::parse(records)
+                while let Ok(place) = BatchBounds::parse(records)
                     && let Some(rest) = records.get(place.size as usize..)
                 {
                     if place.base.0 != *next {

@@ -12,7 +12,9 @@ use protocol::client::fetch::FetchRequestView;
 use protocol::client::produce::ProduceRequestView;
 use protocol::header::RequestHeader;
 use protocol::records::BatchView;
-use protocol::writers::{FetchResponseWriter, FetchRow, ProduceResponseWriter, ProduceRow};
+use protocol::writers::{
+    FetchPartitionEntry, FetchResponseWriter, ProducePartitionEntry, ProduceResponseWriter,
+};
 use protocol::{ApiKey, Reader, Uuid};
 
 use super::partition::Partition;
@@ -294,7 +296,12 @@ pub fn put_produce_response(
     base_offset: i64,
 ) -> io::Result<()> {
     let from = requests::begin(out, ApiKey::Produce, PRODUCE_VERSION, id);
-    let entry = ProduceRow { index: partition, base_offset, log_start_offset: 0, ..ProduceRow::default() };
+    let entry = ProducePartitionEntry {
+        index: partition,
+        base_offset,
+        log_start_offset: 0,
+        ..ProducePartitionEntry::default()
+    };
     let written = ProduceResponseWriter::begin(out, PRODUCE_VERSION, 1).and_then(|mut writer| {
         writer.topic(out, "", topic_id, 1)?;
         writer.partition(out, &entry)?;
@@ -345,12 +352,12 @@ fn fetch(
     let mut writer = FetchResponseWriter::begin(out, version, 0, 0, 0, 1).map_err(io::Error::other)?;
     writer.topic(out, "", topic.topic_id, entries.len()).map_err(io::Error::other)?;
     for (partition_index, end, file, position, len) in entries {
-        let entry = FetchRow {
+        let entry = FetchPartitionEntry {
             partition_index,
             high_watermark: end,
             last_stable_offset: end,
             log_start_offset: 0,
-            ..FetchRow::default()
+            ..FetchPartitionEntry::default()
         };
         let at = writer.partition(out, &entry, Some(len)).map_err(io::Error::other)?;
         if len > 0 {

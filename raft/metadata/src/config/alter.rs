@@ -11,7 +11,7 @@ use super::dynamic::{
 };
 use super::error::{Code, ConfigError};
 use super::java::{buckets_grown_to, list_text, sort_as_hash_map, split_list};
-use super::key::{Key, Kind, Preset, Rule, Table};
+use super::key::{DefaultValue, Key, Kind, Rule, Table};
 use super::keys;
 use super::relations::NodeConfig;
 use super::static_config::StaticConfig;
@@ -268,7 +268,7 @@ fn reject_unsupported(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Resu
         let Some(key) = dynamic_key(name) else { continue };
         let value = Value::parse(key, text)?;
         let text = if key.is_secret() { text.clone() } else { value.to_text() };
-        if let Some(why) = keys::refusal(key, &text) {
+        if let Some(why) = keys::unsupported_reason(key, &text) {
             return Err(ConfigError::invalid_value(name, &value.to_text(), why));
         }
     }
@@ -364,8 +364,8 @@ fn new_value(
 /// Returns the list's current elements, or the key's default if it is not set.
 fn elements<'a>(key: &Key, current: Option<&'a str>) -> Vec<&'a str> {
     let preset = match key.preset {
-        Preset::Text(text) => text,
-        Preset::Null | Preset::Required => "",
+        DefaultValue::Text(text) => text,
+        DefaultValue::Null | DefaultValue::Required => "",
     };
     let text = current.unwrap_or(preset);
     text.split(',').filter(|element| !element.is_empty()).collect()

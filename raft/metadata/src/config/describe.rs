@@ -6,7 +6,7 @@
 use super::Props;
 use super::dynamic::Layers;
 use super::java::{buckets_copied_from, buckets_grown_to, sort_as_hash_map};
-use super::key::{Key, Kind, Preset, Table};
+use super::key::{DefaultValue, Key, Kind, Table};
 use super::keys;
 use super::relations;
 use super::settings::Settings;
@@ -21,7 +21,7 @@ pub enum Source {
     Broker = 2,
     ClusterDefault = 3,
     File = 4,
-    Preset = 5,
+    Default = 5,
     BrokerLogger = 6,
     ClientMetrics = 7,
     Group = 8,
@@ -29,7 +29,7 @@ pub enum Source {
 
 /// One entry of a DescribeConfigs response.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Described {
+pub struct ConfigEntry {
     pub name: String,
     /// Absent for a secret, and for a key without a value.
     pub value: Option<String>,
@@ -49,7 +49,7 @@ pub struct Synonym {
     pub source: Source,
 }
 
-impl Described {
+impl ConfigEntry {
     /// The type's number on the wire.
     pub fn config_type(&self) -> i8 {
         self.kind.map_or(0, |kind| kind as i8)
@@ -57,7 +57,7 @@ impl Described {
 }
 
 /// Describes a broker's static and dynamic configs.
-pub fn describe_broker(file: &StaticConfig, layers: &Layers) -> Vec<Described> {
+pub fn describe_broker(file: &StaticConfig, layers: &Layers) -> Vec<ConfigEntry> {
     let extra: Vec<(&str, &str)> = extra(&keys::BROKER, &layers.originals);
     let mut described = Vec::new();
     for (name, value) in extra {
@@ -70,7 +70,7 @@ pub fn describe_broker(file: &StaticConfig, layers: &Layers) -> Vec<Described> {
 }
 
 /// Describes the cluster default, which has only dynamic configs.
-pub fn describe_cluster_default(file: &StaticConfig, layers: &Layers) -> Vec<Described> {
+pub fn describe_cluster_default(file: &StaticConfig, layers: &Layers) -> Vec<ConfigEntry> {
     let mut set: Vec<(&String, &String)> = layers.cluster.iter().collect();
     sort_as_hash_map(&mut set, buckets_grown_to(layers.cluster.len()), |(name, _)| name);
     let entries = set.into_iter().map(|(name, value)| {
@@ -83,7 +83,7 @@ pub fn describe_cluster_default(file: &StaticConfig, layers: &Layers) -> Vec<Des
 }
 
 /// Describes a topic. Its configs override the broker's.
-pub fn describe_topic(file: &StaticConfig, layers: &Layers, topic: &Props) -> Vec<Described> {
+pub fn describe_topic(file: &StaticConfig, layers: &Layers, topic: &Props) -> Vec<ConfigEntry> {
     let settings = topic_settings(layers, topic);
     describe_resource(&keys::TOPIC, &settings, topic, |name, own, value| {
         topic_synonyms(file, layers, name, own.is_some(), value)
@@ -92,7 +92,11 @@ pub fn describe_topic(file: &StaticConfig, layers: &Layers, topic: &Props) -> Ve
 
 /// Describes only the topic's overrides, at a cost proportional to their number. Returns `None` if an
 /// override is invalid, unknown or internal. The caller must then use [`describe_topic`].
-pub fn describe_topic_changes(file: &StaticConfig, layers: &Layers, topic: &Props) -> Option<Vec<Described>> {
+pub fn describe_topic_changes(
+    file: &StaticConfig,
+    layers: &Layers,
+    topic: &Props,
+) -> Option<Vec<ConfigEntry>> {
     let changes = topic.iter().map(|(name, text)| {
         let key = keys::TOPIC.get(name).filter(|key| !key.internal)?;
         let value = Some(Value::parse(key, text).ok()?.to_text());
@@ -115,14 +119,14 @@ fn topic_synonyms(
 }
 
 /// Describes a group. Its configs override the broker's.
-pub fn describe_group(file: &StaticConfig, layers: &Layers, group: &Props) -> Vec<Described> {
+pub fn describe_group(file: &StaticConfig, layers: &Layers, group: &Props) -> Vec<ConfigEntry> {
     let settings = group_settings(layers, group);
     describe_resource(&keys::GROUP, &settings, group, |name, own, value| {
         let mut synonyms = own.map_or_else(Vec::new, |_| vec![synonym(name, value.clone(), Source::Group)]);
         match (keys::group_synonym(name), keys::GROUP.get(name).map(|key| key.preset)) {
             (Some(broker_key), _) => synonyms.extend(broker_synonyms(file, layers, broker_key, false)),
-            (None, Some(Preset::Text(preset))) => {
-                synonyms.push(synonym(name, Some(preset.to_string()), Source::Preset));
+            (None, Some(DefaultValue::Text(preset))) => {
+                synonyms.push(synonym(name, Some(preset.to_string()), Source::Default));
             }
             _ => {}
         }
@@ -130,7 +134,7 @@ pub fn describe_group(file: &StaticConfig, layers: &Layers, group: &Props) -> Ve
     })
 }
 
-pub fn describe_client_metrics(subscription: &Props) -> Vec<Described> {
+pub fn describe_client_metrics(subscription: &Props) -> Vec<ConfigEntry> {
     let settings = over(Settings::presets(&keys::CLIENT_METRICS), &keys::CLIENT_METRICS, subscription);
     describe_resource(&keys::CLIENT_METRICS, &settings, subscription, |name, own, value| {
         own.map_or_else(Vec::new, |_| vec![synonym(name, value.clone(), Source::ClientMetrics)])
@@ -138,8 +142,8 @@ pub fn describe_client_metrics(subscription: &Props) -> Vec<Described> {
 }
 
 /// The loggers of a broker, each with its level.
-pub fn describe_loggers<'a>(loggers: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<Described> {
-    let entries = loggers.map(|(name, level)| Described {
+pub fn describe_loggers<'a>(loggers: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<ConfigEntry> {
+    let entries = loggers.map(|(name, level)| ConfigEntry {
         name: name.to_string(),
         value: Some(level.to_string()),
         read_only: false,
@@ -203,7 +207,7 @@ fn describe_resource(
     settings: &Settings,
     own: &Props,
     synonyms: impl Fn(&str, Option<&String>, &Option<String>) -> Vec<Synonym>,
-) -> Vec<Described> {
+) -> Vec<ConfigEntry> {
     let set = extra(table, own).into_iter().map(|(name, value)| (name, Some(value.to_string())));
     let known = public(settings).into_iter().map(|(key, value)| (key.name, value.map(Value::to_text)));
     let entries = set.chain(known).map(|(name, value)| {
@@ -216,8 +220,8 @@ fn describe_resource(
 }
 
 /// Builds an entry for a resource other than a broker.
-fn entry(name: &str, kind: Option<Kind>, value: Option<String>, synonyms: Vec<Synonym>) -> Described {
-    Described {
+fn entry(name: &str, kind: Option<Kind>, value: Option<String>, synonyms: Vec<Synonym>) -> ConfigEntry {
+    ConfigEntry {
         name: name.to_string(),
         value,
         read_only: false,
@@ -251,11 +255,11 @@ fn public(settings: &Settings) -> Vec<(&'static Key, Option<&Value>)> {
     public
 }
 
-fn broker_entry(file: &StaticConfig, layers: &Layers, name: &str, value: Option<String>) -> Described {
+fn broker_entry(file: &StaticConfig, layers: &Layers, name: &str, value: Option<String>) -> ConfigEntry {
     let kind = keys::broker_key(name).map(|key| key.kind);
     let is_sensitive = is_sensitive(kind);
     let synonyms = broker_synonyms(file, layers, name, is_sensitive);
-    Described {
+    ConfigEntry {
         name: name.to_string(),
         value: value.filter(|_| !is_sensitive),
         read_only: !keys::is_dynamic(name),
@@ -267,7 +271,7 @@ fn broker_entry(file: &StaticConfig, layers: &Layers, name: &str, value: Option<
 }
 
 fn source_of(synonyms: &[Synonym]) -> Source {
-    synonyms.first().map_or(Source::Preset, |synonym| synonym.source)
+    synonyms.first().map_or(Source::Default, |synonym| synonym.source)
 }
 
 fn synonym(name: &str, value: Option<String>, source: Source) -> Synonym {
@@ -291,8 +295,8 @@ fn broker_synonyms(file: &StaticConfig, layers: &Layers, name: &str, is_sensitiv
         }
     }
     for name in &names {
-        if let Some(Preset::Text(preset)) = keys::BROKER.get(name).map(|key| key.preset) {
-            synonyms.push(synonym(name, Some(preset.to_string()), Source::Preset));
+        if let Some(DefaultValue::Text(preset)) = keys::BROKER.get(name).map(|key| key.preset) {
+            synonyms.push(synonym(name, Some(preset.to_string()), Source::Default));
         }
     }
     let own = synonyms.iter().position(|synonym| synonym.name == name).unwrap_or(synonyms.len());

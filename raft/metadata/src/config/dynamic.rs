@@ -11,7 +11,7 @@ use super::key::{Key, Listener, Update};
 use super::keys;
 use super::relations::{self, NodeConfig};
 use super::settings::Settings;
-use super::static_config::{Refused, StaticConfig};
+use super::static_config::{StaticConfig, UnsupportedConfig};
 use super::value::Value;
 
 /// The keystore and truststore keys, which can be updated dynamically only with a listener prefix.
@@ -84,8 +84,8 @@ impl Layers {
 
     /// Returns the unsupported dynamic configs that an earlier Kafka broker stored. The caller must report
     /// them.
-    pub fn refused(&self) -> Vec<Refused> {
-        let mut refused = Vec::new();
+    pub fn unsupported(&self) -> Vec<UnsupportedConfig> {
+        let mut unsupported = Vec::new();
         for (name, text) in self.cluster.iter().chain(&self.broker) {
             let Some(key) = dynamic_key(name) else { continue };
             let text = match Value::parse(key, text) {
@@ -93,14 +93,17 @@ impl Layers {
                 Ok(value) => value.to_text(),
                 Err(_) => continue,
             };
-            if let Some(why) = keys::refusal(key, &text) {
-                refused.push(Refused { key: name.clone(), why });
+            if let Some(why) = keys::unsupported_reason(key, &text) {
+                unsupported.push(UnsupportedConfig { key: name.clone(), why });
             }
         }
         if self.listeners.len() < self.node.listeners.len() {
-            refused.push(Refused { key: "listeners".to_string(), why: super::relations::PROTOCOL_OF_FILE });
+            unsupported.push(UnsupportedConfig {
+                key: "listeners".to_string(),
+                why: super::relations::PROTOCOL_OF_FILE,
+            });
         }
-        refused
+        unsupported
     }
 }
 

@@ -44,7 +44,7 @@ impl Kind {
 
 /// The default of a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Preset {
+pub enum DefaultValue {
     /// There is no default: the key must be given.
     Required,
     /// The value is absent.
@@ -116,14 +116,14 @@ pub enum Class {
     Tuning,
     /// A value other than the default, or than one of `unless`, is rejected, because ignoring it would change
     /// data, durability, security or a response.
-    Refused { unless: &'static [&'static str], why: &'static str },
+    Unsupported { unless: &'static [&'static str], why: &'static str },
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Key {
     pub name: &'static str,
     pub kind: Kind,
-    pub preset: Preset,
+    pub preset: DefaultValue,
     pub rule: Rule,
     /// Only meaningful for broker keys; topic, group and client metrics keys may always change.
     pub update: Update,
@@ -134,7 +134,7 @@ pub struct Key {
 }
 
 impl Key {
-    const fn new(name: &'static str, kind: Kind, preset: Preset) -> Key {
+    const fn new(name: &'static str, kind: Kind, preset: DefaultValue) -> Key {
         Key {
             name,
             kind,
@@ -153,12 +153,12 @@ impl Key {
     }
 
     pub const fn required(mut self) -> Key {
-        self.preset = Preset::Required;
+        self.preset = DefaultValue::Required;
         self
     }
 
     pub const fn or_null(mut self) -> Key {
-        self.preset = Preset::Null;
+        self.preset = DefaultValue::Null;
         self
     }
 
@@ -207,13 +207,13 @@ impl Key {
         self
     }
 
-    pub const fn refused(mut self, why: &'static str) -> Key {
-        self.class = Class::Refused { unless: &[], why };
+    pub const fn unsupported(mut self, why: &'static str) -> Key {
+        self.class = Class::Unsupported { unless: &[], why };
         self
     }
 
-    pub const fn refused_unless(mut self, unless: &'static [&'static str], why: &'static str) -> Key {
-        self.class = Class::Refused { unless, why };
+    pub const fn unsupported_unless(mut self, unless: &'static [&'static str], why: &'static str) -> Key {
+        self.class = Class::Unsupported { unless, why };
         self
     }
 }
@@ -224,39 +224,39 @@ pub const LIST: Rule = Rule::List { one_of: &[], may_be_empty: true };
 pub const FILLED_LIST: Rule = Rule::List { one_of: &[], may_be_empty: false };
 
 pub const fn boolean(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Boolean, Preset::Text(preset))
+    Key::new(name, Kind::Boolean, DefaultValue::Text(preset))
 }
 
 pub const fn string(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::String, Preset::Text(preset))
+    Key::new(name, Kind::String, DefaultValue::Text(preset))
 }
 
 pub const fn short(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Short, Preset::Text(preset))
+    Key::new(name, Kind::Short, DefaultValue::Text(preset))
 }
 
 pub const fn int(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Int, Preset::Text(preset))
+    Key::new(name, Kind::Int, DefaultValue::Text(preset))
 }
 
 pub const fn long(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Long, Preset::Text(preset))
+    Key::new(name, Kind::Long, DefaultValue::Text(preset))
 }
 
 pub const fn double(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Double, Preset::Text(preset))
+    Key::new(name, Kind::Double, DefaultValue::Text(preset))
 }
 
 pub const fn list(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::List, Preset::Text(preset)).rule(LIST)
+    Key::new(name, Kind::List, DefaultValue::Text(preset)).rule(LIST)
 }
 
 pub const fn class(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Class, Preset::Text(preset))
+    Key::new(name, Kind::Class, DefaultValue::Text(preset))
 }
 
 pub const fn password(name: &'static str) -> Key {
-    Key::new(name, Kind::Password, Preset::Null)
+    Key::new(name, Kind::Password, DefaultValue::Null)
 }
 
 /// All keys of one definition set, in the order in which Kafka defines them, with an index sorted by name.
@@ -288,7 +288,7 @@ impl Table {
 
 /// Joins the parts of a table at compile time.
 pub(crate) const fn join<const N: usize>(parts: &[&[Key]]) -> [Key; N] {
-    let mut all = [Key::new("", Kind::String, Preset::Null); N];
+    let mut all = [Key::new("", Kind::String, DefaultValue::Null); N];
     let (mut at, mut part) = (0, 0);
     while part < parts.len() {
         let mut i = 0;

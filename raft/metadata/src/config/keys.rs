@@ -130,13 +130,13 @@ pub fn is_known(name: &str) -> bool {
 }
 
 /// Returns the reason if Corelog does not support this value, given in Kafka's text form.
-pub fn refusal(key: &Key, text: &str) -> Option<&'static str> {
+pub fn unsupported_reason(key: &Key, text: &str) -> Option<&'static str> {
     let (unless, why): (&[&str], _) = match key.class {
-        Class::Refused { unless, why } => (unless, why),
+        Class::Unsupported { unless, why } => (unless, why),
         _ => return None,
     };
     let is_preset = match key.preset {
-        crate::config::key::Preset::Text(preset) => preset == text,
+        crate::config::key::DefaultValue::Text(preset) => preset == text,
         _ => false,
     };
     (!is_preset && !unless.contains(&text)).then_some(why)
@@ -145,7 +145,7 @@ pub fn refusal(key: &Key, text: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::key::Preset;
+    use crate::config::key::DefaultValue;
     use crate::config::value::Value;
 
     const TABLES: [&Table; 8] =
@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn every_default_parses_to_itself_and_is_valid() {
         for key in TABLES.iter().flat_map(|table| table.keys()) {
-            let Preset::Text(text) = key.preset else { continue };
+            let DefaultValue::Text(text) = key.preset else { continue };
             let value = Value::parse(key, text).unwrap_or_else(|e| panic!("{}: {}", key.name, e.message));
             assert_eq!(value.to_text(), text, "{}", key.name);
         }
@@ -198,10 +198,10 @@ mod tests {
     #[test]
     fn a_plugin_key_accepts_only_built_in_classes() {
         let key = BROKER.get("create.topic.policy.class.name").unwrap();
-        assert!(refusal(key, policy::CLASS).is_none());
-        assert!(refusal(key, "com.example.Policy").is_some());
+        assert!(unsupported_reason(key, policy::CLASS).is_none());
+        assert!(unsupported_reason(key, "com.example.Policy").is_some());
         let key = BROKER.get("num.partitions").unwrap();
-        assert!(refusal(key, "77").is_none());
+        assert!(unsupported_reason(key, "77").is_none());
     }
 
     #[test]

@@ -9,7 +9,7 @@ use security::token::TokenKey;
 
 use super::Props;
 use super::error::ConfigError;
-use super::key::{Class, Preset};
+use super::key::{Class, DefaultValue};
 use super::keys;
 use super::policy::{self, TopicPolicies};
 use super::relations::{self, NodeConfig};
@@ -26,7 +26,7 @@ pub fn queued_request_bytes_default(shards: u16, memory_bytes: u64) -> u64 {
     (u64::from(shards) * (32 << 20)).min(memory_bytes / 8).max(256 << 20)
 }
 
-/// A validated `server.properties`. The node may start only if `Notices::refused` is empty.
+/// A validated `server.properties`. The node may start only if `Notices::unsupported` is empty.
 #[derive(Clone, PartialEq, Debug)]
 pub struct StaticConfig {
     originals: Props,
@@ -59,12 +59,12 @@ pub struct Notices {
     /// Authorizer keys that are set while `authorizer.class.name` is not.
     pub without_authorizer: Vec<String>,
     /// Keys with a value that cannot be accepted.
-    pub refused: Vec<Refused>,
+    pub unsupported: Vec<UnsupportedConfig>,
 }
 
 /// A key whose value Corelog cannot accept, and why.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refused {
+pub struct UnsupportedConfig {
     pub key: String,
     pub why: &'static str,
 }
@@ -151,12 +151,13 @@ fn notices(originals: &Props, settings: &Settings) -> Notices {
             Ok(value) => value.to_text(),
             Err(_) => text.clone(),
         };
-        let is_preset = matches!(key.preset, Preset::Text(preset) if preset == text);
+        let is_preset = matches!(key.preset, DefaultValue::Text(preset) if preset == text);
         match key.class {
             Class::Tuning if !is_preset => notices.tuning.push(name.clone()),
-            Class::Refused { .. } => {
-                let refused = keys::refusal(key, &text).map(|why| Refused { key: name.clone(), why });
-                notices.refused.extend(refused);
+            Class::Unsupported { .. } => {
+                let unsupported = keys::unsupported_reason(key, &text)
+                    .map(|why| UnsupportedConfig { key: name.clone(), why });
+                notices.unsupported.extend(unsupported);
             }
             Class::Honoured | Class::Tuning => {}
         }
@@ -166,7 +167,7 @@ fn notices(originals: &Props, settings: &Settings) -> Notices {
         && ![remote_log::TOPIC_BASED_CLASS, remote_log::NO_OP_CLASS].contains(&&*class)
     {
         let why = "Java plugins cannot be loaded; built in is what TopicBasedRemoteLogMetadataManager does";
-        notices.refused.push(Refused { key: remote_log::CLASS_KEY.to_owned(), why });
+        notices.unsupported.push(UnsupportedConfig { key: remote_log::CLASS_KEY.to_owned(), why });
     }
     notices
 }

@@ -28,12 +28,12 @@ pub struct StaticQuotas {
     /// Users without any quota.
     pub excluded: Vec<String>,
     /// The free space limit at which producers are blocked.
-    pub least_free: Option<LeastFree>,
+    pub least_free: Option<MinFreeSpace>,
 }
 
 /// The free space required on each log dir's volume.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub enum LeastFree {
+pub enum MinFreeSpace {
     /// Free space must exceed this many bytes.
     Bytes(u64),
     /// Free space must exceed this fraction of the volume.
@@ -58,8 +58,8 @@ impl StaticQuotas {
                      client.quota.callback.static.storage.per.volume.limit.min.available.ratio]",
                 ));
             }
-            (Some(bytes), None) => Some(LeastFree::Bytes(bytes.unsigned_abs())),
-            (None, part) => part.map(LeastFree::Part),
+            (Some(bytes), None) => Some(MinFreeSpace::Bytes(bytes.unsigned_abs())),
+            (None, part) => part.map(MinFreeSpace::Part),
         };
         let is_checked = settings.read::<i32>(&of("storage.check-interval")) > 0;
         let list: String = settings.read(&of("excluded.principal.name.list"));
@@ -117,8 +117,8 @@ mod tests {
         const BYTES: &str = "storage.per.volume.limit.min.available.bytes=5";
         const PART: &str = "storage.per.volume.limit.min.available.ratio=0.1";
         let least = |text: &str| read(text).map(|quotas| quotas.and_then(|quotas| quotas.least_free));
-        assert_eq!(least(BYTES), Ok(Some(LeastFree::Bytes(5))));
-        assert_eq!(least(PART), Ok(Some(LeastFree::Part(0.1))));
+        assert_eq!(least(BYTES), Ok(Some(MinFreeSpace::Bytes(5))));
+        assert_eq!(least(PART), Ok(Some(MinFreeSpace::Part(0.1))));
         assert_eq!(least(&format!("{PART} storage.check-interval=0")), Ok(None));
         assert!(least(&format!("{PART} {BYTES}")).is_err());
         assert!(least("storage.per.volume.limit.min.available.ratio=2").is_err());

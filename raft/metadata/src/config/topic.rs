@@ -260,7 +260,7 @@ pub fn created_configs(
                     return (key.name, Some(converted(name, text)), source);
                 }
             }
-            (key.name, preset.text(key.name), Source::Preset)
+            (key.name, preset.text(key.name), Source::Default)
         })
         .collect();
     configs.sort_by_key(|(name, _, _)| *name);

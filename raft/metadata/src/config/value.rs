@@ -7,7 +7,7 @@
 
 use super::error::ConfigError;
 use super::java;
-use super::key::{Key, Kind, Preset, Rule};
+use super::key::{DefaultValue, Key, Kind, Rule};
 
 /// A value of a key. Debug output hides a password.
 #[derive(Clone, PartialEq)]
@@ -59,10 +59,10 @@ impl Value {
             }
             // Java classes cannot be loaded. Kafka's default class is recognized, and others count as not
             // found.
-            Kind::Class if key.preset == Preset::Text("") || key.preset == Preset::Null => {
+            Kind::Class if key.preset == DefaultValue::Text("") || key.preset == DefaultValue::Null => {
                 Value::Class(trimmed.to_string())
             }
-            Kind::Class if matches!(key.preset, Preset::Text(known) if known == trimmed) => {
+            Kind::Class if matches!(key.preset, DefaultValue::Text(known) if known == trimmed) => {
                 Value::Class(trimmed.to_string())
             }
             Kind::Class if security::sasl::classes::is_built_in(key.name, trimmed) => {
@@ -77,7 +77,7 @@ impl Value {
 
     /// The default of a key, if it has one.
     pub fn preset(key: &Key) -> Option<Value> {
-        let Preset::Text(text) = key.preset else { return None };
+        let DefaultValue::Text(text) = key.preset else { return None };
         Some(Value::parse(key, text).expect("a test parses the default of every key"))
     }
 

@@ -14,7 +14,7 @@ use protocol::{ErrorCode, Mono, Uuid};
 
 use super::api::{Request, Response, own};
 use super::topics::too_large;
-use super::{Active, Effect, Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Settings, Token, Turn};
+use super::{Active, ApiError, Effect, Outcome, RECORDS_PER_REQUEST_MAX, Settings, Token, Turn};
 use crate::access::{Acl, AclFilter};
 use crate::image::Image;
 use crate::records::Record;
@@ -43,10 +43,10 @@ pub(super) struct AclDeletion {
 
 impl Turn<'_> {
     /// If one slice is not enough, sets `acl_deletion` and returns a placeholder outcome.
-    pub(super) fn delete_acls(&mut self, request: &DeleteAclsRequest<'_>) -> Result<Outcome, Refusal> {
+    pub(super) fn delete_acls(&mut self, request: &DeleteAclsRequest<'_>) -> Result<Outcome, ApiError> {
         self.check_authorizer()?;
         if self.active.acl_deletions.len() >= PENDING_COUNT_MAX {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::RequestTimedOut,
                 "Too many DeleteAcls requests are pending.",
             ));
@@ -84,8 +84,8 @@ impl Active {
     }
 
     pub(super) fn abort_acl_deletions(&self, effects: &mut Vec<Effect>) {
-        let error = Refusal::bare(ErrorCode::NotController);
-        let abort = |(token, deletion): &(Token, AclDeletion)| Effect::Answer {
+        let error = ApiError::bare(ErrorCode::NotController);
+        let abort = |(token, deletion): &(Token, AclDeletion)| Effect::Respond {
             token: *token,
             response: deletion.reject(&error),
         };
@@ -94,12 +94,12 @@ impl Active {
 }
 
 impl AclDeletion {
-    fn reject(&self, error: &Refusal) -> Response {
-        Request::DeleteAcls(&self.request).refuse(error)
+    fn reject(&self, error: &ApiError) -> Response {
+        Request::DeleteAcls(&self.request).error_response(error)
     }
 
     /// Matches one slice; `None` if more remain.
-    fn advance(&mut self, state: &Image) -> Option<Result<Outcome, Refusal>> {
+    fn advance(&mut self, state: &Image) -> Option<Result<Outcome, ApiError>> {
         let mut budget = SLICE_COUNT_MAX;
         while let Some(filter) = self.request.filters.get(self.results.len()).map(filter_of) {
             for (id, acl) in self.acls.range_from(&self.from) {

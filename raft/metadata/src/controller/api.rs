@@ -3,7 +3,7 @@
 //! Requests are borrowed protocol messages. Responses are owned, because they wait for a commit. The caller
 //! handles API versions, except where the version changes a request's meaning.
 
-use super::{Outcome, Refusal, Turn};
+use super::{ApiError, Outcome, Turn};
 use crate::access::are_known;
 use protocol::client as wire;
 use protocol::enums::{AclOperation, ResourceType};
@@ -166,12 +166,16 @@ impl Turn<'_> {
             && !caller.allows_cluster(operation)
         {
             let text = format!("The request needs the operation {} on the cluster.", operation.name());
-            return Outcome::read(request.refuse(&Refusal::new(ErrorCode::ClusterAuthorizationFailed, text)));
+            return Outcome::read(
+                request.error_response(&ApiError::new(ErrorCode::ClusterAuthorizationFailed, text)),
+            );
         }
         // The co-located broker sends its requests in-process. A remote client that used its id could block
         // its registration, fence it or shut it down.
         if request.sender_id() == Some(self.settings.node.0) && !caller.is_own {
-            return Outcome::read(request.refuse(&Refusal::bare(ErrorCode::ClusterAuthorizationFailed)));
+            return Outcome::read(
+                request.error_response(&ApiError::bare(ErrorCode::ClusterAuthorizationFailed)),
+            );
         }
         let done = match request {
             Request::BrokerRegistration(r) => self.register_broker(r),
@@ -199,7 +203,7 @@ impl Turn<'_> {
             Request::RenewDelegationToken(r) => Ok(self.renew_token(caller, r)),
             Request::ExpireDelegationToken(r) => Ok(self.expire_token(caller, r)),
         };
-        let mut outcome = done.unwrap_or_else(|error| Outcome::read(request.refuse(&error)));
+        let mut outcome = done.unwrap_or_else(|error| Outcome::read(request.error_response(&error)));
         outcome.response.set_throttle_time_ms(self.throttle_ms.max(caller.throttle_ms));
         outcome
     }
@@ -234,7 +238,7 @@ impl Request<'_> {
 
     /// Builds a response that fails the whole request, as Kafka's `getErrorResponse` does.
     #[must_use]
-    pub fn refuse(&self, error: &Refusal) -> Response {
+    pub fn error_response(&self, error: &ApiError) -> Response {
         let error_code = error.code.code();
         let error_message = message(error);
         match self {
@@ -467,7 +471,7 @@ impl Request<'_> {
 
 impl Response {
     /// Turns a pending response into an error response when its records cannot be confirmed as committed.
-    pub(super) fn fail(&mut self, error: &Refusal) {
+    pub(super) fn fail(&mut self, error: &ApiError) {
         let code = error.code.code();
         let text = message(error);
         match self {
@@ -579,28 +583,30 @@ impl Response {
 }
 
 /// As in Kafka, the error response names no real principal.
-fn failed_creation(error: &Refusal) -> wire::create_delegation_token::CreateDelegationTokenResponse<'static> {
+fn failed_creation(
+    error: &ApiError,
+) -> wire::create_delegation_token::CreateDelegationTokenResponse<'static> {
     super::tokens::rejected_creation(&Default::default(), 1, "User:ANONYMOUS", error.code)
 }
 
 /// Returns the value for a response's `error_message` field.
-pub(super) fn message(error: &Refusal) -> Option<Cow<'static, str>> {
+pub(super) fn message(error: &ApiError) -> Option<Cow<'static, str>> {
     error.message.clone()
 }
 
 /// The size budget for the error messages of one response. A request entry of a few bytes can produce a
 /// message with a long name in it. Once the budget is spent, entries get only an error code.
 #[derive(Default)]
-pub struct Texts {
+pub struct ErrorMessageBudget {
     size: usize,
 }
 
 /// The maximum total size of a response's error messages, in bytes.
 const TEXTS_SIZE_MAX: usize = 1 << 20;
 
-impl Texts {
+impl ErrorMessageBudget {
     /// Returns the next entry's error message, if it has one that fits the budget.
-    pub fn of(&mut self, error: Option<&Refusal>) -> Option<Cow<'static, str>> {
+    pub fn of(&mut self, error: Option<&ApiError>) -> Option<Cow<'static, str>> {
         let text = error?.message.as_ref()?;
         if text.len() > (TEXTS_SIZE_MAX - self.size).min(i16::MAX as usize) {
             return None;

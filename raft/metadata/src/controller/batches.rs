@@ -4,7 +4,7 @@
 //! Fencing a broker can change more partitions than one batch holds. A change that is too large is rejected
 //! here, before any state depends on it.
 
-use super::Refusal;
+use super::ApiError;
 use crate::features::MetadataVersion;
 use crate::records::Record;
 use bytes::Bytes;
@@ -13,9 +13,9 @@ use protocol::records::BATCH_OVERHEAD;
 use raft::control::record_size_max;
 
 /// Encodes `records` for the metadata.version `level` and groups them into batches.
-pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<Vec<Bytes>>, Refusal> {
+pub(super) fn encode(records: &[Record], level: MetadataVersion) -> Result<Vec<Vec<Bytes>>, ApiError> {
     // Kafka returns the same error code, and its leader also resigns.
-    let error = |text: &'static str| Refusal::new(ErrorCode::UnknownServerError, text);
+    let error = |text: &'static str| ApiError::new(ErrorCode::UnknownServerError, text);
     let mut batches = Vec::new();
     let (mut values, mut size): (Vec<Bytes>, usize) = (Vec::with_capacity(records.len()), BATCH_OVERHEAD);
     // The last index at which the batch may be split.

@@ -7,11 +7,11 @@
 //! partitions in the same batch.
 //!
 //! Sessions are the only state that is not in the log. After a controller failover every unfenced broker gets
-//! a full session, except the broker on the previous leader's node (`Event::LastHeard`).
+//! a full session, except the broker on the previous leader's node (`Event::PreviousLeaderContact`).
 
 use super::api::Response;
 use super::election::{Election, Rules, Target};
-use super::{Active, Outcome, Refusal, Turn};
+use super::{Active, ApiError, Outcome, Turn};
 use crate::cluster::{Broker, BrokerChange, Controller, Endpoint, SupportedFeature};
 use crate::features::METADATA_VERSION;
 use crate::records::Record;
@@ -90,8 +90,8 @@ impl Turn<'_> {
     }
 
     /// Rejects a request with a stale broker epoch.
-    pub(super) fn check_epoch(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<&Arc<Broker>, Refusal> {
-        let stale = |text| Refusal::new(ErrorCode::StaleBrokerEpoch, text);
+    pub(super) fn check_epoch(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<&Arc<Broker>, ApiError> {
+        let stale = |text| ApiError::new(ErrorCode::StaleBrokerEpoch, text);
         match self.active.broker(id) {
             None => Err(stale(format!("No broker registration found for broker id {id}"))),
             Some(broker) if broker.epoch != epoch => {
@@ -106,9 +106,9 @@ impl Turn<'_> {
     pub(super) fn register_broker(
         &mut self,
         request: &BrokerRegistrationRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if request.cluster_id != self.settings.cluster_id {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::InconsistentClusterId,
                 format!(
                     "Expected cluster ID {}, but got cluster ID {}",
@@ -124,13 +124,13 @@ impl Turn<'_> {
             && !same
             && !existing.in_controlled_shutdown
         {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::DuplicateBrokerRegistration,
                 "Another broker is registered with that broker id.",
             ));
         }
         if request.is_migrating_zk_broker {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::BrokerIdNotRegistered,
                 "Controller does not support registering ZK brokers.",
             ));
@@ -171,7 +171,8 @@ impl Turn<'_> {
             _ => {
                 let clean =
                     existing.as_ref().is_some_and(|b| b.epoch == BrokerEpoch(request.previous_broker_epoch));
-                records = self.new_incarnation(id, clean || bugs::is_back("KAFKA-15586"), &request.log_dirs);
+                records =
+                    self.new_incarnation(id, clean || bugs::is_injected("KAFKA-15586"), &request.log_dirs);
                 self.active.sessions.remove(&id);
             }
         }
@@ -182,8 +183,8 @@ impl Turn<'_> {
         Ok(Outcome { records, response: Response::BrokerRegistration(response) })
     }
 
-    fn check_log_dirs(&self, id: BrokerId, dirs: &[Uuid]) -> Result<(), Refusal> {
-        let invalid = |text: String| Refusal::new(ErrorCode::InvalidRegistration, text);
+    fn check_log_dirs(&self, id: BrokerId, dirs: &[Uuid]) -> Result<(), ApiError> {
+        let invalid = |text: String| ApiError::new(ErrorCode::InvalidRegistration, text);
         if dirs.is_empty() {
             return Err(invalid("No directories specified in request".to_owned()));
         }
@@ -209,7 +210,7 @@ impl Turn<'_> {
     fn registration_features(
         &self,
         request: &BrokerRegistrationRequest<'_>,
-    ) -> Result<Vec<SupportedFeature>, Refusal> {
+    ) -> Result<Vec<SupportedFeature>, ApiError> {
         let finalized = &self.state().features;
         let check = |name: &str, min: i16, max: i16| {
             let level = match name {
@@ -220,7 +221,7 @@ impl Turn<'_> {
             if (min..=max).contains(&level) {
                 return Ok(());
             }
-            Err(Refusal::new(
+            Err(ApiError::new(
                 ErrorCode::UnsupportedVersion,
                 format!(
                     "Unable to register because the broker does not support finalized version {level} of {name}. \
@@ -238,7 +239,7 @@ impl Turn<'_> {
             });
         }
         if !request.features.iter().any(|f| f.name == METADATA_VERSION) {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::InvalidRegistration,
                 "Request features do not contain 'metadata.version'",
             ));
@@ -267,12 +268,12 @@ impl Turn<'_> {
 
     // BrokerHeartbeat, versions 0 to 2.
 
-    pub(super) fn broker_heartbeat(&mut self, request: &BrokerHeartbeatRequest) -> Result<Outcome, Refusal> {
+    pub(super) fn broker_heartbeat(&mut self, request: &BrokerHeartbeatRequest) -> Result<Outcome, ApiError> {
         let id = BrokerId(request.broker_id);
         let broker = Arc::clone(self.check_epoch(id, BrokerEpoch(request.broker_epoch))?);
         let registered_at = *self.active.registered_at.get(&id).ok_or_else(|| {
             let text = format!("Receive a heartbeat from broker {id} before registration");
-            Refusal::new(ErrorCode::StaleBrokerEpoch, text)
+            ApiError::new(ErrorCode::StaleBrokerEpoch, text)
         })?;
         let caught_up = request.current_metadata_offset >= registered_at.0;
         let now = self.now.mono;
@@ -539,9 +540,9 @@ impl Turn<'_> {
     pub(super) fn register_controller(
         &mut self,
         request: &ControllerRegistrationRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if !self.level().has_controller_registration() {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::UnsupportedVersion,
                 "The current MetadataVersion is too old to support controller registrations.",
             ));
@@ -577,11 +578,11 @@ impl Turn<'_> {
     pub(super) fn unregister_broker(
         &mut self,
         request: &UnregisterBrokerRequest,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         let id = BrokerId(request.broker_id);
         let Some(broker) = self.active.broker(id).cloned() else {
             let text = format!("Broker ID {id} is not currently registered");
-            return Err(Refusal::new(ErrorCode::BrokerIdNotRegistered, text));
+            return Err(ApiError::new(ErrorCode::BrokerIdNotRegistered, text));
         };
         let gone = BrokerTransition { remove: Some(id), ..BrokerTransition::default() };
         let mut records = self.partitions_after(gone, |p| p.isr.contains(&id));
@@ -595,21 +596,21 @@ impl Turn<'_> {
     pub(super) fn unregister_controller(
         &mut self,
         request: &UnregisterControllerRequest,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         let id = BrokerId(request.controller_id);
         if id == self.settings.node {
             let text = "Controller cannot unregister itself while it is active.";
-            return Err(Refusal::new(ErrorCode::InvalidRequest, text));
+            return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         }
         if !self.level().has_controller_unregistration() {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::UnsupportedVersion,
                 "The current MetadataVersion is too old to support controller unregistration.",
             ));
         }
         if !self.state().controllers.contains_key(&id) {
             let text = format!("Controller ID {id} is not currently registered.");
-            return Err(Refusal::new(ErrorCode::ControllerIdNotRegistered, text));
+            return Err(ApiError::new(ErrorCode::ControllerIdNotRegistered, text));
         }
         let response = UnregisterControllerResponse::default();
         let records = vec![Record::UnregisterController { id }];

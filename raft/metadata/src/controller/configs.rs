@@ -6,9 +6,9 @@
 //! whether the resource exists, and the ELR (KIP-966) restrictions on `min.insync.replicas`. Whenever that
 //! key is written, the ELR is cleared, because it was built under the old minimum.
 
-use super::api::{Caller, Response, Texts, own};
+use super::api::{Caller, ErrorMessageBudget, Response, own};
 use super::topics::too_large;
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Settings, Turn};
+use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, Settings, Turn};
 use crate::config::alter::{self, Change, Changes, Writes};
 use crate::config::dynamic::{Layers, Scope};
 use crate::config::error::{Code, ConfigError};
@@ -27,7 +27,7 @@ use std::sync::Arc;
 pub(super) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const CORDONED: &str = "cordoned.log.dirs";
 
-impl From<ConfigError> for Refusal {
+impl From<ConfigError> for ApiError {
     fn from(error: ConfigError) -> Self {
         let code = match error.code {
             Code::UnknownServerError => ErrorCode::UnknownServerError,
@@ -59,12 +59,12 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &incremental::IncrementalAlterConfigsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         check_count(request.resources.len())?;
         let mut records = Vec::new();
         let repeated = repeated(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
         let mut reported = BTreeSet::new();
-        let mut texts = Texts::default();
+        let mut texts = ErrorMessageBudget::default();
         let mut responses = Vec::with_capacity(request.resources.len());
         for requested in &request.resources {
             let resource = resource(requested.resource_type, &requested.resource_name);
@@ -75,7 +75,7 @@ impl Turn<'_> {
                 .map(|c| Change { key: &c.name, op: c.config_operation, value: c.value.as_deref() })
                 .collect();
             let outcome = if repeated.contains(&resource) {
-                Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate resource."))
+                Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate resource."))
             } else {
                 self.alter_resource(caller, &resource, Changes::Incremental(&changes))
             };
@@ -95,12 +95,12 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &whole::AlterConfigsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         check_count(request.resources.len())?;
         let mut records = Vec::new();
         let repeated = repeated(request.resources.iter().map(|r| (r.resource_type, &*r.resource_name)));
         let mut reported = BTreeSet::new();
-        let mut texts = Texts::default();
+        let mut texts = ErrorMessageBudget::default();
         let mut responses = Vec::with_capacity(request.resources.len());
         for requested in &request.resources {
             let resource = resource(requested.resource_type, &requested.resource_name);
@@ -110,7 +110,7 @@ impl Turn<'_> {
             let values: Vec<(&str, Option<&str>)> =
                 requested.configs.iter().map(|c| (&*c.name, c.value.as_deref())).collect();
             let outcome = if repeated.contains(&resource) {
-                Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate resource."))
+                Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate resource."))
             } else {
                 self.alter_resource(caller, &resource, Changes::Replace(&values))
             };
@@ -131,7 +131,7 @@ impl Turn<'_> {
         mut records: Vec<Record>,
         validate_only: bool,
         response: Response,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if records.len() > RECORDS_PER_REQUEST_MAX {
             return Err(too_large());
         }
@@ -146,15 +146,15 @@ impl Turn<'_> {
         caller: &Caller<'_>,
         resource: &Resource,
         changes: Changes<'_>,
-    ) -> Result<Vec<Record>, Refusal> {
+    ) -> Result<Vec<Record>, ApiError> {
         let name = resource.name.as_str();
-        let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
+        let invalid = |text: &'static str| ApiError::new(ErrorCode::InvalidRequest, text);
         let allowed = |resource_type, name: &str, code| {
             let may = (caller.allows)(AclOperation::AlterConfigs, resource_type, name);
             if may {
                 Ok(())
             } else {
-                Err(Refusal::new(code, "The request needs the operation ALTER_CONFIGS on this resource."))
+                Err(ApiError::new(code, "The request needs the operation ALTER_CONFIGS on this resource."))
             }
         };
         let none = ConfigMap::new();
@@ -169,12 +169,12 @@ impl Turn<'_> {
                 }
                 if let Some(reason) = name_error(name) {
                     let text = format!("Topic name is invalid: {reason}");
-                    return Err(Refusal::new(ErrorCode::InvalidTopicException, text));
+                    return Err(ApiError::new(ErrorCode::InvalidTopicException, text));
                 }
                 let writes = alter::alter_topic(layers, existing, changes)?;
                 if self.state().topic_named(name).is_none() {
                     let text = format!("The topic '{name}' does not exist.");
-                    return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, text));
+                    return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, text));
                 }
                 let policies = &self.settings.file.policies;
                 if policies.on_alter {
@@ -182,7 +182,7 @@ impl Turn<'_> {
                     let configs: Vec<(&str, &str)> = set.collect();
                     let checked =
                         policies.check(name, TopicSpec { configs: &configs, ..TopicSpec::default() });
-                    checked.map_err(|why| Refusal::new(ErrorCode::PolicyViolation, why))?;
+                    checked.map_err(|why| ApiError::new(ErrorCode::PolicyViolation, why))?;
                 }
                 writes
             }
@@ -205,7 +205,7 @@ impl Turn<'_> {
             }
             ResourceKind(other) => {
                 let text = format!("Unknown resource type {other}.");
-                return Err(Refusal::new(ErrorCode::UnsupportedVersion, text));
+                return Err(ApiError::new(ErrorCode::UnsupportedVersion, text));
             }
         };
         let mut records: Vec<Record> = (writes.into_iter())
@@ -221,8 +221,8 @@ impl Turn<'_> {
         name: &str,
         existing: &ConfigMap,
         changes: Changes<'_>,
-    ) -> Result<Writes, Refusal> {
-        let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
+    ) -> Result<Writes, ApiError> {
+        let invalid = |text: &'static str| ApiError::new(ErrorCode::InvalidRequest, text);
         let (file, layers) = (&self.settings.file, &self.active.layers);
         let elr = self.state().features.elr_enabled();
         // A request that no broker has validated is validated against this node's static config.
@@ -246,7 +246,7 @@ impl Turn<'_> {
         let node = BrokerId(id);
         let is_known = self.active.broker(node).is_some() || self.settings.voters.contains(&node);
         if !is_known || id.to_string() != name {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::BrokerIdNotRegistered,
                 format!("No node with id {name} found."),
             ));
@@ -261,7 +261,7 @@ impl Turn<'_> {
         caller: &Caller<'_>,
         existing: &ConfigMap,
         writes: &Writes,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let Some((key, value)) = writes.iter().find(|(key, _)| key == CORDONED) else {
             return Ok(());
         };
@@ -273,7 +273,7 @@ impl Turn<'_> {
         } else {
             return Ok(());
         };
-        Err(Refusal::new(ErrorCode::InvalidConfig, text))
+        Err(ApiError::new(ErrorCode::InvalidConfig, text))
     }
 
     /// Returns the ClearElrRecord that must follow a change of `min.insync.replicas`.
@@ -303,7 +303,7 @@ impl Turn<'_> {
 }
 
 /// Rejects an oversized request up front, since each changed resource needs at least one record.
-fn check_count(resources: usize) -> Result<(), Refusal> {
+fn check_count(resources: usize) -> Result<(), ApiError> {
     if resources > RECORDS_PER_REQUEST_MAX { Err(too_large()) } else { Ok(()) }
 }
 

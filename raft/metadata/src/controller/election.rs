@@ -148,7 +148,7 @@ impl<'a> Target<'a> {
         if isr.is_empty() || replicas.is_empty() || !awaited.iter().all(|r| isr.contains(r)) {
             return;
         }
-        if !bugs::is_back("KAFKA-9672") {
+        if !bugs::is_injected("KAFKA-9672") {
             self.isr = isr;
         }
         self.replicas = replicas;
@@ -204,7 +204,7 @@ impl<'a> Target<'a> {
         {
             return (last, true);
         }
-        if (self.election == Election::Unclean || bugs::is_back("KAFKA-4623"))
+        if (self.election == Election::Unclean || bugs::is_injected("KAFKA-4623"))
             && let Some(&replica) = self.replicas.iter().find(|r| (self.acceptable)(**r))
         {
             return (replica, true);

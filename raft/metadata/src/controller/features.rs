@@ -6,7 +6,7 @@
 use super::api::{Caller, Response, message, own};
 use super::configs::MIN_INSYNC_REPLICAS;
 use super::topics::check_timeout;
-use super::{Outcome, Refusal, Turn};
+use super::{ApiError, Outcome, Turn};
 use crate::cluster::SupportedFeature;
 use crate::features::{ELR_VERSION, KRAFT_VERSION, METADATA_VERSION, MetadataVersion, feature, supported};
 use crate::records::{Record, Resource, ResourceKind};
@@ -29,7 +29,7 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &UpdateFeaturesRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if !request.feature_updates.is_empty() {
             check_timeout(request.timeout_ms)?;
         }
@@ -76,7 +76,7 @@ impl Turn<'_> {
             },
             Some(error) => {
                 let text = error.message.as_deref().unwrap_or_default();
-                let all = Refusal::new(
+                let all = ApiError::new(
                     error.code,
                     format!(
                         "The update failed for all features since the following feature had an error: {text}"
@@ -98,10 +98,10 @@ impl Turn<'_> {
         level: i16,
         direction: Option<Direction>,
         proposed: &BTreeMap<&str, i16>,
-    ) -> Result<Vec<Record>, Refusal> {
+    ) -> Result<Vec<Record>, ApiError> {
         let invalid = |reason: &str| {
             let text = format!("Invalid update version {level} for feature {name}. {reason}");
-            Refusal::new(ErrorCode::InvalidUpdateVersion, text)
+            ApiError::new(ErrorCode::InvalidUpdateVersion, text)
         };
         let direction =
             direction.ok_or_else(|| invalid("The controller does not support the given upgrade type."))?;
@@ -158,7 +158,7 @@ impl Turn<'_> {
         current: MetadataVersion,
         wanted: MetadataVersion,
         direction: Direction,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         if wanted >= current || !current.metadata_changed_since(wanted) {
             return Ok(());
         }
@@ -169,7 +169,7 @@ impl Turn<'_> {
         };
         let text =
             format!("Unsupported metadata.version downgrade from {} to {}. {reason}", current.0, wanted.0);
-        Err(Refusal::new(ErrorCode::InvalidUpdateVersion, text))
+        Err(ApiError::new(ErrorCode::InvalidUpdateVersion, text))
     }
 
     /// Returns Kafka's error message if any node does not support the level.

@@ -44,7 +44,7 @@ pub mod tokens;
 mod topics;
 pub mod undelete;
 
-pub use api::{Caller, Request, Response, Texts};
+pub use api::{Caller, ErrorMessageBudget, Request, Response};
 pub use event_log::LogEvent;
 pub use space::LogSpace;
 
@@ -176,7 +176,7 @@ pub enum Event<'a> {
     BrokerGone { id: BrokerId, epoch: BrokerEpoch },
     /// Reports the last contact with the previous quorum leader. The session of that node's broker counts
     /// from then, but keeps at least a quarter of its timeout.
-    LastHeard { id: BrokerId, at: Mono },
+    PreviousLeaderContact { id: BrokerId, at: Mono },
     /// The deadline from [`Controller::next_timer`] has passed.
     Tick,
 }
@@ -195,14 +195,14 @@ pub enum Effect {
         values: Vec<Bytes>,
     },
     /// Upgrade `kraft.version` to 1 by appending two control records at `base`.
-    RaiseQuorum {
+    UpgradeKraftVersion {
         /// The epoch to append in.
         epoch: LeaderEpoch,
         /// The offset of the first record.
         base: Offset,
     },
     /// Send a response.
-    Answer { token: Token, response: Response },
+    Respond { token: Token, response: Response },
     /// Log a change of the metadata.
     Log(LogEvent),
 }
@@ -212,7 +212,7 @@ pub struct Controller {
     settings: Settings,
     rng: Rng,
     active: Option<Active>,
-    backlog_refusals: u64,
+    backlog_rejections: u64,
     log_space: LogSpace,
 }
 
@@ -254,13 +254,13 @@ struct Active {
 
 /// The error for a request or for one of its entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct ApiError {
     pub code: ErrorCode,
     /// The error message, matching Kafka's where tools show it. `None` where Kafka uses the code's default.
     pub message: Option<Cow<'static, str>>,
 }
 
-impl Refusal {
+impl ApiError {
     pub fn new(code: ErrorCode, message: impl Into<Cow<'static, str>>) -> Self {
         Self { code, message: Some(message.into()) }
     }
@@ -299,7 +299,7 @@ impl Controller {
     /// Creates a standby controller.
     #[must_use]
     pub fn new(settings: Settings, rng: Rng) -> Self {
-        Self { settings, rng, active: None, backlog_refusals: 0, log_space: LogSpace::Enough }
+        Self { settings, rng, active: None, backlog_rejections: 0, log_space: LogSpace::Enough }
     }
 
     /// Updates the disk space status of the voters.
@@ -322,8 +322,8 @@ impl Controller {
 
     /// The number of requests rejected because of the uncommitted backlog.
     #[must_use]
-    pub fn backlog_refusals(&self) -> u64 {
-        self.backlog_refusals
+    pub fn backlog_rejections(&self) -> u64 {
+        self.backlog_rejections
     }
 
     /// Returns the active controller's image. Use it only where uncommitted records may be visible.
@@ -358,8 +358,8 @@ impl Controller {
             Event::Resigned => self.resign(effects),
             Event::Request { token, caller, request } => {
                 let Some(active) = &mut self.active else {
-                    let response = request.refuse(&Refusal::bare(ErrorCode::NotController));
-                    effects.push(Effect::Answer { token, response });
+                    let response = request.error_response(&ApiError::bare(ErrorCode::NotController));
+                    effects.push(Effect::Respond { token, response });
                     return;
                 };
                 if active.is_backed_up(&self.settings) && !caller.is_own {
@@ -371,10 +371,10 @@ impl Controller {
                     {
                         session.extend(Mono(0), now.mono);
                     }
-                    self.backlog_refusals += 1;
+                    self.backlog_rejections += 1;
                     let why = "The metadata log takes no changes at the moment.";
-                    let response = request.refuse(&Refusal::new(ErrorCode::RequestTimedOut, why));
-                    effects.push(Effect::Answer { token, response });
+                    let response = request.error_response(&ApiError::new(ErrorCode::RequestTimedOut, why));
+                    effects.push(Effect::Respond { token, response });
                     return;
                 }
                 let mut turn = Turn::new(&self.settings, &mut self.rng, active, now);
@@ -396,7 +396,7 @@ impl Controller {
                         }
                         outcome.response
                     }
-                    Err(error) => request.refuse(&error),
+                    Err(error) => request.error_response(&error),
                 };
                 active.respond_when_committed(now.mono, token, response, effects);
             }
@@ -418,7 +418,7 @@ impl Controller {
                     while active.waiting.front().is_some_and(|(wait, ..)| *wait <= active.committed) {
                         let (_, token, response) =
                             active.waiting.pop_front().expect("the front was just seen");
-                        effects.push(Effect::Answer { token, response });
+                        effects.push(Effect::Respond { token, response });
                     }
                 }
             }
@@ -433,7 +433,7 @@ impl Controller {
                     );
                 }
             }
-            Event::LastHeard { id, at } => {
+            Event::PreviousLeaderContact { id, at } => {
                 if let Some(session) = self.active.as_mut().and_then(|active| active.sessions.get_mut(&id)) {
                     let spent_max = Mono(0).after_ms(self.settings.session_timeout_ms / 4 * 3);
                     session.set_last_contact(at.max(Mono(now.mono.0.saturating_sub(spent_max.0))));
@@ -448,8 +448,8 @@ impl Controller {
         active.abort_acl_deletions(effects);
         active.event_log.on_resigned(effects);
         for (_, token, mut response) in active.waiting {
-            response.fail(&Refusal::bare(ErrorCode::NotController));
-            effects.push(Effect::Answer { token, response });
+            response.fail(&ApiError::bare(ErrorCode::NotController));
+            effects.push(Effect::Respond { token, response });
         }
     }
 
@@ -504,7 +504,7 @@ impl Active {
         records: Vec<Record>,
         cause: Option<(Mono, Cause<'_>)>,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         if records.is_empty() {
             return Ok(());
         }
@@ -556,7 +556,7 @@ impl Active {
 
     /// Upgrades to `kraft.version` 1, which stores the voter set in the log.
     fn raise_quorum(&mut self, effects: &mut Vec<Effect>) {
-        effects.push(Effect::RaiseQuorum { epoch: self.epoch, base: self.next });
+        effects.push(Effect::UpgradeKraftVersion { epoch: self.epoch, base: self.next });
         self.next = self.next.plus(2);
         self.state.kraft_version = 1;
     }
@@ -583,7 +583,7 @@ impl Active {
     ) {
         // Even a read-only response may depend on uncommitted records.
         if self.next <= self.committed {
-            effects.push(Effect::Answer { token, response });
+            effects.push(Effect::Respond { token, response });
             return;
         }
         if self.waiting.is_empty() {

@@ -6,8 +6,8 @@
 //! versions are rejected, and older ones are throttled.
 
 use super::api::Caller;
-use super::{Refusal, Turn};
-use crate::access::{Payer, quota_of};
+use super::{ApiError, Turn};
+use crate::access::{QuotaKey, quota_of};
 use protocol::{ErrorCode, Mono};
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub(super) struct Bucket {
 }
 
 /// The buckets that were recently used.
-pub(super) type Buckets = BTreeMap<Payer, Bucket>;
+pub(super) type Buckets = BTreeMap<QuotaKey, Bucket>;
 
 impl Turn<'_> {
     /// Charges `count` partition mutations to the client's quota. From request version `strict_from` on, the
@@ -33,7 +33,7 @@ impl Turn<'_> {
         caller: &Caller<'_>,
         strict_from: i16,
         count: usize,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         // Static quotas replace the dynamic quotas and have no mutation rate.
         if caller.is_own || self.state().quotas.is_empty() || self.settings.file.quotas.is_some() {
             return Ok(());
@@ -65,7 +65,7 @@ impl Turn<'_> {
             self.throttle_ms = self.throttle_ms.max(wait_ms);
         }
         match is_rejected {
-            true => Err(Refusal::new(
+            true => Err(ApiError::new(
                 ErrorCode::ThrottlingQuotaExceeded,
                 "The throttling quota has been exceeded.",
             )),

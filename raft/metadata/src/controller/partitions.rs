@@ -2,12 +2,12 @@
 //! versions 0 to 2) or on a timer, more partitions (CreatePartitions, versions 0 to 3), and log dir
 //! assignment (AssignReplicasToDirs, version 0).
 
-use super::api::{Caller, Response, Texts, own};
+use super::api::{Caller, ErrorMessageBudget, Response, own};
 use super::brokers::{BrokerTransition, TopicRules};
 use super::election::{Election, Target};
 use super::topics::{check_timeout, too_large, with_default_message};
 use super::{
-    ELECTIONS_PER_TIMER_MAX, Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn,
+    ApiError, ELECTIONS_PER_TIMER_MAX, Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Turn,
 };
 use crate::records::Record;
 use crate::topics::{LeaderRecovery, Partition, PartitionChange, Topic, directory};
@@ -104,12 +104,12 @@ impl Turn<'_> {
         target.build()
     }
 
-    pub(super) fn elect_leaders(&mut self, request: &ElectLeadersRequest<'_>) -> Result<Outcome, Refusal> {
+    pub(super) fn elect_leaders(&mut self, request: &ElectLeadersRequest<'_>) -> Result<Outcome, ApiError> {
         let election = match request.election_type {
             0 => Election::Preferred,
             1 => Election::Unclean,
             other => {
-                return Err(Refusal::new(
+                return Err(ApiError::new(
                     ErrorCode::InvalidRequest,
                     format!("Unknown election type {other}"),
                 ));
@@ -120,8 +120,8 @@ impl Turn<'_> {
         }
         let mut records = Vec::new();
         let mut results = Vec::new();
-        let mut texts = Texts::default();
-        let mut entry = |index: PartitionIndex, error: Option<&Refusal>| PartitionResult {
+        let mut texts = ErrorMessageBudget::default();
+        let mut entry = |index: PartitionIndex, error: Option<&ApiError>| PartitionResult {
             partition_id: index.0,
             error_code: error.map_or(0, |r| r.code.code()),
             error_message: texts.of(error),
@@ -141,7 +141,7 @@ impl Turn<'_> {
                         }
                         None => {
                             let text = format!("No such topic as {}", requested.topic);
-                            let unknown = Refusal::new(ErrorCode::UnknownTopicOrPartition, text);
+                            let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, text);
                             indexes.map(|index| entry(index, Some(&unknown))).collect()
                         }
                     };
@@ -178,10 +178,10 @@ impl Turn<'_> {
         index: PartitionIndex,
         election: Election,
         records: &mut Vec<Record>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let partition = topic.partitions.get(&index).ok_or_else(|| {
             let text = format!("No such partition as {}-{index}", topic.name);
-            Refusal::new(ErrorCode::UnknownTopicOrPartition, text)
+            ApiError::new(ErrorCode::UnknownTopicOrPartition, text)
         })?;
         let done = match election {
             Election::Unclean => partition.has_leader(),
@@ -208,7 +208,7 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &AlterPartitionRequest,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if request.topics.is_empty() {
             return Ok(Outcome::read(Response::AlterPartition(AlterPartitionResponse::default())));
         }
@@ -325,8 +325,8 @@ impl Turn<'_> {
         }
         let eligible = |(id, epoch): &(BrokerId, BrokerEpoch)| {
             self.active.broker(*id).is_some_and(|b| {
-                (b.is_active() || bugs::is_back("KAFKA-13916"))
-                    && (*epoch == BrokerEpoch::NONE || *epoch == b.epoch || bugs::is_back("KAFKA-14617"))
+                (b.is_active() || bugs::is_injected("KAFKA-13916"))
+                    && (*epoch == BrokerEpoch::NONE || *epoch == b.epoch || bugs::is_injected("KAFKA-14617"))
             })
         };
         if !isr.iter().all(eligible) {
@@ -341,7 +341,7 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &CreatePartitionsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if !request.topics.is_empty() {
             check_timeout(request.timeout_ms)?;
         }
@@ -363,22 +363,22 @@ impl Turn<'_> {
         }
         if added > RECORDS_PER_REQUEST_MAX as i64 || replicas > REPLICAS_PER_REQUEST_MAX {
             let text = "Excessively large number of additional partitions per request.";
-            return Err(Refusal::new(ErrorCode::PolicyViolation, text));
+            return Err(ApiError::new(ErrorCode::PolicyViolation, text));
         }
-        let mut texts = Texts::default();
-        let mut entry = |name: &str, error: Option<&Refusal>| CreatePartitionsTopicResult {
+        let mut texts = ErrorMessageBudget::default();
+        let mut entry = |name: &str, error: Option<&ApiError>| CreatePartitionsTopicResult {
             name: own(name),
             error_code: error.map_or(0, |r| r.code.code()),
             error_message: texts.of(error),
         };
-        let twice = Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
+        let twice = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
         let mut results: Vec<_> = duplicates.iter().map(|name| entry(name, Some(&twice))).collect();
         let mut records = Vec::new();
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             let outcome = if (caller.allows)(AclOperation::Alter, ResourceType::Topic, &topic.name) {
                 self.grow(caller, topic, &mut records)
             } else {
-                Err(Refusal::bare(ErrorCode::TopicAuthorizationFailed))
+                Err(ApiError::bare(ErrorCode::TopicAuthorizationFailed))
             };
             results.push(entry(&topic.name, outcome.err().as_ref()));
         }
@@ -394,14 +394,14 @@ impl Turn<'_> {
         caller: &Caller<'_>,
         requested: &CreatePartitionsTopic<'_>,
         records: &mut Vec<Record>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let topic = self
             .state()
             .topic_named(&requested.name)
             .cloned()
-            .ok_or(Refusal::bare(ErrorCode::UnknownTopicOrPartition))?;
+            .ok_or(ApiError::bare(ErrorCode::UnknownTopicOrPartition))?;
         let present = topic.partitions.len() as i32;
-        let invalid = |text| Err(Refusal::new(ErrorCode::InvalidPartitions, text));
+        let invalid = |text| Err(ApiError::new(ErrorCode::InvalidPartitions, text));
         if requested.count == present {
             return invalid(format!("Topic already has {present} partition(s)."));
         }
@@ -420,14 +420,14 @@ impl Turn<'_> {
                     "Attempted to add {additional} additional partition(s), but only {} assignment(s) were specified.",
                     entries.len()
                 );
-                return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, text));
+                return Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, text));
             }
             Some(entries) => (entries.iter().zip(present..))
                 .map(|(entry, index)| self.assigned_partition(index, &entry.broker_ids, Some(replication)))
                 .collect::<Result<Vec<_>, _>>()?,
             None => self
                 .place(additional, i16::try_from(replication).unwrap_or(i16::MAX))
-                .map_err(|reason| Refusal::new(ErrorCode::InvalidReplicationFactor, reason))?,
+                .map_err(|reason| ApiError::new(ErrorCode::InvalidReplicationFactor, reason))?,
         };
         self.charge_mutation_quota(caller, 3, additional)?;
         records.extend(partitions.into_iter().zip(present..).map(|(partition, index)| Record::Partition {
@@ -443,9 +443,9 @@ impl Turn<'_> {
     pub(super) fn assign_replicas(
         &mut self,
         request: &dirs::AssignReplicasToDirsRequest,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if !self.level().has_directory_assignment() {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::UnsupportedVersion,
                 "Directory assignment is not supported yet.",
             ));

@@ -1,9 +1,9 @@
 //! Handles blocks of producer ids (AllocateProducerIds, version 0) and client quotas (AlterClientQuotas,
 //! versions 0 to 1).
 
-use super::api::{Response, Texts, own};
+use super::api::{ErrorMessageBudget, Response, own};
 use super::topics::too_large;
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
+use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, Turn};
 use crate::access::QuotaEntity;
 use crate::records::Record;
 use protocol::client::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
@@ -21,14 +21,14 @@ impl Turn<'_> {
     pub(super) fn allocate_producer_ids(
         &mut self,
         request: &AllocateProducerIdsRequest,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         let broker = BrokerId(request.broker_id);
         let epoch = BrokerEpoch(request.broker_epoch);
         self.check_epoch(broker, epoch)?;
         let first = self.state().next_producer_id.0.max(0);
         let next = first
             .checked_add(i64::from(PRODUCER_ID_BLOCK_LEN))
-            .ok_or(Refusal::bare(ErrorCode::UnknownServerError))?;
+            .ok_or(ApiError::bare(ErrorCode::UnknownServerError))?;
         let response = AllocateProducerIdsResponse {
             producer_id_start: first,
             producer_id_len: PRODUCER_ID_BLOCK_LEN,
@@ -43,10 +43,10 @@ impl Turn<'_> {
     pub(super) fn alter_client_quotas(
         &mut self,
         request: &AlterClientQuotasRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         let mut records = Vec::new();
         // The response has one entry per entity. A duplicate is ignored and sets that entry's error.
-        let mut results: Vec<(QuotaEntity, Result<(), Refusal>)> = Vec::with_capacity(request.entries.len());
+        let mut results: Vec<(QuotaEntity, Result<(), ApiError>)> = Vec::with_capacity(request.entries.len());
         let mut indexes = BTreeMap::new();
         for entry in &request.entries {
             let parts = entry.entity.iter();
@@ -56,14 +56,14 @@ impl Turn<'_> {
             if let Some(&index) = indexes.get(&entity) {
                 let text = format!("Ignoring duplicate entity {entity:?}");
                 let result: &mut (_, _) = &mut results[index];
-                result.1 = Err(Refusal::new(ErrorCode::InvalidRequest, text));
+                result.1 = Err(ApiError::new(ErrorCode::InvalidRequest, text));
                 continue;
             }
             indexes.insert(entity.clone(), results.len());
             let outcome = self.alter_quotas(&entity, entry).map(|new| records.extend(new));
             results.push((entity, outcome));
         }
-        let mut texts = Texts::default();
+        let mut texts = ErrorMessageBudget::default();
         let entries = results.into_iter().map(|(entity, outcome)| ResponseEntryData {
             error_code: outcome.as_ref().err().map_or(0, |r| r.code.code()),
             error_message: texts.of(outcome.as_ref().err()),
@@ -89,8 +89,8 @@ impl Turn<'_> {
         &self,
         entity: &QuotaEntity,
         entry: &RequestEntryData<'_>,
-    ) -> Result<Vec<Record>, Refusal> {
-        let invalid = |text: String| Refusal::new(ErrorCode::InvalidRequest, text);
+    ) -> Result<Vec<Record>, ApiError> {
+        let invalid = |text: String| ApiError::new(ErrorCode::InvalidRequest, text);
         let keys = quota_keys(entity)?;
         let mut wanted = BTreeMap::new();
         for op in &entry.ops {
@@ -125,8 +125,8 @@ const USER_AND_CLIENT_KEYS: &[(&str, bool)] = &[
 const IP_KEYS: &[(&str, bool)] = &[("connection_creation_rate", true)];
 
 /// The keys an entity may have, and whether each must be a whole number.
-fn quota_keys(entity: &QuotaEntity) -> Result<&'static [(&'static str, bool)], Refusal> {
-    let invalid = |text: String| Refusal::new(ErrorCode::InvalidRequest, text);
+fn quota_keys(entity: &QuotaEntity) -> Result<&'static [(&'static str, bool)], ApiError> {
+    let invalid = |text: String| ApiError::new(ErrorCode::InvalidRequest, text);
     if entity.parts().is_empty() {
         return Err(invalid("Invalid empty client quota entity".to_owned()));
     }
@@ -151,8 +151,8 @@ fn quota_keys(entity: &QuotaEntity) -> Result<&'static [(&'static str, bool)], R
     }
 }
 
-fn check_quota(keys: &[(&str, bool)], key: &str, value: f64) -> Result<(), Refusal> {
-    let invalid = |text: String| Err(Refusal::new(ErrorCode::InvalidRequest, text));
+fn check_quota(keys: &[(&str, bool)], key: &str, value: f64) -> Result<(), ApiError> {
+    let invalid = |text: String| Err(ApiError::new(ErrorCode::InvalidRequest, text));
     let Some((_, whole)) = keys.iter().find(|(name, _)| *name == key) else {
         return invalid(format!("Invalid configuration key {key}"));
     };

@@ -3,11 +3,11 @@
 //! A reassignment first makes the replicas the union of old and new ones; when all new ones are in sync the
 //! old ones are removed (see `election`). Cancelling takes the new ones out again.
 
-use super::api::{Response, Texts, own};
+use super::api::{ErrorMessageBudget, Response, own};
 use super::brokers::TopicRules;
 use super::election::Election;
 use super::topics::{check_timeout, too_large};
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
+use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, Turn};
 use crate::records::Record;
 use crate::topics::{Partition, PartitionChange, Topic};
 use protocol::client::alter_partition_reassignments::{
@@ -25,7 +25,7 @@ impl Turn<'_> {
     pub(super) fn alter_reassignments(
         &mut self,
         request: &AlterPartitionReassignmentsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if request.topics.is_empty() {
             let response = AlterPartitionReassignmentsResponse::default();
             return Ok(Outcome::read(Response::AlterPartitionReassignments(response)));
@@ -34,8 +34,8 @@ impl Turn<'_> {
         let mut records = Vec::new();
         let mut changed = BTreeSet::new();
         let mut responses = Vec::with_capacity(request.topics.len());
-        let mut texts = Texts::default();
-        let mut entry = |index: i32, error: Option<&Refusal>| ReassignablePartitionResponse {
+        let mut texts = ErrorMessageBudget::default();
+        let mut entry = |index: i32, error: Option<&ApiError>| ReassignablePartitionResponse {
             partition_index: index,
             error_code: error.map_or(0, |r| r.code.code()),
             error_message: texts.of(error),
@@ -53,7 +53,7 @@ impl Turn<'_> {
                         let error = outcome.and_then(|change| {
                             // Two changes computed from the same state could conflict.
                             if change.is_some() && !changed.insert((topic.id, index)) {
-                                return Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate partition."));
+                                return Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate partition."));
                             }
                             records.extend(change.map(|c| Record::PartitionChange(Box::new(c))));
                             Ok(())
@@ -64,7 +64,7 @@ impl Turn<'_> {
                 }
                 None => {
                     let text = format!("Unable to find a topic named {}.", requested.name);
-                    let unknown = Refusal::new(ErrorCode::UnknownTopicOrPartition, text);
+                    let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, text);
                     requested.partitions.iter().map(|p| entry(p.partition_index, Some(&unknown))).collect()
                 }
             };
@@ -89,10 +89,10 @@ impl Turn<'_> {
         index: PartitionIndex,
         wanted: Option<&[BrokerId]>,
         may_resize: bool,
-    ) -> Result<Option<PartitionChange>, Refusal> {
+    ) -> Result<Option<PartitionChange>, ApiError> {
         let partition = topic.partitions.get(&index).ok_or_else(|| {
             let text = format!("Unable to find partition {}:{index}.", topic.name);
-            Refusal::new(ErrorCode::UnknownTopicOrPartition, text)
+            ApiError::new(ErrorCode::UnknownTopicOrPartition, text)
         })?;
         match wanted {
             None => self.cancel_reassignment(topic, index, partition, rules),
@@ -104,7 +104,7 @@ impl Turn<'_> {
                     if size != wanted.len() {
                         let text =
                             format!("The replication factor is changed from {size} to {}", wanted.len());
-                        return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, text));
+                        return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, text));
                     }
                 }
                 let without = |all: &[BrokerId], some: &[BrokerId]| {
@@ -134,11 +134,11 @@ impl Turn<'_> {
         index: PartitionIndex,
         partition: &Partition,
         rules: &TopicRules,
-    ) -> Result<Option<PartitionChange>, Refusal> {
+    ) -> Result<Option<PartitionChange>, ApiError> {
         if !partition.is_reassigning() {
-            return Err(Refusal::bare(ErrorCode::NoReassignmentInProgress));
+            return Err(ApiError::bare(ErrorCode::NoReassignmentInProgress));
         }
-        let invalid = |text| Refusal::new(ErrorCode::InvalidReplicaAssignment, text);
+        let invalid = |text| ApiError::new(ErrorCode::InvalidReplicaAssignment, text);
         let stays = |r: &&BrokerId| !partition.adding.contains(r);
         let replicas: Vec<BrokerId> = partition.replicas.iter().filter(stays).copied().collect();
         let mut isr: Vec<BrokerId> = partition.isr.iter().filter(stays).copied().collect();
@@ -169,7 +169,7 @@ impl Turn<'_> {
     pub(super) fn list_reassignments(
         &mut self,
         request: &ListPartitionReassignmentsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         let ongoing = |index: PartitionIndex, partition: &Partition| {
             let list = |l: &[BrokerId]| l.iter().map(|b| b.0).collect();
             partition.is_reassigning().then(|| OngoingPartitionReassignment {

@@ -4,9 +4,9 @@
 //! Authentication and authorization happen elsewhere. UNKNOWN enum codes in an ACL never reach this module,
 //! because they close the connection, as in Kafka.
 
-use super::api::{Response, Texts, own};
+use super::api::{ErrorMessageBudget, Response, own};
 use super::topics::too_large;
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
+use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, Turn};
 use crate::access::{Acl, ScramCredential, ScramKey};
 use crate::authorizer::Host;
 use crate::records::Record;
@@ -22,22 +22,22 @@ use std::sync::Arc;
 impl Turn<'_> {
     // Access control entries.
 
-    pub(super) fn check_authorizer(&self) -> Result<(), Refusal> {
+    pub(super) fn check_authorizer(&self) -> Result<(), ApiError> {
         if self.settings.authorizer {
             return Ok(());
         }
-        Err(Refusal::new(ErrorCode::SecurityDisabled, "No Authorizer is configured."))
+        Err(ApiError::new(ErrorCode::SecurityDisabled, "No Authorizer is configured."))
     }
 
-    pub(super) fn create_acls(&mut self, request: &CreateAclsRequest<'_>) -> Result<Outcome, Refusal> {
+    pub(super) fn create_acls(&mut self, request: &CreateAclsRequest<'_>) -> Result<Outcome, ApiError> {
         self.check_authorizer()?;
         // ANY is valid only in filters. Kafka throws an exception on it, which fails the whole request.
         if request.creations.iter().any(is_for_any) {
-            return Err(Refusal::bare(ErrorCode::UnknownServerError));
+            return Err(ApiError::bare(ErrorCode::UnknownServerError));
         }
         let mut records: Vec<Record> = Vec::new();
         let mut created = BTreeSet::new();
-        let mut texts = Texts::default();
+        let mut texts = ErrorMessageBudget::default();
         let mut results = Vec::with_capacity(request.creations.len());
         for creation in &request.creations {
             if let Err(error) = check_creation(creation, self.level().has_cidr_acls()) {
@@ -79,11 +79,11 @@ impl Turn<'_> {
     pub(super) fn alter_scram(
         &mut self,
         request: &scram::AlterUserScramCredentialsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         // Each user may have one change, across all mechanisms. A second change fails both.
-        let mut changes: BTreeMap<&str, Result<Record, Refusal>> = BTreeMap::new();
+        let mut changes: BTreeMap<&str, Result<Record, ApiError>> = BTreeMap::new();
         let twice = || {
-            Refusal::new(
+            ApiError::new(
                 ErrorCode::DuplicateResource,
                 "A user credential cannot be altered twice in the same request",
             )
@@ -101,7 +101,7 @@ impl Turn<'_> {
                 .or_insert(change);
         }
         let mut records = Vec::new();
-        let mut texts = Texts::default();
+        let mut texts = ErrorMessageBudget::default();
         let results = changes.into_iter().map(|(user, change)| scram::AlterUserScramCredentialsResult {
             user: own(user),
             error_code: change.as_ref().err().map_or(0, |r| r.code.code()),
@@ -115,32 +115,32 @@ impl Turn<'_> {
         Ok(Outcome { records, response: Response::AlterUserScramCredentials(response) })
     }
 
-    fn check_scram(&self, user: &str, mechanism: i8) -> Result<ScramKey, Refusal> {
+    fn check_scram(&self, user: &str, mechanism: i8) -> Result<ScramKey, ApiError> {
         if !self.level().has_scram() {
             let text = "The current metadata.version does not support SCRAM";
-            return Err(Refusal::new(ErrorCode::UnsupportedVersion, text));
+            return Err(ApiError::new(ErrorCode::UnsupportedVersion, text));
         }
         if user.is_empty() {
-            return Err(Refusal::new(ErrorCode::UnacceptableCredential, "Username must not be empty"));
+            return Err(ApiError::new(ErrorCode::UnacceptableCredential, "Username must not be empty"));
         }
         if Hash::by_code(mechanism).is_none() {
-            return Err(Refusal::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism"));
+            return Err(ApiError::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism"));
         }
         Ok(ScramKey { mechanism, user: user.to_owned() })
     }
 
-    fn delete_scram(&self, requested: &scram::ScramCredentialDeletion<'_>) -> Result<Record, Refusal> {
+    fn delete_scram(&self, requested: &scram::ScramCredentialDeletion<'_>) -> Result<Record, ApiError> {
         let key = self.check_scram(&requested.name, requested.mechanism)?;
         if !self.state().scram.contains_key(&key) {
             let text = "Attempt to delete a user credential that does not exist";
-            return Err(Refusal::new(ErrorCode::ResourceNotFound, text));
+            return Err(ApiError::new(ErrorCode::ResourceNotFound, text));
         }
         Ok(Record::RemoveScram { key })
     }
 
-    fn upsert_scram(&self, requested: &scram::ScramCredentialUpsertion<'_>) -> Result<Record, Refusal> {
+    fn upsert_scram(&self, requested: &scram::ScramCredentialUpsertion<'_>) -> Result<Record, ApiError> {
         let key = self.check_scram(&requested.name, requested.mechanism)?;
-        let unacceptable = |text: &'static str| Err(Refusal::new(ErrorCode::UnacceptableCredential, text));
+        let unacceptable = |text: &'static str| Err(ApiError::new(ErrorCode::UnacceptableCredential, text));
         if requested.iterations < *ITERATIONS.start() {
             return unacceptable("Too few iterations");
         }
@@ -172,8 +172,8 @@ fn is_for_any(creation: &AclCreation<'_>) -> bool {
         || [PatternType::Any.code(), PatternType::Match.code()].contains(&creation.resource_pattern_type)
 }
 
-fn check_creation(creation: &AclCreation<'_>, has_cidr: bool) -> Result<(), Refusal> {
-    let invalid = |text: &'static str| Err(Refusal::new(ErrorCode::InvalidRequest, text));
+fn check_creation(creation: &AclCreation<'_>, has_cidr: bool) -> Result<(), ApiError> {
+    let invalid = |text: &'static str| Err(ApiError::new(ErrorCode::InvalidRequest, text));
     if creation.resource_type == ResourceType::Cluster.code() && creation.resource_name != "kafka-cluster" {
         return invalid("The only valid name for the CLUSTER resource is kafka-cluster");
     }
@@ -189,7 +189,7 @@ fn check_creation(creation: &AclCreation<'_>, has_cidr: bool) -> Result<(), Refu
     }
     if host.contains('/') && !has_cidr {
         let text = "CIDR ranges in ACL hosts require metadata.version 4.4-IV1 or higher";
-        return Err(Refusal::new(ErrorCode::UnsupportedVersion, text));
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, text));
     }
     if host.contains('/') && Host::parse(host) == Host::Unmatched {
         return invalid("Invalid CIDR range: expected an address and a prefix length, such as 10.0.0.0/8");

@@ -2,7 +2,7 @@
 
 use protocol::ErrorCode;
 
-use super::Refusal;
+use super::ApiError;
 use crate::records::Record;
 
 /// The disk space of the voters.
@@ -22,7 +22,7 @@ const FREEING_CONFIGS: [&str; 7] =
 
 impl LogSpace {
     /// Whether the records of a request may be written.
-    pub(super) fn check(self, records: &[Record]) -> Result<(), Refusal> {
+    pub(super) fn check(self, records: &[Record]) -> Result<(), ApiError> {
         if self != Self::Reserve {
             return Ok(());
         }
@@ -34,7 +34,7 @@ impl LogSpace {
         if records.iter().any(creates) || (!records.is_empty() && records.iter().all(frees_nothing)) {
             let why =
                 "The disk of the metadata log is full. Delete topics or records, or lower retention, first.";
-            return Err(Refusal::new(ErrorCode::KafkaStorageError, why));
+            return Err(ApiError::new(ErrorCode::KafkaStorageError, why));
         }
         Ok(())
     }

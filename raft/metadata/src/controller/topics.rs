@@ -4,10 +4,10 @@
 //! the same response. Only a request-level error fails them all. Topics of one request do not see each other,
 //! so two new names that differ by `.` and `_` alone both succeed, as in Kafka.
 
-use super::api::{Caller, Response, Texts, own};
+use super::api::{Caller, ErrorMessageBudget, Response, own};
 use super::election::new_partition;
 use super::placement::{self, Usable};
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Refusal, Turn, undelete};
+use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, REPLICAS_PER_REQUEST_MAX, Turn, undelete};
 use crate::config::alter;
 use crate::config::policy::TopicSpec;
 use crate::config::topic::created_configs;
@@ -32,7 +32,7 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &CreateTopicsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if !request.topics.is_empty() {
             check_timeout(request.timeout_ms)?;
         }
@@ -47,27 +47,29 @@ impl Turn<'_> {
         }
         let all = caller.allows_cluster(AclOperation::Create);
         let allowed = |name: &str| all || (caller.allows)(AclOperation::Create, ResourceType::Topic, name);
-        let mut rejected: Vec<(&str, Refusal)> = Vec::new();
+        let mut rejected: Vec<(&str, ApiError)> = Vec::new();
         let mut wanted = Vec::new();
         for name in &duplicates {
-            rejected.push((name, Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name.")));
+            rejected.push((name, ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.")));
         }
         for topic in request.topics.iter().filter(|t| !duplicates.contains(&*t.name)) {
             let name = &*topic.name;
             if name == CLUSTER_METADATA_TOPIC {
                 let text = format!("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.");
-                rejected.push((name, Refusal::new(ErrorCode::InvalidRequest, text)));
+                rejected.push((name, ApiError::new(ErrorCode::InvalidRequest, text)));
             } else if !allowed(name) {
-                rejected
-                    .push((name, Refusal::new(ErrorCode::TopicAuthorizationFailed, "Authorization failed.")));
+                rejected.push((
+                    name,
+                    ApiError::new(ErrorCode::TopicAuthorizationFailed, "Authorization failed."),
+                ));
             } else {
                 wanted.push(topic);
             }
         }
         self.check_totals(&wanted)?;
         let colliding = self.colliding_topics(&wanted);
-        let mut texts = Texts::default();
-        let mut rejected_topic = |name: &str, error: &Refusal| CreatableTopicResult {
+        let mut texts = ErrorMessageBudget::default();
+        let mut rejected_topic = |name: &str, error: &ApiError| CreatableTopicResult {
             name: own(name),
             error_code: error.code.code(),
             error_message: texts.of(Some(error)),
@@ -94,7 +96,7 @@ impl Turn<'_> {
     }
 
     /// Runs before placement, so that a request cannot force a large allocation.
-    fn check_totals(&self, topics: &[&CreatableTopic<'_>]) -> Result<(), Refusal> {
+    fn check_totals(&self, topics: &[&CreatableTopic<'_>]) -> Result<(), ApiError> {
         let brokers = self.state().brokers.len() as i64;
         let (mut partitions, mut replicas) = (0_i64, 0_i64);
         for topic in topics {
@@ -112,7 +114,7 @@ impl Turn<'_> {
             replicas = replicas.saturating_add(count.saturating_mul(i64::from(each).clamp(0, brokers)));
         }
         if partitions > RECORDS_PER_REQUEST_MAX as i64 {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::PolicyViolation,
                 "Excessively large number of partitions per request.",
             ));
@@ -131,7 +133,7 @@ impl Turn<'_> {
         undelete: Option<&str>,
         colliding: &BTreeMap<String, Arc<str>>,
         records: &mut Vec<Record>,
-    ) -> Result<CreatableTopicResult<'static>, Refusal> {
+    ) -> Result<CreatableTopicResult<'static>, ApiError> {
         let name = &*topic.name;
         self.check_new_name(name, colliding)?;
         let (id, configs, partitions) = if let Some(id) = undelete {
@@ -181,7 +183,7 @@ impl Turn<'_> {
 
     /// Checks a new topic against the create-topic policy. The alter-config policy also applies to its
     /// configs.
-    fn check_policies(&self, topic: &CreatableTopic<'_>, partitions: usize) -> Result<(), Refusal> {
+    fn check_policies(&self, topic: &CreatableTopic<'_>, partitions: usize) -> Result<(), ApiError> {
         let policies = &self.settings.file.policies;
         let configs: Vec<(&str, &str)> =
             topic.configs.iter().filter_map(|c| Some((&*c.name, c.value.as_deref()?))).collect();
@@ -198,23 +200,23 @@ impl Turn<'_> {
             return Ok(());
         };
         let name = &*topic.name;
-        policies.check(name, requested).map_err(|why| Refusal::new(ErrorCode::PolicyViolation, why))
+        policies.check(name, requested).map_err(|why| ApiError::new(ErrorCode::PolicyViolation, why))
     }
 
-    fn check_new_name(&self, name: &str, colliding: &BTreeMap<String, Arc<str>>) -> Result<(), Refusal> {
+    fn check_new_name(&self, name: &str, colliding: &BTreeMap<String, Arc<str>>) -> Result<(), ApiError> {
         if self.state().topic_named(name).is_some() {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::TopicAlreadyExists,
                 format!("Topic '{name}' already exists."),
             ));
         }
         if let Some(other) = collision_form(name).and_then(|form| colliding.get(&form)) {
             let text = format!("Topic '{name}' collides with existing topic: {other}");
-            return Err(Refusal::new(ErrorCode::InvalidTopicException, text));
+            return Err(ApiError::new(ErrorCode::InvalidTopicException, text));
         }
         if let Some(reason) = name_error(name) {
             let text = format!("Topic name is invalid: {reason}");
-            return Err(Refusal::new(ErrorCode::InvalidTopicException, text));
+            return Err(ApiError::new(ErrorCode::InvalidTopicException, text));
         }
         Ok(())
     }
@@ -240,15 +242,15 @@ impl Turn<'_> {
         colliding
     }
 
-    fn place_topic(&mut self, topic: &CreatableTopic<'_>) -> Result<Vec<Partition>, Refusal> {
+    fn place_topic(&mut self, topic: &CreatableTopic<'_>) -> Result<Vec<Partition>, ApiError> {
         if topic.replication_factor < -1 || topic.replication_factor == 0 {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::InvalidReplicationFactor,
                 "Replication factor must be larger than 0, or -1 to use the default value.",
             ));
         }
         if topic.num_partitions < -1 || topic.num_partitions == 0 {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::InvalidPartitions,
                 "Number of partitions was set to an invalid non-positive value.",
             ));
@@ -262,7 +264,7 @@ impl Turn<'_> {
         };
         self.place(count.max(0) as usize, replicas).map_err(|reason| {
             let text = format!("Unable to replicate the partition {replicas} time(s): {reason}");
-            Refusal::new(ErrorCode::InvalidReplicationFactor, text)
+            ApiError::new(ErrorCode::InvalidReplicationFactor, text)
         })
     }
 
@@ -283,8 +285,8 @@ impl Turn<'_> {
             .collect()
     }
 
-    fn assigned_topic(&self, topic: &CreatableTopic<'_>) -> Result<Vec<Partition>, Refusal> {
-        let invalid = |text: &'static str| Err(Refusal::new(ErrorCode::InvalidRequest, text));
+    fn assigned_topic(&self, topic: &CreatableTopic<'_>) -> Result<Vec<Partition>, ApiError> {
+        let invalid = |text: &'static str| Err(ApiError::new(ErrorCode::InvalidRequest, text));
         if topic.replication_factor != -1 {
             return invalid(
                 "A manual partition assignment was specified, but replication factor was not set to -1.",
@@ -300,7 +302,7 @@ impl Turn<'_> {
         for assignment in &topic.assignments {
             let index = assignment.partition_index;
             if partitions.contains_key(&index) {
-                return Err(Refusal::new(
+                return Err(ApiError::new(
                     ErrorCode::InvalidReplicaAssignment,
                     format!("Found multiple manual partition assignments for partition {index}"),
                 ));
@@ -310,7 +312,7 @@ impl Turn<'_> {
             partitions.insert(index, partition);
         }
         if !partitions.keys().copied().eq(0..partitions.len() as i32) {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 ErrorCode::InvalidReplicaAssignment,
                 "partitions should be a consecutive 0-based integer sequence",
             ));
@@ -324,7 +326,7 @@ impl Turn<'_> {
         index: i32,
         brokers: &[i32],
         replication: Option<usize>,
-    ) -> Result<Partition, Refusal> {
+    ) -> Result<Partition, ApiError> {
         let replicas: Vec<BrokerId> = brokers.iter().copied().map(BrokerId).collect();
         self.check_assignment(&replicas, replication)?;
         new_partition(replicas, |r| self.active.is_active(r), self.level(), |r| self.default_dir(r)).ok_or_else(|| {
@@ -332,7 +334,7 @@ impl Turn<'_> {
                 "All brokers specified in the manual partition assignment for partition {index} are fenced or in \
                  controlled shutdown."
             );
-            Refusal::new(ErrorCode::InvalidReplicaAssignment, text)
+            ApiError::new(ErrorCode::InvalidReplicaAssignment, text)
         })
     }
 
@@ -341,8 +343,8 @@ impl Turn<'_> {
         &self,
         replicas: &[BrokerId],
         replication: Option<usize>,
-    ) -> Result<(), Refusal> {
-        let invalid = |text: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, text));
+    ) -> Result<(), ApiError> {
+        let invalid = |text: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, text));
         if replicas.is_empty() {
             return invalid("The manual partition assignment includes an empty replica list.".to_owned());
         }
@@ -392,7 +394,7 @@ impl Turn<'_> {
 
     /// Rejects deleting or growing `__remote_log_metadata` while a topic is tiered. After either, brokers
     /// could not find the remote segments.
-    pub(super) fn protect_remote_metadata(&self, name: &str) -> Result<(), Refusal> {
+    pub(super) fn protect_remote_metadata(&self, name: &str) -> Result<(), ApiError> {
         if name != REMOTE_LOG_METADATA_TOPIC {
             return Ok(());
         }
@@ -405,7 +407,7 @@ impl Turn<'_> {
         let text = format!(
             "{name} cannot be deleted or get more partitions while a topic has remote.storage.enable=true."
         );
-        Err(Refusal::new(ErrorCode::PolicyViolation, text))
+        Err(ApiError::new(ErrorCode::PolicyViolation, text))
     }
 
     // DeleteTopics.
@@ -414,19 +416,19 @@ impl Turn<'_> {
         &mut self,
         caller: &Caller<'_>,
         request: &DeleteTopicsRequest<'_>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, ApiError> {
         if !self.settings.delete_topic_enable {
             return Err(if caller.version < 3 {
-                Refusal::new(ErrorCode::InvalidRequest, "Topic deletion is disabled.")
+                ApiError::new(ErrorCode::InvalidRequest, "Topic deletion is disabled.")
             } else {
-                Refusal::bare(ErrorCode::TopicDeletionDisabled)
+                ApiError::bare(ErrorCode::TopicDeletionDisabled)
             });
         }
         if !request.topics.is_empty() || !request.topic_names.is_empty() {
             check_timeout(request.timeout_ms)?;
         }
-        let mut entries: Vec<(Option<&str>, Uuid, Refusal)> = Vec::new();
-        let invalid = |text: &'static str| Refusal::new(ErrorCode::InvalidRequest, text);
+        let mut entries: Vec<(Option<&str>, Uuid, ApiError)> = Vec::new();
+        let invalid = |text: &'static str| ApiError::new(ErrorCode::InvalidRequest, text);
         let (mut names, mut ids) = (Counted::default(), Counted::default());
         request.topic_names.iter().for_each(|name| names.add(&**name));
         for topic in &request.topics {
@@ -498,7 +500,7 @@ impl Turn<'_> {
         if to_delete.len() > RECORDS_PER_REQUEST_MAX {
             return Err(too_large());
         }
-        let mut texts = Texts::default();
+        let mut texts = ErrorMessageBudget::default();
         let mut responses: Vec<_> = entries
             .into_iter()
             .map(|(name, topic_id, error)| DeletableTopicResult {
@@ -565,7 +567,7 @@ impl<K: Ord + Copy> Counted<K> {
 }
 
 /// Builds an error with a default message, for cases where Kafka returns one.
-pub(super) fn with_default_message(code: ErrorCode) -> Refusal {
+pub(super) fn with_default_message(code: ErrorCode) -> ApiError {
     let text = match code {
         ErrorCode::UnknownTopicId => "This server does not host this topic ID.",
         ErrorCode::UnknownTopicOrPartition => "This server does not host this topic-partition.",
@@ -574,15 +576,15 @@ pub(super) fn with_default_message(code: ErrorCode) -> Refusal {
         ErrorCode::EligibleLeadersNotAvailable => "Eligible topic partition leaders are not available.",
         _ => "Not authorized for this topic.",
     };
-    Refusal::new(code, text)
+    ApiError::new(code, text)
 }
 
 /// A request with a timeout of zero or less times out immediately.
-pub(super) fn check_timeout(timeout_ms: i32) -> Result<(), Refusal> {
-    if timeout_ms <= 0 { Err(Refusal::bare(ErrorCode::RequestTimedOut)) } else { Ok(()) }
+pub(super) fn check_timeout(timeout_ms: i32) -> Result<(), ApiError> {
+    if timeout_ms <= 0 { Err(ApiError::bare(ErrorCode::RequestTimedOut)) } else { Ok(()) }
 }
 
 /// The error for a request that would generate too many records.
-pub(super) fn too_large() -> Refusal {
-    Refusal::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")
+pub(super) fn too_large() -> ApiError {
+    ApiError::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")
 }

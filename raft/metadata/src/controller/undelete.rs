@@ -5,7 +5,7 @@
 //! restore it, and not after a failover.
 
 use super::api::{Caller, Response};
-use super::{Outcome, RECORDS_PER_REQUEST_MAX, Refusal, Turn};
+use super::{ApiError, Outcome, RECORDS_PER_REQUEST_MAX, Turn};
 use crate::image::ConfigMap;
 use crate::topics::{Partition, Topic};
 use protocol::client::create_topics::{
@@ -102,7 +102,7 @@ impl Turn<'_> {
         &self,
         name: &str,
         id: &str,
-    ) -> Result<(Uuid, ConfigMap, Vec<Partition>), Refusal> {
+    ) -> Result<(Uuid, ConfigMap, Vec<Partition>), ApiError> {
         let is_match =
             |topic: &Topic| *topic.name == *name && (id.is_empty() || Uuid::parse(id) == Some(topic.id));
         let candidates = self.active.deleted.topics.iter().filter(|(topic, ..)| is_match(topic));
@@ -119,13 +119,13 @@ impl Turn<'_> {
                 "Several topics '{name}' were deleted. Their ids for --topic-id, oldest first: {}",
                 ids.join(" ")
             );
-            return Err(Refusal::new(ErrorCode::InvalidRequest, text));
+            return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         }
         let Some((topic, configs, deleted_at, _)) = candidates.first() else {
             let text = format!(
                 "Topic '{name}' was not deleted by this controller within log.segment.delete.delay.ms."
             );
-            return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, text));
+            return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, text));
         };
         let mut partitions = Vec::new();
         for (index, was) in topic.partitions.iter() {
@@ -140,7 +140,7 @@ impl Turn<'_> {
                     "No replica that was in sync for {name}-{} is online and has run ever since.",
                     index.0
                 );
-                return Err(Refusal::new(ErrorCode::EligibleLeadersNotAvailable, text));
+                return Err(ApiError::new(ErrorCode::EligibleLeadersNotAvailable, text));
             };
             partitions.push(Partition {
                 isr,

@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use metadata::config::key::{Class, Key, Preset, Rule, Update};
+use metadata::config::key::{Class, DefaultValue, Key, Rule, Update};
 use metadata::config::keys;
 use metadata::records::ResourceKind;
 
@@ -27,10 +27,10 @@ pub fn of(kind: ResourceKind, name: &str) -> Option<String> {
 fn text(kind: ResourceKind, key: &Key) -> String {
     let mut text = format!("Type: {}.", key.kind.name().to_lowercase());
     match key.preset {
-        Preset::Required => text.push_str(" There is no default."),
-        Preset::Null => text.push_str(" Default: none."),
-        Preset::Text("") => text.push_str(" Default: empty."),
-        Preset::Text(preset) => put(&mut text, format_args!(" Default: {preset}.")),
+        DefaultValue::Required => text.push_str(" There is no default."),
+        DefaultValue::Null => text.push_str(" Default: none."),
+        DefaultValue::Text("") => text.push_str(" Default: empty."),
+        DefaultValue::Text(preset) => put(&mut text, format_args!(" Default: {preset}.")),
     }
     match key.rule {
         Rule::Any => {}
@@ -61,7 +61,7 @@ fn text(kind: ResourceKind, key: &Key) -> String {
     match key.class {
         Class::Honoured => {}
         Class::Tuning => text.push_str(" It has no effect in this broker."),
-        Class::Refused { why, .. } => {
+        Class::Unsupported { why, .. } => {
             put(&mut text, format_args!(" Other values are refused by this broker: {why}."));
         }
     }

@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use metadata::config::Props;
-use metadata::config::describe::{self, Described};
+use metadata::config::describe::{self, ConfigEntry};
 use metadata::records::{Resource, ResourceKind};
 use metadata::topics;
 use protocol::client::describe_configs::{
@@ -166,7 +166,7 @@ impl Describe<'_> {
             Some(plain) => plain,
             None => plain.insert(self.entries(Subject::Own(kind.0, &NO_OVERRIDES))?),
         };
-        let mut changes: Vec<(usize, Described)> =
+        let mut changes: Vec<(usize, ConfigEntry)> =
             changes.into_iter().filter_map(|entry| Some((*plain.by_name.get(&entry.name)?, entry))).collect();
         changes.sort_by_key(|(index, _)| *index);
         let mut changes = changes.into_iter().peekable();
@@ -207,7 +207,7 @@ impl Describe<'_> {
         Ok(Entries { bytes, ends, by_name: Rc::new(by_name) })
     }
 
-    fn encode(&self, kind: ResourceKind, entry: Described, out: &mut Vec<u8>) -> Result<(), EncodeError> {
+    fn encode(&self, kind: ResourceKind, entry: ConfigEntry, out: &mut Vec<u8>) -> Result<(), EncodeError> {
         let with_documentation = self.request.include_documentation;
         let documentation = match kind {
             // Kafka returns empty documentation for loggers, even if none was requested.
@@ -320,7 +320,7 @@ fn check_node(node: &Node, name: &str, or: &str) -> Result<(), Rejection> {
 }
 
 fn of_entry(
-    entry: Described,
+    entry: ConfigEntry,
     with_synonyms: bool,
     documentation: Option<String>,
 ) -> DescribeConfigsResourceResult<'static> {

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use bytes::BytesMut;
-use metadata::controller::{Refusal, Texts};
+use metadata::controller::{ApiError, ErrorMessageBudget};
 use metadata::topics;
 use protocol::client::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, TopicResponse,
@@ -31,7 +31,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         return Outcome::Close;
     }
     let mut gather = cx.waiting.gather(cx.head, finish);
-    let mut texts = Texts::default();
+    let mut texts = ErrorMessageBudget::default();
     for topic in &request.topics {
         gather.topic(&topic.name, Uuid::ZERO);
         let found = find(cx, &topic.name);
@@ -42,10 +42,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                     let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
                     cx.send_to_owner(row, key, PartitionRequest::DescribeProducers)
                 }
-                Ok(_) => Some(ShardResponse::DescribeProducers(Err(Refusal::bare(
+                Ok(_) => Some(ShardResponse::DescribeProducers(Err(ApiError::bare(
                     ErrorCode::UnknownTopicOrPartition,
                 )))),
-                Err(error) => Some(ShardResponse::DescribeProducers(Err(Refusal {
+                Err(error) => Some(ShardResponse::DescribeProducers(Err(ApiError {
                     code: error.code,
                     message: texts.of(Some(error)),
                 }))),
@@ -59,16 +59,16 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 }
 
 /// Returns the topic's id and partition count, or the error for its partitions.
-fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), Refusal> {
+fn find(cx: &Cx<'_>, name: &str) -> Result<(Uuid, i32), ApiError> {
     if let Some(why) = topics::name_error(name) {
-        return Err(Refusal::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")));
+        return Err(ApiError::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {why}")));
     }
     if !cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, name) {
-        return Err(Refusal::new(ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."));
+        return Err(ApiError::new(ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."));
     }
     let Some(topic) = cx.node.topic_named(name) else {
         let text = "This server does not host this topic-partition.";
-        return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, text));
+        return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, text));
     };
     Ok((topic.id, topic.partitions))
 }
@@ -86,7 +86,7 @@ fn partition(row: &Row) -> Option<PartitionResponse<'_>> {
     let partition = PartitionResponse { partition_index: row.partition, ..Default::default() };
     Some(match producers {
         Ok(producers) => PartitionResponse { active_producers: producers.clone(), ..partition },
-        Err(Refusal { code, message }) => PartitionResponse {
+        Err(ApiError { code, message }) => PartitionResponse {
             error_code: code.code(),
             error_message: message.as_deref().map(Cow::Borrowed),
             ..partition

@@ -111,11 +111,11 @@ fn error_response(head: RequestHead, request: &[u8], code: ErrorCode) -> Option<
     let mut body = Vec::new();
     let mut is_done = false;
     if let Handler::Raft = table::by(head.key, ListenerKind::Controller) {
-        let rejected = raft::message::Response::Refused(code.code());
+        let rejected = raft::message::Response::TopLevelError(code.code());
         is_done = raft::wire::encode_response(&mut body, head.key, head.version, &rejected, "").is_ok();
     } else {
         controller::Request::decode(head.key, head.version, request, |request| {
-            let rejected = request.refuse(&controller::Refusal::bare(code));
+            let rejected = request.error_response(&controller::ApiError::bare(code));
             is_done = rejected.encode(&mut body, head.version).is_ok();
         });
     }

@@ -21,9 +21,9 @@ use bytes::{Buf, Bytes, BytesMut};
 use protocol::client::produce::{NodeEndpoint, ProduceRequestView};
 use protocol::compress::{Codec, Scratch};
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::records::{self, BatchView, Reject, Rewrite, ValidateRules, Verdict};
+use protocol::records::{self, BatchSummary, BatchView, Reject, Rewrite, ValidateRules};
 use protocol::wire::{DecodeError, EncodeError, Reader};
-use protocol::writers::{ProduceResponseWriter, ProduceRow};
+use protocol::writers::{ProducePartitionEntry, ProduceResponseWriter};
 use protocol::{ErrorCode, Map, PartitionIndex, Set, Uuid};
 use storage::batch::BatchInfo;
 
@@ -250,7 +250,7 @@ fn admit(
     row: u32,
     key: PartitionKey,
     mut records: BytesMut,
-    verdict: Result<Verdict, Reject>,
+    verdict: Result<BatchSummary, Reject>,
 ) -> Option<ShardResponse> {
     let verdict = match verdict {
         Ok(verdict) => verdict,
@@ -294,7 +294,7 @@ fn is_heavy(records: &[u8], rules: &ValidateRules) -> bool {
         Ok(Codec::Snappy | Codec::Lz4 | Codec::Zstd) => records.len() >= HEAVY_FAST_BYTES,
         Ok(Codec::Gzip) | Err(_) => true,
     });
-    is_slow_to_decompress || records::must_repack(records, rules)
+    is_slow_to_decompress || records::must_recompress(records, rules)
 }
 
 /// Validates a small batch inline. Returns `None`, with the batch unchanged, if it exceeds the inline
@@ -303,18 +303,22 @@ fn validate_inline(
     records: &mut BytesMut,
     rules: &ValidateRules,
     scratch: &mut Scratch,
-) -> Option<Result<Verdict, Reject>> {
-    if rules.unpacked_size_max <= INLINE_DECOMPRESSED_SIZE_MAX {
+) -> Option<Result<BatchSummary, Reject>> {
+    if rules.decompressed_size_max <= INLINE_DECOMPRESSED_SIZE_MAX {
         return Some(validate(records, rules, scratch));
     }
-    let rules = ValidateRules { unpacked_size_max: INLINE_DECOMPRESSED_SIZE_MAX, ..*rules };
+    let rules = ValidateRules { decompressed_size_max: INLINE_DECOMPRESSED_SIZE_MAX, ..*rules };
     let verdict = validate(records, &rules, scratch);
-    (!matches!(verdict, Err(Reject::UnpackedTooLarge))).then_some(verdict)
+    (!matches!(verdict, Err(Reject::DecompressedTooLarge))).then_some(verdict)
 }
 
 /// Validates a batch, and recompresses it or fixes its max timestamp if needed.
-fn validate(records: &mut BytesMut, rules: &ValidateRules, scratch: &mut Scratch) -> Result<Verdict, Reject> {
-    if records::must_repack(records, rules) {
+fn validate(
+    records: &mut BytesMut,
+    rules: &ValidateRules,
+    scratch: &mut Scratch,
+) -> Result<BatchSummary, Reject> {
+    if records::must_recompress(records, rules) {
         let (bytes, verdict) = records::rewrite(records, rules, scratch)?;
         *records = BytesMut::from(Bytes::from(bytes));
         return Ok(verdict);
@@ -428,7 +432,7 @@ fn put_row(
     else {
         return Ok(());
     };
-    let mut encoded = ProduceRow {
+    let mut encoded = ProducePartitionEntry {
         index: row.partition,
         error_code: error.code(),
         base_offset: base_offset.0,
@@ -436,7 +440,7 @@ fn put_row(
         log_start_offset: log_start.0,
         record_errors: why.as_ref().map_or(&[], |why| &why.records),
         error_message: why.as_ref().and_then(|why| why.message.as_deref()),
-        ..ProduceRow::default()
+        ..ProducePartitionEntry::default()
     };
     if *error == ErrorCode::NotLeaderOrFollower
         && let Some(leader) = leader()

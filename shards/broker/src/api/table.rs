@@ -160,7 +160,7 @@ const _: () = {
 /// handlers.
 #[must_use]
 pub fn by(key: ApiKey, kind: ListenerKind) -> Handler {
-    let row = &TABLE[key.place()];
+    let row = &TABLE[key.index()];
     match kind {
         ListenerKind::Broker => row.on_broker,
         ListenerKind::Controller => row.on_controller,

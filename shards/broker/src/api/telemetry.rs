@@ -24,7 +24,7 @@ use protocol::client::get_telemetry_subscriptions::{
     GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse,
 };
 use protocol::client::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
-use protocol::compress::{self, Codec, UnpackError};
+use protocol::compress::{self, Codec, DecompressError};
 use protocol::wire::Reader;
 use protocol::{ApiKey, ErrorCode, Mono, Uuid};
 
@@ -179,8 +179,8 @@ fn read(
     let unpacked =
         compress::decompress(codec, 2, &metrics, budget, &mut compress::Scratch::default(), &mut data);
     unpacked.map_err(|error| match error {
-        UnpackError::Budget => ErrorCode::TelemetryTooLarge,
-        UnpackError::Corrupt => ErrorCode::InvalidRecord,
+        DecompressError::Budget => ErrorCode::TelemetryTooLarge,
+        DecompressError::Corrupt => ErrorCode::InvalidRecord,
     })?;
     Series::read(&data, |name| subscribed.wants(name), before).map_err(|_| ErrorCode::InvalidRecord)
 }

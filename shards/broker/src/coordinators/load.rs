@@ -20,7 +20,7 @@ use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
 /// The log bytes that one job decodes.
 pub const CHUNK_BYTES_MAX: i32 = 128 << 10;
 /// The maximum decompressed size of a batch.
-const UNPACKED_BYTES_MAX: u64 = 1 << 30;
+const DECOMPRESSED_BYTES_MAX: u64 = 1 << 30;
 
 /// A coordinator that is loading.
 pub struct Load {
@@ -167,7 +167,7 @@ impl DecodedChunk {
                 }
             }
             MixedBatch::Old(message) => {
-                match message.records(UNPACKED_BYTES_MAX, &mut scratch, &mut unpacked) {
+                match message.records(DECOMPRESSED_BYTES_MAX, &mut scratch, &mut unpacked) {
                     Ok(records) => records.for_each(|record| self.record(None, record.key, record.value)),
                     Err(_) => self.unread += 1,
                 }
@@ -189,5 +189,5 @@ impl DecodedChunk {
 
 /// Keeps the bytes decompressed before an error. The caller detects the missing records.
 fn unpack(batch: &BatchView<'_>, codec: Codec, scratch: &mut Scratch, unpacked: &mut Vec<u8>) {
-    let _ = decompress(codec, batch.magic(), batch.payload(), UNPACKED_BYTES_MAX, scratch, unpacked);
+    let _ = decompress(codec, batch.magic(), batch.payload(), DECOMPRESSED_BYTES_MAX, scratch, unpacked);
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use bytes::BytesMut;
 use protocol::compress::Scratch;
-use protocol::records::{Reject, Verdict};
+use protocol::records::{BatchSummary, Reject};
 use protocol::{EncodeError, Offset, Timestamp};
 use security::sasl::external;
 use storage::jobs::clean::{CleanError, Cleaning, Progress};
@@ -113,7 +113,7 @@ pub struct ValidatedBatch {
     pub(crate) row: u32,
     pub(crate) key: PartitionKey,
     pub(crate) records: BytesMut,
-    pub(crate) verdict: Result<Verdict, Reject>,
+    pub(crate) verdict: Result<BatchSummary, Reject>,
 }
 
 pub type LoginStep = Result<Option<(Box<dyn external::Client>, Vec<u8>)>, String>;

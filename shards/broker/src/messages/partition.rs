@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use coordinator::Response;
 use coordinator::messages::Marker;
-use metadata::controller::Refusal;
+use metadata::controller::ApiError;
 use protocol::client::describe_producers::ProducerState;
 use protocol::client::fetch::AbortedTransaction;
 use protocol::client::produce::BatchIndexAndErrorMessage;
@@ -232,7 +232,7 @@ pub enum ShardResponse {
         leader_epoch: LeaderEpoch,
         end_offset: Offset,
     },
-    DescribeProducers(Result<Vec<ProducerState>, Refusal>),
+    DescribeProducers(Result<Vec<ProducerState>, ApiError>),
 }
 
 /// Delivered to a partition's subscribers in the order in which the changes happen.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::access::Payer;
+use metadata::access::QuotaKey;
 
 use super::meter::Meter;
 
@@ -33,6 +33,6 @@ impl QuotaKind {
 #[derive(Clone, Debug)]
 pub struct QuotaMeter {
     pub(crate) kind: QuotaKind,
-    pub(crate) payer: Payer,
+    pub(crate) payer: QuotaKey,
     pub(crate) meter: Arc<Meter>,
 }

@@ -71,7 +71,8 @@ impl Series {
             points_left -= 1;
             let is_full = rows.len() == SERIES_MAX;
             let is_behind = |key: &str| rows.last_key_value().is_none_or(|(last, _)| key > &**last);
-            if point.kind == Kind::Spread || !write_key(&mut key, &point) || is_full && is_behind(&key) {
+            if point.kind == Kind::Distribution || !write_key(&mut key, &point) || is_full && is_behind(&key)
+            {
                 left_out += 1;
                 return;
             }

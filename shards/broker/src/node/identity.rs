@@ -292,7 +292,7 @@ fn is_only_voter(disk: &dyn Disk, metadata_path: &Path, config: &RaftConfig) -> 
     let path = metadata_path.join(METADATA_DIR).join(snapshot::file_name(SnapshotId::BOOTSTRAP));
     let formatted = disk.read_all(&path, 1 << 20).ok().and_then(|bytes| snapshot::read(&bytes).ok()?.voters);
     match formatted.as_ref().unwrap_or(&config.static_voters).list() {
-        [] => !config.names_others(),
+        [] => !config.has_other_bootstrap_servers(),
         voters => voters.iter().all(|voter| voter.key.id == config.node_id),
     }
 }

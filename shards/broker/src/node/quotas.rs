@@ -17,8 +17,8 @@ use std::sync::Arc;
 use crate::messages::ids::CoreId;
 use crate::messages::meter::{Meter, Window};
 use crate::messages::quota::{QuotaKind, QuotaMeter};
-use metadata::access::{self, Payer};
-use metadata::config::static_quotas::{LeastFree, StaticQuotas};
+use metadata::access::{self, QuotaKey};
+use metadata::config::static_quotas::{MinFreeSpace, StaticQuotas};
 use metadata::image::Image;
 use protocol::{Map, Mono};
 use storage::DiskSpace;
@@ -33,7 +33,7 @@ const USAGES_COUNT_MAX: usize = 100_000;
 /// The quota that applies to a client.
 #[derive(Clone, Debug)]
 struct Limit {
-    payer: Payer,
+    payer: QuotaKey,
     per_second: f64,
 }
 
@@ -41,7 +41,7 @@ struct Limit {
 struct SharedQuotas {
     quotas: StaticQuotas,
     /// The single entity that all usage is charged to.
-    payer: Payer,
+    payer: QuotaKey,
     /// The log dirs below the minimum free space.
     full_dirs: BTreeSet<u16>,
 }
@@ -74,7 +74,7 @@ pub struct Quotas {
     /// By user and client id.
     limits: Map<Arc<str>, Map<Arc<str>, Limits>>,
     limits_size: usize,
-    usages: Map<(QuotaKind, Payer), Arc<Meter>>,
+    usages: Map<(QuotaKind, QuotaKey), Arc<Meter>>,
     /// When idle meters are next removed.
     forget_at: Mono,
     /// How often usage went untracked because the meter limit was reached.
@@ -87,7 +87,7 @@ impl Quotas {
     /// Starts with only the static quotas, if any.
     #[must_use]
     pub fn new(core: CoreId, window: Window, quotas: Option<StaticQuotas>) -> Self {
-        let payer = Payer { user: "".into(), client_id: "".into() };
+        let payer = QuotaKey { user: "".into(), client_id: "".into() };
         let shared =
             quotas.map(|quotas| Box::new(SharedQuotas { quotas, payer, full_dirs: BTreeSet::new() }));
         let mut this = Self {
@@ -119,8 +119,8 @@ impl Quotas {
         let Some(shared) = &mut self.shared else { return };
         let is_full = match (shared.quotas.least_free, space) {
             (None, _) | (_, None) => false,
-            (Some(LeastFree::Bytes(least)), Some(space)) => space.free_bytes <= least,
-            (Some(LeastFree::Part(least)), Some(space)) => {
+            (Some(MinFreeSpace::Bytes(least)), Some(space)) => space.free_bytes <= least,
+            (Some(MinFreeSpace::Part(least)), Some(space)) => {
                 space.free_bytes as f64 / space.total_bytes.max(1) as f64 <= least
             }
         };
@@ -185,7 +185,7 @@ impl Quotas {
     }
 
     /// Whether the entity has or may get a meter. Removes idle meters once per window.
-    fn has_capacity(&mut self, now: Mono, key: &(QuotaKind, Payer)) -> bool {
+    fn has_capacity(&mut self, now: Mono, key: &(QuotaKind, QuotaKey)) -> bool {
         if self.forget_at <= now {
             self.usages.retain(|_, meter| {
                 meter.maybe_retire(now);
@@ -318,7 +318,7 @@ mod tests {
         let meter = Arc::new(Meter::on_shard(Window::default(), at(0), CoreId(1)));
         let others = (0..USAGES_COUNT_MAX).map(|number| QuotaMeter {
             kind: QuotaKind::Produce,
-            payer: Payer { user: "".into(), client_id: number.to_string().into() },
+            payer: QuotaKey { user: "".into(), client_id: number.to_string().into() },
             meter: Arc::clone(&meter),
         });
         quotas.adopt(at(0), &others.collect::<Vec<_>>());
@@ -335,7 +335,7 @@ mod tests {
             fetch: f64::MAX,
             request: f64::MAX,
             excluded: vec!["e".to_owned()],
-            least_free: Some(LeastFree::Part(0.1)),
+            least_free: Some(MinFreeSpace::Part(0.1)),
         };
         let mut quotas = Quotas::new(CoreId(0), Window::default(), Some(shared));
         quotas.changed(&image);

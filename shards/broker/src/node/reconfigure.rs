@@ -80,8 +80,8 @@ fn log_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
         let why = vec![("error", error.message.clone())];
         effects.log(Level::Warn, "dynamic configs are inconsistent; ignoring them", why);
     }
-    for refused in layers.refused() {
-        let why = vec![("key", refused.key), ("why", refused.why.to_owned())];
+    for unsupported in layers.unsupported() {
+        let why = vec![("key", unsupported.key), ("why", unsupported.why.to_owned())];
         effects.log(Level::Warn, "dynamic config is not supported; ignoring it", why);
     }
 }

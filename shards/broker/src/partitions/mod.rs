@@ -283,7 +283,7 @@ impl Partitions {
                 })
             }
             PartitionRequest::Fetch(request) => {
-                node.metrics.topics.of(partition.place).fetches += 1;
+                node.metrics.topics.of(partition.metrics_slot).fetches += 1;
                 let partition = match &request.by {
                     FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &request, replica)
                     {
@@ -485,7 +485,7 @@ impl Partitions {
     }
 
     /// Handles a completed read of a search.
-    pub fn read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
+    pub fn on_read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
         // An index may be missing, or the segment was deleted meanwhile: the search goes on without it.
         let result = result.or_else(|failure| match failure {
             IoFailure::NotFound => Ok(Bytes::new()),
@@ -700,7 +700,7 @@ fn unavailable_response(request: &PartitionRequest, error: ErrorCode) -> ShardRe
         }),
         PartitionRequest::OffsetForLeaderEpoch { .. } => partition::epoch_end_error(error),
         PartitionRequest::DescribeProducers => {
-            ShardResponse::DescribeProducers(Err(metadata::controller::Refusal::bare(error)))
+            ShardResponse::DescribeProducers(Err(metadata::controller::ApiError::bare(error)))
         }
         PartitionRequest::WriteMarker { .. } => ShardResponse::WriteMarker(error),
         PartitionRequest::Append { .. } | PartitionRequest::Subscribe => ShardResponse::Append(Err(error)),

@@ -93,7 +93,7 @@ pub struct Partition {
     pub key: PartitionKey,
     pub topic: Arc<str>,
     /// The topic's slot in this shard's metrics.
-    pub place: TopicSlot,
+    pub metrics_slot: TopicSlot,
     /// The index in `log.dirs`.
     pub dir: u16,
     pub log: Log,
@@ -152,7 +152,7 @@ impl Partition {
         Self {
             key,
             topic,
-            place: TopicSlot::default(),
+            metrics_slot: TopicSlot::default(),
             dir,
             log,
             config,
@@ -188,7 +188,7 @@ impl Partition {
     pub fn check_leader(&self, client_epoch: LeaderEpoch) -> Result<LeaderEpoch, ErrorCode> {
         match self.role {
             Role::Offline => Err(ErrorCode::KafkaStorageError),
-            Role::Leader(epoch) if bugs::is_back("KAFKA-7395") => Ok(epoch),
+            Role::Leader(epoch) if bugs::is_injected("KAFKA-7395") => Ok(epoch),
             Role::Leader(epoch) | Role::Follower(_, epoch)
                 if client_epoch != LeaderEpoch::NONE && client_epoch < epoch =>
             {
@@ -602,7 +602,7 @@ impl Partition {
         match self.role {
             // The high watermark does not advance, so the replicas that left the ISR last have all committed
             // records (KIP-966).
-            Role::Leader(_) if self.is_under_min_isr() && !bugs::is_back("KIP-966") => {
+            Role::Leader(_) if self.is_under_min_isr() && !bugs::is_injected("KIP-966") => {
                 for produce in std::mem::take(&mut self.produces[1]) {
                     responses.push((
                         produce.requester,
@@ -645,11 +645,11 @@ impl Partition {
         self.role = role;
         self.following = Following::default();
         if let Role::Leader(epoch) = role {
-            if !bugs::is_back("KAFKA-7415") {
+            if !bugs::is_injected("KAFKA-7415") {
                 self.log.assign_epoch(epoch);
             }
             self.advance(responses);
-        } else if !bugs::is_back("KAFKA-9198") {
+        } else if !bugs::is_injected("KAFKA-9198") {
             let code = if role == Role::Offline {
                 ErrorCode::KafkaStorageError
             } else {

@@ -55,7 +55,7 @@ impl Partition {
     #[must_use]
     pub fn end_for(&self, end: ReadEnd) -> Offset {
         match end {
-            ReadEnd::LastStable if bugs::is_back("KAFKA-9807") => {
+            ReadEnd::LastStable if bugs::is_injected("KAFKA-9807") => {
                 self.log.first_unstable_offset().unwrap_or(self.log.end())
             }
             ReadEnd::LastStable => self.log.last_stable_offset(),
@@ -141,7 +141,7 @@ impl Partition {
                 FetchStep::Done(self.remote_result(params))
             }
             Err(ReadError::OutOfRange) => FetchStep::Done(FetchResult::error(ErrorCode::OffsetOutOfRange)),
-            Err(ReadError::Damaged) => FetchStep::Done(FetchResult::corrupt(self.skip_holes(offset))),
+            Err(ReadError::Corrupt) => FetchStep::Done(FetchResult::corrupt(self.skip_holes(offset))),
         }
     }
 
@@ -200,7 +200,7 @@ impl Partition {
         let Some((epoch, end)) = self.log.end_offset_for_epoch(params.last_fetched_epoch) else {
             return Err(ErrorCode::OffsetOutOfRange);
         };
-        let is_unknown = epoch < params.last_fetched_epoch && !bugs::is_back("KAFKA-6361");
+        let is_unknown = epoch < params.last_fetched_epoch && !bugs::is_injected("KAFKA-6361");
         Ok((is_unknown || end < params.offset).then_some((epoch, end)))
     }
 

@@ -218,7 +218,7 @@ impl Search {
                 {
                     *unknown_end = UnknownEnd::Overestimate;
                 }
-                if let Outcome::Damaged { segment, position, from, .. } = outcome
+                if let Outcome::Corrupt { segment, position, from, .. } = outcome
                     && self.scans_count < SCANS_MAX
                     && let Some(scan) = partition.log.scan_corruption(segment, position, from)
                 {
@@ -258,7 +258,7 @@ impl Search {
                         }
                     }
                     (_, Outcome::Past { .. }) => Step::Done(nothing()),
-                    (goal, Outcome::Damaged { segment, .. }) => {
+                    (goal, Outcome::Corrupt { segment, .. }) => {
                         BlockedRequest { goal, scans_count: self.scans_count }.unread(partition, segment)
                     }
                 }

@@ -134,7 +134,7 @@ impl Partitions {
     }
 
     /// Records that the producer's transaction is no longer in doubt: it continues or has ended.
-    pub fn trust(&mut self, key: PartitionKey, producer: ProducerId) {
+    pub fn clear_in_doubt(&mut self, key: PartitionKey, producer: ProducerId) {
         if let Some(partition) = self.get(key) {
             partition.in_doubt.remove(&producer);
         }
@@ -194,7 +194,7 @@ impl Partitions {
         }
         if !adds
             && (!node.layers.settings.read::<bool>("transaction.partition.verification.enable")
-                || bugs::is_back("KAFKA-14402"))
+                || bugs::is_injected("KAFKA-14402"))
         {
             return self.write_batch(now, key, batch);
         }

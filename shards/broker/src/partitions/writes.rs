@@ -55,7 +55,7 @@ impl Partitions {
         }
         let back = partition.on_appended(token, result, &mut self.responses);
         if result.is_ok() && partition.followed().is_none() {
-            let counts = node.metrics.topics.of(partition.place);
+            let counts = node.metrics.topics.of(partition.metrics_slot);
             counts.bytes_in += size;
             counts.messages_in += (partition.log.end().0 - end.0) as u64;
         }

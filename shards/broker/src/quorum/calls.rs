@@ -79,7 +79,7 @@ impl Quorum {
                 RaftEvent::Response { call, response }
             }
             Err(PeerError::Unsupported) => {
-                RaftEvent::Response { call, response: Response::Refused(code::UNSUPPORTED_VERSION) }
+                RaftEvent::Response { call, response: Response::TopLevelError(code::UNSUPPORTED_VERSION) }
             }
             Err(PeerError::Unreachable) => RaftEvent::Unreachable { call },
             Ok(_) | Err(PeerError::Disconnected) => RaftEvent::CallFailed { call },

@@ -167,7 +167,7 @@ impl Running {
     fn control(&mut self, now: Now, event: controller::Event<'_>, made: &mut Vec<controller::Effect>) {
         if let controller::Event::Request { request, .. } = &event {
             let may_raise = matches!(request, controller::Request::UpdateFeatures(_))
-                && self.raft.raised_voters().is_some();
+                && self.raft.voters_for_upgrade().is_some();
             self.controller.set_voters(self.raft.voters().list().iter().map(|voter| voter.key.id), may_raise);
         }
         let end = self.raft.log_position().end;
@@ -307,13 +307,13 @@ impl Quorum {
                 let proposed = running.raft.propose(now, epoch, &values, &mut self.raft_effects);
                 self.proposed(now, epoch, base, proposed, effects);
             }
-            controller::Effect::RaiseQuorum { epoch, base } => {
+            controller::Effect::UpgradeKraftVersion { epoch, base } => {
                 let Some(running) = &mut self.running else { return };
-                let proposed = running.raft.raise_kraft_version(now, epoch, &mut self.raft_effects);
+                let proposed = running.raft.upgrade_kraft_version(now, epoch, &mut self.raft_effects);
                 self.proposed(now, epoch, base, proposed, effects);
             }
             controller::Effect::Log(event) => effects.log(Level::Info, event.message, event.fields),
-            controller::Effect::Answer { token, response } => {
+            controller::Effect::Respond { token, response } => {
                 let Some((origin, version)) = self.pending_requests.remove(&token.0) else { return };
                 let mut has_resigned = false;
                 response.each_error_code(&mut |code| has_resigned |= code == ErrorCode::NotController.code());
@@ -436,7 +436,7 @@ impl Quorum {
             running.control(now, controller::Event::Committed { end }, made);
             running.predecessor = running.last_leader_contact.map(|(id, _)| id);
             if let Some((id, at)) = running.last_leader_contact.take() {
-                running.control(now, controller::Event::LastHeard { id, at }, made);
+                running.control(now, controller::Event::PreviousLeaderContact { id, at }, made);
             }
             if let Some(gone) = probes::own_earlier_run(&self.identity, running.replay.image()) {
                 running.control(now, gone, made);

@@ -31,7 +31,7 @@ impl Found {
             entries => entries?,
         };
         let snapshots = entries.iter().filter_map(|entry| match snapshot::parse_file_name(&entry.name)? {
-            (id, FileKind::Whole) if id != SnapshotId::BOOTSTRAP => Some(id),
+            (id, FileKind::Complete) if id != SnapshotId::BOOTSTRAP => Some(id),
             _ => None,
         });
         let read = |name: &str| disk.read_all(&path.join(name), FILE_BYTES_MAX);

@@ -185,7 +185,7 @@ impl Quorum {
         let raft_rng = Rng::new(self.rng.next_u64());
         let me = config.key();
         let raft = Raft::start(config, raft_rng, recovery, now, &mut self.raft_effects);
-        if !self.identity.raft.names_others() {
+        if !self.identity.raft.has_other_bootstrap_servers() {
             check_voters(raft.voters(), me, found.log_from > Offset::ZERO || !found.log.is_empty())?;
         }
         if self.identity.raft.controller

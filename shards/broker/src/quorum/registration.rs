@@ -5,7 +5,7 @@ use metadata::controller::{self, Request};
 use metadata::image::Image;
 use protocol::client as wire;
 use protocol::{Mono, Now};
-use raft::message::Standing;
+use raft::message::LeaderStatus;
 
 use super::{Origin, Quorum};
 use crate::messages::client::ANONYMOUS;
@@ -45,7 +45,7 @@ impl Registration {
 impl Quorum {
     /// A duplicate of the active controller's node finds no controller that could reject its registration. It
     /// exits as any other duplicate does.
-    pub(super) fn check_duplicate_of_leader(&mut self, now: Now, at: &Standing, effects: &mut Effects) {
+    pub(super) fn check_duplicate_of_leader(&mut self, now: Now, at: &LeaderStatus, effects: &mut Effects) {
         let Some(running) = &self.running else { return };
         let since = &mut self.registration.duplicate_since;
         if at.leader != self.identity.id || at.epoch <= running.raft.leader_and_epoch().epoch {

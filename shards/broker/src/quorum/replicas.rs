@@ -84,7 +84,7 @@ impl Quorum {
                 ApiKey::Fetch if version < 13 => {
                     rejected_fetch(body, version, error).encode(&mut out, version)
                 }
-                _ => encode_response(&mut out, key, version, &Response::Refused(error), ""),
+                _ => encode_response(&mut out, key, version, &Response::TopLevelError(error), ""),
             };
             self.reply(origin, written.map(|()| out), effects);
             return Ok(());
@@ -96,7 +96,7 @@ impl Quorum {
                     self.space.on_fetch(now.mono, fetch, running.raft.voters());
                     // The previous leader is alive, so its broker gets a full session.
                     if let Some(id) = running.predecessor.take_if(|id| *id == fetch.replica.id) {
-                        let event = controller::Event::LastHeard { id, at: now.mono };
+                        let event = controller::Event::PreviousLeaderContact { id, at: now.mono };
                         running.control(now, event, &mut self.controller_effects);
                     }
                 }
@@ -106,7 +106,7 @@ impl Quorum {
                 running.raft.handle(now, RaftEvent::Request { token, request }, &mut self.raft_effects);
                 Ok(())
             }
-            Some(Ok(Inbound::Answer(body))) => {
+            Some(Ok(Inbound::ErrorResponse(body))) => {
                 self.reply(origin, body, effects);
                 Ok(())
             }

@@ -33,7 +33,7 @@ impl Quorum {
                 leaders_seen: running.leaders_seen,
                 snapshot: running.snapshot,
                 snapshots_read: running.snapshots_read,
-                backlog_refusals: running.controller.backlog_refusals(),
+                backlog_rejections: running.controller.backlog_rejections(),
                 is_active: running.controller.is_active(),
             }
         });

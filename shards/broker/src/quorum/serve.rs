@@ -130,10 +130,10 @@ impl Quorum {
         effects: &mut Effects,
     ) -> Result<(), Origin> {
         let rejection =
-            controller::Refusal::new(ErrorCode::UnknownServerError, "The authorizer is not ready.");
+            controller::ApiError::new(ErrorCode::UnknownServerError, "The authorizer is not ready.");
         let mut response = None;
         controller::Request::decode(key, version, body, |request| {
-            response = Some(request.refuse(&rejection))
+            response = Some(request.error_response(&rejection))
         });
         let Some(response) = response else { return Err(origin) };
         let mut body = Vec::new();

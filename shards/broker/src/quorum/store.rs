@@ -57,7 +57,7 @@ pub fn find(
     let mut whole = Vec::new();
     for entry in &entries {
         match snapshot::parse_file_name(&entry.name) {
-            Some((id, FileKind::Whole)) => whole.push((id, entry.len)),
+            Some((id, FileKind::Complete)) => whole.push((id, entry.len)),
             Some((_, FileKind::Part | FileKind::Deleted)) => disk.remove_file(&path.join(&entry.name))?,
             None => {}
         }
@@ -237,7 +237,7 @@ pub(super) fn reset_log(disk: &dyn Disk, path: &Path, start: Offset) -> io::Resu
 /// Removes the snapshots that end before an offset.
 pub fn remove_snapshots(disk: &dyn Disk, path: &Path, before: Offset) -> io::Result<()> {
     for entry in disk.list(path)? {
-        if let Some((id, FileKind::Whole)) = snapshot::parse_file_name(&entry.name)
+        if let Some((id, FileKind::Complete)) = snapshot::parse_file_name(&entry.name)
             && id.end < before
         {
             disk.remove_file(&path.join(&entry.name))?;

@@ -282,7 +282,7 @@ impl Shard {
             Mesh::DirFailed(dir) => {
                 self.node.dirs.fail(dir);
                 self.partitions.on_dir_failed(dir);
-                self.dirs.failed(&mut self.node, dir);
+                self.dirs.on_dir_failed(&mut self.node, dir);
                 if let Some(lifecycle) = &mut self.lifecycle {
                     lifecycle.on_dir_failed(now, &self.node, dir, effects);
                 }

@@ -47,7 +47,7 @@ const SOURCE_TIMEOUT_MS: i64 = 120_000;
 /// How long an outage may hold up deliveries once the backlog is full. It outlasts a leader election.
 const STALL_MS_MAX: i64 = 15_000;
 /// What a source batch may decompress to. The letters of records beyond it have no key and value.
-const UNPACKED_BYTES_MAX: u64 = 256 << 20;
+const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
 /// An upper bound on the bytes of a letter besides key, value, group id and topic name.
 const LETTER_OVERHEAD_BYTES: usize = 320;
 
@@ -383,7 +383,7 @@ impl LetterWriter {
                         codec,
                         batch.magic(),
                         batch.payload(),
-                        UNPACKED_BYTES_MAX,
+                        DECOMPRESSED_BYTES_MAX,
                         scratch,
                         &mut unpacked,
                     );
@@ -400,7 +400,7 @@ impl LetterWriter {
             }
             MixedBatch::Old(message) => {
                 for record in
-                    message.records(UNPACKED_BYTES_MAX, scratch, &mut unpacked).into_iter().flatten()
+                    message.records(DECOMPRESSED_BYTES_MAX, scratch, &mut unpacked).into_iter().flatten()
                 {
                     self.on_record(record.offset, record.key, record.value);
                 }

@@ -98,10 +98,10 @@ fn quota_usage_is_shared_between_shards() {
     let mut sizes = [0.0; 2];
     for (seconds, sent) in [20, 60].into_iter().zip(&mut sizes) {
         for _ in 0..seconds * 100 {
-            for (conn, under_way) in &mut clients {
-                if rig.answer(*under_way).is_some() {
+            for (conn, in_flight) in &mut clients {
+                if rig.answer(*in_flight).is_some() {
                     *sent += size;
-                    *under_way = rig.send_over(*conn, 9, &request);
+                    *in_flight = rig.send_over(*conn, 9, &request);
                 }
             }
             rig.pass(10);

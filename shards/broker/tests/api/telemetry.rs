@@ -81,7 +81,7 @@ fn early_telemetry_requests_are_throttled() {
 }
 
 fn measured(metrics: &[Vec<u8>]) -> Vec<u8> {
-    otlp::measured(&[("group_id", "g")], metrics)
+    otlp::metrics_data(&[("group_id", "g")], metrics)
 }
 
 /// The client metrics that the node exports.

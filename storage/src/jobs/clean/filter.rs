@@ -11,14 +11,16 @@
 //!
 //! Batches of formats 0 and 1 that lose a record or get a horizon are written in format 2.
 
-use protocol::compress::{Codec, Compression, Scratch, UnpackError, decompress};
-use protocol::records::{BatchBuilder, BatchView, MixedBatch, OldError, OldMessage, Records, TimestampType};
+use protocol::compress::{Codec, Compression, DecompressError, Scratch, decompress};
+use protocol::records::{
+    BatchBuilder, BatchView, LegacyError, LegacyMessage, MixedBatch, Records, TimestampType,
+};
 use protocol::{Offset, Timestamp};
 
 use super::keys::{KeyHash, Keys};
 
 /// The limit on a batch's decompressed size, since the whole batch is held in memory.
-const UNPACKED_BYTES_MAX: u64 = 256 << 20;
+const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
 /// Keys that are hashed and prefetched together before they are looked up.
 const GROUP_COUNT: usize = 64;
 
@@ -31,19 +33,19 @@ pub(super) enum Fault {
     TooLarge,
 }
 
-impl From<UnpackError> for Fault {
-    fn from(error: UnpackError) -> Self {
+impl From<DecompressError> for Fault {
+    fn from(error: DecompressError) -> Self {
         match error {
-            UnpackError::Corrupt => Self::Unreadable,
-            UnpackError::Budget => Self::TooLarge,
+            DecompressError::Corrupt => Self::Unreadable,
+            DecompressError::Budget => Self::TooLarge,
         }
     }
 }
 
-impl From<OldError> for Fault {
-    fn from(error: OldError) -> Self {
+impl From<LegacyError> for Fault {
+    fn from(error: LegacyError) -> Self {
         match error {
-            OldError::Unpack(error) => error.into(),
+            LegacyError::Unpack(error) => error.into(),
             _ => Self::Unreadable,
         }
     }
@@ -177,7 +179,8 @@ impl Filter {
                 }
             }
             MixedBatch::Old(message) => {
-                let records = message.records(UNPACKED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
+                let records =
+                    message.records(DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
                 Ok(records.filter_map(|record| Some((record.offset, record.key?))).all(|(offset, key)| {
                     let hash = keys.hash(key);
                     put(keys, offset, hash)
@@ -207,7 +210,7 @@ impl Filter {
             return Ok(Records::new(batch.payload(), batch.record_count()));
         }
         self.unpacked.clear();
-        decompress(codec, 2, batch.payload(), UNPACKED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
+        decompress(codec, 2, batch.payload(), DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
         Ok(Records::new(&self.unpacked, batch.record_count()))
     }
 
@@ -283,13 +286,13 @@ impl Filter {
 
     fn filter_legacy(
         &mut self,
-        message: &OldMessage<'_>,
+        message: &LegacyMessage<'_>,
         batch_retention: BatchRetention,
         retention: &RecordRetention<'_>,
         out: &mut Vec<u8>,
     ) -> Result<Retained, Fault> {
         let last = message.last_offset();
-        let records = message.records(UNPACKED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
+        let records = message.records(DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.unpacked)?;
         let Some(first) = records.clone().next().map(|record| record.offset) else {
             return Err(Fault::Unreadable);
         };

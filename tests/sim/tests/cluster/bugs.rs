@@ -50,7 +50,7 @@ fn every_bug_is_found() {
     let is_tried = |bug: &str| only.as_ref().map_or(!NOT_FOUND.contains(&bug), |only| only.contains(bug));
     for (bug, what) in BUGS.iter().filter(|(bug, _)| is_tried(bug)) {
         let with = |bug, seed| {
-            raft::bugs::BACK.set(bug);
+            raft::bugs::INJECTED.set(bug);
             violation(&Plan::new(seed, Weather::Rough))
         };
         // A seed that also fails without the bug proves nothing.
@@ -67,7 +67,7 @@ fn every_bug_is_found() {
 #[test]
 fn a_failing_seed_shrinks_to_a_few_clients_and_faults() {
     for bug in ["KIP-101", "KIP-966"] {
-        raft::bugs::BACK.set(bug);
+        raft::bugs::INJECTED.set(bug);
         let mut plans = (0..LIVES_MAX).map(|seed| Plan::new(seed, Weather::Rough));
         let plan =
             plans.find(|plan| plan.parts_count() >= 20 && violation(plan).is_some()).expect("it is found");

@@ -115,8 +115,8 @@ impl Topic {
     pub fn starts_at(&self, moment: &Moment) -> BTreeSet<i64> {
         let held =
             self.starts.iter().rfind(|(_, asked)| asked.holds_at(moment)).map_or(0, |(start, _)| *start);
-        let under_way = self.starts.iter().filter(|(_, asked)| asked.is_known_at(moment));
-        under_way.map(|(start, _)| *start).filter(|start| *start >= held).chain([held]).collect()
+        let in_flight = self.starts.iter().filter(|(_, asked)| asked.is_known_at(moment));
+        in_flight.map(|(start, _)| *start).filter(|start| *start >= held).chain([held]).collect()
     }
 
     /// The size of the batches from offset `start` that were sent before `moment`.

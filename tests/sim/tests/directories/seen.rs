@@ -228,7 +228,7 @@ fn read(
         let aborted = row.aborted_transactions.iter().flatten();
         let aborted = aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id))).collect();
         let bytes = row.records.as_deref().unwrap_or_default();
-        let (more, next) = client::unpack_committed(bytes, at, aborted).expect("sound batches");
+        let (more, next) = client::decode_committed(bytes, at, aborted).expect("sound batches");
         if next == at {
             return (records, all);
         }

@@ -40,7 +40,7 @@ struct Batch {
     values: Vec<Value>,
     partition: usize,
     sequence: i32,
-    is_under_way: bool,
+    is_in_flight: bool,
 }
 
 #[derive(Debug)]
@@ -191,7 +191,7 @@ impl Producer {
     /// Handles requests without a response, which may still reach the broker.
     fn loses(&mut self, cx: &mut Cx<'_>, lost: Vec<What>) {
         let Phase::In(transaction) = &mut self.phase else { return };
-        transaction.batches.iter_mut().for_each(|batch| batch.is_under_way = false);
+        transaction.batches.iter_mut().for_each(|batch| batch.is_in_flight = false);
         let is_unsafe = |what: &What| matches!(what, What::End | What::CommitOffset);
         if self.protocol == Protocol::First && lost.iter().any(is_unsafe) {
             self.phase = Phase::Begins;
@@ -292,7 +292,7 @@ impl Producer {
     fn sends(&mut self, cx: &mut Cx<'_>, notes: &mut Notes) -> bool {
         let Phase::In(transaction) = &mut self.phase else { return false };
         let in_flight = self.link.in_flight();
-        let is_troubled = transaction.batches.iter().any(|batch| !batch.is_under_way);
+        let is_troubled = transaction.batches.iter().any(|batch| !batch.is_in_flight);
         let has_batches = !transaction.targets.is_empty() || !transaction.batches.is_empty();
         if in_flight >= WINDOW_COUNT || (in_flight > 0 && (is_troubled || transaction.targets.is_empty())) {
             return false;
@@ -369,7 +369,7 @@ impl Producer {
     fn produces(&mut self, cx: &mut Cx<'_>, notes: &mut Notes) {
         let Phase::In(transaction) = &mut self.phase else { return };
         let Transaction { number, targets, batches, .. } = transaction;
-        if batches.iter().all(|batch| batch.is_under_way) {
+        if batches.iter().all(|batch| batch.is_in_flight) {
             let count = 1 + cx.rng.below(targets.len() as u64) as usize;
             for partition in targets.drain(..count) {
                 let values: Vec<Value> = (0..=cx.rng.below(3)).map(|_| notes.next_value()).collect();
@@ -381,16 +381,16 @@ impl Producer {
                 }));
                 let sequence = self.sequences[partition];
                 self.sequences[partition] += values.len() as i32;
-                batches.push(Batch { values, partition, sequence, is_under_way: false });
+                batches.push(Batch { values, partition, sequence, is_in_flight: false });
             }
         }
         // A request has at most one batch per partition.
         let (mut taken, mut sent, mut partition_data) = (BTreeSet::new(), Vec::new(), Vec::new());
-        for batch in batches.iter_mut().filter(|batch| !batch.is_under_way) {
+        for batch in batches.iter_mut().filter(|batch| !batch.is_in_flight) {
             if !taken.insert(batch.partition) {
                 continue;
             }
-            batch.is_under_way = true;
+            batch.is_in_flight = true;
             sent.push(batch.values[0]);
             let records = batch.values.iter().map(|value| (*value, (value % 50) as usize));
             let codec = if batch.values[0] % 5 == 0 { Codec::Lz4 } else { Codec::None };
@@ -516,7 +516,7 @@ impl Transaction {
                 }
                 // The previous batch was rejected, and both are retried.
                 Verdict::Again | Verdict::Over => {
-                    self.batches[place].is_under_way = false;
+                    self.batches[place].is_in_flight = false;
                     if worst == Verdict::Good {
                         worst = Verdict::Again;
                     }

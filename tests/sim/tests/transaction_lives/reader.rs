@@ -1,6 +1,6 @@
 //! A read_committed consumer with manual assignment, which resumes at its position after a failure.
 
-use client::unpack_committed;
+use client::decode_committed;
 use history::Event;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use protocol::{ErrorCode, Offset, ProducerId, Reader as Bytes};
@@ -113,7 +113,7 @@ impl Reader {
         let aborted = row.aborted_transactions.iter().flatten();
         let aborted = aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id))).collect();
         let bytes = row.records.as_deref().unwrap_or_default();
-        let (records, next) = unpack_committed(bytes, self.next[place], aborted).expect("sound records");
+        let (records, next) = decode_committed(bytes, self.next[place], aborted).expect("sound records");
         self.next[place] = next;
         self.ends[place] = (Offset(row.high_watermark), Offset(row.last_stable_offset));
         let number = |value: Option<Vec<u8>>| number_of(&value.expect("a number was written"));

@@ -6,9 +6,9 @@
 //!   format.
 
 use crate::failure::Exception;
-use client::{Aborted, FetchedRecord, unpack_records};
+use client::{Aborted, FetchedRecord, decode_records};
 use protocol::compress::{Codec, Scratch, decompress};
-use protocol::records::{BatchError, Headers, MixedBatch, OldError, Record, TimestampType};
+use protocol::records::{BatchError, Headers, LegacyError, MixedBatch, Record, TimestampType};
 use protocol::{Offset, ProducerId, Timestamp};
 
 /// The maximum size of a decompressed batch.
@@ -158,7 +158,7 @@ impl Fetched {
         let batch = match MixedBatch::parse(bytes) {
             // The broker may truncate the last batch at the fetch size limit.
             _ if bytes.is_empty() => return Ok(false),
-            Err(OldError::Batch(BatchError::Torn { .. })) => return Ok(false),
+            Err(LegacyError::Batch(BatchError::Torn { .. })) => return Ok(false),
             parsed => parsed.map_err(|why| fetch_error(format!("{why:?}")))?,
         };
         batch.check_crc().map_err(|why| fetch_error(format!("{why:?}")))?;
@@ -168,7 +168,7 @@ impl Fetched {
             MixedBatch::V2(view) => view,
             MixedBatch::Old(message) => {
                 let (records, next) =
-                    unpack_records(message.bytes(), self.next).map_err(|why| fetch_error(why.to_string()))?;
+                    decode_records(message.bytes(), self.next).map_err(|why| fetch_error(why.to_string()))?;
                 self.old = records;
                 self.old.reverse();
                 if self.old.is_empty() {

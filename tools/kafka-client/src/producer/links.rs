@@ -173,7 +173,7 @@ impl<M> Producer<M> {
         let done = if expects_response {
             connection.send(&request, *version)
         } else {
-            connection.send_unanswered(&request, *version)
+            connection.send_without_response(&request, *version)
         };
         link.requests.push_back(InFlightRequest { sent: Instant::now(), batches });
         match done {

@@ -8,7 +8,7 @@
 //! - batches of two epochs or producer ids are never in flight together, since the broker could not order
 //!   them.
 
-use client::{FetchedRecord, unpack_records};
+use client::{FetchedRecord, decode_records};
 use protocol::compress::Compression;
 use protocol::records::{BatchBuilder, BatchView, Header, set_producer};
 use protocol::{Offset, ProducerEpoch, ProducerId};
@@ -157,7 +157,7 @@ impl<M> Partition<M> {
         size_max: usize,
         compression: Compression,
     ) -> Result<usize, Batch<M>> {
-        let records = match unpack_records(&batch.bytes, Offset::ZERO) {
+        let records = match decode_records(&batch.bytes, Offset::ZERO) {
             Ok((records, _)) if records.len() > 1 && records.len() == batch.marks.len() => records,
             _ => return Err(batch),
         };

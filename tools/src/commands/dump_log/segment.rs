@@ -5,8 +5,8 @@
 //! Invariant: memory holds only a header and a chunk of a body, or one batch and one record of bounded size.
 
 use kafka_client::failure::Exception;
-use protocol::compress::{Codec, Scratch, Unpacker};
-use protocol::records::{BATCH_OVERHEAD, BatchView, HEAD_SIZE, LOG_OVERHEAD, OldMessage, Record};
+use protocol::compress::{Codec, Decompressor, Scratch};
+use protocol::records::{BATCH_OVERHEAD, BatchView, HEAD_SIZE, LOG_OVERHEAD, LegacyMessage, Record};
 use protocol::varint::{VARINT_SIZE_MAX, read_varint};
 use protocol::{Offset, Timestamp};
 use std::fs::File;
@@ -134,7 +134,9 @@ impl FileBatch<'_> {
     /// Whether the checksum is right.
     pub fn is_valid(&self) -> Result<bool, Exception> {
         if self.magic < 2 {
-            return Ok(OldMessage::parse(&self.read_all()?).is_ok_and(|message| message.check_crc().is_ok()));
+            return Ok(
+                LegacyMessage::parse(&self.read_all()?).is_ok_and(|message| message.check_crc().is_ok())
+            );
         }
         if self.size < BATCH_OVERHEAD as u64 {
             return Ok(false);
@@ -162,7 +164,7 @@ impl FileBatch<'_> {
 
 /// The records of a v2 batch, decompressed in chunks.
 pub struct BatchRecords<'s, 'p> {
-    unpacker: Unpacker<'s, 'p>,
+    decompressor: Decompressor<'s, 'p>,
     /// Decompressed bytes. The unread part begins at `at`.
     buffer: Vec<u8>,
     at: usize,
@@ -176,7 +178,7 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
             Exception::new("java.lang.IllegalArgumentException", text)
         })?;
         Ok(Self {
-            unpacker: Unpacker::new(scratch, codec, 2, batch.payload(), u64::MAX),
+            decompressor: Decompressor::new(scratch, codec, 2, batch.payload(), u64::MAX),
             buffer: Vec::new(),
             at: 0,
             left: batch.record_count(),
@@ -210,7 +212,7 @@ impl<'s, 'p> BatchRecords<'s, 'p> {
         self.buffer.drain(..self.at);
         self.at = 0;
         while self.buffer.len() < size {
-            let piece = self.unpacker.next_chunk().map_err(|_| {
+            let piece = self.decompressor.next_chunk().map_err(|_| {
                 let text = "Failed to decompress record stream".to_string();
                 Exception::new("org.apache.kafka.common.KafkaException", text)
             })?;
@@ -246,7 +248,7 @@ pub struct OldFileRecord {
 /// The records of a v0 or v1 message: the message itself, or the inner messages of a compressed wrapper.
 pub fn old_records(bytes: &[u8], scratch: &mut Scratch) -> Result<Vec<OldFileRecord>, Exception> {
     let broken = |_| invalid_record();
-    let message = OldMessage::parse(bytes).map_err(broken)?;
+    let message = LegacyMessage::parse(bytes).map_err(broken)?;
     let is_wrapper = message.codec().map_err(|_| invalid_record())? != Codec::None;
     let mut unpacked = Vec::new();
     let records = message.records(OPENED_SIZE_MAX as u64, scratch, &mut unpacked).map_err(broken)?;
@@ -262,7 +264,7 @@ pub fn old_records(bytes: &[u8], scratch: &mut Scratch) -> Result<Vec<OldFileRec
         .collect();
     let mut rest = if is_wrapper { &unpacked[..] } else { bytes };
     for record in &mut found {
-        let inner = OldMessage::parse(rest).map_err(broken)?;
+        let inner = LegacyMessage::parse(rest).map_err(broken)?;
         rest = &rest[inner.bytes().len()..];
         record.crc = inner.crc();
         record.is_valid = inner.check_crc().is_ok();

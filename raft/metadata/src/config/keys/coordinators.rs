@@ -83,7 +83,7 @@ pub(super) const GROUP: &[Key] = &[
     int("group.streams.num.warmup.replicas", "2").at_least(0).internal().tuning(),
     int("group.streams.max.warmup.replicas", "20").at_least(0).internal().tuning(),
     list("group.streams.rack.aware.assignment.tags", ""),
-    class("group.streams.topology.description.plugin.class", "").or_null().refused(NO_PLUGIN),
+    class("group.streams.topology.description.plugin.class", "").or_null().unsupported(NO_PLUGIN),
     long("group.streams.acceptable.recovery.lag", "10000").at_least(0).internal(),
 ];
 
@@ -104,13 +104,13 @@ pub(super) const SHARE_GROUP: &[Key] = &[
         "org.apache.kafka.server.share.persister.DefaultStatePersister",
     )
     .internal()
-    .refused_unless(&NO_OP_PERSISTERS, NO_PLUGIN),
+    .unsupported_unless(&NO_OP_PERSISTERS, NO_PLUGIN),
     string(
         "group.share.dlq.manager.class.name",
         "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager",
     )
     .internal()
-    .refused(NO_PLUGIN),
+    .unsupported(NO_PLUGIN),
 ];
 
 pub(super) const SHARE_COORDINATOR: &[Key] = &[

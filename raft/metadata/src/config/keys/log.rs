@@ -80,7 +80,7 @@ pub(super) const REPLICATION: &[Key] = &[
         "SASL_SSL",
     ]),
     string("inter.broker.listener.name", "").or_null(),
-    string("replica.selector.class", "").or_null().refused_unless(
+    string("replica.selector.class", "").or_null().unsupported_unless(
         &[
             "",
             "org.apache.kafka.common.replica.LeaderSelector",
@@ -140,8 +140,8 @@ pub(super) const LOG: &[Key] = &[
         .cluster_wide(),
     long("log.message.timestamp.before.max.ms", "9223372036854775807").at_least(0).cluster_wide(),
     long("log.message.timestamp.after.max.ms", "3600000").at_least(0).cluster_wide(),
-    class("create.topic.policy.class.name", "").or_null().refused_unless(&["", policy::CLASS], NO_POLICY),
-    class("alter.config.policy.class.name", "").or_null().refused_unless(&["", policy::CLASS], NO_POLICY),
+    class("create.topic.policy.class.name", "").or_null().unsupported_unless(&["", policy::CLASS], NO_POLICY),
+    class("alter.config.policy.class.name", "").or_null().unsupported_unless(&["", policy::CLASS], NO_POLICY),
     long("log.dir.failure.timeout.ms", "30000").at_least(1),
     long("log.initial.task.delay.ms", "30000").at_least(0).internal(),
 ];

@@ -12,14 +12,14 @@ pub(super) const SECURITY: &[Key] = &[
     int("sasl.server.max.receive.size", "524288").listener(Listener::Static),
     string("security.providers", "")
         .or_null()
-        .refused_unless(&[""], "security providers written in Java cannot be loaded"),
+        .unsupported_unless(&[""], "security providers written in Java cannot be loaded"),
     class(
         "principal.builder.class",
         "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
     )
     .per_broker()
     .listener(Listener::Dynamic)
-    .refused_unless(
+    .unsupported_unless(
         &[security::sasl::classes::STRIMZI_PRINCIPAL_BUILDER],
         "principal builders written in Java cannot be loaded",
     ),

@@ -16,7 +16,7 @@ pub(super) const SERVER: &[Key] = &[
     long("socket.connection.setup.timeout.ms", "10000"),
     long("socket.connection.setup.timeout.max.ms", "30000"),
     list("config.providers", "").cluster_wide(),
-    string("authorizer.class.name", "").refused_unless(
+    string("authorizer.class.name", "").unsupported_unless(
         &[crate::authorizer::CLASS],
         "Java plugins cannot be loaded; only the standard authorizer is built in",
     ),
@@ -123,7 +123,7 @@ pub(super) const QUOTA: &[Key] = &[
     int("replication.quota.window.size.seconds", "1").at_least(1),
     int("alter.log.dirs.replication.quota.window.size.seconds", "1").at_least(1).tuning(),
     int("controller.quota.window.size.seconds", "1").at_least(1),
-    class("client.quota.callback.class", "").or_null().refused_unless(
+    class("client.quota.callback.class", "").or_null().unsupported_unless(
         &["", static_quotas::CLASS],
         "quota callbacks written in Java cannot be loaded; built in is what \
          io.strimzi.kafka.quotas.StaticQuotaCallback does",

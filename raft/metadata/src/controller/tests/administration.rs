@@ -575,7 +575,7 @@ fn acls_are_created_once_and_deleted_by_filter() {
     let request = DeleteAclsRequest { filters: vec![filter(Some("t"), 1), filter(None, 3), filter(None, 9)] };
     s.request(3, Request::DeleteAcls(&request)).committed();
     assert_eq!(s.controller.state().unwrap().acls.len(), 1);
-    s.effects.retain(|e| matches!(e, Effect::Answer { .. }));
+    s.effects.retain(|e| matches!(e, Effect::Respond { .. }));
     s.expect(&expect![[r#"
         answer 7 ok 1 gone; ok 1 gone; ok 0 gone
     "#]]);

@@ -332,7 +332,7 @@ impl Script {
         self.effects.clear();
         self.create(topics).committed();
         let codes = self.effects.drain(..).find_map(|effect| match effect {
-            Effect::Answer { response: Response::CreateTopics(r), .. } => {
+            Effect::Respond { response: Response::CreateTopics(r), .. } => {
                 Some(r.topics.iter().map(|topic| topic.error_code).collect())
             }
             _ => None,
@@ -473,14 +473,14 @@ fn the_uncommitted_backlog_is_bounded() {
         };
         s.effects.clear();
         s.event(Event::Request { token: Token(1), caller, request: Request::CreateTopics(&request) });
-        s.effects.iter().filter(|effect| matches!(effect, Effect::Answer { .. })).count()
+        s.effects.iter().filter(|effect| matches!(effect, Effect::Respond { .. })).count()
     };
     let taken = (0..1_000).take_while(|n| create(&mut s, format!("t{n}"), false) == 0).count();
     assert!((50..200).contains(&taken), "{taken}");
     assert_eq!(create(&mut s, "own".to_owned(), true), 0, "the node's own request is queued");
     s.committed();
     assert_eq!(create(&mut s, "again".to_owned(), false), 0);
-    assert_eq!(s.controller.backlog_refusals(), 1);
+    assert_eq!(s.controller.backlog_rejections(), 1);
 }
 
 impl Script {
@@ -516,7 +516,7 @@ fn broker_exit_ends_only_the_session_of_its_epoch() {
 fn the_former_controllers_broker_keeps_a_quarter_session() {
     let mut s = Script::with_brokers(2);
     s.wait(8_000).heartbeat(1, |_| {}).heartbeat(2, |_| {}).committed();
-    s.event(Event::LastHeard { id: BrokerId(2), at: protocol::Mono(0) });
+    s.event(Event::PreviousLeaderContact { id: BrokerId(2), at: protocol::Mono(0) });
     assert!(!s.wait(2_000).broker(2).fenced);
     s.wait(1_000);
     assert_eq!((s.broker(1).fenced, s.broker(2).fenced), (false, true));

@@ -242,8 +242,8 @@ impl Script {
                     }
                 }
                 Effect::Log(_) => unreachable!("log messages are kept apart"),
-                Effect::RaiseQuorum { base, .. } => writeln!(text, "raise quorum @{base}").unwrap(),
-                Effect::Answer { token, response } => {
+                Effect::UpgradeKraftVersion { base, .. } => writeln!(text, "raise quorum @{base}").unwrap(),
+                Effect::Respond { token, response } => {
                     writeln!(text, "answer {} {}", token.0, format_response(&response)).unwrap()
                 }
             }

@@ -12,7 +12,7 @@ impl Script {
         };
         self.request(version, Request::CreateTopics(&request)).committed();
         let response = self.effects.drain(..).find_map(|effect| match effect {
-            Effect::Answer { response: Response::CreateTopics(response), .. } => Some(response),
+            Effect::Respond { response: Response::CreateTopics(response), .. } => Some(response),
             _ => None,
         });
         let response = response.expect("a response is sent");

@@ -153,7 +153,7 @@ fn a_reassignment_echoes_its_flag_and_checks_the_replicas_before_their_count() {
             ..Default::default()
         };
         s.request(1, Request::AlterPartitionReassignments(&request)).committed();
-        let Some(Effect::Answer { response: Response::AlterPartitionReassignments(response), .. }) =
+        let Some(Effect::Respond { response: Response::AlterPartitionReassignments(response), .. }) =
             s.effects.pop()
         else {
             panic!("no response");

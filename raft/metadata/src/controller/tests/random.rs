@@ -154,10 +154,10 @@ fn run(seed: u64) {
         if rng.one_in(2) {
             s.committed();
         }
-        responses_count += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
+        responses_count += s.effects.drain(..).filter(|e| matches!(e, Effect::Respond { .. })).count();
     }
     s.committed();
-    responses_count += s.effects.drain(..).filter(|e| matches!(e, Effect::Answer { .. })).count();
+    responses_count += s.effects.drain(..).filter(|e| matches!(e, Effect::Respond { .. })).count();
     assert_eq!(responses_count as u64, s.tokens, "every request gets one response");
 }
 

@@ -27,7 +27,7 @@ use bytes::BytesMut;
 use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::writers::{FetchResponseWriter, FetchRow};
+use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex};
 
 use super::{Cx, Outcome};
@@ -246,12 +246,12 @@ fn respond_unknown_error(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Out
         for topic in request.topics.iter().take(topics) {
             writer.topic(out, &topic.topic.to_lossy(), topic.topic_id, topic.partitions.len())?;
             for partition in topic.partitions {
-                let row = FetchRow {
+                let row = FetchPartitionEntry {
                     partition_index: partition.partition,
                     error_code: code,
                     high_watermark: -1,
                     aborted_transactions: Some(&[]),
-                    ..FetchRow::default()
+                    ..FetchPartitionEntry::default()
                 };
                 writer.partition(out, &row, Some(0))?;
             }

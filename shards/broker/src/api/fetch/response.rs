@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use protocol::ErrorCode;
 use protocol::client::fetch::{EpochEndOffset, LeaderIdAndEpoch, NodeEndpoint};
 use protocol::wire::EncodeError;
-use protocol::writers::{FetchResponseWriter, FetchRow};
+use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
 
 use crate::api::fetch::cold::ColdRange;
 use crate::api::fetch::idle_partitions::is_idle;
@@ -202,7 +202,7 @@ fn put_row(
         None => row.cold.take().or_else(|| row.cold_range(&result)).filter(|range| !range.is_empty()),
     };
     let len = cold.as_ref().map_or(0, |range| range.len()) + hot.as_ref().map_or(0, |range| range.len);
-    let mut entry = FetchRow {
+    let mut entry = FetchPartitionEntry {
         partition_index: row.partition,
         error_code: result.error.code(),
         high_watermark: result.hw.0,
@@ -211,7 +211,7 @@ fn put_row(
         aborted_transactions: result.aborted.as_deref().map(|all| if len == 0 { &[] } else { all }),
         current_leader,
         preferred_read_replica: result.preferred.0,
-        ..FetchRow::default()
+        ..FetchPartitionEntry::default()
     };
     if let Some(Alternative::Diverging(epoch, end_offset)) = result.alternative.as_deref() {
         entry.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };

@@ -83,7 +83,9 @@ impl Coordinators {
         let waiting: BTreeSet<u32> = (0..count as u32).filter(is_here).collect();
         if waiting.is_empty() {
             // These transactions have no coordinator on this broker.
-            doubts.iter().for_each(|(key, pending)| turn.partitions.trust(*key, pending.marker.producer_id));
+            doubts
+                .iter()
+                .for_each(|(key, pending)| turn.partitions.clear_in_doubt(*key, pending.marker.producer_id));
             return;
         }
         if doubts.is_empty() {
@@ -184,7 +186,7 @@ impl Coordinators {
         for ((key, mut pending), resolution) in decided {
             match resolution {
                 Resolution::Open => {
-                    turn.partitions.trust(key, pending.marker.producer_id);
+                    turn.partitions.clear_in_doubt(key, pending.marker.producer_id);
                     continue;
                 }
                 Resolution::Committed => pending.marker.is_committed = true,
@@ -219,7 +221,7 @@ impl Coordinators {
             turn.node.timers.insert(at, Timer::RetryVerification);
             return;
         }
-        turn.partitions.trust(*key, pending.marker.producer_id);
+        turn.partitions.clear_in_doubt(*key, pending.marker.producer_id);
         let fields = vec![
             ("partition", format!("{}-{}", pending.topic, pending.partition)),
             ("producer.id", pending.marker.producer_id.0.to_string()),

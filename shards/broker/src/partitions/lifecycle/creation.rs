@@ -1,7 +1,7 @@
 //! Creates new partitions: chooses a log dir and creates the directory.
 
 use protocol::Now;
-use storage::jobs::create::{NewPartition, create_partitions, is_there};
+use storage::jobs::create::{NewPartition, create_partitions, is_already_exists};
 use storage::names::DirName;
 use storage::{Loaded, LogConfig};
 
@@ -68,7 +68,7 @@ impl Partitions {
             let (partitions, configs): (Vec<NewPartition>, Vec<LogConfig>) = new.into_iter().unzip();
             let made = create_partitions(disk, &root, &partitions).into_iter();
             let opened = made.zip(partitions).zip(configs).map(|((made, partition), config)| match made {
-                Err(error) if is_there(&error) => Ok(OpenedLog::Busy),
+                Err(error) if is_already_exists(&error) => Ok(OpenedLog::Busy),
                 made => io_result(made).map(|()| {
                     let NewPartition { path, epoch, .. } = partition;
                     OpenedLog::Log(Loaded::made(path, epoch, &config, now.wall), None, None)

@@ -343,7 +343,7 @@ impl Partitions {
                     &mut self.responses,
                     &mut self.fired,
                 );
-                partition.log.give_up();
+                partition.log.mark_deleted();
                 self.lifecycle.deleted.insert(key, Deleted::of(&partition.log));
                 partition.log.dir().to_path_buf()
             }

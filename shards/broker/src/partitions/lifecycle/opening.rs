@@ -337,7 +337,7 @@ impl Partitions {
                 let mut partition = Box::new(Partition::new(key, name, dir_index, log, config));
                 partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
                 partition.mark_in_doubt();
-                partition.place = topic.place;
+                partition.metrics_slot = topic.place;
                 if is_resolved || is_start_repaired || (is_new && entry.found.is_some()) {
                     // The checkpoints describe the previous directory of this name, or are corrupt.
                     let mut entries = CheckpointEntries::of(dir_index);
@@ -479,7 +479,7 @@ impl Unknown {
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
         let new = [NewPartition { path, topic_id: self.topic_id, epoch: None }];
         match create_partitions(disk, &root, &new).pop() {
-            Some(Err(error)) if create::is_there(&error) => return Ok(OpenedLog::Busy),
+            Some(Err(error)) if create::is_already_exists(&error) => return Ok(OpenedLog::Busy),
             made => made.unwrap_or(Ok(()))?,
         }
         let [NewPartition { path, .. }] = new;

@@ -80,7 +80,7 @@ impl Partitions {
     }
 
     /// Handles the completed rename of a stray directory.
-    pub fn set_aside(&mut self, node: &mut Node) {
+    pub fn on_stray_renamed(&mut self, node: &mut Node) {
         self.lifecycle.strays_in_flight -= 1;
         self.maybe_closed(node);
     }

@@ -263,7 +263,7 @@ impl Dirs {
     }
 
     /// Handles a completed write. `Ok(true)` means that the clean shutdown marker was written.
-    pub fn written(
+    pub fn on_written(
         &mut self,
         node: &mut Node,
         dir: u16,
@@ -350,7 +350,7 @@ impl Dirs {
     }
 
     /// Stops writing to a failed log dir.
-    pub fn failed(&mut self, node: &mut Node, dir: u16) {
+    pub fn on_dir_failed(&mut self, node: &mut Node, dir: u16) {
         if let Some(files) = self.files.get_mut(&dir) {
             files.failed = true;
             notify_waiters(node, std::mem::take(&mut files.waiters), false);

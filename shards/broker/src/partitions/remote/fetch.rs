@@ -97,7 +97,7 @@ impl RemoteFetch {
         if let Some(result) = partition.validate_fetch(&self.params) {
             return Step::Respond(ShardResponse::Fetch(result));
         }
-        let counts = node.metrics.topics.of(partition.place);
+        let counts = node.metrics.topics.of(partition.metrics_slot);
         let end = self.records.as_ref().map_or(self.cursor, |(_, end)| *end);
         let is_complete = match response {
             Some(StoreResponse::Records { batches, next }) if batches.is_empty() => {

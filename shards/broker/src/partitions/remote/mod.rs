@@ -305,7 +305,7 @@ impl Pending {
             }
             Some(Err(error)) => {
                 let is_fetch = matches!(self.goal, Goal::Fetch(_));
-                node.metrics.topics.of(partition.place).failed_remote_fetches += u64::from(is_fetch);
+                node.metrics.topics.of(partition.metrics_slot).failed_remote_fetches += u64::from(is_fetch);
                 if let (StoreError::CorruptBatch, Goal::Fetch(fetch)) = (error, &self.goal) {
                     return Step::Respond(fetch.corrupt());
                 }

@@ -180,8 +180,8 @@ impl Partitions {
             if !(Offset::ZERO..requested.offset).contains(&to) {
                 return Err(ReplicationFailure::Corrupt);
             }
-            let to = if bugs::is_back("KIP-101") { to.min(partition.hw()) } else { to };
-            if bugs::is_back("KAFKA-14704") {
+            let to = if bugs::is_injected("KIP-101") { to.min(partition.hw()) } else { to };
+            if bugs::is_injected("KAFKA-14704") {
                 partition.following.leader_hw = Offset(entry.high_watermark);
                 partition.follow_leader();
             }
@@ -316,7 +316,7 @@ impl Partitions {
         }
         let planned = partition.plan_replicated(now, records, &mut self.spare);
         partition.follow_leader();
-        if !bugs::is_back("KAFKA-14334") {
+        if !bugs::is_injected("KAFKA-14334") {
             partition.fire(&mut self.fired);
         }
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
@@ -385,8 +385,8 @@ impl Partition {
             // After a hole the follower compares epochs itself: truncating to the leader's diverging epoch
             // would keep the hole.
             _ if hole.is_some_and(|hole| hole.from < offset) => LeaderEpoch::NONE,
-            last if bugs::is_back("KAFKA-7164") && last.0 + 1 < leader_epoch.0 => LeaderEpoch::NONE,
-            _ if bugs::is_back("KAFKA-10706") => self.epoch_of(offset),
+            last if bugs::is_injected("KAFKA-7164") && last.0 + 1 < leader_epoch.0 => LeaderEpoch::NONE,
+            _ if bugs::is_injected("KAFKA-10706") => self.epoch_of(offset),
             last => last,
         };
         Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw })

@@ -198,7 +198,7 @@ impl Isr {
             |id| self.pending().is_some_and(|it| it.members.iter().any(|(other, _)| *other == id));
         let counts = |it: &&Follower| {
             self.members.contains(&it.id)
-                || ((is_proposed(it.id) || it.is_joining) && !bugs::is_back("KIP-497"))
+                || ((is_proposed(it.id) || it.is_joining) && !bugs::is_injected("KIP-497"))
         };
         self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
     }
@@ -265,7 +265,9 @@ impl Isr {
         let is_eligible = follower.is_eligible(context.image);
         follower.is_joining = is_eligible && follower.keeps_up(context);
         // A new leader's high watermark may lie below what was committed before it (KAFKA-7128).
-        if !is_eligible || offset < context.hw || (offset < self.epoch_start && !bugs::is_back("KAFKA-7128"))
+        if !is_eligible
+            || offset < context.hw
+            || (offset < self.epoch_start && !bugs::is_injected("KAFKA-7128"))
         {
             return false;
         }
@@ -398,7 +400,7 @@ impl Follower {
     fn is_eligible(&self, image: &Image) -> bool {
         let broker = image.brokers.get(&self.id);
         broker.is_some_and(|broker| {
-            (broker.is_active() || bugs::is_back("KAFKA-13916"))
+            (broker.is_active() || bugs::is_injected("KAFKA-13916"))
                 && [BrokerEpoch::NONE, broker.epoch].contains(&self.broker_epoch)
         })
     }

@@ -190,7 +190,7 @@ impl Partitions {
         effects: &mut Effects,
     ) -> bool {
         node.metrics.replication.failed_isr_updates += u64::from(result.is_err());
-        if self.proposal(key) != Some(proposal) && !bugs::is_back("KAFKA-12686") {
+        if self.proposal(key) != Some(proposal) && !bugs::is_injected("KAFKA-12686") {
             return false;
         }
         let Some(partition) = self.get(key) else { return false };
@@ -198,14 +198,14 @@ impl Partitions {
             Ok((members, epoch)) if epoch >= proposal.partition_epoch => {
                 partition.log_isr_change(node, &members, effects);
                 partition.isr.commit(&members, epoch);
-                if bugs::is_back("KAFKA-13091") {
+                if bugs::is_injected("KAFKA-13091") {
                     return false;
                 }
             }
             Err(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
                 partition.isr.roll_back(now.mono)
             }
-            Err(ErrorCode::InvalidUpdateVersion) if bugs::is_back("KAFKA-14154") => {
+            Err(ErrorCode::InvalidUpdateVersion) if bugs::is_injected("KAFKA-14154") => {
                 partition.isr.roll_back(now.mono)
             }
             // The controller has newer state, perhaps from an earlier attempt of this change. The metadata

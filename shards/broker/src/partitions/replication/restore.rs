@@ -70,7 +70,7 @@ impl Partitions {
         let segment = partition.stored(segment.ok_or(ReplicationFailure::Retry)?);
         let token = node.token(Issuer::Partition);
         partition.following.restore = Some(token);
-        node.metrics.topics.of(partition.place).remote_rebuilds += 1;
+        node.metrics.topics.of(partition.metrics_slot).remote_rebuilds += 1;
         let request = Box::new(StoreRequest::Index(segment.clone(), IndexKind::LeaderEpochs));
         effects.push(Effect::Store { token, request });
         let restore = Restore { key, segment, leader_start: boundary.log_start, epochs: None };
@@ -120,7 +120,7 @@ impl Partitions {
         match outcome {
             Ok(start) => self.truncate(node, key, Truncation::after_remote(last.plus(1), start), effects),
             Err(error) => {
-                node.metrics.topics.of(partition.place).failed_remote_rebuilds += 1;
+                node.metrics.topics.of(partition.metrics_slot).failed_remote_rebuilds += 1;
                 let what = "failed to read the indexes of a remote segment for a follower; retrying";
                 node.log_limiter.log(now.mono, effects, Level::Warn, what, || {
                     let segment = ("segment.id", restore.segment.id.to_string());

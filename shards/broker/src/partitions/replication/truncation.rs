@@ -162,7 +162,7 @@ impl Partitions {
                 holes_above_recovery_point: true,
                 is_replicated: true,
             };
-            log.give_up();
+            log.mark_deleted();
             self.retries.retain(|(other, _)| *other != key);
             partition.fire_all(&mut self.fired);
             entry.state = match std::mem::replace(&mut entry.state, ReplicaState::Offline) {

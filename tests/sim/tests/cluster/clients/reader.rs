@@ -2,7 +2,7 @@
 //!
 //! Every fetched batch must be in the ledger, and a leader must never report consumed records as missing.
 
-use client::unpack_committed;
+use client::decode_committed;
 use history::{Event, Value};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use protocol::records::Batches;
@@ -122,7 +122,7 @@ impl Client {
         }
         let aborted = row.aborted_transactions.iter().flatten();
         let aborted = aborted.map(|it| (Offset(it.first_offset), ProducerId(it.producer_id))).collect();
-        let (records, behind) = unpack_committed(bytes, *next, aborted).expect("S6 records are sound");
+        let (records, behind) = decode_committed(bytes, *next, aborted).expect("S6 records are sound");
         *next = behind;
         Some(records.into_iter().map(|it| (it.offset.0, number_of(&it.value.unwrap_or_default()))).collect())
     }

@@ -118,7 +118,7 @@ impl Client {
             let request = FetchRequest { topics, ..Default::default() };
             let fetched = self.ask(route.leader, 12, &request, |_, response| {
                 let bytes = response.responses[0].partitions[0].records.as_deref().unwrap_or_default();
-                client::unpack_records(bytes, next).expect("S6 records are sound")
+                client::decode_records(bytes, next).expect("S6 records are sound")
             });
             let Some((letters, behind)) = fetched.await.filter(|(letters, _)| !letters.is_empty()) else {
                 self.back_off().await;

@@ -7,9 +7,9 @@
 use super::Query;
 use super::entry::{Entry, Origin, Payload, Record};
 use client::Aborted;
-use protocol::compress::{Codec, Scratch, UnpackError, decompress};
+use protocol::compress::{Codec, DecompressError, Scratch, decompress};
 use protocol::records::{
-    BatchError, BatchView, ControlType, Header, Headers, MixedBatch, OldError, OldMessage, Records,
+    BatchError, BatchView, ControlType, Header, Headers, LegacyError, LegacyMessage, MixedBatch, Records,
     TimestampType, peek_header,
 };
 use std::collections::VecDeque;
@@ -49,7 +49,7 @@ pub fn split(mut bytes: &[u8], from: i64, mut aborted: Aborted) -> Vec<Batch<'_>
         let start = if head.magic == 2 { head.base_offset.0 } else { next };
         let mut end = parsed.as_ref().map_or(head.base_offset, MixedBatch::last_offset).plus(1).0;
         let content = parsed.clone().and_then(|batch| {
-            batch.check_crc().map(|()| batch).map_err(|error| describe(OldError::Batch(error)))
+            batch.check_crc().map(|()| batch).map_err(|error| describe(LegacyError::Batch(error)))
         });
         // The checksum covers the last offset. It is trusted only if the record count agrees.
         if let (Ok(MixedBatch::V2(batch)), Err(_)) = (&parsed, &content)
@@ -136,7 +136,7 @@ impl<'a> Decoder<'a> {
         let mut payload = batch.payload();
         if codec != Codec::None {
             decompress(codec, 2, payload, DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.buffer)
-                .map_err(|error| describe(OldError::Unpack(error)))?;
+                .map_err(|error| describe(LegacyError::Unpack(error)))?;
             payload = &self.buffer;
         }
         let is_open = batch.base_offset().0 >= matches.wanted.last_stable_offset;
@@ -163,7 +163,7 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    fn decode_old(&mut self, message: &OldMessage<'_>, matches: &mut Matches<'_>) -> Result<(), String> {
+    fn decode_old(&mut self, message: &LegacyMessage<'_>, matches: &mut Matches<'_>) -> Result<(), String> {
         let origin = Origin {
             is_append_time: message.timestamp_type() == Some(TimestampType::LogAppendTime),
             codec: message.codec().unwrap_or(Codec::None),
@@ -232,16 +232,16 @@ impl Matches<'_> {
     }
 }
 
-fn describe(error: OldError) -> String {
+fn describe(error: LegacyError) -> String {
     match error {
-        OldError::Batch(error) => format!("The batch is corrupt: {error}."),
-        OldError::Unpack(UnpackError::Budget) => {
+        LegacyError::Batch(error) => format!("The batch is corrupt: {error}."),
+        LegacyError::Unpack(DecompressError::Budget) => {
             format!(
                 "The batch decompresses to more than the console's limit of {} MiB.",
                 DECOMPRESSED_BYTES_MAX >> 20
             )
         }
-        OldError::Unpack(UnpackError::Corrupt) => "The batch cannot be decompressed.".to_owned(),
+        LegacyError::Unpack(DecompressError::Corrupt) => "The batch cannot be decompressed.".to_owned(),
         _ => "The batch is malformed.".to_owned(),
     }
 }
