@@ -18,47 +18,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use writer::Writer;
 
-/// ERROR means that an operator must act.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
-    Error,
-    Warn,
-    Info,
-    Debug,
-}
-
-impl Level {
-    /// The valid values, for error messages.
-    pub const CHOICES: &str = "error, warn, info, debug";
-
-    pub fn parse(text: &str) -> Option<Level> {
-        match text.to_ascii_lowercase().as_str() {
-            "error" => Some(Level::Error),
-            "warn" => Some(Level::Warn),
-            "info" => Some(Level::Info),
-            "debug" => Some(Level::Debug),
-            _ => None,
-        }
-    }
-
-    fn of(level: shards::Level) -> Level {
-        match level {
-            shards::Level::Error => Level::Error,
-            shards::Level::Warn => Level::Warn,
-            shards::Level::Info => Level::Info,
-            shards::Level::Debug => Level::Debug,
-        }
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Level::Error => "ERROR",
-            Level::Warn => "WARN",
-            Level::Info => "INFO",
-            Level::Debug => "DEBUG",
-        }
-    }
-}
+pub use protocol::logging::Level;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -174,16 +134,15 @@ pub fn debug(message: &str, fields: &[Field]) {
 }
 
 /// Sets the log level. It never becomes less verbose than the level given at startup.
-pub fn raise(level: shards::Level) {
-    RAISED.store(Level::of(level) as u8, Ordering::Relaxed);
+pub fn raise(level: Level) {
+    RAISED.store(level as u8, Ordering::Relaxed);
 }
 
 /// Logs a message from an event loop.
 pub fn from_core(line: &shards::LogLine) {
-    let level = Level::of(line.level);
     let fields: Vec<Field<'_>> =
         line.fields.iter().map(|(name, value)| (*name, value as &dyn Display)).collect();
-    write(level, line.message, &fields);
+    write(line.level, line.message, &fields);
 }
 
 fn write(level: Level, message: &str, fields: &[Field]) {

@@ -13,6 +13,7 @@ pub mod errors;
 mod framing;
 pub mod generated;
 pub mod header;
+pub mod logging;
 pub mod map;
 pub mod message;
 pub mod otlp;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use broker::messages::ids::CoreId;
-use broker::messages::log::{Level, LogLine};
+use broker::messages::log::LogLine;
 use metadata::config::static_config::StaticConfig;
-use objects::{Config, Host, Severity, Store};
+use objects::{Config, Host, Store};
 
 use crate::setup::Setup;
 use crate::sys;
@@ -18,12 +18,7 @@ pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>,
     let (notify, cpus) = (Arc::clone(&setup.notify), [&setup.others[..], &setup.pinned].concat());
     let host = Host {
         disk: Arc::clone(&setup.disk),
-        log: Arc::new(move |severity, message, fields| {
-            let level = match severity {
-                Severity::Error => Level::Error,
-                Severity::Warn => Level::Warn,
-                Severity::Info => Level::Info,
-            };
+        log: Arc::new(move |level, message, fields| {
             notify(CoreId(0), LogLine::new(level, message, fields).into());
         }),
         memory_bytes: crate::memory::available(),

@@ -6,6 +6,8 @@
 
 use std::fmt::Display;
 
+use protocol::logging::Level;
+
 use crate::messages::Output;
 
 /// Longer values are truncated. Clients choose most of them, and an id may have 32,767 bytes.
@@ -14,18 +16,12 @@ const VALUE_SIZE_MAX: usize = 512;
 /// One log message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogEvent {
+    /// Never `Error`: a coordinator reports nothing that needs an operator to act.
     pub level: Level,
     /// What happened, without the values.
     pub message: &'static str,
     /// The first field names the group or the transactional id. The host rate-limits each message by it.
     pub fields: Vec<(&'static str, String)>,
-}
-
-/// The log level. A coordinator reports nothing that needs an operator to act.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Level {
-    Warn,
-    Info,
 }
 
 impl LogEvent {

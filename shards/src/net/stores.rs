@@ -19,16 +19,17 @@ use metadata::config::dynamic::Layers;
 use metadata::config::error::ConfigError;
 use metadata::config::listener::Endpoint;
 use metadata::config::static_config::StaticConfig;
+use protocol::Mono;
+use protocol::logging::Window;
 use tls::Context;
 
 use super::renewal::{self, Renewal};
 use crate::backend::Bell;
 use crate::event_loop::Notify;
 
-/// A listener logs at most this many failed handshakes per `LOG_WINDOW`. The next message reports how many
-/// were suppressed.
+/// Failed handshakes logged per listener and window. The next logged message has the suppressed count.
 const LOGGED_COUNT_MAX: u64 = 10;
-const LOG_WINDOW: Duration = Duration::from_secs(10);
+const LOG_WINDOW_MS: i64 = 10_000;
 /// How long before a CRL expires the warnings start, and how often they repeat.
 const CRL_NOTICE_S: i64 = 24 * 3600;
 const CRL_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
@@ -90,16 +91,11 @@ pub struct ListenerTls {
     /// Nodes connect to each other on this listener.
     is_between_nodes: bool,
     context: Mutex<Arc<Context>>,
-    log_window: Mutex<LogWindow>,
+    /// The origin of the clock of `log_window`.
+    created_at: Instant,
+    log_window: Mutex<Window>,
     crl_warned_at: Mutex<Option<Instant>>,
     notify: Notify,
-}
-
-#[derive(Default)]
-struct LogWindow {
-    start: Option<Instant>,
-    logged: u64,
-    suppressed: u64,
 }
 
 impl Stores {
@@ -202,6 +198,7 @@ impl ListenerTls {
             rejects_clients: AtomicBool::new(false),
             is_between_nodes,
             context: Mutex::new(Arc::new(context)),
+            created_at: Instant::now(),
             log_window: Mutex::default(),
             crl_warned_at: Mutex::default(),
             notify,
@@ -217,18 +214,12 @@ impl ListenerTls {
     /// Counts and logs a failed handshake. `peer` is the log field that names the other end.
     pub fn on_failure(&self, peer: (&'static str, String), cause: &str) {
         self.failures.fetch_add(1, Ordering::Relaxed);
-        let mut window = lock(&self.log_window);
-        if window.start.is_none_or(|start| start.elapsed() > LOG_WINDOW) {
-            (window.start, window.logged) = (Some(Instant::now()), 0);
-        }
-        if window.logged == LOGGED_COUNT_MAX {
-            window.suppressed += 1;
-            return;
-        }
-        window.logged += 1;
+        let now = Mono(0).after(self.created_at.elapsed());
+        let admitted = lock(&self.log_window).admit(now, LOG_WINDOW_MS, LOGGED_COUNT_MAX);
+        let Some(suppressed) = admitted else { return };
         let mut fields = vec![peer, ("reason", cause.to_owned())];
-        if let count @ 1.. = std::mem::take(&mut window.suppressed) {
-            fields.push(("suppressed", count.to_string()));
+        if suppressed > 0 {
+            fields.push(("suppressed", suppressed.to_string()));
         }
         self.log(Level::Info, "TLS handshake failed; closing the connection", fields);
     }

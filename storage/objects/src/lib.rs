@@ -32,7 +32,7 @@ mod transform;
 
 pub use audit::{Audit, Expected};
 pub use config::{AIVEN_CLASS, Config, LOCAL_CLASS, Limits};
-pub use monitor::{Log, Metrics, Operation, OperationMetrics, Severity};
+pub use monitor::{Log, Metrics, Operation, OperationMetrics};
 pub use store::{Host, Store};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

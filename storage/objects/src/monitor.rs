@@ -3,19 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Instant;
+
+use protocol::Mono;
+use protocol::logging::{Level, Window};
 
 use crate::lock;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Severity {
-    Error,
-    Warn,
-    Info,
-}
-
 /// Writes a constant message with its fields.
-pub type Log = Arc<dyn Fn(Severity, &'static str, Vec<(&'static str, String)>) + Send + Sync>;
+pub type Log = Arc<dyn Fn(Level, &'static str, Vec<(&'static str, String)>) + Send + Sync>;
 
 /// A kind of request to the bucket or folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -83,28 +79,28 @@ pub struct Monitor {
     log: Log,
     /// `key.prefix`, if `key.prefix.mask` is set.
     masked_prefix: Option<String>,
-    /// When each message was last written, and how often it was suppressed since.
-    written: Mutex<BTreeMap<&'static str, (Option<Instant>, u64)>>,
+    /// The origin of the windows' clock.
+    created_at: Instant,
+    windows: Mutex<BTreeMap<&'static str, Window>>,
 }
 
-const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
+const REPEAT_INTERVAL_MS: i64 = 10_000;
 
 impl Monitor {
     pub fn new(log: Log, masked_prefix: Option<String>) -> Self {
-        Self { metrics: Arc::default(), log, masked_prefix, written: Mutex::default() }
+        Self {
+            metrics: Arc::default(),
+            log,
+            masked_prefix,
+            created_at: Instant::now(),
+            windows: Mutex::default(),
+        }
     }
 
-    pub fn log(&self, severity: Severity, message: &'static str, mut fields: Vec<(&'static str, String)>) {
-        let suppressed = {
-            let mut written = lock(&self.written);
-            let (at, suppressed) = written.entry(message).or_default();
-            if at.is_some_and(|at| at.elapsed() < REPEAT_INTERVAL) {
-                *suppressed += 1;
-                return;
-            }
-            *at = Some(Instant::now());
-            std::mem::take(suppressed)
-        };
+    pub fn log(&self, level: Level, message: &'static str, mut fields: Vec<(&'static str, String)>) {
+        let now = Mono(0).after(self.created_at.elapsed());
+        let admitted = lock(&self.windows).entry(message).or_default().admit(now, REPEAT_INTERVAL_MS, 1);
+        let Some(suppressed) = admitted else { return };
         if let Some(prefix) = &self.masked_prefix {
             for (_, value) in fields.iter_mut().filter(|(name, _)| matches!(*name, "key" | "error")) {
                 *value = value.replace(prefix, "<prefix>/");
@@ -113,6 +109,6 @@ impl Monitor {
         if suppressed > 0 {
             fields.push(("suppressed", suppressed.to_string()));
         }
-        (self.log)(severity, message, fields);
+        (self.log)(level, message, fields);
     }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::Uuid;
+use protocol::logging::Level;
 use storage::Disk;
 use storage::store::{ClientWait, StoreError, StoreRequest, StoreResponse, StoreResult, StoredSegment};
 use tokio::runtime::{Builder, Runtime};
@@ -29,7 +30,7 @@ use crate::copy::{Cancel, Copier};
 use crate::failure::{Failure, Outcome};
 use crate::load::Loader;
 use crate::lock;
-use crate::monitor::{Log, Metrics, Monitor, Severity, add};
+use crate::monitor::{Log, Metrics, Monitor, add};
 use crate::quota::Quota;
 use crate::read::SegmentLog;
 use crate::read_ahead::Readers;
@@ -337,12 +338,12 @@ impl Shared {
 
     fn report(&self, request: &StoreRequest, failure: &Failure) -> StoreError {
         let (name, segment) = describe(request);
-        let (severity, message) = match failure.error {
+        let (level, message) = match failure.error {
             StoreError::Throttled => return failure.error,
-            StoreError::Unavailable => (Severity::Error, "remote store is unavailable"),
-            StoreError::NotFound => (Severity::Warn, "remote object is missing"),
-            StoreError::Corrupt | StoreError::CorruptBatch => (Severity::Error, "remote segment is corrupt"),
-            StoreError::Abandoned => (Severity::Warn, "copy to the remote store was abandoned"),
+            StoreError::Unavailable => (Level::Error, "remote store is unavailable"),
+            StoreError::NotFound => (Level::Warn, "remote object is missing"),
+            StoreError::Corrupt | StoreError::CorruptBatch => (Level::Error, "remote segment is corrupt"),
+            StoreError::Abandoned => (Level::Warn, "copy to the remote store was abandoned"),
         };
         if matches!(failure.error, StoreError::NotFound | StoreError::Corrupt | StoreError::CorruptBatch) {
             add(&self.monitor.metrics.bad_objects, 1);
@@ -359,7 +360,7 @@ impl Shared {
             ("base", segment.base.to_string()),
             ("error", failure.cause.to_string()),
         ];
-        self.monitor.log(severity, message, fields);
+        self.monitor.log(level, message, fields);
         failure.error
     }
 

@@ -12,6 +12,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use protocol::logging::{Counter, Window};
 use protocol::{BrokerEpoch, BrokerId, Mono, Offset, PartitionIndex};
 
 use super::Effect;
@@ -22,10 +23,10 @@ use crate::image::Image;
 use crate::records::{Record, Resource, ResourceKind};
 use crate::topics::{Partition, PartitionChange};
 
-const MESSAGES_PER_WINDOW_MAX: u32 = 500;
+const MESSAGES_PER_WINDOW_MAX: u64 = 500;
 /// Any client of the controller listener can make up broker ids. A real broker is also logged when it is
 /// unfenced.
-const NEW_BROKERS_PER_WINDOW_MAX: u32 = 6;
+const NEW_BROKERS_PER_WINDOW_MAX: u64 = 6;
 const NEW_BROKER: &str = "registered new broker";
 const WINDOW_MS: i64 = 60_000;
 /// Longer text from a client is truncated.
@@ -95,11 +96,10 @@ impl<'a> Cause<'a> {
     }
 }
 
-/// The rate limit of one kind of message.
-struct Window {
-    end: Mono,
-    count: u32,
-    suppressed_count: u64,
+/// The counts of one kind of message.
+#[derive(Default)]
+struct Counts {
+    total: Counter,
     /// The reason of the last suppressed message.
     reason: &'static str,
 }
@@ -109,7 +109,7 @@ struct Window {
 pub(super) struct EventLog {
     /// Each message with the offset of its record.
     pending: VecDeque<(Offset, LogEvent)>,
-    windows: BTreeMap<&'static str, Window>,
+    windows: BTreeMap<&'static str, Window<Counts>>,
 }
 
 impl EventLog {
@@ -130,18 +130,18 @@ impl EventLog {
 
     /// When the next summary is due.
     pub(super) fn deadline(&self) -> Mono {
-        let overrun = self.windows.values().filter(|window| window.suppressed_count > 0);
-        overrun.map(|window| window.end).min().unwrap_or(Mono::NEVER)
+        let overrun = self.windows.values().filter(|window| window.counts.total.suppressed > 0);
+        overrun.map(Window::end).min().unwrap_or(Mono::NEVER)
     }
 
     /// Closes the windows that have ended.
     pub(super) fn tick(&mut self, now: Mono, effects: &mut Vec<Effect>) {
-        for (message, window) in self.windows.extract_if(.., |_, window| window.end <= now) {
-            if window.suppressed_count > 0 {
+        for (message, window) in self.windows.extract_if(.., |_, window| window.end() <= now) {
+            if window.counts.total.suppressed > 0 {
                 let fields = vec![
                     ("event", message.to_owned()),
-                    ("suppressed", window.suppressed_count.to_string()),
-                    ("reason", window.reason.to_owned()),
+                    ("suppressed", window.counts.total.suppressed.to_string()),
+                    ("reason", window.counts.reason.to_owned()),
                 ];
                 effects.push(Effect::Log(LogEvent { message: "suppressed controller log messages", fields }));
             }
@@ -273,16 +273,13 @@ impl Describer<'_> {
 
     fn push(&mut self, at: usize, message: &'static str, fields: impl FnOnce() -> Fields) {
         let Cause { reason, broker, client } = self.cause;
-        let end = self.now.after_ms(WINDOW_MS);
-        let window =
-            self.log.windows.entry(message).or_insert(Window { end, count: 0, suppressed_count: 0, reason });
+        let counts = self.log.windows.entry(message).or_default().open(self.now, WINDOW_MS);
         let count_max =
             if message == NEW_BROKER { NEW_BROKERS_PER_WINDOW_MAX } else { MESSAGES_PER_WINDOW_MAX };
-        if window.count == count_max {
-            (window.suppressed_count, window.reason) = (window.suppressed_count + 1, reason);
+        if !counts.total.admit(count_max) {
+            counts.reason = reason;
             return;
         }
-        window.count += 1;
         let mut fields = fields();
         fields.push(("reason", reason.to_owned()));
         if let Some(id) = broker.filter(|_| fields[0].0 != "broker") {

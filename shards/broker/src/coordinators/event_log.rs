@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use coordinator::log::{self, LogEvent};
+use coordinator::log::LogEvent;
 use protocol::Mono;
+use protocol::logging::{Counter, Window};
 
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
@@ -21,16 +22,14 @@ const MESSAGE_COUNT_MAX: usize = 500;
 /// The counts of the current window.
 #[derive(Default)]
 pub struct EventLog {
-    window_end: Mono,
-    messages: BTreeMap<&'static str, Counts>,
+    window: Window<BTreeMap<&'static str, Counts>>,
 }
 
 #[derive(Default)]
 struct Counts {
-    written: usize,
+    total: Counter,
     /// By the value of the first field; at most `MESSAGE_COUNT_MAX` entries.
     written_by_subject: BTreeMap<String, usize>,
-    suppressed: u64,
     /// The first field of the last event that was suppressed.
     last_suppressed: Option<(&'static str, String)>,
 }
@@ -39,30 +38,22 @@ impl EventLog {
     /// Logs the event, or counts it as suppressed.
     pub fn write(&mut self, now: Mono, event: LogEvent, effects: &mut Effects) {
         self.maybe_end_window(now, effects);
-        if self.messages.is_empty() {
-            self.window_end = now.after_ms(WINDOW_MS);
-        }
-        let counts = self.messages.entry(event.message).or_default();
+        let counts = self.window.open(now, WINDOW_MS).entry(event.message).or_default();
         let subject = event.fields.first().map_or("", |(_, value)| value);
         let written = counts.written_by_subject.get(subject).copied().unwrap_or(0);
-        if written >= SUBJECT_COUNT_MAX || counts.written >= MESSAGE_COUNT_MAX {
-            counts.suppressed += 1;
+        let count_max = if written < SUBJECT_COUNT_MAX { MESSAGE_COUNT_MAX } else { 0 };
+        if !counts.total.admit(count_max as u64) {
             counts.last_suppressed = event.fields.into_iter().next();
             return;
         }
-        counts.written += 1;
         counts.written_by_subject.insert(subject.to_owned(), written + 1);
-        let level = match event.level {
-            log::Level::Warn => Level::Warn,
-            log::Level::Info => Level::Info,
-        };
-        effects.log(level, event.message, event.fields);
+        effects.log(event.level, event.message, event.fields);
     }
 
     /// When the window ends, if it holds any counts.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        if self.messages.is_empty() { Mono::NEVER } else { self.window_end }
+        self.window.end()
     }
 
     /// Reports what was suppressed, once the window has ended.
@@ -74,10 +65,10 @@ impl EventLog {
 
     /// Reports what was suppressed.
     pub fn end_window(&mut self, effects: &mut Effects) {
-        for (message, counts) in std::mem::take(&mut self.messages) {
-            if counts.suppressed > 0 {
+        for (message, counts) in self.window.close() {
+            if counts.total.suppressed > 0 {
                 let mut fields =
-                    vec![("event", message.to_owned()), ("count", counts.suppressed.to_string())];
+                    vec![("event", message.to_owned()), ("count", counts.total.suppressed.to_string())];
                 fields.extend(counts.last_suppressed);
                 effects.log(Level::Info, "suppressed repeated coordinator log messages", fields);
             }

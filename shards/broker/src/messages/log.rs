@@ -1,16 +1,6 @@
 //! Log messages as values. Pure code returns them as effects, and the I/O layer formats and writes them.
 
-/// Ordered from least to most verbose.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Level {
-    /// An operator must act. A client's mistake is never an error.
-    Error,
-    /// The broker repaired or rejected something.
-    Warn,
-    /// A change of state that an operator may ask about.
-    Info,
-    Debug,
-}
+pub use protocol::logging::Level;
 
 /// A log message and its fields.
 #[derive(Debug)]

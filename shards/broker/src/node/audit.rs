@@ -11,6 +11,7 @@ use std::net::IpAddr;
 
 use metadata::authorizer::{Action, Decision, java_text};
 use protocol::enums::{AclOperation, PatternType, ResourceType};
+use protocol::logging::{Counter, Window};
 use protocol::{ApiKey, Mono};
 
 use crate::messages::effect::Effects;
@@ -39,9 +40,7 @@ pub enum Logged {
 pub struct Audit {
     counts: Cell<AuthorizerCounts>,
     pending: Cell<Vec<Entry>>,
-    /// In the current window, including the suppressed ones.
-    denials_count: Cell<u64>,
-    window_end: Option<Mono>,
+    denials: Window<Cell<Counter>>,
     /// Entries are pending or a window is open.
     is_active: Cell<bool>,
 }
@@ -81,24 +80,19 @@ impl Audit {
                 == (is_allowed, address, operation, resource, request)
                 && (&*last.principal, &*last.name) == (principal, name)
         });
-        if !is_repeated {
-            self.denials_count.set(self.denials_count.get() + u64::from(!is_allowed));
-            if is_allowed || self.denials_count.get() <= DENIALS_COUNT_MAX {
-                let (principal, name, rule) = (principal.to_owned(), name.to_owned(), rule(decision));
-                pending.push(Entry {
-                    is_allowed,
-                    principal,
-                    address,
-                    operation,
-                    resource,
-                    name,
-                    request,
-                    rule,
-                });
-            }
+        if !is_repeated && (is_allowed || self.admit_denial()) {
+            let (principal, name, rule) = (principal.to_owned(), name.to_owned(), rule(decision));
+            pending.push(Entry { is_allowed, principal, address, operation, resource, name, request, rule });
         }
         self.pending.set(pending);
         self.is_active.set(true);
+    }
+
+    fn admit_denial(&self) -> bool {
+        let mut counter = self.denials.counts.get();
+        let is_admitted = counter.admit(DENIALS_COUNT_MAX);
+        self.denials.counts.set(counter);
+        is_admitted
     }
 
     /// Logs the decisions of this pass, and the suppressed count of a window that has ended.
@@ -125,15 +119,13 @@ impl Audit {
                 false => effects.log(Level::Info, DENIED, fields),
             }
         }
-        if now < *self.window_end.get_or_insert(now.after_ms(WINDOW_MS)) {
-            return;
-        }
-        let suppressed = self.denials_count.take().saturating_sub(DENIALS_COUNT_MAX);
+        self.denials.open(now, WINDOW_MS);
+        let Some(counter) = self.denials.maybe_close(now) else { return };
+        let suppressed = counter.get().suppressed;
         if suppressed > 0 {
             let fields = vec![("event", DENIED.to_owned()), ("count", suppressed.to_string())];
             effects.log(Level::Info, "suppressed repeated log messages", fields);
         }
-        self.window_end = None;
         self.is_active.set(false);
     }
 }

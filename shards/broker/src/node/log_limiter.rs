@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use protocol::Mono;
+use protocol::logging::{Counter, Window};
 
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
@@ -16,9 +17,7 @@ const MESSAGES_COUNT_MAX: u64 = 200;
 
 #[derive(Default)]
 pub struct LogLimiter {
-    window_end: Mono,
-    /// How often each message occurred in the current window, including the suppressed ones.
-    counts: BTreeMap<&'static str, u64>,
+    window: Window<BTreeMap<&'static str, Counter>>,
 }
 
 impl LogLimiter {
@@ -33,12 +32,7 @@ impl LogLimiter {
         fields: impl FnOnce() -> Vec<(&'static str, String)>,
     ) {
         self.maybe_end_window(now, effects);
-        if self.counts.is_empty() {
-            self.window_end = now.after_ms(WINDOW_MS);
-        }
-        let count = self.counts.entry(message).or_default();
-        *count += 1;
-        if *count <= MESSAGES_COUNT_MAX {
+        if self.window.open(now, WINDOW_MS).entry(message).or_default().admit(MESSAGES_COUNT_MAX) {
             effects.log(level, message, fields());
         }
     }
@@ -46,13 +40,10 @@ impl LogLimiter {
     /// Reports the suppressed messages if the window has ended. Called periodically, so that no count waits
     /// for the next message.
     pub fn maybe_end_window(&mut self, now: Mono, effects: &mut Effects) {
-        if now < self.window_end {
-            return;
-        }
-        for (message, count) in std::mem::take(&mut self.counts) {
-            if count > MESSAGES_COUNT_MAX {
-                let fields =
-                    vec![("event", message.to_owned()), ("count", (count - MESSAGES_COUNT_MAX).to_string())];
+        let Some(counts) = self.window.maybe_close(now) else { return };
+        for (message, counter) in counts {
+            if counter.suppressed > 0 {
+                let fields = vec![("event", message.to_owned()), ("count", counter.suppressed.to_string())];
                 effects.log(Level::Info, "suppressed repeated log messages", fields);
             }
         }

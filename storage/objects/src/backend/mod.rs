@@ -19,13 +19,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use object_store::path::Path;
+use protocol::logging::Level;
 use storage::store::StoreError;
 use tokio::time::{sleep, timeout};
 
 use crate::audit::Listing;
 use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome};
-use crate::monitor::{Monitor, Operation, Severity, add};
+use crate::monitor::{Monitor, Operation, add};
 use crate::transform::random;
 use bucket::Bucket;
 pub use folder::Folder;
@@ -284,7 +285,7 @@ impl Backend {
         let mut pending = pin!(attempt);
         let mut outcome = timeout(limit.min(SLOW), &mut pending).await;
         if outcome.is_err() && limit > SLOW {
-            self.monitor.log(Severity::Warn, "remote store is slow", fields());
+            self.monitor.log(Level::Warn, "remote store is slow", fields());
             outcome = timeout(limit - SLOW, &mut pending).await;
         }
         add(&metrics.requests, 1);
@@ -294,7 +295,7 @@ impl Backend {
             Ok(Err(failure)) if failure.error == StoreError::Unavailable => failure,
             Ok(outcome) => {
                 if is_failing.swap(false, Ordering::Relaxed) {
-                    self.monitor.log(Severity::Info, "remote store responds again", fields());
+                    self.monitor.log(Level::Info, "remote store responds again", fields());
                 }
                 return outcome;
             }
@@ -303,7 +304,7 @@ impl Backend {
         is_failing.store(true, Ordering::Relaxed);
         let mut fields = fields();
         fields.push(("error", failure.cause.to_string()));
-        self.monitor.log(Severity::Warn, "remote store request failed; retrying", fields);
+        self.monitor.log(Level::Warn, "remote store request failed; retrying", fields);
         Err(failure)
     }
 
