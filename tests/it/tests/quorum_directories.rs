@@ -3,11 +3,11 @@
 //!
 //! The archives were made by Kafka itself; the tables beside them are what Kafka's own clients reported.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use client::{Connection, FetchOptions, FetchedRecord};
 use it::archive::{data, unpacked};
 use it::node::Node;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use protocol::records::{BatchBuilder, Batches};
 use protocol::wire::Reader;
 use protocol::{Map, Offset, Timestamp, Uuid};

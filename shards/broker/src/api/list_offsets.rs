@@ -70,7 +70,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 |(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition_index) },
             );
             match (rejected, key) {
-                (Some(code), _) => drop(gather.fill(row, list_offsets_error(code))),
+                (Some(code), _) => _ = gather.fill(row, list_offsets_error(code)),
                 (None, None) => {
                     gather.fill(row, list_offsets_error(ErrorCode::UnknownTopicOrPartition));
                 }
