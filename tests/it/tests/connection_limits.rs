@@ -60,7 +60,7 @@ fn max_connections_per_ip_is_dynamic() {
         node.wait_until("one connection is enough", is_rejected);
         assert!(is_rejected(&node));
         assert!(!probe::responds(node.external()), "an address is counted over all listeners of the broker");
-        // An address with a limit of its own.
+        // A per-address override takes precedence.
         alter(&mut admin, broker, "max.connections.per.ip.overrides", Some("127.0.0.1:100"));
         node.wait_until("the override goes first", |node| !is_rejected(node));
         alter(&mut admin, broker, "max.connections.per.ip.overrides", None);
@@ -129,7 +129,7 @@ fn connections_over_the_ip_creation_rate_are_rejected() {
 fn a_client_over_its_request_percentage_waits_and_others_do_not() {
     let mut node = Node::up("percentage", &[]);
     let mut other = connect(&node);
-    // A nanosecond a second: any request takes more.
+    // This quota allows 1 ns per second, which any request exceeds.
     set_quota(&mut other, ("client-id", "greedy"), "request_percentage", Some(1e-7));
     let throttle_ms =
         |connection: &mut Connection| connection.metadata(Some(&[])).expect("a response").throttle_time_ms;

@@ -18,7 +18,7 @@ fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "damage", Duration::from_secs(20)).expect("the node serves")
 }
 
-/// One record; all batches of a partition have the same size.
+/// Produces one record. All batches have the same size.
 fn produce(connection: &mut Connection, partition: i32) -> Result<i64, Error> {
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(1_700_000_000_000), None, Some(&[b'v'; 1000]), []);
@@ -53,7 +53,7 @@ fn fetch_around_corruption(runtime: &str) {
     drop(connection);
     assert!(node.stop().success());
     for partition in 0..PARTITIONS {
-        // A bit of record 7 flips.
+        // Flips a bit in record 7.
         let path = node.data().join(format!("t-{partition}/00000000000000000000.log"));
         let mut bytes = std::fs::read(&path).expect("the log is there");
         let size = bytes.len() / BATCHES as usize;
@@ -131,7 +131,7 @@ fn corruption_and_a_torn_tail_appear_in_log_and_metrics() {
     assert_eq!(node.times_logged("partition=t-0 epoch=-1"), 0);
 }
 
-/// Makes the next checkpoint in a log dir fail as a broken disk would: its temporary file cannot be made.
+/// Makes the next checkpoint in a log dir fail as a broken disk would: its temporary file cannot be created.
 fn break_dir(dir: &Path) {
     let path = dir.join("recovery-point-offset-checkpoint.tmp");
     // A checkpoint write may be in flight.
@@ -181,12 +181,12 @@ fn failed_log_dir_takes_only_its_partitions_offline() {
         (0..4).all(|partition| probe::end_offset_of(node.address(), "u", partition).is_some())
     });
     assert!((0..4).all(|partition| dirs[0].join(format!("u-{partition}")).is_dir()));
-    // More to write makes the next checkpoint, and with it the last dir, fail.
+    // Further writes trigger a checkpoint, which fails the last log dir.
     break_dir(&dirs[0]);
     for partition in (0..PARTITIONS).filter(|partition| !of_two.contains(partition)) {
         match produce(&mut connection, partition) {
             Ok(offset) => ends[partition as usize] = offset + 1,
-            // The node has ended already.
+            // The node has already exited.
             Err(_) => break,
         }
     }

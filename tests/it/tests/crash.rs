@@ -11,8 +11,8 @@ use std::time::{Duration, SystemTime};
 const ROUNDS: u64 = 10;
 const PARTITIONS: i32 = 6;
 
-/// Segments are small, so that kills fall into rolls too; no start waits for the killed broker's session to
-/// end.
+/// Small segments make some kills hit a roll. The long session timeout shows that a restart does not wait for
+/// the old session to expire.
 fn node(runtime: &str, shards: &str) -> Node {
     Node::up(
         &format!("crash-{runtime}-{shards}"),

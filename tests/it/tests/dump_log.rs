@@ -1,5 +1,4 @@
-//! `corelog dump-log` against what Apache Kafka 4.4.0's script printed of the same files, which Kafka itself
-//! wrote.
+//! Compares `corelog dump-log` with the output of Apache Kafka 4.4.0's script on files that Kafka wrote.
 //!
 //! To record again: `CORELOG_RECORD="$PWD/tests/compat/peer/kafka tool dump-log" cargo test -p it --test
 //! dump_log`.

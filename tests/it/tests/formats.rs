@@ -1,4 +1,5 @@
-//! Stored data of every released format opens whole. `data/formats/README.md` says what each archive holds.
+//! Stored data of every released format must open without loss. `data/formats/README.md` describes each
+//! archive.
 //!
 //! Each script has the output that the release itself gave on its archive, so a test passes only if nothing
 //! was lost.
@@ -121,8 +122,8 @@ fn unpacked(name: &str) -> Folder {
     folder
 }
 
-/// A properties file of an archive with this test's folder, and with the client, admin and controller ports
-/// of each node.
+/// Rewrites an archived properties file with this test's folder and each node's client, admin and controller
+/// ports.
 fn relocated(text: &str, folder: &Folder, ports: &[[u16; 3]]) -> String {
     let mut text = text.replace("/tmp/format", &folder.path().display().to_string());
     for (first, [client, admin, controller]) in (19_092..).step_by(10).zip(ports) {

@@ -100,7 +100,7 @@ fn partitions(dir: &Path) -> Vec<String> {
     entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
-/// Waits until the partition's folder is gone, also under the name that it has during its deletion.
+/// Waits until no entry of `dir` starts with `partition`, which includes one renamed for deletion.
 fn wait_until_removed(dir: &Path, partition: &str) {
     let end = Instant::now() + Duration::from_secs(60);
     while partitions(dir).iter().any(|name| name.starts_with(partition)) {
@@ -143,8 +143,8 @@ fn full_and_back(runtime: &str) {
     assert_eq!(produce_with_retries(&mut connection, "a", end), end);
     assert_eq!(produce_with_retries(&mut connection, "c", 0), 0);
     read(&mut connection, "a", end + 1);
-    // Those two may have fitted into the last free pages. A clean shutdown needs space for its checkpoint
-    // files.
+    // Those two batches may have fitted into the last free pages. A clean shutdown needs space for its
+    // checkpoint files.
     wait_until_removed(&dir, "b-0");
     drop(connection);
     assert!(node.stop().success());

@@ -1,7 +1,7 @@
-//! Kill -9 every few seconds under consumers that commit, in groups of both protocols: no committed offset
-//! goes back, and every partition soon gets new commits.
+//! Kills the broker every few seconds while a classic group and a consumer group commit offsets. No committed
+//! offset may regress, and commits must resume for every partition.
 //!
-//! `GROUP_CRASH_SECONDS=600` goes on for longer.
+//! Set `GROUP_CRASH_SECONDS=600` for a longer run.
 
 use client::Connection;
 use it::node::Node;
@@ -23,8 +23,7 @@ const PARTITIONS: usize = 4;
 /// Members of each group.
 const MEMBERS: usize = 3;
 const SECONDS: u64 = 20;
-/// How long a partition may be without a commit once the broker serves again: a member's session, a
-/// rebalance, and some.
+/// How long a partition may go without a commit after a restart: a session timeout, a rebalance and a margin.
 const STUCK: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -163,7 +162,7 @@ impl Member<'_> {
         self.check_committed(connection)
     }
 
-    /// A heartbeat of KIP-848.
+    /// Sends a ConsumerGroupHeartbeat (KIP-848).
     fn consumer(&mut self, connection: &mut Connection) -> Result<(), MemberError> {
         let owned = TopicPartitions { topic_id: self.topic, partitions: self.owned.clone() };
         let request = ConsumerGroupHeartbeatRequest {

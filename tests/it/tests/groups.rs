@@ -1,5 +1,4 @@
-//! Members of a group share the partitions of a topic, commit, and go on after the broker was killed. Both
-//! protocols.
+//! Members of classic and consumer groups share a topic's partitions, commit, and resume after a broker kill.
 
 use client::Connection;
 use it::node::Node;
@@ -20,7 +19,7 @@ use std::time::Duration;
 const GROUP: &str = "readers";
 const JOIN_VERSION: i16 = 9;
 const COMMIT_VERSION: i16 = 9;
-/// More heartbeats than any rebalance takes, one every so often.
+/// An upper bound on the heartbeats that a rebalance takes.
 const BEATS_MAX: usize = 1_000;
 const BEAT: Duration = Duration::from_millis(20);
 
@@ -68,7 +67,7 @@ fn join(member: &str) -> JoinGroupRequest<'_> {
     }
 }
 
-/// The id that a member is given when it joins for the first time.
+/// Returns the member id from the MEMBER_ID_REQUIRED response to a first JoinGroup.
 fn member_id(connection: &mut Connection) -> String {
     let response = connection.call(&join(""), JOIN_VERSION).expect("a response");
     assert_eq!(response.error_code, ErrorCode::MemberIdRequired.code());
@@ -186,7 +185,7 @@ fn two_members_share_four_partitions_and_continue_after_a_kill() {
     }
 }
 
-/// One heartbeat of a member of KIP-848, which owns these partitions.
+/// Sends a ConsumerGroupHeartbeat that reports `partitions` as owned.
 fn beat(
     connection: &mut Connection,
     member: &str,

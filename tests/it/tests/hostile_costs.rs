@@ -17,8 +17,7 @@ fn up(word: &str, runtime: &str, shards: &str) -> Node {
     node
 }
 
-/// A zstd frame in which each of these heads is followed by so many blocks of 128 KiB of zeros, four bytes
-/// each.
+/// Builds a zstd frame with `blocks` RLE blocks after each head. A 4-byte block expands to 128 KiB of zeros.
 fn zstd_of_zeros(heads: &[Vec<u8>], blocks: usize) -> Vec<u8> {
     let block = |last: usize, kind: usize, size: usize| (last | kind << 1 | size << 3).to_le_bytes();
     let mut out = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0x38];
@@ -34,7 +33,7 @@ fn zstd_of_zeros(heads: &[Vec<u8>], blocks: usize) -> Vec<u8> {
     out
 }
 
-/// Records with a value of 1 MiB of zeros each, the zero at its end being the count of headers.
+/// Builds compressed records that each end in 1 MiB of zeros. The last zero is the header count.
 fn records_of_zeros(count: usize) -> Vec<u8> {
     let head = |n: usize| {
         let fields = [vec![0, 0], varint(n as i64), vec![1], varint((1 << 20) - 1)].concat();

@@ -55,7 +55,7 @@ fn write_recorded(name: &str, what: &str, rows: &[(String, String)]) {
     std::fs::write(data(name), text).expect("the repository is writable");
 }
 
-/// The keys that a listener lists, by ApiVersions version 0.
+/// Returns the API keys from a listener's ApiVersions v0 response.
 fn listed(address: SocketAddr) -> HashSet<i16> {
     let Outcome::Response(body) = call(address, &frame(b"\0\x12\0\0\0\0\0\x01\xff\xff")) else {
         panic!("no response")
@@ -63,7 +63,7 @@ fn listed(address: SocketAddr) -> HashSet<i16> {
     body[10..].chunks(6).map(|row| i16::from_be_bytes([row[0], row[1]])).collect()
 }
 
-/// The key of the first frame, if it is whole enough to have one.
+/// Returns the API key of the first frame, unless the frame is too short.
 fn key_of(bytes: &[u8]) -> Option<i16> {
     Some(i16::from_be_bytes([*bytes.get(4)?, *bytes.get(5)?]))
 }
@@ -221,7 +221,7 @@ fn truncated_frame_closes_the_connection() {
     }
 }
 
-/// A Produce with the batch's length and checksum made right, whatever its payload.
+/// Builds a Produce whose batch has this payload and a matching length and CRC.
 fn produce(parts: &[Vec<u8>; 3], payload: &[u8]) -> Vec<u8> {
     let [before, batch, behind] = parts;
     let mut batch = [&batch[..61], payload].concat();
@@ -235,7 +235,7 @@ fn produce(parts: &[Vec<u8>; 3], payload: &[u8]) -> Vec<u8> {
     frame(&[&before[..], &batch, behind].concat())
 }
 
-/// The error code of the one partition: it follows the topic's name and the index in the response.
+/// Maps the partition's error code in a Produce response to its letter in the recording.
 fn letter(outcome: &Outcome) -> char {
     let Outcome::Response(body) = outcome else { return outcome.letter() };
     match i16::from_be_bytes([body[19], body[20]]) {

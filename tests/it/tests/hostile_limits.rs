@@ -8,9 +8,9 @@
 //! one response in order or its connection closes, and a second client is served while a frame is in flight
 //! and while it is handled.
 //!
-//! Each version is taken to one of its limits, with `LIMITS_FULL=1` to each of them. `LIMITS_SEED=7` takes
-//! others, `LIMITS_ONLY="Fetch 4"` some of them (`mixture` and `longest` are names too). `LIMITS_LOG=1`
-//! prints each request's cost, with `--nocapture`.
+//! Each version is tested at one random limit, or at all with `LIMITS_FULL=1`. `LIMITS_SEED=7` sets the seed.
+//! `LIMITS_ONLY="Fetch 4"` selects cases by name, including `mixture` and `longest`. `LIMITS_LOG=1` prints
+//! each request's cost, with `--nocapture`.
 
 use bodies::Tables;
 use bodies::limits::{Known, Shape, Text, body, shapes};
@@ -38,8 +38,8 @@ const MORE_SIZE_MAX: usize = 128 * MIB;
 const PLAIN_SIZE_MAX: usize = 8 * MIB;
 /// Allows for a debug build on a busy machine.
 const WAIT_MAX: Duration = Duration::from_secs(120);
-/// Processor time that the node may use while the second client waits. On a loaded machine 63 ms is the most
-/// that was seen.
+/// The CPU time that the node may use while the second client waits. The measured maximum under load is 63
+/// ms.
 const BUSY_MAX: Duration = Duration::from_secs(2);
 
 const CLUSTER: &str = "MkU3OEVBNTcwNTJENDM2Qk";
@@ -309,7 +309,7 @@ impl StressTest<'_> {
         Resources { topic, epoch }
     }
 
-    /// Registers a broker whose requests then get further than a check of its epoch.
+    /// Registers a broker, so that requests with its id pass the broker epoch check. Returns the epoch.
     fn register_stranger(&mut self) -> i64 {
         let names = ["metadata.version", "kraft.version", "transaction.version", "group.version"];
         let more = ["eligible.leader.replicas.version", "share.version", "streams.version"];
@@ -347,7 +347,7 @@ impl StressTest<'_> {
         broker_epoch
     }
 
-    /// A whole frame with correlation id 0, whose strings and arrays have that shape.
+    /// Builds a frame with correlation id 0, whose strings and arrays follow `shape`.
     fn request(
         &self,
         key: ApiKey,
@@ -367,7 +367,7 @@ impl StressTest<'_> {
         let (numbers, ids) = (numbers(resources.epoch), [[0; 16], resources.topic.0, [STRANGER as u8; 16]]);
         let known = Known { words: &WORDS, numbers: &numbers, bytes: &bytes, ids: &ids };
         let body = body(self.tables.request(key), version, shape, size_max, known, rng);
-        // The client's id is as long as other strings are.
+        // The client id gets the same length as the other strings.
         let client_id = match shape.outside {
             Text::Letters => vec![b'x'; i16::MAX as usize],
             Text::Wide => "\u{20ac}".repeat(i16::MAX as usize / 3).into_bytes(),

@@ -276,9 +276,9 @@ fn a_listener_has_a_creation_rate_of_its_own() {
     let began = Instant::now();
     let mut all: Vec<TcpStream> = (0..6).map(|_| wire::connect(node.external())).collect();
     assert!(all.iter_mut().all(responds));
-    // One second's worth at once, the rest at the rate.
+    // The broker accepts one second's quota immediately and throttles the rest.
     assert!(began.elapsed() > Duration::from_millis(1500), "{:?}", began.elapsed());
-    // The other listener has no limit: at this rate it would take forty seconds.
+    // The other listener is not throttled. At the same rate, these connections would take 40 s.
     let began = Instant::now();
     assert!((0..80).all(|_| responds(&mut wire::connect(node.address()))));
     assert!(began.elapsed() < Duration::from_secs(25), "{:?}", began.elapsed());
@@ -290,7 +290,7 @@ fn above_the_creation_rate_clients_wait_and_are_all_served() {
     let began = Instant::now();
     let mut all: Vec<TcpStream> = (0..60).map(|_| wire::connect(node.external())).collect();
     assert!(all.iter_mut().all(responds));
-    // One second's worth at once, the rest at the rate.
+    // The broker accepts one second's quota immediately and throttles the rest.
     let took = began.elapsed();
     assert!(took > Duration::from_millis(1500) && took < Duration::from_secs(10), "{took:?}");
 }

@@ -16,7 +16,7 @@ const RECORDS: i32 = 4;
 /// The record size by partition. In the second partition a segment rolls between the five batches.
 const RECORD_BYTES: [usize; 2] = [20, 100_000];
 const PARTITIONS: i32 = RECORD_BYTES.len() as i32;
-/// The last version that names topics.
+/// The last Produce version that uses topic names.
 const PRODUCE_VERSION: i16 = 12;
 
 fn connect(address: SocketAddr) -> Connection {
@@ -101,7 +101,7 @@ fn resend_five(node: &Node, producers: &[ProducerId; 2], first: i32, after: &str
 }
 
 fn five_are_sent_again(runtime: &str) {
-    // Segments are small, so that one rolls between the five; a killed broker's session is over soon.
+    // Small segments force a roll between the five batches. A short session timeout speeds up restarts.
     let settings = [
         ("corelog.runtime", runtime),
         ("corelog.shards", "2"),
@@ -117,7 +117,7 @@ fn five_are_sent_again(runtime: &str) {
         let first = round as i32 * IN_FLIGHT;
         let end = i64::from((first + IN_FLIGHT) * 2 * RECORDS);
         send_five(&mut node, &producers, first);
-        // The second time nothing was written in between.
+        // The second restart follows no new writes.
         for again in ["a first", "a second"] {
             let after = if clean {
                 assert!(node.stop().success());

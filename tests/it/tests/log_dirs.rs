@@ -141,20 +141,20 @@ fn startup_fails_if_log_dirs_miss_the_metadata_log() {
 
     dirs.set(&["b", "a"], None);
     dirs.assert_start_fails(&elsewhere);
-    // A new disk put first, and what formatting it leaves behind.
+    // A new disk is listed first, so formatting creates a second metadata log there.
     dirs.set(&["new", "a", "b"], None);
     dirs.format();
     dirs.assert_start_fails(&format!("{elsewhere}, and remove {}", dirs.path("new").display()));
     dirs.set(&["new", "a", "b"], Some("a"));
     dirs.assert_start_fails("It holds no more than formatting writes: remove it");
-    // Another dir for the metadata log, the old one among the log dirs or not.
+    // The metadata log dir changes, with and without the old dir in `log.dirs`.
     dirs.set(&["a", "b"], Some("new"));
     dirs.assert_start_fails(&elsewhere);
     dirs.set(&["b"], Some("new"));
     dirs.assert_start_fails(missing);
     dirs.set(&["b"], None);
     dirs.assert_start_fails(missing);
-    // Mount points that were swapped.
+    // The mount points are swapped.
     dirs.set(&["a", "b"], None);
     for [from, to] in [["a", "x"], ["b", "a"], ["x", "b"]] {
         rename(&dirs.path(from), &dirs.path(to));
@@ -164,7 +164,7 @@ fn startup_fails_if_log_dirs_miss_the_metadata_log() {
     for [from, to] in [["a", "x"], ["b", "a"], ["x", "b"]] {
         rename(&dirs.path(from), &dirs.path(to));
     }
-    // The first disk replaced and formatted, or the metadata log alone taken away.
+    // The first disk is replaced and formatted. Then only the metadata log is removed.
     rename(&dirs.path("a"), &dirs.path("x"));
     dirs.format();
     dirs.assert_start_fails(missing);
@@ -173,7 +173,7 @@ fn startup_fails_if_log_dirs_miss_the_metadata_log() {
     rename(&dirs.path("a/__cluster_metadata-0"), &dirs.path("x"));
     dirs.assert_start_fails(missing);
     rename(&dirs.path("x"), &dirs.path("a/__cluster_metadata-0"));
-    // The metadata log moved by hand: the quorum knows its voter by the directory's id.
+    // Moving the metadata log by hand fails, because the quorum identifies a voter by its directory id.
     dirs.set(&["a", "b"], Some("m"));
     dirs.format();
     std::fs::remove_dir_all(dirs.path("m/__cluster_metadata-0")).expect("it is there");

@@ -20,13 +20,13 @@ fn connect(node: &Node) -> Connection {
     Connection::connect(node.address(), "metrics", Duration::from_secs(20)).expect("the node serves")
 }
 
-/// Also waits for the leaders.
+/// Creates a topic and waits for its leaders.
 fn create_topic(node: &mut Node, topic: &str, partitions: i32) {
     connect(node).create_topic(topic, partitions, 1, &[]).expect("a new name");
     node.wait_for_leaders(topic, partitions);
 }
 
-/// So many records with a value of 100 bytes.
+/// Builds a batch of `count` records with 100-byte values.
 fn batch(count: i64) -> Vec<u8> {
     let mut builder = BatchBuilder::new(Offset(0));
     (0..count)
@@ -162,7 +162,7 @@ fn names_and_labels_are_those_of_kafka_behind_the_exporter() {
     let ours = scrape.0.iter().filter(|series| series.name.starts_with("kafka_"));
     let mut wrong: Vec<String> = ours
         .filter(|series| !BESIDE.iter().any(|name| series.name.starts_with(name)))
-        // A summary's own count: the exporter has that until version 1.
+        // Skips the `_count` of summaries, which the JMX exporter dropped in version 1.
         .filter(|series| !series.name.ends_with("_count") || series.name.ends_with("connection_count"))
         .map(|series| {
             let labels = series.labels.keys().map(String::as_str);

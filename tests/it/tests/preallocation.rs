@@ -26,7 +26,7 @@ fn connect(node: &Node) -> Connection {
 /// Segments roll after an hour of record time.
 const TOPIC: &[(&str, &str)] = &[("segment.ms", "3600000"), ("retention.ms", "-1")];
 
-/// Writes so many batches of 100 kB, all of one hour.
+/// Produces `count` batches of 100 kB, with timestamps in this `hour`.
 fn write(connection: &mut Connection, count: usize, hour: i64) {
     let mut builder = BatchBuilder::new(Offset(0));
     builder.append(Timestamp(1_700_000_000_000 + hour * 3_600_000), None, Some(&[b'.'; 100_000]), []);
@@ -137,7 +137,7 @@ fn preallocate_reserves_a_whole_segment() {
     write(&mut connection, 18, 0);
     assert!(kept(&logs(&node)[0]) <= ROUNDING);
     node.tool("configs --alter --topic t --add-config preallocate=true");
-    // Each write begins a segment.
+    // Each write rolls a new segment.
     node.wait_until("a segment is kept whole", |node| {
         let logs = logs(node);
         let is_kept = kept(&logs[logs.len() - 1]) > 7 << 20;

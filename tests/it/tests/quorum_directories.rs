@@ -1,7 +1,7 @@
-//! Directories that Apache Kafka 4.4, 4.0 and 3.9 left, opened by the built binary: every topic, every
-//! record, and a metadata log that continues as their finalised features allow.
+//! Starts the binary on log dirs of Apache Kafka 4.4, 4.0 and 3.9. It must serve every topic and record, and
+//! write only metadata records that the finalized features allow.
 //!
-//! The archives were made by Kafka itself; the tables beside them are what Kafka's own clients reported.
+//! Kafka wrote the archives. The tables beside them hold what Kafka's clients reported.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -81,7 +81,7 @@ fn records(connection: &mut Connection, topic: &str, partition: i32) -> Vec<Stri
     }
 }
 
-/// The tables' lines of records by partition.
+/// Returns the expected record lines by partition.
 fn expected_records(name: &str) -> BTreeMap<(String, i32), Vec<String>> {
     let packed =
         std::fs::read(data(&format!("{name}.records.tsv.zst"))).expect("it is part of the repository");
@@ -120,8 +120,7 @@ fn versions_after(log: &[u8], from: Offset) -> Map<u32, u32> {
     versions
 }
 
-/// The metadata log, all segments in their order: how old the archive is decides whether a start begins a new
-/// one.
+/// Concatenates all metadata log segments, since startup may roll a segment depending on the archive's age.
 fn metadata_log(node: &Node, dir: &str) -> Vec<u8> {
     let entries = std::fs::read_dir(node.folder().join(dir).join("__cluster_metadata-0")).expect("its dir");
     let files = entries.map(|entry| entry.expect("an entry").path());
@@ -135,9 +134,8 @@ fn end(log: &[u8]) -> Offset {
     Batches::new(log).map_while(Result::ok).last().expect("it has batches").next_offset()
 }
 
-/// Opens a directory, compares it with its tables, and goes through a clean stop and a kill. The kinds of
-/// records of the metadata log with the newest version each may have there: RegisterBroker, PartitionChange,
-/// BrokerRegistrationChange.
+/// Compares an archived log dir with its tables, before and after a clean shutdown and a kill. `versions_max`
+/// pairs metadata record types with the highest version that the node may write.
 fn check(name: &str, metadata_dir: &str, versions_max: [(u32, u32); 3]) {
     let mut node = unpacked(name);
     let before = end(&metadata_log(&node, metadata_dir));
@@ -199,9 +197,9 @@ fn a_directory_of_3_9_opens_and_its_metadata_stays_what_3_9_reads() {
     check("kafka-3.9-clean", "data", versions);
 }
 
-/// The node was killed when a commit was decided and no partition had its marker. Kafka, started again, has
-/// no leader for a moment, takes the topic for deleted and calls the transaction complete: its records stay
-/// invisible forever.
+/// Kafka was killed in PrepareCommit, before any marker was written. On restart, Kafka mistakes the
+/// leaderless topic for a deleted one and completes the transaction without markers, so its records stay
+/// invisible.
 #[test]
 fn a_commit_that_was_decided_when_the_node_was_killed_is_seen_in_every_partition() {
     let mut node = unpacked("static-killed-3");
@@ -276,7 +274,7 @@ fn inspect_takeover_rejects_an_invalid_metadata_record() {
     let mut log = std::fs::read(&newest).expect("a segment");
     let last = Batches::new(&log).map_while(Result::ok).last().expect("it has batches");
     let mut batch = BatchBuilder::new(last.next_offset()).leader_epoch(last.leader_epoch());
-    // The end of a transaction that has not begun.
+    // An EndTransactionRecord without a BeginTransactionRecord.
     batch.append(Timestamp(0), None, Some(&[1, 24, 0, 0]), []);
     log.extend(batch.finish());
     std::fs::write(&newest, log).expect("it can be written");

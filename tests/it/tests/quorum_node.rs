@@ -36,7 +36,7 @@ fn names(dir: &Path) -> Vec<String> {
     list.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned()).collect()
 }
 
-/// How many records of the metadata log are of a kind.
+/// Counts the metadata records that match `kind`.
 fn count(log: &Path, kind: impl Fn(&Record<'_>) -> bool) -> usize {
     let bytes = std::fs::read(log).expect("the metadata log");
     let batches = Batches::new(&bytes).map_while(Result::ok).filter(|batch| !batch.is_control());

@@ -1,5 +1,4 @@
-//! The remote store as an operator meets it: development mode, its metrics and quota, and `corelog inspect
-//! --remote`.
+//! Operating the remote store: development mode, its metrics and quota, and `corelog inspect --remote`.
 
 use std::fs;
 use std::net::SocketAddr;

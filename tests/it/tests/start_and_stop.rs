@@ -386,8 +386,8 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
     ];
     for (number, upgrade) in upgrades.iter().enumerate() {
         for file in [&old, &new] {
-            // Not copied here: a file that this process has open for writing cannot be run, and tests beside
-            // this one fork.
+            // Uses `cp`, because a concurrent test's fork could inherit our write descriptor and cause
+            // ETXTBSY.
             let copied = Command::new("cp").arg(binary()).arg(file).status().expect("cp is installed");
             assert!(copied.success());
         }

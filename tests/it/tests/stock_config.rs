@@ -1,5 +1,4 @@
-//! The `server.properties` that Kafka 4.4 ships, started as it is but for where it listens and keeps its
-//! data.
+//! Starts a node with Kafka 4.4's stock `server.properties`, changing only the ports and `log.dirs`.
 
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};

@@ -1,4 +1,4 @@
-//! The storage tool against what Apache Kafka 4.4.0's tool printed for the same commands.
+//! Compares the storage tool's output with that of Apache Kafka 4.4.0's tool.
 //!
 //! To record again: `CORELOG_RECORD="$PWD/tests/compat/peer/kafka tool storage" cargo test -p it --test
 //! storage_tool`.

@@ -146,7 +146,7 @@ fn a_broker_whose_metadata_manager_names_another_cluster_does_not_start() {
     other.start();
     other.wait_until_it_serves();
     let servers = other.address().to_string();
-    // With two brokers wanted, the metadata topic is never created.
+    // With replication factor 2 and one broker, the metadata topic is never created.
     let factor = ("rlmm.config.remote.log.metadata.topic.replication.factor", "2");
     let mut tiered = Tiered::format("tiered-elsewhere", &[BOTH], &[(SERVERS, &servers), factor]);
     let assert_rejected = |node: &mut Node, reason: &str| {

@@ -1,4 +1,4 @@
-//! The binary's tools print what Kafka's printed against Apache Kafka 4.4.0, line by line.
+//! Compares the tools' output, line by line, with a recording of Apache Kafka 4.4.0's tools.
 
 use it::binary;
 use it::folder::Folder;

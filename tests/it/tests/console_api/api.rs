@@ -40,7 +40,7 @@ impl Api {
         self.send("GET", &format!("{route}?{}", query.join("&")), "").1
     }
 
-    /// Polls until the response is the wanted one, since responses are cached.
+    /// Polls until the response satisfies `holds`, since responses are cached.
     pub fn until(&self, route: &str, query: &[(&str, &str)], holds: impl Fn(&Value) -> bool) -> Value {
         let deadline = std::time::Instant::now() + Duration::from_secs(60);
         loop {

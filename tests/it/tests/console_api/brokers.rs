@@ -1,4 +1,4 @@
-//! A drain across a restart, and the problems of brokers that hang, die or have a corrupt log.
+//! A drain across a restart, and the problems that the console reports for hung, dead or corrupt brokers.
 
 use crate::api::{Api, fields, table};
 use client::FetchOptions;
@@ -22,7 +22,7 @@ pub fn start(home: i32, settings: &[(&str, &str)]) -> (Cluster, SocketAddr) {
     (cluster, admin)
 }
 
-/// Without `disk_full`, which depends on the machine.
+/// The kinds of reported problems, except `disk_full`, which depends on the machine.
 fn problems(overview: &Value) -> Vec<String> {
     let mut kinds = table(&overview["problems"], "kind");
     kinds.retain(|kind| kind != "disk_full");

@@ -1,4 +1,4 @@
-//! Where a drain is saved: other hosts, other clusters, and users with few rights.
+//! Saved drain state: restoring from other hosts, against other clusters, and with restricted ACLs.
 
 use crate::api::{Api, table};
 use crate::brokers::start;

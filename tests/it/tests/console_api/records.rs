@@ -1,4 +1,4 @@
-//! Reading records, and the transactions among them.
+//! The console's record browser, including transactional records.
 
 use crate::api::{Api, fields, table};
 use crate::{HOSTILE, connect, create, produce, start};
@@ -34,7 +34,7 @@ fn times(api: &Api, query: &[(&str, &str)]) -> Vec<i64> {
     let entries = read(api, &[&[("topic", "t")], query].concat());
     let mut times: Vec<i64> =
         entries.as_array().unwrap().iter().map(|entry| entry["timestamp"].as_i64().unwrap()).collect();
-    // A page that runs out of time is not in order with the next.
+    // A page that hits its time limit may be out of order with the next page.
     times.sort_unstable();
     times
 }
@@ -192,7 +192,8 @@ pub fn transact(connection: &mut Connection, id: &str, commit: Option<bool>) {
     }
 }
 
-/// The record is old, so that only its coordinator tells an open transaction from a hanging one.
+/// The record has an old timestamp, so only the coordinator's state distinguishes an open transaction from a
+/// hanging transaction.
 fn write(
     connection: &mut Connection,
     id: &str,

@@ -7,7 +7,7 @@ use crate::{connect, create, produce, start};
 use it::node::Node;
 use serde_json::json;
 
-/// With the super user `admin`, and `bob`.
+/// Starts a node with the SASL users `admin`, who is a super user, and `bob`.
 fn start_secured() -> (Node, Api) {
     let jaas =
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=\"a\" user_bob=\"b\";";

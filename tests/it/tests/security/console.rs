@@ -1,4 +1,4 @@
-//! The web console over HTTP: its guards, its sessions, and which of the node's figures a user gets.
+//! The web console over HTTP: request checks, sessions, and per-user access to the node's statistics.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,5 +1,4 @@
-//! Security settings that are altered while the node runs: what is rejected before it is forwarded, and what
-//! takes effect when.
+//! Dynamic security configs: validation before forwarding, and when each change takes effect.
 
 use std::net::TcpStream;
 

@@ -15,7 +15,7 @@ use crate::admin::https;
 fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_private_files() {
     let folder = Folder::new("secure");
     let dir = folder.join("my cluster");
-    // Between the ports of the plaintext local cluster and those of all other tests.
+    // This range lies between the ports of the plaintext local cluster and those of all other tests.
     let is_free =
         |first: &u16| (*first..first + 20).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
     let port = (19_040 + (std::process::id() % 40) as u16 * 20..19_980).step_by(20).find(is_free).unwrap();

@@ -86,8 +86,8 @@ fn producers_and_consumers_move_to_their_partition_on_every_runtime() {
             connections.push(connection);
         };
         (0..SHARDS).rev().for_each(|index| work(index, produce));
-        // A new connection goes to the shard with the fewest, so not all of these begin on the owner. A busy
-        // owner takes none.
+        // New connections go to the shard with the fewest, so some start away from the partition's shard. A
+        // busy shard accepts no moves.
         eventually("a consumer has moved", || {
             let moves =
                 || Scrape::of(admin).sum("corelog_shards_connections_moves_total", &[("reason", "owner")]);

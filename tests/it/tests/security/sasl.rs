@@ -117,7 +117,7 @@ fn no_api_but_one_api_versions_is_served_before_authentication() {
 fn requests_pipelined_after_the_authentication_are_served_only_if_it_succeeds() {
     let node = sasl_node(&[("sasl.server.max.receive.size", "200")]);
     for (topic, token, responses) in [("denied", "\0alice\0wrong", 2), ("allowed", ALICE, 3)] {
-        // Its name makes the frame larger than an unauthenticated client may send.
+        // The long topic name makes the frame larger than an unauthenticated client may send.
         let name = format!("{topic}{}", "x".repeat(if responses == 3 { 200 } else { 0 }));
         let topics = vec![CreatableTopic {
             name: name.into(),

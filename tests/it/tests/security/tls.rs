@@ -125,7 +125,7 @@ fn stores_are_renewed_by_file_and_by_config_and_a_bad_one_changes_nothing() {
         line.and_then(|line| line.rsplit(' ').next()?.parse().ok())
             .unwrap_or_else(|| panic!("{name}: {metrics}"))
     };
-    // The certificate ends in December 2119.
+    // The certificate expires in December 2119.
     let now_days = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs_f64() / 86_400.0;
     assert!((now_days + value("corelog_network_tls_certificate_expiry_days") - 54_762.0).abs() < 2.0);
     assert!(value("corelog_network_tls_failed_handshakes_total") >= 1.0);

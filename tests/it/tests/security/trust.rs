@@ -1,5 +1,4 @@
-//! Which clients a node trusts beyond its static trust store: JVM options, CRL files, and stores that are
-//! lost.
+//! Client trust beyond the static trust store: JVM options, CRL files and missing stores.
 
 use std::process::Command;
 

@@ -99,10 +99,9 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// A user who types what a page says.
+/// Runs a page's commands as a user would.
 struct Reader {
-    /// The commands that keep running, each with the file of its output. Declared first, to end before the
-    /// folder goes.
+    /// Long-running commands and their output files. Declared first, so that they drop before the folder.
     terminals: Vec<(Process, PathBuf)>,
     folder: Folder,
     port: u16,
@@ -115,7 +114,7 @@ struct Reader {
 impl Reader {
     fn new(port: u16, kafka: Option<&Node>) -> Self {
         let folder = Folder::new("manual");
-        // A copy, because `corelog stop` ends every node of its executable, and other tests run theirs.
+        // Uses a copy, because `corelog stop` would also stop other tests' nodes of the same executable.
         std::fs::create_dir_all(folder.join("target/release")).expect("writable");
         let copied = Command::new("cp").arg(binary()).arg(folder.join("target/release/corelog")).status();
         assert!(copied.expect("cp is installed").success());

@@ -88,8 +88,7 @@ fn a_daemon_logs_beside_bin_without_stale_lines_and_ignores_sighup() {
     let daemon = Daemon::of(node.properties());
     assert!(!output.contains("previous run") && output.matches(STARTED[1]).count() == 1, "{output}");
     wait_for(&node.folder().join("kafka/logs/server.log"), STARTED[1]);
-    // Of two pending signals the lower number is delivered first, so a SIGHUP that counted would be the one
-    // logged.
+    // The lower pending signal is delivered first, so the log would show SIGHUP if it were not ignored.
     for signal in ["HUP", "TERM"] {
         assert!(Command::new("kill").args(["-s", signal, &daemon.0]).status().expect("it runs").success());
     }
