@@ -126,7 +126,7 @@ fn connections_over_the_ip_creation_rate_are_rejected() {
 }
 
 #[test]
-fn a_client_over_its_request_percentage_waits_and_others_do_not() {
+fn request_percentage_throttles_only_the_client_that_exceeds_it() {
     let mut node = Node::up("percentage", &[]);
     let mut other = connect(&node);
     // This quota allows 1 ns per second, which any request exceeds.

@@ -127,7 +127,7 @@ fn unread_large_responses_are_bounded_across_connections() {
 }
 
 #[test]
-fn fetches_of_many_partitions_that_are_not_there_do_not_wait() {
+fn fetch_of_many_unknown_partitions_returns_immediately() {
     withstands("absent", |node| {
         assert_eq!(wire::call(node.address(), &endless_fetch(100_000)).letter(), 'a');
         Vec::new()
@@ -135,7 +135,7 @@ fn fetches_of_many_partitions_that_are_not_there_do_not_wait() {
 }
 
 #[test]
-fn fetches_of_many_partitions_that_are_there_wait_within_a_bound() {
+fn delayed_fetches_of_many_partitions_use_bounded_memory() {
     withstands("present", |node| {
         node.tool("topics --alter --topic t --partitions 1000");
         node.wait_until("all are there", |node| it::probe::end_offset_of(node.address(), "t", 999).is_some());

@@ -153,7 +153,7 @@ fn development_mode_formats_its_folder_once_and_says_what_to_try() {
 }
 
 #[test]
-fn development_mode_touches_no_folder_of_others() {
+fn development_mode_rejects_a_folder_with_unrelated_files() {
     let folder = Folder::new("thesis");
     std::fs::create_dir(folder.join("data")).expect("writable");
     folder.file("data/thesis.txt", "mine");

@@ -171,7 +171,7 @@ fn broker_without_a_controller_keeps_its_clean_shutdown_marker() {
 }
 
 #[test]
-fn a_broker_that_was_replaced_while_it_was_frozen_ends() {
+fn a_broker_that_was_replaced_while_it_was_frozen_exits() {
     let mut cluster =
         Cluster::format("replaced", &[CONTROLLER, BROKER, BROKER], Voters::Static, &SHORT_SESSIONS);
     set(&cluster[3], &["node.id=2"]);

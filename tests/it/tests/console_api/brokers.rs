@@ -57,7 +57,7 @@ fn a_node_drains_itself_is_restored_after_a_restart_and_reports_a_lost_quorum() 
 }
 
 #[test]
-fn a_broker_that_hangs_or_dies_is_named_and_the_rest_is_shown() {
+fn a_hung_or_dead_broker_is_reported_with_partial_results() {
     // The frozen broker is not fenced before it is killed.
     let (mut cluster, admin) = start(1, &[("broker.session.timeout.ms", "120000")]);
     cluster.tool("topics", "--create --topic single --replica-assignment 1,3").unwrap();
@@ -105,7 +105,7 @@ fn a_broker_that_hangs_or_dies_is_named_and_the_rest_is_shown() {
 }
 
 #[test]
-fn a_corrupt_log_is_a_problem() {
+fn the_overview_reports_a_corrupt_log() {
     let (mut node, api) = crate::start(&[]);
     crate::create(&node, "t", 1);
     let mut connection = crate::connect(&node);

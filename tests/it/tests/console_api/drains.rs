@@ -61,7 +61,7 @@ fn a_drain_is_seen_and_restored_from_anywhere_in_its_own_cluster_only() {
 }
 
 #[test]
-fn the_file_is_enough_and_keeps_the_order_of_topics_that_a_restore_cannot_see() {
+fn the_drain_file_keeps_the_replica_order_of_topics_hidden_by_acls() {
     let settings = [
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
         ("allow.everyone.if.no.acl.found", "true"),

@@ -115,7 +115,7 @@ fn groups_of_every_type_show_their_members_and_lag() {
 }
 
 #[test]
-fn a_reset_commits_what_was_previewed_or_nothing() {
+fn an_offset_reset_commits_the_previewed_offsets_or_nothing() {
     let (node, api) = start(&[]);
     create(&node, "t", 3);
     let mut connection = connect(&node);

@@ -104,7 +104,7 @@ fn the_node_need_not_reach_its_own_advertised_address() {
 }
 
 #[test]
-fn the_topics_of_the_brokers_own_state_are_protected() {
+fn the_console_rejects_changes_to_internal_topics() {
     let (node, api) = start(&[]);
     for name in ["__remote_log_metadata", "__consumer_offsets"] {
         assert_eq!(code(api.post("topics/create", json!({"name": name}))), "invalid");

@@ -124,7 +124,7 @@ fn names(list: &Value, key: &str) -> Vec<String> {
 }
 
 #[test]
-fn by_default_it_serves_only_its_own_page_on_this_host_and_changes_nothing() {
+fn the_console_is_local_same_origin_and_read_only_by_default() {
     let (_node, browser) = up("PLAINTEXT", &[]);
     assert_eq!(browser.send("GET", "/", "").header("location"), "console/");
     let page = browser.send("GET", "/console/", "");
