@@ -22,7 +22,7 @@ use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::machine::Machine;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::event::Event;
-use crate::messages::ids::{CoreId, Issuer, RequestRef, Requester, Token};
+use crate::messages::ids::{CoreId, Issuer, RequestRef, Token};
 use crate::messages::io::IoResult;
 use crate::messages::job::JobResult;
 use crate::messages::peer::PeerError;
@@ -33,6 +33,7 @@ use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::checkpoints::Dirs;
 use crate::partitions::partition::Responses;
+use crate::partitions::reads::Fired;
 use crate::peers::links::Links;
 use crate::replicas::Replicas;
 use crate::report::{Report, ReportRequest};
@@ -56,7 +57,7 @@ pub struct Shard {
     lifecycle: Option<Lifecycle>,
     due: Vec<Timer>,
     responses: Responses,
-    fired: Vec<Requester>,
+    fired: Vec<Fired>,
 }
 
 impl Shard {
@@ -100,7 +101,7 @@ impl Shard {
         if let Some(tiered) = &self.tiered {
             tiered.check(&self.partitions);
         }
-        self.requests.check(self.node.core, &self.partitions);
+        self.requests.check(&self.node, &self.partitions);
     }
 
     /// For the simulator, which compares replicas across nodes.

@@ -14,6 +14,7 @@ use metadata::config::static_config::queued_request_bytes_default;
 use metadata::delta::Delta;
 use protocol::{ApiKey, Mono, Rng};
 
+use super::fetch::idle_cache::IdleCache;
 use super::fetch::idle_partitions;
 use super::fetch::session::SessionCache;
 use super::fetch::stream::ColdMemory;
@@ -30,6 +31,7 @@ use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, Reques
 use crate::messages::io::IoResult;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
+use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
@@ -107,10 +109,15 @@ impl Requests {
     }
 
     /// Asserts the invariants that hold between turns.
-    pub fn check(&self, core: CoreId, partitions: &Partitions) {
+    pub fn check(&self, node: &Node, partitions: &Partitions) {
+        let (core, sessions) = (node.core, &self.shared.fetch_sessions);
+        fetch::check::waiters(node, sessions, &self.shared.waiting);
         let (waiting, mut count) = (&self.shared.waiting, 0);
         for request in self.connections.unanswered() {
             assert!(waiting.has(request), "{request:?} is in flight but has no wait state");
+            if let Some(Wait::Fetch(pending)) = waiting.get(request) {
+                fetch::check::pending(core, sessions, request, pending);
+            }
             count += 1;
         }
         assert_eq!(waiting.len(), count, "every pending request is in flight on a connection");
@@ -247,11 +254,29 @@ impl Requests {
         }
     }
 
-    /// The watch that a follower's session has on a partition has fired.
+    /// An idle partition of a fetch session has changed.
     pub fn wake_idle_partition(&mut self, turn: &mut Turn<'_>, id: i32, topic: u64, partition: i32) {
-        let session = self.shared.fetch_sessions.get(id);
-        if let Some((request, slot)) = session.and_then(|session| session.wake(topic, partition)) {
-            self.wake(turn, request, Wake::IdlePartitionWoken(slot));
+        if let Some(session) = self.shared.fetch_sessions.get(id)
+            && let Some((slot, key)) = session.wake(topic, partition)
+            && let Some(request) = session.pending
+        {
+            self.wake(turn, request, Wake::IdlePartitionWoken(slot, key.partition));
+        }
+    }
+
+    pub fn idle_cache(&mut self) -> &mut IdleCache {
+        &mut self.shared.fetch_sessions.idle
+    }
+
+    #[must_use]
+    pub fn has_orphaned_fetches(&self) -> bool {
+        !self.shared.fetch_sessions.orphaned.is_empty()
+    }
+
+    /// See [`SessionCache::orphaned`].
+    pub fn complete_orphaned_fetches(&mut self, turn: &mut Turn<'_>) {
+        while let Some(request) = self.shared.fetch_sessions.orphaned.pop() {
+            self.wake(turn, request, Wake::Expedite);
         }
     }
 
@@ -297,6 +322,11 @@ impl Requests {
             self.connections.on_validated(request.conn);
         }
         let Some(mut wait) = self.shared.waiting.entry(request) else { return };
+        if let (Wait::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) = (wait.get(), &wake) {
+            let (cache, waiter) =
+                (&mut self.shared.fetch_sessions.idle, Requester::row_of(turn.node.core, request, *row));
+            idle_partitions::on_result(cache, turn.partitions, fetch, waiter, result);
+        }
         let Some(wake) = wait.get_mut().absorb(turn.now.mono, wake) else { return };
         let wait = wait.remove();
         let Some(client) = self.connections.client_mut(request.conn) else { return };

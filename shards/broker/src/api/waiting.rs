@@ -18,7 +18,7 @@ use crate::api::telemetry;
 use crate::api::{Cx, Outcome, encode, fetch, forward, init_producer_id};
 use crate::messages::coordinator::DecodedGroups;
 use crate::messages::fetch_session::FetchSession;
-use crate::messages::ids::{RequestRef, Token};
+use crate::messages::ids::{PartitionKey, RequestRef, Token};
 use crate::messages::io::IoResult;
 use crate::messages::job::ValidatedBatch;
 use crate::messages::partition::ShardResponse;
@@ -65,7 +65,7 @@ pub enum Wake {
     /// The watch of the entry at this index has fired.
     Fired(u32),
     /// The watch of the idle partition in this slot of a follower's session has fired.
-    IdlePartitionWoken(u64),
+    IdlePartitionWoken(u64, PartitionKey),
     /// The fetch should stop waiting: the follower may have new partitions, or the client has disconnected.
     Expedite,
     /// A job has validated a batch.
@@ -137,6 +137,7 @@ impl Wait {
                 gather.fill(row, result).then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) => {
+                let row = fetch.index_of(row);
                 fetch.fill(row, result);
                 // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
@@ -144,9 +145,11 @@ impl Wait {
                     .then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Fired(row)) => {
+                let row = fetch.index_of(row);
                 (fetch.reading == 0 && fetch.reopen(row)).then_some(Wake::Fired(row))
             }
-            (Self::Fetch(fetch), Wake::IdlePartitionWoken(_) | Wake::Expedite) if fetch.reading > 0 => None,
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(..) | Wake::Expedite) if fetch.reading > 0 => None,
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.watch_below == 0 => None,
             (Self::Fetch(fetch), Wake::Due) => {
                 (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
             }
@@ -192,8 +195,8 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::retry_partition(cx, fetch, row),
-            (Self::Fetch(fetch), Wake::IdlePartitionWoken(slot)) => {
-                fetch::idle_partitions::add_row(cx, fetch, slot)
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(slot, key)) => {
+                fetch::idle_partitions::add_row(cx, fetch, slot, key)
             }
             (Self::Fetch(fetch), Wake::Expedite) => fetch::idle_partitions::expedite(cx, fetch),
             (Self::Share(share), Wake::Response(row, ShardResponse::Share(response))) => {
@@ -391,7 +394,7 @@ impl Waiting {
     #[must_use]
     pub fn watches(&self, request: RequestRef, row: u32) -> bool {
         let Some(Wait::Fetch(fetch)) = self.requests.get(&request) else { return false };
-        fetch.rows.get(row as usize).is_some_and(|row| row.watching)
+        fetch.rows.get(fetch.index_of(row) as usize).is_some_and(|row| row.watching || row.has_waiter)
     }
 
     #[must_use]

@@ -158,7 +158,7 @@ pub enum Effect {
     Fatal(Box<str>),
 }
 
-const _: () = assert!(size_of::<Effect>() <= 152);
+const _: () = assert!(size_of::<Effect>() <= 160);
 
 /// Connections per second allowed from an IP address; `None` is the default for all other addresses
 /// (KIP-612).

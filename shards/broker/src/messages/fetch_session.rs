@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use protocol::{ErrorCode, LeaderEpoch, Map, Mono, Offset, Uuid};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, Uuid};
 
-use super::ids::RequestRef;
+use super::idle::{IdleKey, IdleSnapshot};
+use super::ids::{ConnId, RequestRef};
 
 /// Approximate bytes per cached partition, and per topic without its name.
 pub(crate) const CACHED_PARTITION_SIZE: usize = 180;
@@ -41,10 +42,20 @@ pub struct FetchSession {
     pub by_id: bool,
     /// Only for a follower.
     pub follower_state: Option<Box<FollowerSession>>,
+    /// The fetch that woken partitions are added to.
+    pub pending: Option<RequestRef>,
+    /// The scope of the last fetch. `None` makes the next fetch read all partitions.
+    pub scope: Option<FetchScope>,
+    /// The slots of the partitions that are neither idle nor in the pending fetch.
+    pub(crate) awake: BTreeSet<u64>,
+    /// The count of idle partitions, by topic number.
+    pub(crate) idle_topics: BTreeMap<u64, (Arc<TopicRef>, u64)>,
+    /// Partitions that are no longer idle, with their topic numbers, until their waiters are removed.
+    pub(crate) released: Vec<(IdleKey, u64)>,
     pub(crate) epoch: i32,
     pub(crate) used: Mono,
     /// By slot, which is the order in which they are read.
-    pub(crate) members: BTreeMap<u64, CachedPartition>,
+    pub(crate) members: Map<u64, CachedPartition>,
     /// The session's own number for each topic that has a cached partition.
     pub(crate) topics: Map<Arc<TopicRef>, u64>,
     /// The slot of each topic number and partition index.
@@ -55,13 +66,22 @@ pub struct FetchSession {
     next_slot: u64,
 }
 
-/// Lets a follower's fetch skip idle partitions (`api/fetch/idle_partitions.rs`).
+/// What the results of a fetch depend on besides its partitions. Partitions stay idle only within one scope.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FetchScope {
+    Follower,
+    Consumer {
+        conn: ConnId,
+        acl_generation: u64,
+        committed: bool,
+        is_leader_only: bool,
+        neighbour: Option<BrokerId>,
+    },
+}
+
+/// The schedule of a follower's sweeps (`api/fetch/idle_partitions.rs`).
 #[derive(Default, Debug)]
 pub struct FollowerSession {
-    /// The slots of the partitions that the next fetch reads.
-    pub awake: BTreeSet<u64>,
-    /// The pending fetch.
-    pub parked: Option<RequestRef>,
     /// When a fetch next reads all partitions.
     pub(crate) sweep_at: Mono,
     /// The current interval between such sweeps.
@@ -72,7 +92,7 @@ pub struct FollowerSession {
 pub struct CachedPartition {
     pub topic: Arc<TopicRef>,
     /// The topic's number in the session.
-    number: u64,
+    pub(crate) number: u64,
     pub partition: i32,
     pub wanted: FetchPosition,
     /// The high watermark and log start offset of the last response, -1 before the first.
@@ -82,8 +102,8 @@ pub struct CachedPartition {
     failed: bool,
     /// Whether the topic ever existed, which tells a deleted topic id from an unknown one.
     found: bool,
-    /// Idle: fetches skip it until its watch fires.
-    is_idle: bool,
+    /// Fetches skip the partition until this snapshot is stale.
+    idle: Option<Arc<IdleSnapshot>>,
 }
 
 /// The client's last fetch parameters for a partition.
@@ -132,9 +152,14 @@ impl FetchSession {
         Self {
             by_id,
             follower_state: None,
+            pending: None,
+            scope: None,
+            awake: BTreeSet::new(),
+            idle_topics: BTreeMap::new(),
+            released: Vec::new(),
             epoch: 1,
             used: now,
-            members: BTreeMap::new(),
+            members: Map::default(),
             topics: Map::default(),
             slots: Map::default(),
             topics_size: 0,
@@ -156,10 +181,7 @@ impl FetchSession {
             if let Some(slot) = self.slots.get(&(number, partition)) {
                 let member = self.members.get_mut(slot).expect("every slot has a partition");
                 member.wanted = wanted;
-                if let Some(follower_state) = &mut self.follower_state {
-                    member.is_idle = false;
-                    follower_state.awake.insert(*slot);
-                }
+                self.activate(*slot);
                 continue;
             }
             let topic = Arc::clone(&topic);
@@ -172,13 +194,11 @@ impl FetchSession {
                 log_start: -1,
                 failed: false,
                 found: false,
-                is_idle: false,
+                idle: None,
             };
             self.slots.insert((number, partition), self.next_slot);
             self.members.insert(self.next_slot, member);
-            if let Some(follower_state) = &mut self.follower_state {
-                follower_state.awake.insert(self.next_slot);
-            }
+            self.awake.insert(self.next_slot);
             self.next_slot += 1;
         }
         // A topic without partitions is not kept.
@@ -196,8 +216,12 @@ impl FetchSession {
         let (topic, number) = (Arc::clone(topic), *number);
         for partition in partitions {
             if let Some(slot) = self.slots.remove(&(number, partition)) {
+                self.activate(slot);
                 self.members.remove(&slot);
             }
+        }
+        if self.members.capacity() > 4 * (self.members.len() + 16) {
+            self.members.shrink_to_fit();
         }
         // Only this reference and the map's are left.
         if Arc::strong_count(&topic) == 2 {
@@ -208,7 +232,9 @@ impl FetchSession {
 
     /// The partitions in the order in which they are read, with their slots.
     pub fn members(&self) -> impl Iterator<Item = (u64, &CachedPartition)> + '_ {
-        self.members.iter().map(|(slot, member)| (*slot, member))
+        let mut members: Vec<_> = self.members.iter().map(|(slot, member)| (*slot, member)).collect();
+        members.sort_unstable_by_key(|(slot, _)| *slot);
+        members.into_iter()
     }
 
     #[must_use]
@@ -218,23 +244,53 @@ impl FetchSession {
 
     /// Moves a woken partition from the next fetch into the pending one.
     pub fn take_awake(&mut self, slot: u64) -> Option<&CachedPartition> {
-        self.follower_state.as_mut()?.awake.take(&slot).and_then(|slot| self.members.get(&slot))
+        self.awake.take(&slot).and_then(|slot| self.members.get(&slot))
     }
 
-    /// Marks a partition idle. Returns the number of its topic.
-    pub fn mark_idle(&mut self, slot: u64) -> Option<u64> {
+    /// Makes later fetches skip a partition. The caller has added its waiter.
+    pub fn mark_idle(&mut self, slot: u64, snapshot: Arc<IdleSnapshot>) {
+        let Some(member) = self.members.get_mut(&slot) else { return };
+        self.awake.remove(&slot);
+        if member.idle.replace(snapshot).is_none() {
+            self.idle_topics.entry(member.number).or_insert_with(|| (Arc::clone(&member.topic), 0)).1 += 1;
+        }
+    }
+
+    /// Makes the next fetch read a partition.
+    pub fn activate(&mut self, slot: u64) {
+        let released = self.end_idle(slot);
+        self.released.extend(released);
+    }
+
+    /// Activates the idle partitions whose snapshots match.
+    pub fn activate_if(&mut self, matches: impl Fn(&IdleSnapshot) -> bool) {
+        let idle = self.members.iter().filter(|(_, member)| member.idle.as_deref().is_some_and(&matches));
+        let slots: Vec<u64> = idle.map(|(slot, _)| *slot).collect();
+        slots.into_iter().for_each(|slot| self.activate(slot));
+    }
+
+    /// Activates an idle partition whose waiter has fired. Returns its slot and key.
+    pub fn wake(&mut self, topic: u64, partition: i32) -> Option<(u64, IdleKey)> {
+        let slot = *self.slots.get(&(topic, partition))?;
+        self.members.get(&slot)?.idle.as_ref().filter(|snapshot| snapshot.is_stale())?;
+        Some((slot, self.end_idle(slot)?.0))
+    }
+
+    #[must_use]
+    pub fn idle_count(&self) -> usize {
+        self.idle_topics.values().map(|(_, count)| *count as usize).sum()
+    }
+
+    fn end_idle(&mut self, slot: u64) -> Option<(IdleKey, u64)> {
+        self.awake.insert(slot);
         let member = self.members.get_mut(&slot)?;
-        self.follower_state.as_mut()?.awake.remove(&slot);
-        member.is_idle = true;
-        Some(member.number)
-    }
-
-    /// Wakes an idle partition. Returns the pending fetch that lacks it, and its slot.
-    pub fn wake(&mut self, topic: u64, partition: i32) -> Option<(RequestRef, u64)> {
-        let (slot, follower_state) = (*self.slots.get(&(topic, partition))?, self.follower_state.as_mut()?);
-        self.members.get_mut(&slot).filter(|member| member.is_idle)?.is_idle = false;
-        follower_state.awake.insert(slot);
-        Some((follower_state.parked?, slot))
+        let key = member.idle.take()?.key;
+        let (_, count) = self.idle_topics.get_mut(&member.number).expect("idle partitions are counted");
+        *count -= 1;
+        if *count == 0 {
+            self.idle_topics.remove(&member.number);
+        }
+        Some((key, member.number))
     }
 
     /// The session with the least weight is evicted first.
@@ -246,7 +302,6 @@ impl FetchSession {
     pub fn find(&mut self, slot: u64, is_there: bool) -> bool {
         let Some(member) = self.members.get_mut(&slot) else { return is_there };
         member.found |= is_there;
-        member.is_idle = false;
         member.found
     }
 
@@ -283,9 +338,7 @@ impl FetchSession {
             self.members.insert(last, member);
             slot = last;
         }
-        if let Some(follower_state) = &mut self.follower_state {
-            follower_state.awake.insert(slot);
-        }
+        self.awake.insert(slot);
         must_include
     }
 }

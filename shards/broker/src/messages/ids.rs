@@ -130,7 +130,7 @@ pub enum RequesterKind {
     Client { conn: ConnId, sequence: u32 },
     /// An internal caller, such as a coordinator.
     Internal(Token),
-    /// A follower's fetch session, which only holds watches. `topic` is the session's own number for the
+    /// A fetch session, which only waits for idle partitions. `topic` is the session's own number for the
     /// topic, and `row` is the partition index.
     FetchSession { id: i32, topic: u64 },
 }
@@ -138,6 +138,12 @@ pub enum RequesterKind {
 const _: () = assert!(size_of::<Requester>() == 24);
 
 impl Requester {
+    /// One idle partition of a fetch session.
+    #[must_use]
+    pub fn of_session(core: CoreId, id: i32, topic: u64, partition: i32) -> Self {
+        Self { kind: RequesterKind::FetchSession { id, topic }, row: partition as u32, core }
+    }
+
     /// One partition's entry in a client request.
     #[must_use]
     pub fn row_of(core: CoreId, RequestRef { conn, sequence }: RequestRef, row: u32) -> Self {

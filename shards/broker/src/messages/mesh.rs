@@ -16,6 +16,7 @@ use storage::lookup::Outcome;
 use super::checkpoint::CheckpointEntries;
 use super::coordinator::CoordinatorRequest;
 use super::fetch_session::SessionTransfer;
+use super::idle::IdleKey;
 use super::ids::{PartitionKey, Requester, Token};
 use super::partition::{PartitionRequest, ShardResponse};
 use super::quota::QuotaMeter;
@@ -62,13 +63,8 @@ pub enum Mesh {
         requester: Requester,
         key: PartitionKey,
     },
-    /// A follower's fetch has returned this high watermark. Its watch now belongs to its fetch session.
-    TransferWatch {
-        requester: Requester,
-        key: PartitionKey,
-        session: Requester,
-        hw: Offset,
-    },
+    /// An idle partition has changed. Sent once to each shard that has received its snapshot.
+    SnapshotStale(IdleKey),
     FetchSession(SessionTransfer),
     Share(Box<ShareMessage>),
     /// To every shard; to shard 0 alone if only the offset has changed.
@@ -133,7 +129,7 @@ pub enum Mesh {
     Cleaner(CleanerPermit),
 }
 
-const _: () = assert!(size_of::<Mesh>() <= 144);
+const _: () = assert!(size_of::<Mesh>() <= 152);
 
 /// Each compaction needs one of `log.cleaner.threads` permits, which shard 0 hands out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -14,6 +14,7 @@ pub mod coordinator;
 pub mod effect;
 pub mod event;
 pub mod fetch_session;
+pub mod idle;
 pub mod ids;
 pub mod io;
 pub mod job;

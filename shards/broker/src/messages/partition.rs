@@ -73,6 +73,7 @@ pub enum PartitionRequest {
     DescribeProducers,
 }
 
+use super::idle::IdleSnapshot;
 use super::ids::PartitionKey;
 use super::share::ShareResponse;
 
@@ -265,6 +266,8 @@ pub struct FetchResult {
     pub plan: Option<ReadRange>,
     pub alternative: Option<Box<Alternative>>,
     pub readiness: Readiness,
+    /// Set if a client has reached the end of the partition. It then waits on its own shard.
+    pub idle: Option<Arc<IdleSnapshot>>,
     /// For `read_committed`: the aborted transactions in the range.
     pub aborted: Option<Box<[AbortedTransaction]>>,
     /// The log end offset.

@@ -215,6 +215,7 @@ pub fn read(
         retention_hold: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
         loads: super::moves::Loads::new(origin.shards),
+        stale_counts: crate::messages::idle::StaleCounts::new(origin.shards),
         config: origin.config,
     })
 }

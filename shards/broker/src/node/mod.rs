@@ -44,6 +44,7 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::dir as log_dir;
 use storage::names::DirKind;
 
+use crate::messages::idle::StaleCounts;
 use crate::messages::ids::{CoreId, Issuer, ListenerId, PartitionKey, Token};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::meter::Window;
@@ -223,6 +224,7 @@ pub struct Identity {
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,
     pub loads: Loads,
+    pub stale_counts: StaleCounts,
 }
 
 impl Identity {

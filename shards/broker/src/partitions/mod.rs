@@ -23,6 +23,7 @@ pub mod replication;
 mod report;
 pub mod search;
 mod serial_jobs;
+mod shard_watches;
 pub mod sizes;
 pub mod transactions;
 mod verifications;
@@ -73,7 +74,7 @@ pub struct Partitions {
     /// Completed responses. The shard drains them after every event.
     pub responses: Responses,
     /// Watches that have fired, drained after every event.
-    pub fired: Vec<Requester>,
+    pub fired: Vec<reads::Fired>,
     /// Requests to transaction coordinators, sent at the end of the pass. Responses go to
     /// [`Partitions::on_verification_response`].
     pub verifications: verifications::Verifications,
@@ -312,6 +313,8 @@ impl Partitions {
                         if let Some(plan) = result.plan.as_ref().filter(|plan| !plan.resident) {
                             self.page_cache.pass(u64::from(plan.len));
                         }
+                        let counts = &self.identity.stale_counts;
+                        partition.maybe_watch_for_shard(&request, requester, counts, &mut result);
                         partition.maybe_watch(&request, requester, &mut result);
                         Some(ShardResponse::Fetch(result))
                     }

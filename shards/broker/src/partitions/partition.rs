@@ -35,11 +35,12 @@ use super::maintenance::ScheduleState;
 use super::maintenance::cleaner::CleanerState;
 use super::maintenance::idle::IdleState;
 use super::maintenance::retention::RetentionState;
-use super::reads::Watch;
+use super::reads::{Fired, Watch};
 use super::remote::retention::TieredRetentionState;
 use super::replication::following::Following;
 use super::replication::isr::Isr;
 use super::replication::leading::Deletion;
+use super::shard_watches::ShardWatch;
 
 /// This broker's role for the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -136,6 +137,8 @@ pub struct Partition {
     /// `acks=1` never waits for replicas.
     produces: [VecDeque<Produce>; 2],
     pub(super) watches: Vec<Watch>,
+    /// For consumers and for followers.
+    pub(super) shard_watches: [Option<Box<ShardWatch>>; 2],
     /// A failed write or a follower's divergent tail is being truncated. No batch is planned meanwhile.
     pub(super) is_rolling_back: bool,
     /// The start time of the sync in flight.
@@ -179,6 +182,7 @@ impl Partition {
             write_in_flight: None,
             produces: Default::default(),
             watches: Vec::new(),
+            shard_watches: [None, None],
             is_rolling_back: false,
             syncing: None,
         }
@@ -638,7 +642,7 @@ impl Partition {
     /// Changes the role or the leader epoch. Pending requests fail if this broker no longer leads. Only a
     /// follower truncates or replicates, so subscribers receive [`PartitionChange::Resigned`] before either
     /// happens.
-    pub fn become_role(&mut self, role: Role, responses: &mut Responses, fired: &mut Vec<Requester>) {
+    pub fn become_role(&mut self, role: Role, responses: &mut Responses, fired: &mut Vec<Fired>) {
         if self.role == role || self.role == Role::Offline {
             return;
         }
@@ -689,6 +693,7 @@ impl Partition {
                 "{key:?}: a response is overdue"
             );
         }
+        self.check_shard_watches();
         for watch in &self.watches {
             assert!(self.end_for(watch.end) <= watch.seen, "{key:?}: a watch has not fired");
             assert!(log.log_start() <= watch.from, "{key:?}: a watch is below the log start");

@@ -2,7 +2,7 @@
 //!
 //! Results are file ranges, never bytes. A watch fires once: when more records are readable, the fetch offset
 //! is deleted, or the role changes. A follower's watch also fires on a new high watermark or log start
-//! offset.
+//! offset. Clients at the end of a partition share the watch of their shard (`shard_watches`).
 
 use protocol::client::fetch::AbortedTransaction;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
@@ -13,7 +13,8 @@ use storage::{Located, ReadError, ReadRange};
 
 use super::partition::{Partition, epoch_end_error};
 
-use crate::messages::ids::Requester;
+use crate::messages::idle::IdleKey;
+use crate::messages::ids::{CoreId, Requester};
 use crate::messages::partition::{
     Alternative, FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse,
 };
@@ -21,8 +22,6 @@ use crate::messages::partition::{
 /// A fetch that waits for more records.
 pub(super) struct Watch {
     pub requester: Requester,
-    /// -1 for a consumer.
-    pub follower: BrokerId,
     pub end: ReadEnd,
     /// The watch fires when the high watermark passes this offset.
     pub hw: Offset,
@@ -34,6 +33,13 @@ pub(super) struct Watch {
 
 /// The memory that a watch uses, in bytes.
 pub const WATCH_SIZE: usize = size_of::<Watch>();
+
+/// A watch that has fired.
+pub enum Fired {
+    Request(Requester),
+    /// This shard's snapshot of an idle partition is stale.
+    Shard(CoreId, IdleKey),
+}
 
 pub enum FetchStep {
     Done(FetchResult),
@@ -68,9 +74,7 @@ impl Partition {
     #[inline]
     pub(super) fn validate_fetch(&self, params: &FetchParams) -> Option<FetchResult> {
         if let Err(code) = self.check_leader(params.leader_epoch) {
-            let serves = matches!(params.by, FetchedBy::Consumer { .. })
-                && self.followed().is_some()
-                && self.following.truncation.is_none();
+            let serves = matches!(params.by, FetchedBy::Consumer { .. }) && self.serves_as_follower();
             if code != ErrorCode::NotLeaderOrFollower || !serves {
                 return Some(FetchResult::error(code));
             }
@@ -93,6 +97,11 @@ impl Partition {
         let is_beyond = params.offset > self.log.end()
             && params.offset > self.isr.epoch_start.max(self.following.leader_hw);
         is_beyond.then(|| FetchResult::error(ErrorCode::OffsetOutOfRange))
+    }
+
+    /// Whether this replica is a follower that consumers may read from (KIP-392).
+    pub(super) fn serves_as_follower(&self) -> bool {
+        self.followed().is_some() && self.following.truncation.is_none()
     }
 
     /// The first offset from `from` on that is not in a hole.
@@ -187,6 +196,7 @@ impl Partition {
             plan: None,
             alternative: None,
             readiness: Readiness::Final,
+            idle: None,
             aborted: committed.then(Box::default),
             end: self.log.end(),
             preferred: BrokerId::NONE,
@@ -215,22 +225,25 @@ impl Partition {
             return;
         }
         let found = result.plan.as_ref().map_or(0, |plan| plan.len);
-        let (mut follower, mut from, mut hw) = (BrokerId::NONE, params.offset, Offset(i64::MAX));
+        let (mut from, mut hw) = (params.offset, Offset(i64::MAX));
         if let FetchedBy::Follower(replica) = &params.by {
-            (follower, from) = (replica.id, result.log_start);
+            from = result.log_start;
             // A follower's high watermark goes no further than its log.
             if replica.hw < params.offset {
                 hw = replica.hw.max(result.hw);
             }
             let is_awaited = !self.deletions.is_empty() && (Offset::ZERO..from).contains(&replica.log_start);
             if is_awaited {
-                result.readiness = Readiness::Urgent;
+                (result.readiness, result.idle) = (Readiness::Urgent, None);
             }
             result.is_throttled = self.is_throttled;
         }
-        if i64::from(found) < i64::from(params.watch_below) && result.readiness != Readiness::Urgent {
+        if i64::from(found) < i64::from(params.watch_below)
+            && result.readiness != Readiness::Urgent
+            && result.idle.is_none()
+        {
             let end = params.end();
-            self.watches.push(Watch { requester, follower, end, hw, from, seen: self.end_for(end) });
+            self.watches.push(Watch { requester, end, hw, from, seen: self.end_for(end) });
             result.readiness = Readiness::Watching;
         }
     }
@@ -242,12 +255,14 @@ impl Partition {
         self.watches.len() < before
     }
 
-    pub(super) fn fire_all(&mut self, fired: &mut Vec<Requester>) {
-        fired.extend(self.watches.drain(..).map(|watch| watch.requester));
+    pub(super) fn fire_all(&mut self, fired: &mut Vec<Fired>) {
+        fired.extend(self.watches.drain(..).map(|watch| Fired::Request(watch.requester)));
+        self.shard_watches.iter_mut().flatten().for_each(|watch| watch.fire(fired));
     }
 
     /// Fires the watches whose readable end has advanced or whose fetch offset was deleted.
-    pub fn fire(&mut self, fired: &mut Vec<Requester>) {
+    pub fn fire(&mut self, fired: &mut Vec<Fired>) {
+        self.fire_shard_watches(fired);
         if self.watches.is_empty() {
             return;
         }
@@ -255,7 +270,7 @@ impl Partition {
         watches.retain(|watch| {
             let keep = self.end_for(watch.end) <= watch.seen && hw <= watch.hw && start <= watch.from;
             if !keep {
-                fired.push(watch.requester);
+                fired.push(Fired::Request(watch.requester));
             }
             keep
         });
@@ -283,6 +298,7 @@ impl FetchResult {
             plan: None,
             alternative: None,
             readiness: Readiness::Final,
+            idle: None,
             aborted: None,
             end: Offset::NONE,
             preferred: BrokerId::NONE,

@@ -14,9 +14,11 @@ use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
 use crate::coordinators;
 use crate::messages::effect::{Effect, Effects};
+use crate::messages::idle::IdleKey;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
+use crate::partitions::reads::Fired;
 use crate::turn::Turn;
 
 /// The outbox is shrunk when its capacity exceeds this many messages.
@@ -39,6 +41,7 @@ impl Shard {
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
         while !self.partitions.responses.is_empty()
             || !self.partitions.fired.is_empty()
+            || self.requests.has_orphaned_fetches()
             || !self.partitions.in_doubt.is_empty()
             || !self.node.outbox.is_empty()
         {
@@ -58,14 +61,20 @@ impl Shard {
             self.responses = responses;
             let mut fired = std::mem::take(&mut self.fired);
             std::mem::swap(&mut fired, &mut self.partitions.fired);
-            for requester in fired.drain(..) {
-                if requester.core == self.node.core {
-                    self.fired(now, requester, effects);
+            for watch in fired.drain(..) {
+                let (to, message) = match watch {
+                    Fired::Request(requester) => (requester.core, Mesh::WatchFired(requester)),
+                    Fired::Shard(shard, key) => (shard, Mesh::SnapshotStale(key)),
+                };
+                if to == self.node.core {
+                    self.on_mesh(now, to, message, effects);
                 } else {
-                    effects.push(Effect::Mesh { to: requester.core, message: Mesh::WatchFired(requester) });
+                    effects.push(Effect::Mesh { to, message });
                 }
             }
             self.fired = fired;
+            let (requests, mut turn) = self.requests(now, effects);
+            requests.complete_orphaned_fetches(&mut turn);
             let in_doubt = std::mem::take(&mut self.partitions.in_doubt);
             if !in_doubt.is_empty() {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
@@ -148,6 +157,14 @@ impl Shard {
         }
     }
 
+    fn on_snapshot_stale(&mut self, now: Now, key: IdleKey, effects: &mut Effects) {
+        for waiter in self.requests.idle_cache().take_stale(key) {
+            self.fired(now, waiter, effects);
+        }
+        // This comes last, since a completed fetch may let the next one start before all waiters are woken.
+        self.node.identity.stale_counts.on_handled(self.node.core);
+    }
+
     fn fired(&mut self, now: Now, requester: Requester, effects: &mut Effects) {
         match requester.kind {
             RequesterKind::Client { conn, sequence } => {
@@ -225,9 +242,7 @@ impl Shard {
             Mesh::Response { requester, response } => self.on_response(now, requester, response, effects),
             Mesh::WatchFired(requester) => self.fired(now, requester, effects),
             Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),
-            Mesh::TransferWatch { requester, key, session, hw } => {
-                self.partitions.keep_watch(requester, key, session, hw)
-            }
+            Mesh::SnapshotStale(key) => self.on_snapshot_stale(now, key, effects),
             Mesh::FetchSession(transfer) => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_session_transfer(&mut turn, from, transfer);

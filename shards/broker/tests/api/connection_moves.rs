@@ -31,7 +31,7 @@ fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
     (rig, conn)
 }
 
-fn owner(rig: &Rig, partition: i32) -> u16 {
+pub fn owner(rig: &Rig, partition: i32) -> u16 {
     rig.running().identity.owner(PartitionKey { topic: uuid(1), partition: PartitionIndex(partition) }).0
 }
 

@@ -17,6 +17,7 @@ mod exactly_once;
 mod fetch_sessions;
 mod groups;
 mod idle_cost;
+mod idle_fetches;
 mod log_dir_moves;
 mod maintenance;
 mod malformed_requests;

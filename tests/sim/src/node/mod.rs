@@ -132,6 +132,8 @@ pub struct Seen {
     pub allocated: Vec<(u64, u64)>,
     /// How many messages cores have sent to one another.
     pub messages_count: u64,
+    /// The cores that have had a turn.
+    pub active_cores: std::collections::BTreeSet<u16>,
     /// The number of connection moves between shards.
     pub moves_count: u64,
 }
@@ -402,6 +404,7 @@ impl RunningNode {
             return;
         }
         self.turns += 1;
+        self.seen.active_cores.insert(number);
         let now = self.clock.shows(queue);
         self.disk.set_now(now.wall);
         self.trace.add(u64::from(number) << 48 | now.mono.0);

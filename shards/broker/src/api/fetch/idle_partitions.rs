@@ -1,9 +1,10 @@
-//! Makes the cost of a follower's fetch depend on the partitions that changed, not on the size of its
-//! session.
+//! Makes the cost of a fetch depend on the partitions that changed, not on the size of its session.
 //!
-//! When a partition returns no records, the fetch session marks it idle and leaves a watch on the owning
-//! shard. Later fetches skip it until the watch fires or the follower names it; a pending fetch then gains an
-//! entry for it. A periodic sweep reads all partitions, which shows their owners that the follower is alive.
+//! When a fetch has reached the end of a partition, its session marks the partition idle and waits for it in
+//! the shard's `idle_cache`. Later fetches skip it until it changes or the client names it; a pending fetch
+//! then gains an entry for it. A fetch in another `FetchScope` reads all partitions.
+//!
+//! For a follower, a periodic sweep reads all partitions, which shows their owners that it is alive.
 //! A sweep runs half a second after a metadata change, then at growing intervals, and at least four times per
 //! `replica.lag.time.max.ms`.
 //!
@@ -11,22 +12,26 @@
 //! follower fetches at once and shortens their waits for a while. The first `acks=all` produce then does not
 //! wait for `replica.fetch.wait.max.ms`.
 //!
-//! Invariant: a partition is idle only on the shard that holds its session, and only while it has a watch or
-//! the watch's notification is in flight.
-
-use std::collections::BTreeSet;
+//! Invariant: a partition is idle only on the shard that holds its session, and only while it has a waiter.
 
 use metadata::delta::Delta;
-use protocol::{BrokerId, ErrorCode, Mono};
+use protocol::enums::{AclOperation, ResourceType};
+use protocol::{BrokerId, Mono};
 
+use super::idle_cache::IdleCache;
 use super::wait::{FetchEntry, FetchWait};
-use super::{key_in, metrics_slot, proceed, retry_partition};
+use super::{metrics_slot, proceed, retry_partition};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
-use crate::messages::fetch_session::FollowerSession;
-use crate::messages::ids::RequestRef;
+use crate::messages::fetch_session::{FetchScope, FollowerSession};
+use crate::messages::idle::IdleSnapshot;
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::partition::{FetchParams, FetchResult, FetchedBy};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::moves::REQUEST_VOTES;
+use crate::partitions::Partitions;
+use crate::partitions::reads::Fired;
 
 /// The shortest time between two sweeps, unless `replica.lag.time.max.ms` is very short.
 const SWEEP_MS: i64 = 500;
@@ -39,17 +44,10 @@ pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
 const HW_LINGER_MS: i64 = 50;
 
 impl FollowerSession {
-    /// Starts a fetch. Returns the slots of the partitions to read, or `None` for all.
-    pub fn begin(&mut self, now: Mono, node: &Node, request: RequestRef) -> Option<BTreeSet<u64>> {
-        let awake = std::mem::take(&mut self.awake);
-        // A previous fetch that never completed has not recorded which partitions stay active.
-        if self.parked.replace(request).is_none() && now < self.sweep_at {
-            return Some(awake);
-        }
+    fn schedule_sweep(&mut self, now: Mono, node: &Node) {
         let sweep_ms_max = node.identity.config.fixed.replica_lag_time_max_ms / 4;
         self.sweep_ms = (2 * self.sweep_ms).max(SWEEP_MS).min(sweep_ms_max).min(SWEEP_MS_MAX);
         self.sweep_at = now.after_ms(self.sweep_ms);
-        None
     }
 
     /// Resets the sweep interval to its minimum.
@@ -58,26 +56,113 @@ impl FollowerSession {
     }
 }
 
-/// Whether the partition has nothing to return until its watch fires.
-pub(super) fn is_idle(row: &FetchEntry) -> bool {
-    row.watching && row.result.as_ref().is_some_and(|it| it.error == ErrorCode::None && it.plan.is_none())
+/// Starts a fetch in its session. Returns whether it skips the idle partitions; if not, none is idle now.
+pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool {
+    let is_held = cx.fetch_sessions.holds(fetch.session);
+    let Some(session) = cx.fetch_sessions.get(fetch.session).filter(|_| is_held) else { return false };
+    let scope = match fetch.by {
+        FetchedBy::Follower(_) => session.follower_state.as_ref().map(|_| FetchScope::Follower),
+        by => Some(FetchScope::Consumer {
+            conn: cx.request.conn,
+            acl_generation: cx.node.acl_generation,
+            committed: fetch.committed,
+            is_leader_only: matches!(by, FetchedBy::LeaderOnly),
+            neighbour: if let FetchedBy::Consumer { neighbour } = by { neighbour } else { None },
+        }),
+    };
+    // A previous fetch that is still pending has not recorded which partitions stay active.
+    let superseded = session.pending.replace(cx.request);
+    let orphaned = superseded.filter(|_| !session.idle_topics.is_empty() || !session.released.is_empty());
+    let mut skips = may_skip && superseded.is_none() && scope.is_some() && session.scope == scope;
+    session.scope = scope;
+    if let Some(follower_state) = &mut session.follower_state {
+        skips &= cx.now.mono < follower_state.sweep_at;
+        if !skips {
+            follower_state.schedule_sweep(cx.now.mono, cx.node);
+        }
+    } else if skips {
+        // The client may already know of a change whose notification is still in flight.
+        if cx.node.identity.stale_counts.has_in_flight(cx.node.core) {
+            session.activate_if(IdleSnapshot::is_stale);
+        }
+        // Skipped partitions are authorized and counted like the others.
+        skips = session.idle_topics.values().all(|(topic, count)| {
+            let entry =
+                if session.by_id { cx.node.topic(topic.id) } else { cx.node.topic_named(&topic.name) };
+            let entry = entry
+                .filter(|it| cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, &it.name));
+            let (slot, is_allowed) = (metrics_slot(entry), entry.is_some());
+            cx.node.metrics.topics.of(slot).fetches += count;
+            is_allowed
+        });
+    }
+    if !skips {
+        session.activate_if(|_| true);
+    }
+    if !session.released.is_empty() {
+        cx.fetch_sessions.remove_released(fetch.session);
+    }
+    cx.fetch_sessions.orphaned.extend(orphaned);
+    skips
+}
+
+/// The result of an idle partition from this shard's cache. It is counted like a request to the owner.
+pub(super) fn cached_result(
+    cx: &mut Cx<'_>,
+    fetch: &FetchWait,
+    row: &FetchEntry,
+    params: &FetchParams,
+) -> Option<FetchResult> {
+    let key = row.key.filter(|key| !may_redirect(cx.node, fetch.by, *key))?;
+    let result = cx.fetch_sessions.idle.result(key, params)?;
+    cx.node.metrics.topics.of(fetch.place(row.topic)).fetches += 1;
+    cx.vote(cx.node.identity.owner(key), REQUEST_VOTES);
+    Some(result)
+}
+
+/// Caches the snapshot of an idle partition's result, and makes the fetch wait for it.
+pub fn on_result(
+    cache: &mut IdleCache,
+    partitions: &mut Partitions,
+    fetch: &FetchWait,
+    waiter: Requester,
+    result: &FetchResult,
+) {
+    let waiter = (fetch.watch_below > 0).then_some(waiter);
+    if result.idle.as_ref().is_some_and(|snapshot| !cache.insert(snapshot, waiter)) {
+        partitions.fired.extend(waiter.map(Fired::Request));
+    }
+}
+
+/// Whether the leader may name a preferred read replica (KIP-392). That depends on the progress of a
+/// follower, which only the owner knows.
+pub(super) fn may_redirect(node: &Node, by: FetchedBy, key: PartitionKey) -> bool {
+    let FetchedBy::Consumer { neighbour: Some(neighbour) } = by else { return false };
+    let rack_of = |id| node.image.brokers.get(&id).and_then(|broker| broker.rack.as_deref());
+    let (own, rack) = (node.identity.id, rack_of(neighbour));
+    rack != rack_of(own)
+        && node
+            .image
+            .partition(key.topic, key.partition)
+            .is_some_and(|it| it.leader == own && it.replicas.iter().any(|id| rack_of(*id) == rack))
 }
 
 /// Adds a woken partition to the pending fetch of its session.
-pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64) -> Outcome {
+pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64, key: PartitionKey) -> Outcome {
     let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(slot))
     else {
         return proceed(cx, fetch);
     };
-    let entry = cx.node.topic(member.topic.id).or_else(|| cx.node.topic_named(&member.topic.name));
-    let Some(key) = key_in(entry, member.partition) else {
+    let entry = cx.node.topic(key.topic);
+    if entry.is_none() && fetch.is_from_follower() {
         // The partition was deleted. The next sweep returns the error.
         return proceed(cx, fetch);
-    };
+    }
     let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot(entry));
     let row = fetch.rows.len() as u32;
     fetch.row(topic, member.partition, member.wanted, Some(key), slot);
     fetch.missing += 1;
+    fetch.is_unsorted = row > 0 && !fetch.is_from_follower();
     retry_partition(cx, fetch, row)
 }
 

@@ -10,9 +10,11 @@
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13
 //! topic ids; 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark. A follower's fetch
-//! takes the same path, except that it is exempt from client quotas and uses `idle_partitions`.
+//! takes the same path, except that it is exempt from client quotas.
 
+pub mod check;
 pub mod cold;
+pub mod idle_cache;
 pub mod idle_partitions;
 mod remote;
 pub mod response;
@@ -38,6 +40,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::{
     CachedPartition, FetchPosition, FetchSession, SessionTransfer, TopicRef, session_size,
 };
+use crate::messages::idle::IdleKey;
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ShardResponse};
@@ -116,6 +119,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         if !fetch.incremental {
             cx.fetch_sessions.remove(fetch.session);
         }
+        cx.fetch_sessions.abandon(fetch.session, cx.request);
         return_session(cx.node, cx.fetch_sessions, fetch.session);
         cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch);
         return respond_unknown_error(cx, request);
@@ -150,6 +154,9 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
             cx.wait(Wait::Fetch(fetch))
         };
     }
+    if fetch.is_unsorted {
+        fetch.sort();
+    }
     if fetch.reading == 0 && fetch.rows.iter().any(|row| row.corruption == CorruptionState::Detected) {
         refetch_corrupt(cx, &mut fetch);
         if !fetch.is_due(cx.now.mono) {
@@ -178,7 +185,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
         return cx.wait(Wait::Fetch(fetch));
     }
     let outcome = response::respond(cx, &mut fetch);
-    drop_watches(cx.node, cx.partitions, cx.request, &fetch, cx.effects);
+    drop_watches(cx.node, cx.partitions, cx.fetch_sessions, cx.request, &fetch, cx.effects);
     return_session(cx.node, cx.fetch_sessions, fetch.session);
     if !cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch) {
         cx.scratch.trim();
@@ -206,7 +213,8 @@ pub fn abandon(
         // A partition request in flight may still leave a watch.
         row.watching |= row.result.is_none();
     }
-    drop_watches(turn.node, turn.partitions, request, &fetch, turn.effects);
+    drop_watches(turn.node, turn.partitions, sessions, request, &fetch, turn.effects);
+    sessions.abandon(fetch.session, request);
     return_session(turn.node, sessions, fetch.session);
     // The entries may hold read buffers, which must not stay allocated until the fetch is reused.
     fetch.rows.clear();
@@ -313,8 +321,31 @@ fn collect(
         }
         Opening::Sessionless | Opening::Error(_) => None,
     };
-    if session.is_some() {
+    let (has_session, mut is_over, mut skips_idle) = (session.is_some(), false, false);
+    if let Some(session) = session {
         cx.client.fetch_session = fetch.session;
+        let size_before = session.size();
+        for topic in request.topics {
+            let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
+            session.update_partitions(
+                reference,
+                topic.partitions.iter().map(|part| (part.partition, wanted(&part))),
+            );
+        }
+        // Removals follow additions, so a partition in both lists is removed. A full fetch removes nothing.
+        for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
+            let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
+            session.forget(&reference, topic.partitions.iter());
+        }
+        if !is_authorized_follower {
+            session.follower_state = None;
+        }
+        // Replacing invalid UTF-8 can make a name longer than it was in the request.
+        is_over = (fetch.incremental && session.is_empty())
+            || (session.size() > size_before && cx.fetch_sessions.is_overfull());
+        // The errors of an invalid request depend on idle partitions too.
+        let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
+        skips_idle = idle_partitions::begin(cx, fetch, is_valid && !is_over);
     }
     let (client, node) = (&*cx.client, &*cx.node);
     // A follower needs ClusterAction, and a consumer needs Read on each topic.
@@ -323,10 +354,9 @@ fn collect(
         false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
     };
     // Each topic is looked up once, since names may be long and partitions many.
-    let entry_of = |name: &str, id| {
-        let entry = if by_id { node.topic(id) } else { node.topic_named(name) };
-        entry.filter(|entry| reads(&entry.name))
-    };
+    let lookup = |name: &str, id| if by_id { node.topic(id) } else { node.topic_named(name) };
+    let entry_of = |name: &str, id| lookup(name, id).filter(|entry| reads(&entry.name));
+    let session = if has_session { cx.fetch_sessions.get(fetch.session) } else { None };
     let Some(session) = session else {
         for topic in request.topics {
             let name = topic.topic.to_lossy();
@@ -344,34 +374,17 @@ fn collect(
         reject_absent(node, fetch, by_id, reads);
         return;
     };
-    let size_before = session.size();
-    for topic in request.topics {
-        let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-        session.update_partitions(
-            reference,
-            topic.partitions.iter().map(|part| (part.partition, wanted(&part))),
-        );
-    }
-    // Removals come after additions, so a partition in both lists is removed. A full fetch removes nothing.
-    for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
-        let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-        session.forget(&reference, topic.partitions.iter());
-    }
+
     let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
-    if !is_authorized_follower {
-        session.follower_state = None;
-    }
-    let awake = session
-        .follower_state
-        .as_mut()
-        .and_then(|follower_state| follower_state.begin(cx.now.mono, node, cx.request));
+    let awake = skips_idle.then_some(std::mem::take(&mut session.awake));
     let mut add = |place, member| {
         let member: &CachedPartition = member;
         let (_, number, entry) = *match &mut last {
             Some(last) if Arc::ptr_eq(last.0, &member.topic) => last,
             last => {
                 let TopicRef { name, id } = &*member.topic;
-                let entry = entry_of(name, *id);
+                let is_authorized = session.idle_topics.contains_key(&member.number);
+                let entry = if is_authorized { lookup(name, *id) } else { entry_of(name, *id) };
                 last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(entry)), entry))
             }
         };
@@ -398,9 +411,7 @@ fn collect(
             row.result = Some(result);
         }
     }
-    let is_over = fetch.incremental && session.is_empty();
-    // Replacing invalid UTF-8 can make a name longer than it was in the request.
-    if is_over || (session.size() > size_before && cx.fetch_sessions.is_overfull()) {
+    if is_over {
         cx.fetch_sessions.remove(fetch.session);
         fetch.session = 0;
         fetch.incremental = false;
@@ -484,9 +495,9 @@ fn reject_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
         result.aborted = Some(Box::default());
         fetch.rows[number].result = Some(result);
     }
-    let is_absent = |row: &FetchEntry| row.key.is_none() && !row.has_topic_id_mismatch();
-    if !fetch.rows.is_sorted_by_key(is_absent) {
-        fetch.rows.sort_by_key(is_absent);
+    if !fetch.rows.is_sorted_by_key(FetchEntry::is_absent) {
+        fetch.rows.sort_by_key(FetchEntry::is_absent);
+        (0..).zip(&mut fetch.rows).for_each(|(id, row)| row.id = id);
     }
 }
 
@@ -503,10 +514,14 @@ fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
 }
 
-/// Sends one partition's request to its owning shard. Returns `None` if the result arrives later.
+/// Fetches one partition from the idle cache or its owner. Returns `None` if the result arrives later.
 fn fetch_partition(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
-    let key = fetch.rows[number as usize].key?;
-    send_query(cx, number, key, PartitionRequest::Fetch(fetch.params(number as usize, is_fresh)))
+    let (row, params) = (&fetch.rows[number as usize], fetch.params(number as usize, is_fresh));
+    let result = idle_partitions::cached_result(cx, fetch, row, &params)
+        .or_else(|| send_query(cx, row.id, row.key?, PartitionRequest::Fetch(params)))?;
+    let waiter = Requester::row_of(cx.node.core, cx.request, row.id);
+    idle_partitions::on_result(&mut cx.fetch_sessions.idle, cx.partitions, fetch, waiter, &result);
+    Some(result)
 }
 
 fn send_query(
@@ -587,7 +602,7 @@ fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             segment: plan.segment,
             position: plan.position as u32,
         };
-        if let Some(result) = send_query(cx, number as u32, key, query) {
+        if let Some(result) = send_query(cx, fetch.rows[number].id, key, query) {
             fetch.fill(number as u32, result);
         }
     }
@@ -597,20 +612,24 @@ fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 fn drop_watches(
     node: &Node,
     partitions: &mut Partitions,
+    sessions: &mut SessionCache,
     request: RequestRef,
     fetch: &FetchWait,
     effects: &mut Effects,
 ) {
-    for (part, row) in (0u32..).zip(&fetch.rows) {
+    for row in &fetch.rows {
+        let requester = Requester::row_of(node.core, request, row.id);
+        if let Some(partition) = row.key.filter(|_| row.has_waiter) {
+            sessions
+                .idle
+                .remove_waiter(IdleKey { partition, is_for_followers: fetch.is_from_follower() }, requester);
+        }
         let Some(key) = row.key.filter(|_| row.watching) else { continue };
         let to = node.identity.owner(key);
         if to == node.core {
-            partitions.unwatch(Requester::row_of(to, request, part), key);
+            partitions.unwatch(requester, key);
         } else {
-            effects.push(Effect::Mesh {
-                to,
-                message: Mesh::CancelWatch { requester: Requester::row_of(node.core, request, part), key },
-            });
+            effects.push(Effect::Mesh { to, message: Mesh::CancelWatch { requester, key } });
         }
     }
 }

@@ -35,7 +35,9 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
         (fetch.held, left, has_started) = (fetch.held + size, left - size, true);
         let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(number, false) };
         fetch.reopen(number as u32);
-        if let Some(result) = send_query(cx, number as u32, key, PartitionRequest::FetchRemote(params)) {
+        if let Some(result) =
+            send_query(cx, fetch.rows[number].id, key, PartitionRequest::FetchRemote(params))
+        {
             fetch.fill(number as u32, result);
         }
     }

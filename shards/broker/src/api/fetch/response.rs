@@ -1,6 +1,7 @@
 //! Encodes a Fetch response: header fields go into the turn's buffer, and records are referenced as ranges.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use protocol::ErrorCode;
 use protocol::client::fetch::{EpochEndOffset, LeaderIdAndEpoch, NodeEndpoint};
@@ -8,15 +9,14 @@ use protocol::wire::EncodeError;
 use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
 
 use crate::api::fetch::cold::ColdRange;
-use crate::api::fetch::idle_partitions::is_idle;
+use crate::api::fetch::idle_partitions::may_redirect;
 use crate::api::fetch::stream::{self, Source, Stream};
 use crate::api::fetch::wait::{FetchEntry, FetchWait};
 use crate::api::leaders::Leaders;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::{self, FileRange};
 use crate::messages::fetch_session::SentPartition as SessionRow;
-use crate::messages::ids::{ListenerId, Requester, RequesterKind};
-use crate::messages::mesh::Mesh;
+use crate::messages::ids::{ListenerId, Requester};
 use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
 use crate::partitions::replication::throttle::Side;
@@ -72,12 +72,13 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
     let (id, incremental, core) = (fetch.session, fetch.incremental, cx.node.core);
     let is_from_follower = fetch.is_from_follower();
-    let may_idle = is_from_follower && cx.fetch_sessions.holds(id);
-    let Some(session) = cx.fetch_sessions.get(fetch.session) else { return };
-    if let Some(follower_state) = &mut session.follower_state {
-        follower_state.parked = None;
+    let Some((session, cache)) = cx.fetch_sessions.get_with_idle(id) else { return };
+    let is_current = session.pending.take_if(|pending| *pending == cx.request).is_some();
+    if !is_current {
+        // The session is borrowed, or another fetch has superseded this one.
+        session.scope = None;
     }
-    for (number, row) in (0..).zip(&mut fetch.rows) {
+    for row in &mut fetch.rows {
         let Some(result) = &row.result else { continue };
         let sent = SessionRow {
             error: result.error,
@@ -89,21 +90,13 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
                 || (is_from_follower && row.has_newer_hw()),
         };
         let must_include = session.record_result(row.place, sent);
-        if may_idle
-            && is_idle(row)
-            && let Some((key, topic)) = row.key.zip(session.mark_idle(row.place))
+        if let Some(snapshot) = &result.idle
+            && session.scope.is_some()
+            && !may_redirect(cx.node, fetch.by, snapshot.key.partition)
+            && let Some(member) = session.member(row.place)
+            && cache.insert(snapshot, Some(Requester::of_session(core, id, member.number, row.partition)))
         {
-            row.watching = false;
-            let requester = Requester::row_of(core, cx.request, number);
-            let session = Requester {
-                kind: RequesterKind::FetchSession { id, topic },
-                row: row.partition as u32,
-                core,
-            };
-            cx.node.send(
-                cx.node.identity.owner(key),
-                Mesh::TransferWatch { requester, key, session, hw: sent.hw },
-            );
+            session.mark_idle(row.place, Arc::clone(snapshot));
         }
         if incremental && !must_include {
             row.result = None;

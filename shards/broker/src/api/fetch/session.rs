@@ -18,8 +18,9 @@
 
 use protocol::{ErrorCode, Map, Mono, Rng};
 
+use super::idle_cache::IdleCache;
 use crate::messages::fetch_session::{FetchSession, FollowerSession};
-use crate::messages::ids::RequestRef;
+use crate::messages::ids::{CoreId, RequestRef, Requester};
 
 /// A session unused for this long may be replaced (`min.incremental.fetch.session.eviction.ms`).
 pub const EVICTION_MS: i64 = 120_000;
@@ -41,6 +42,9 @@ pub struct SessionCache {
     pub evictions: u64,
     /// Until this time, follower fetches have a shortened wait (`idle_partitions`).
     pub expedited_until: Mono,
+    pub idle: IdleCache,
+    /// Pending fetches that have lost their session. Its idle partitions cannot wake them, so they complete.
+    pub orphaned: Vec<RequestRef>,
 }
 
 /// The kind of fetch that a request's session id and epoch select.
@@ -71,6 +75,8 @@ impl SessionCache {
             rng,
             evictions: 0,
             expedited_until: Mono(0),
+            idle: IdleCache::default(),
+            orphaned: Vec::new(),
         }
     }
 
@@ -84,7 +90,7 @@ impl SessionCache {
     pub fn open(&mut self, id: i32, epoch: i32, by_id: bool, now: Mono) -> Opening {
         if epoch == 0 || epoch == -1 {
             if id != 0 {
-                self.sessions.remove(&id);
+                self.detach(id);
             }
             return if epoch == 0 { Opening::Full } else { Opening::Sessionless };
         }
@@ -116,8 +122,46 @@ impl SessionCache {
         self.sessions.contains_key(&id)
     }
 
-    /// Removes a session that is sent to another shard.
+    /// Removes a session that is sent to another shard, unless another connection has a fetch pending in it.
     pub fn take(&mut self, id: i32) -> Option<FetchSession> {
+        self.sessions.get(&id).filter(|session| session.pending.is_none())?;
+        self.detach(id)
+    }
+
+    /// Like [`Self::get`], with the cache that has the session's waiters.
+    pub fn get_with_idle(&mut self, id: i32) -> Option<(&mut FetchSession, &mut IdleCache)> {
+        Some((self.sessions.get_mut(&id).or_else(|| self.borrowed.get_mut(&id))?, &mut self.idle))
+    }
+
+    /// Removes the waiters of the session's partitions that are no longer idle.
+    pub fn remove_released(&mut self, id: i32) {
+        let Some(session) = self.sessions.get_mut(&id) else { return };
+        for (key, topic) in std::mem::take(&mut session.released) {
+            let waiter = Requester::of_session(CoreId(self.core), id, topic, key.partition.partition.0);
+            self.idle.remove_waiter(key, waiter);
+        }
+    }
+
+    /// A fetch has ended without recording its results, so the next one reads all partitions.
+    pub fn abandon(&mut self, id: i32, request: RequestRef) {
+        if let Some(session) = self.get(id).filter(|session| session.pending == Some(request)) {
+            (session.pending, session.scope) = (None, None);
+        }
+    }
+
+    /// The sessions that may have idle partitions.
+    #[must_use]
+    pub fn held(&self) -> &Map<i32, FetchSession> {
+        &self.sessions
+    }
+
+    /// Removes a session and its waiters.
+    fn detach(&mut self, id: i32) -> Option<FetchSession> {
+        let session = self.sessions.get_mut(&id)?;
+        self.orphaned.extend(session.pending.take().filter(|_| !session.idle_topics.is_empty()));
+        session.scope = None;
+        session.activate_if(|_| true);
+        self.remove_released(id);
         self.sessions.remove(&id)
     }
 
@@ -134,18 +178,14 @@ impl SessionCache {
     /// Validates and advances a session, then removes it so that another shard can use it for one request.
     pub fn lend(&mut self, id: i32, epoch: i32, by_id: bool, now: Mono) -> Result<FetchSession, ErrorCode> {
         match self.open(id, epoch, by_id, now) {
-            Opening::Incremental(id) => self.sessions.remove(&id).ok_or(ErrorCode::FetchSessionIdNotFound),
+            Opening::Incremental(id) => self.detach(id).ok_or(ErrorCode::FetchSessionIdNotFound),
             Opening::Error(code) => Err(code),
             Opening::Full | Opening::Sessionless => Err(ErrorCode::InvalidFetchSessionEpoch),
         }
     }
 
     /// Holds another shard's session for one request.
-    pub fn borrow(&mut self, id: i32, mut session: FetchSession) {
-        if let Some(follower_state) = &mut session.follower_state {
-            // The session's watches and its pending request refer to the other shard.
-            **follower_state = FollowerSession::default();
-        }
+    pub fn borrow(&mut self, id: i32, session: FetchSession) {
         self.borrowed.insert(id, session);
     }
 
@@ -163,6 +203,8 @@ impl SessionCache {
         if let Some(follower_state) = &mut session.follower_state {
             **follower_state = FollowerSession::default();
         }
+        // A new session may have drawn the same id meanwhile.
+        self.detach(id);
         self.sessions.insert(id, session);
     }
 
@@ -170,21 +212,24 @@ impl SessionCache {
     pub fn expedite(&mut self, until: Mono) -> Vec<RequestRef> {
         self.expedited_until = until;
         let mut parked: Vec<_> =
-            self.sessions.values().filter_map(|it| it.follower_state.as_ref()?.parked).collect();
+            self.sessions.values().filter_map(|it| it.follower_state.as_ref().and(it.pending)).collect();
         parked.sort_unstable_by_key(|request| request.conn);
         parked
     }
 
     /// Schedules early sweeps after a metadata change, which may make a follower eligible for an ISR.
     pub fn sweep_soon(&mut self, now: Mono) {
-        self.sessions
-            .values_mut()
-            .filter_map(|it| it.follower_state.as_mut())
-            .for_each(|it| it.sweep_soon(now));
+        for session in self.sessions.values_mut() {
+            match &mut session.follower_state {
+                Some(follower_state) => follower_state.sweep_soon(now),
+                // A consumer may have a new preferred read replica.
+                None => session.scope = None,
+            }
+        }
     }
 
     pub fn remove(&mut self, id: i32) {
-        self.sessions.remove(&id);
+        self.detach(id);
         self.borrowed.remove(&id);
     }
 
@@ -232,7 +277,7 @@ impl SessionCache {
                 }
                 *smallest
             };
-            self.sessions.remove(&victim);
+            self.detach(victim);
             self.evictions += 1;
         }
         Some(())

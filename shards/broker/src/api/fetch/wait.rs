@@ -25,6 +25,8 @@ use crate::partitions::reads::WATCH_SIZE;
 
 /// One partition of a fetch.
 pub struct FetchEntry {
+    /// Identifies the entry in messages and watches. It is the entry's index until [`FetchWait::sort`].
+    pub id: u32,
     /// An index into the fetch's topics.
     pub topic: u32,
     pub partition: i32,
@@ -35,6 +37,8 @@ pub struct FetchEntry {
     pub place: u64,
     /// Whether the owning shard holds a watch for this entry.
     pub watching: bool,
+    /// Whether it may have a waiter in this shard's `IdleCache`.
+    pub has_waiter: bool,
     /// `None` while the request to the owning shard is in flight.
     pub result: Option<FetchResult>,
     /// The bytes of the plan that fit the budget.
@@ -46,6 +50,12 @@ pub struct FetchEntry {
 }
 
 impl FetchEntry {
+    /// Whether the partition is unknown or unauthorized. Such entries come last in the response.
+    #[must_use]
+    pub fn is_absent(&self) -> bool {
+        self.key.is_none() && !self.has_topic_id_mismatch()
+    }
+
     /// Whether the session cached a topic id that was since deleted. Unlike an unknown partition, this counts
     /// as a read error.
     #[must_use]
@@ -134,6 +144,10 @@ pub struct FetchWait {
     pub size: usize,
     /// The part of `size` for unknown topics and partitions.
     pub absent_size: usize,
+    /// Whether woken partitions were appended out of the order of the session.
+    pub is_unsorted: bool,
+    /// The index of each entry by its id, as of the last sort.
+    indexes: Vec<u32>,
     topics: Vec<FetchTopic>,
     names: String,
 }
@@ -161,6 +175,8 @@ impl FetchWait {
             held: 0,
             size: 0,
             absent_size: 0,
+            is_unsorted: false,
+            indexes: Vec::new(),
             topics: Vec::new(),
             names: String::new(),
         })
@@ -181,6 +197,8 @@ impl FetchWait {
         self.held = 0;
         self.size = 0;
         self.absent_size = 0;
+        self.is_unsorted = false;
+        self.indexes.clear();
         self.topics.clear();
         self.names.clear();
     }
@@ -244,12 +262,14 @@ impl FetchWait {
         place: u64,
     ) {
         self.rows.push(FetchEntry {
+            id: self.rows.len() as u32,
             topic,
             partition,
             wanted,
             key,
             place,
             watching: false,
+            has_waiter: false,
             result: None,
             granted: 0,
             cold: None,
@@ -277,10 +297,37 @@ impl FetchWait {
         matches!(self.by, FetchedBy::Follower(_))
     }
 
+    /// The index of the entry with this id.
+    #[must_use]
+    pub fn index_of(&self, id: u32) -> u32 {
+        self.indexes.get(id as usize).copied().unwrap_or(id)
+    }
+
+    /// Restores the order of the session, in which the byte budget is divided and the response is written.
+    pub fn sort(&mut self) {
+        self.is_unsorted = false;
+        self.rows.sort_unstable_by_key(|row| (row.is_absent(), row.place));
+        self.indexes.resize(self.rows.len(), 0);
+        for (index, row) in (0..).zip(&self.rows) {
+            self.indexes[row.id as usize] = index;
+        }
+        // Adjacent partitions of a topic share its entry in the response.
+        for index in 1..self.rows.len() {
+            let (previous, topic) = (self.rows[index - 1].topic, self.rows[index].topic);
+            if previous != topic
+                && self.id(previous) == self.id(topic)
+                && self.name(previous) == self.name(topic)
+            {
+                self.rows[index].topic = previous;
+            }
+        }
+    }
+
     /// Stores a partition's result.
     pub fn fill(&mut self, row: u32, result: FetchResult) {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
         row.watching |= result.readiness == Readiness::Watching;
+        row.has_waiter |= result.idle.is_some() && self.watch_below > 0;
         if row.result.replace(result).is_none() {
             self.missing -= 1;
         }
@@ -343,7 +390,7 @@ impl FetchWait {
         let mut requested = self.has_idle_partitions;
         for row in &self.rows {
             let Some(result) = &row.result else { continue };
-            if row.key.is_none() && !row.has_topic_id_mismatch() {
+            if row.is_absent() {
                 continue;
             }
             requested = true;

@@ -13,7 +13,7 @@ use super::isr::{Follower, IsrContext, Proposal};
 use super::throttle::Side;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{PartitionKey, Requester, RequesterKind};
+use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, FetchResult, FetchingReplica, ShardResponse};
@@ -138,23 +138,6 @@ impl Partitions {
             self.maybe_append_behind_hole(now, key, params.offset);
         }
         result
-    }
-
-    /// Transfers the watch of a follower's fetch to its session. Each follower has at most one such watch, so
-    /// closed sessions do not leak them.
-    pub fn keep_watch(&mut self, requester: Requester, key: PartitionKey, session: Requester, hw: Offset) {
-        let partition = self.entries.get_mut(&key).and_then(Entry::open);
-        let found = partition
-            .and_then(|it| Some((it.watches.iter().position(|watch| watch.requester == requester)?, it)));
-        let Some((at, partition)) = found else { return self.fired.push(session) };
-        let mut watch = partition.watches.swap_remove(at);
-        let earlier = partition.watches.extract_if(.., |it| {
-            it.follower == watch.follower && matches!(it.requester.kind, RequesterKind::FetchSession { .. })
-        });
-        self.fired.extend(earlier.map(|earlier| earlier.requester).filter(|earlier| *earlier != session));
-        (watch.requester, watch.hw) = (session, hw);
-        partition.watches.push(watch);
-        partition.fire(&mut self.fired);
     }
 
     /// Proposes to remove lagging followers from the ISR.

@@ -70,7 +70,7 @@ impl Partitions {
         truncation: Truncation,
         effects: &mut Effects,
     ) {
-        let Some(partition) = self.get(key) else { return };
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let (level, what) = match truncation.restart_with {
             Some(_) if truncation.remote.is_some() => {
                 (Level::Info, "truncated log fully; restarting after a remote segment")
@@ -98,6 +98,7 @@ impl Partitions {
         ];
         effects.log(level, what, fields);
         partition.following.truncation = Some(Box::new(truncation));
+        partition.fire(&mut self.fired);
         Cleaner::forget_cleaning(self, node, Some(key), effects);
         self.work(node, key, effects);
         self.step(node, key, effects);

@@ -1,0 +1,49 @@
+//! The invariants by which no pending fetch misses a wake-up. The simulator checks them after every turn.
+//!
+//! `partitions/shard_watches.rs` checks the first link: every change of a partition marks its snapshot stale.
+
+use super::session::SessionCache;
+use super::wait::{CorruptionState, FetchWait};
+use crate::api::waiting::Waiting;
+use crate::messages::fetch_session::FetchSession;
+use crate::messages::ids::{CoreId, RequestRef, Requester, RequesterKind};
+use crate::node::Node;
+
+/// Each waiter belongs to a pending fetch or a session, and will be woken if its snapshot is stale.
+pub fn waiters(node: &Node, sessions: &SessionCache, waiting: &Waiting) {
+    let has_in_flight = node.identity.stale_counts.has_in_flight(node.core);
+    let mut of_sessions = 0;
+    for (waiter, snapshot) in sessions.idle.waiters() {
+        assert!(has_in_flight || !snapshot.is_stale(), "{waiter:?} has missed a wake-up by {snapshot:?}");
+        if let RequesterKind::Client { conn, sequence } = waiter.kind {
+            assert!(waiting.watches(RequestRef { conn, sequence }, waiter.row), "{waiter:?} has leaked");
+        } else {
+            of_sessions += 1;
+        }
+    }
+    let idle_count: usize = sessions.held().values().map(FetchSession::idle_count).sum();
+    assert_eq!(of_sessions, idle_count, "each idle partition of a session has one waiter");
+    assert!(sessions.orphaned.is_empty(), "a fetch has lost its session and still waits");
+}
+
+/// Each idle partition of a fetch that waits for records has a waiter, of the fetch or of its session.
+pub fn pending(core: CoreId, sessions: &SessionCache, request: RequestRef, fetch: &FetchWait) {
+    let has_read = fetch.reading > 0 || fetch.rows.iter().any(|row| row.corruption != CorruptionState::None);
+    if has_read || fetch.missing > 0 || fetch.watch_below == 0 {
+        return;
+    }
+    for row in &fetch.rows {
+        if let Some(snapshot) = row.result.as_ref().and_then(|result| result.idle.as_ref()) {
+            let waiter = Requester::row_of(core, request, row.id);
+            assert!(sessions.idle.has_waiter(snapshot.key, waiter), "{snapshot:?} cannot wake {request:?}");
+        }
+    }
+    // A follower learns of a deleted partition in its next sweep.
+    if let Some(session) = sessions.held().get(&fetch.session)
+        && session.pending == Some(request)
+        && !fetch.is_from_follower()
+    {
+        let covered = fetch.rows.len() + session.idle_count();
+        assert_eq!(covered, session.len(), "{request:?} skips only idle partitions");
+    }
+}

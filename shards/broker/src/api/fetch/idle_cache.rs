@@ -1,0 +1,146 @@
+//! A shard's snapshots of idle partitions, and the fetches and fetch sessions that wait for them to change.
+//!
+//! The shard holds one watch on the owner for all its clients (`partitions/shard_watches.rs`). A consumer's
+//! fetch at the end of such a partition gets its result here, and starts and stops waiting without a message.
+//!
+//! Invariants:
+//! - a stale snapshot is never served, and is here only while its notification is in flight;
+//! - each waiter is a partition of a pending fetch or of a fetch session, so their memory bounds apply;
+//! - beyond `ENTRIES_COUNT_MAX` entries, a snapshot is dropped with its last waiter.
+
+use std::collections::hash_map;
+use std::sync::Arc;
+
+use protocol::{ErrorCode, LeaderEpoch, Map};
+
+use crate::messages::idle::{EndState, IdleKey, IdleSnapshot};
+use crate::messages::ids::{PartitionKey, Requester};
+use crate::messages::partition::{FetchParams, FetchResult, FetchedBy};
+
+/// About 8 MiB.
+const ENTRIES_COUNT_MAX: usize = 50_000;
+
+#[derive(Default)]
+pub struct IdleCache {
+    entries: Map<IdleKey, Entry>,
+}
+
+struct Entry {
+    /// The newest snapshot. It may arrive before the notification that the previous one is stale.
+    snapshot: Arc<IdleSnapshot>,
+    /// Each with the snapshot that it has seen.
+    waiters: Vec<(Requester, Arc<IdleSnapshot>)>,
+}
+
+impl IdleCache {
+    /// The result that the owner would return to a consumer, if it has neither records nor an error.
+    #[must_use]
+    pub fn result(&self, partition: PartitionKey, params: &FetchParams) -> Option<FetchResult> {
+        // The owner tracks the fetches of followers, and it alone can detect divergence.
+        if matches!(params.by, FetchedBy::Follower(_)) || params.last_fetched_epoch.0 >= 0 {
+            return None;
+        }
+        let snapshot = &self.entries.get(&IdleKey { partition, is_for_followers: false })?.snapshot;
+        let EndState { leader_epoch, is_leader, log_start, lso, hw, end } = snapshot.state;
+        let readable_end = if params.committed { lso } else { hw };
+        let is_idle = (readable_end.max(log_start)..=hw).contains(&params.offset)
+            && (params.leader_epoch == LeaderEpoch::NONE || params.leader_epoch == leader_epoch)
+            && (is_leader || matches!(params.by, FetchedBy::Consumer { .. }))
+            && !snapshot.is_stale();
+        is_idle.then(|| FetchResult {
+            hw,
+            lso,
+            log_start,
+            end,
+            aborted: params.committed.then(Box::default),
+            idle: Some(Arc::clone(snapshot)),
+            ..FetchResult::error(ErrorCode::None)
+        })
+    }
+
+    /// Caches a snapshot and adds a waiter. Returns false, and does neither, if the snapshot is stale.
+    pub fn insert(&mut self, snapshot: &Arc<IdleSnapshot>, waiter: Option<Requester>) -> bool {
+        if snapshot.is_stale() {
+            return false;
+        }
+        if waiter.is_some() || self.entries.len() < ENTRIES_COUNT_MAX {
+            let new = || Entry { snapshot: Arc::clone(snapshot), waiters: Vec::with_capacity(2) };
+            let entry = self.entries.entry(snapshot.key).or_insert_with(new);
+            if !Arc::ptr_eq(&entry.snapshot, snapshot) {
+                entry.snapshot = Arc::clone(snapshot);
+            }
+            entry.waiters.extend(waiter.map(|waiter| (waiter, Arc::clone(snapshot))));
+        }
+        true
+    }
+
+    pub fn remove_waiter(&mut self, key: IdleKey, waiter: Requester) {
+        let Some(Entry { waiters, .. }) = self.entries.get_mut(&key) else { return };
+        waiters.retain(|(other, _)| *other != waiter);
+        if waiters.capacity() > 4 * (waiters.len() + 1) {
+            waiters.shrink_to(2 * (waiters.len() + 1));
+        }
+        if waiters.is_empty() && self.entries.len() > ENTRIES_COUNT_MAX {
+            self.entries.remove(&key);
+        }
+    }
+
+    /// Removes and returns the waiters whose snapshot is stale.
+    pub fn take_stale(&mut self, key: IdleKey) -> impl Iterator<Item = Requester> + use<> {
+        let stale = match self.entries.entry(key) {
+            hash_map::Entry::Vacant(_) => Vec::new(),
+            hash_map::Entry::Occupied(entry) if entry.get().snapshot.is_stale() => entry.remove().waiters,
+            hash_map::Entry::Occupied(entry) => {
+                entry.into_mut().waiters.extract_if(.., |(_, seen)| seen.is_stale()).collect()
+            }
+        };
+        stale.into_iter().map(|(waiter, _)| waiter)
+    }
+
+    pub fn waiters(&self) -> impl Iterator<Item = &(Requester, Arc<IdleSnapshot>)> {
+        self.entries.values().flat_map(|entry| &entry.waiters)
+    }
+
+    #[must_use]
+    pub fn has_waiter(&self, key: IdleKey, waiter: Requester) -> bool {
+        self.entries.get(&key).is_some_and(|entry| entry.waiters.iter().any(|(other, _)| *other == waiter))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::{Offset, PartitionIndex, Uuid};
+
+    use super::*;
+    use crate::messages::ids::CoreId;
+
+    fn snapshot(index: usize) -> Arc<IdleSnapshot> {
+        let partition = PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index as i32) };
+        let (leader_epoch, end) = (LeaderEpoch(0), Offset(0));
+        let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end, end };
+        Arc::new(IdleSnapshot::new(IdleKey { partition, is_for_followers: false }, state))
+    }
+
+    #[test]
+    fn a_full_cache_keeps_a_further_snapshot_only_while_it_has_a_waiter() {
+        let (mut cache, waiter) = (IdleCache::default(), Requester::of_session(CoreId(0), 1, 0, 0));
+        assert!((1..ENTRIES_COUNT_MAX + 10).all(|index| cache.insert(&snapshot(index), None)));
+        let further = snapshot(0);
+        cache.insert(&further, Some(waiter));
+        assert!(cache.has_waiter(further.key, waiter));
+        cache.remove_waiter(further.key, waiter);
+        assert_eq!(cache.entries.len(), ENTRIES_COUNT_MAX);
+    }
+
+    #[test]
+    fn a_late_notification_wakes_only_the_waiters_of_the_older_snapshot() {
+        let (mut cache, older, newer) = (IdleCache::default(), snapshot(0), snapshot(0));
+        let [first, second] = [1, 2].map(|id| Requester::of_session(CoreId(0), id, 0, 0));
+        cache.insert(&older, Some(first));
+        older.mark_stale();
+        assert!(!cache.insert(&older, Some(second)));
+        cache.insert(&newer, Some(second));
+        assert_eq!(cache.take_stale(older.key).collect::<Vec<_>>(), [first]);
+        assert!(cache.has_waiter(newer.key, second));
+    }
+}

@@ -1,0 +1,110 @@
+//! The watches that shards hold on an idle partition. `api/fetch/idle_cache.rs` is the other side.
+//!
+//! A client's fetch at the end of the partition gets a snapshot in place of a watch of its own, and its shard
+//! is notified once when the snapshot becomes stale. Such a watch is never cancelled.
+//!
+//! Invariants:
+//! - a partition has at most two watches per shard, however many clients fetch it;
+//! - between two events, a snapshot that is not marked stale equals the partition's state.
+
+use std::sync::Arc;
+
+use protocol::ErrorCode;
+
+use super::partition::{Partition, Role};
+use super::reads::Fired;
+use crate::messages::idle::{EndState, IdleKey, IdleSnapshot, StaleCounts};
+use crate::messages::ids::{CoreId, Requester, RequesterKind};
+use crate::messages::partition::{FetchParams, FetchResult, ReadEnd};
+
+/// The shards that hold one snapshot.
+pub(super) struct ShardWatch {
+    snapshot: Arc<IdleSnapshot>,
+    /// Empty once the snapshot is stale.
+    shards: Vec<CoreId>,
+    counts: StaleCounts,
+}
+
+impl ShardWatch {
+    pub(super) fn fire(&mut self, fired: &mut Vec<Fired>) {
+        self.snapshot.mark_stale();
+        for shard in self.shards.drain(..) {
+            self.counts.on_sent(shard);
+            fired.push(Fired::Shard(shard, self.snapshot.key));
+        }
+    }
+}
+
+impl Partition {
+    /// Adds a snapshot to the result of a client's fetch that has reached the end of the partition.
+    pub(super) fn maybe_watch_for_shard(
+        &mut self,
+        params: &FetchParams,
+        requester: Requester,
+        counts: &StaleCounts,
+        result: &mut FetchResult,
+    ) {
+        let key = IdleKey { partition: self.key, is_for_followers: params.end() == ReadEnd::LogEnd };
+        if params.offset < self.end_for(params.end())
+            || result.error != ErrorCode::None
+            || result.alternative.is_some()
+            || !matches!(requester.kind, RequesterKind::Client { .. })
+            || (key.is_for_followers && params.watch_below == 0)
+        {
+            return;
+        }
+        let Some(state) = self.end_state(key).filter(|state| params.offset <= state.end) else { return };
+        let snapshot = || IdleSnapshot::new(key, state);
+        let watch = self.shard_watches[usize::from(key.is_for_followers)].get_or_insert_with(|| {
+            Box::new(ShardWatch {
+                snapshot: Arc::new(snapshot()),
+                shards: Vec::new(),
+                counts: counts.clone(),
+            })
+        });
+        if watch.snapshot.is_stale() {
+            match Arc::get_mut(&mut watch.snapshot) {
+                Some(unshared) => *unshared = snapshot(),
+                None => watch.snapshot = Arc::new(snapshot()),
+            }
+        }
+        if !watch.shards.contains(&requester.core) {
+            watch.shards.push(requester.core);
+        }
+        result.idle = Some(Arc::clone(&watch.snapshot));
+    }
+
+    pub(super) fn fire_shard_watches(&mut self, fired: &mut Vec<Fired>) {
+        for index in 0..self.shard_watches.len() {
+            if self.shard_watches[index].as_ref().is_some_and(|watch| self.must_fire(watch))
+                && let Some(watch) = &mut self.shard_watches[index]
+            {
+                watch.fire(fired);
+            }
+        }
+    }
+
+    pub(super) fn check_shard_watches(&self) {
+        for watch in self.shard_watches.iter().flatten() {
+            let (snapshot, state) = (&watch.snapshot, self.end_state(watch.snapshot.key));
+            assert!(!self.must_fire(watch), "{snapshot:?} has missed the change to {state:?}");
+            assert_eq!(snapshot.is_stale(), watch.shards.is_empty(), "{snapshot:?}");
+        }
+    }
+
+    fn must_fire(&self, watch: &ShardWatch) -> bool {
+        !watch.shards.is_empty() && self.end_state(watch.snapshot.key) != Some(watch.snapshot.state)
+    }
+
+    /// `None` if this replica serves no fetches.
+    fn end_state(&self, key: IdleKey) -> Option<EndState> {
+        let (leader_epoch, is_leader) = match self.role {
+            Role::Leader(epoch) => (epoch, true),
+            Role::Follower(_, epoch) if self.serves_as_follower() => (epoch, false),
+            Role::Follower(..) | Role::Offline => return None,
+        };
+        let (log_start, lso, hw) = (self.log.log_start(), self.end_for(ReadEnd::LastStable), self.hw());
+        let end = if key.is_for_followers { self.log.end() } else { hw };
+        Some(EndState { leader_epoch, is_leader, log_start, lso, hw, end })
+    }
+}

@@ -1,0 +1,316 @@
+//! Fetches of idle partitions: what they cost, and that no change of a partition is missed.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use ::metadata::records::Record;
+use broker::report::{Report, ReportRequest};
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic};
+use protocol::enums::{AclOperation, ResourceType};
+use protocol::{ErrorCode, Rng};
+use sim::assemble::Shape;
+use sim::rig::clients::{ConnRef, PLAIN, Sent};
+use sim::rig::{Rig, records};
+
+use crate::acls::{self, ANYONE, AUTHORIZER, allow};
+use crate::connection_moves::owner;
+use crate::{delete_records, quotas};
+
+const WAIT_MS: u64 = 100;
+
+/// A consumer of the topic `t`. Without a session it rotates its partitions, as librdkafka does.
+struct Consumer {
+    conn: ConnRef,
+    /// The next request, without its partitions.
+    request: FetchRequest<'static>,
+    offsets: Vec<i64>,
+    /// The partitions that the next request names.
+    named: Vec<i32>,
+    /// The last log start offset and high watermark of each partition.
+    seen: BTreeMap<i32, (i64, i64)>,
+}
+
+impl Consumer {
+    /// Completes a first fetch.
+    fn start(rig: &mut Rig, partitions_count: i32, has_session: bool) -> Self {
+        let session_epoch = if has_session { 0 } else { -1 };
+        let mut consumer = Self {
+            conn: rig.connect(0, PLAIN),
+            request: FetchRequest { min_bytes: 1, max_bytes: 1 << 20, session_epoch, ..Default::default() },
+            offsets: vec![0; partitions_count as usize],
+            named: (0..partitions_count).collect(),
+            seen: BTreeMap::new(),
+        };
+        assert_eq!(consumer.poll(rig), Some(vec![]));
+        consumer.request.max_wait_ms = WAIT_MS as i32;
+        consumer
+    }
+
+    fn next_request(&mut self) -> FetchRequest<'static> {
+        let partitions = self.named.iter().map(|&partition| FetchPartition {
+            partition,
+            fetch_offset: self.offsets[partition as usize],
+            partition_max_bytes: 1 << 20,
+            ..Default::default()
+        });
+        let topic = FetchTopic { topic: "t".into(), partitions: partitions.collect(), ..Default::default() };
+        let request = FetchRequest { topics: vec![topic], ..self.request.clone() };
+        self.request.forgotten_topics_data.clear();
+        if request.session_epoch < 0 {
+            self.named.rotate_left(1);
+        } else {
+            self.named.clear();
+            self.request.session_epoch += 1;
+        }
+        request
+    }
+
+    fn send(&mut self, rig: &mut Rig) -> Sent<FetchResponse<'static>> {
+        rig.send_over(self.conn, 12, &self.next_request())
+    }
+
+    /// The partitions with records or an error, and their error codes. `None` while the fetch is pending.
+    fn receive(&mut self, rig: &mut Rig, sent: Sent<FetchResponse<'static>>) -> Option<Vec<(i32, i16)>> {
+        let response = rig.answer(sent)?;
+        assert_eq!(response.error_code, 0);
+        assert!(response.responses.len() <= 1, "the topic is listed once");
+        self.request.session_id = response.session_id;
+        let mut results = Vec::new();
+        for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
+            self.seen.insert(row.partition_index, (row.log_start_offset, row.high_watermark));
+            if row.records.as_ref().is_some_and(|records| !records.is_empty()) {
+                self.offsets[row.partition_index as usize] = row.high_watermark;
+                self.named.extend((response.session_id != 0).then_some(row.partition_index));
+            } else if row.error_code == 0 {
+                continue;
+            }
+            results.push((row.partition_index, row.error_code));
+        }
+        Some(results)
+    }
+
+    fn poll(&mut self, rig: &mut Rig) -> Option<Vec<(i32, i16)>> {
+        let sent = self.send(rig);
+        self.receive(rig, sent)
+    }
+
+    /// Waits for one record, which is produced on the partition's own shard.
+    fn get_record(&mut self, rig: &mut Rig, partition: i32) {
+        let sent = self.send(rig);
+        let (producer, mut request) = (rig.connect(owner(rig, partition), PLAIN), quotas::record(100));
+        request.topic_data[0].partition_data[0].index = partition;
+        rig.send_over(producer, 9, &request);
+        assert_eq!(self.receive(rig, sent), Some(vec![(partition, 0)]));
+    }
+}
+
+fn node(shards: u16, partitions_count: i32) -> Rig {
+    let mut rig = Rig::shards_of(Shape { shards, ..Shape::default() });
+    rig.topic("t", 1, partitions_count);
+    rig
+}
+
+/// A partition that the consumer's shard does not own.
+fn remote_partition(rig: &Rig) -> i32 {
+    (0..10).find(|partition| owner(rig, *partition) != 0).expect("the partitions are spread")
+}
+
+#[test]
+fn a_consumer_of_1000_partitions_gets_a_record_with_turns_on_two_of_32_shards() {
+    let mut rig = node(32, 1_000);
+    let partition = remote_partition(&rig);
+    for mut consumer in [true, false].map(|has_session| Consumer::start(&mut rig, 1_000, has_session)) {
+        if consumer.request.session_id == 0 {
+            assert_eq!(consumer.poll(&mut rig), Some(vec![(partition, 0)]));
+        }
+        rig.seen().active_cores.clear();
+        (0..3).for_each(|_| consumer.get_record(&mut rig, partition));
+        assert_eq!(std::mem::take(&mut rig.seen().active_cores), [0, owner(&rig, partition)].into());
+    }
+}
+
+/// A Java consumer forgets a partition while it has buffered records of it.
+#[test]
+fn forgetting_and_adding_idle_partitions_sends_no_message() {
+    let mut rig = node(4, 8);
+    let mut consumer = Consumer::start(&mut rig, 8, true);
+    let before = rig.seen().messages_count;
+    let forgotten = ForgottenTopic { topic: "t".into(), partitions: (0..7).collect(), ..Default::default() };
+    (consumer.request.forgotten_topics_data, consumer.request.max_wait_ms) = (vec![forgotten], 0);
+    consumer.poll(&mut rig);
+    consumer.named.extend(0..7);
+    consumer.seen.clear();
+    consumer.poll(&mut rig);
+    assert_eq!((consumer.seen.len(), rig.seen().messages_count), (7, before));
+}
+
+/// The test runs itself under callgrind, which counts inside the shards only.
+#[test]
+fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10() {
+    const VARIABLE: &str = "CORELOG_COUNTED_PARTITIONS";
+    if let Ok(count) = std::env::var(VARIABLE) {
+        let count = count.parse().expect("a number");
+        let mut rig = node(32, count);
+        let (mut consumer, partition) = (Consumer::start(&mut rig, count, true), remote_partition(&rig));
+        consumer.get_record(&mut rig, partition);
+        start_counting();
+        // Too few for the connection to move.
+        return (0..3).for_each(|_| consumer.get_record(&mut rig, partition));
+    }
+    if Command::new("valgrind").arg("--version").output().is_err() {
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "valgrind is missing");
+        return println!("skipped: valgrind is missing");
+    }
+    let [few, many] = [10, 1_000].map(|count| {
+        let path = std::env::temp_dir().join(format!("corelog-fetches-{}-{count}", std::process::id()));
+        let output = Command::new("valgrind")
+            .args(["--tool=callgrind", "--instr-atstart=no"])
+            .args(
+                ["handle", "tick", "finish"].map(|name| format!("--toggle-collect=<*::Shard as *>::{name}")),
+            )
+            .arg(format!("--callgrind-out-file={}", path.display()))
+            .arg(std::env::current_exe().expect("the test has a path"))
+            .args(["--exact", std::thread::current().name().expect("the thread is named after the test")])
+            .env(VARIABLE, count.to_string())
+            .output()
+            .expect("valgrind can be started");
+        assert!(output.status.success(), "{output:?}");
+        let profile = std::fs::read_to_string(&path).expect("callgrind writes a profile");
+        std::fs::remove_file(path).expect("the file is the test's");
+        let total = profile.lines().find_map(|line| line.strip_prefix("totals: ")?.parse::<u64>().ok());
+        total.expect("the profile has a total")
+    });
+    println!("{few} instructions with 10 partitions, {many} with 1,000");
+    assert!(few > 1_000, "callgrind did not find the shards");
+    assert!(many * 10 <= few * 12);
+}
+
+/// Tells callgrind to instrument this process from now on.
+fn start_counting() {
+    let pid = format!("--pid={}", std::process::id());
+    let arguments = [&pid, "--max-invoke-ms=0", "instrumentation", "on"];
+    let mut vgdb = Command::new("vgdb").args(arguments).spawn().expect("valgrind includes vgdb");
+    // Valgrind polls for commands only while the process runs.
+    while vgdb.try_wait().expect("vgdb is a child").is_none() {}
+    assert!(vgdb.wait().is_ok_and(|status| status.success()));
+}
+
+#[test]
+fn woken_partitions_are_returned_in_the_order_of_the_session() {
+    let mut rig = node(4, 8);
+    let mut consumer = Consumer::start(&mut rig, 8, true);
+    consumer.request.min_bytes = 3_000;
+    let sent = consumer.send(&mut rig);
+    [6, 1, 4].into_iter().for_each(|partition| rig.produce_sized("t", partition, 1_000));
+    assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(1, 0), (4, 0), (6, 0)]));
+}
+
+/// The Fetch starts when the Produce completes, which is before the shard is notified of the change.
+#[test]
+fn a_fetch_that_does_not_wait_returns_the_record_produced_before_it() {
+    for (shards, has_session) in [(1, false), (1, true), (4, false), (4, true)] {
+        let mut rig = node(shards, 4);
+        let mut consumer = Consumer::start(&mut rig, 4, has_session);
+        consumer.request.max_wait_ms = 0;
+        for partition in 0..4 {
+            let mut request = quotas::record(100);
+            request.topic_data[0].partition_data[0].index = partition;
+            rig.hold().appends = true;
+            rig.send_over(consumer.conn, 9, &request);
+            let sent = consumer.send(&mut rig);
+            rig.release();
+            assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(partition, 0)]));
+        }
+    }
+}
+
+#[test]
+fn a_lost_replica_or_a_deleted_topic_completes_a_pending_fetch() {
+    for has_session in [false, true] {
+        for (change, error) in [
+            (records::partition_in(6, 1, 0, &[2], &[2], 2), ErrorCode::NotLeaderOrFollower),
+            (Record::RemoveTopic { id: records::uuid(1) }, ErrorCode::UnknownTopicOrPartition),
+        ] {
+            let mut rig = node(4, 1);
+            let mut consumer = Consumer::start(&mut rig, 1, has_session);
+            let sent = consumer.send(&mut rig);
+            rig.apply(&[records::broker(2, false), change]);
+            assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(0, error.code())]));
+        }
+    }
+}
+
+#[test]
+fn a_revoked_acl_fails_the_next_fetch_of_idle_partitions() {
+    let denied = ErrorCode::TopicAuthorizationFailed.code();
+    for has_session in [false, true] {
+        let mut rig = Rig::shards(&[AUTHORIZER]);
+        rig.topic("t", 1, 1);
+        acls::publish(&mut rig, &[allow(ANYONE, AclOperation::Read, ResourceType::Topic, "t")]);
+        let mut consumer = Consumer::start(&mut rig, 1, has_session);
+        acls::publish(&mut rig, &[]);
+        assert_eq!(consumer.poll(&mut rig), Some(vec![(0, denied)]));
+    }
+}
+
+#[test]
+fn a_pending_fetch_completes_when_another_connection_takes_over_or_closes_its_session() {
+    for (shard, session_epoch) in [(0, -1), (1, -1), (0, 2), (1, 2)] {
+        let mut rig = node(2, 4);
+        let mut consumer = Consumer::start(&mut rig, 4, true);
+        let sent = consumer.send(&mut rig);
+        let other = rig.connect(shard, PLAIN);
+        rig.send_over(other, 12, &FetchRequest { session_epoch, ..consumer.next_request() });
+        assert_eq!(consumer.receive(&mut rig, sent), Some(vec![]));
+    }
+}
+
+#[test]
+fn idle_partitions_count_in_the_fetch_requests_of_their_topic() {
+    for has_session in [false, true] {
+        let mut rig = node(2, 8);
+        let mut consumer = Consumer::start(&mut rig, 8, has_session);
+        consumer.request.max_wait_ms = 0;
+        (0..2).for_each(|_| assert_eq!(consumer.poll(&mut rig), Some(vec![])));
+        let fetches_on = |core| match rig.running().look(core, &ReportRequest::Topics(0)) {
+            Some(Report::Topics { rows, .. }) => rows.iter().map(|(_, counts)| counts.fetches).sum::<u64>(),
+            _ => panic!("it is a shard"),
+        };
+        assert_eq!(fetches_on(0) + fetches_on(1), 3 * 8);
+    }
+}
+
+#[test]
+fn consumers_see_every_change_through_deletions_elections_and_connection_moves() {
+    let (mut rig, mut rng) = (node(4, 6), Rng::new(1));
+    let mut consumers = [true, true, false].map(|has_session| Consumer::start(&mut rig, 6, has_session));
+    consumers[0].request.isolation_level = 1;
+    let mut expected: BTreeMap<i32, (i64, i64)> = (0..6).map(|partition| (partition, (0, 0))).collect();
+    let busy = remote_partition(&rig);
+    for epoch in 10..200 {
+        let pending = consumers.each_mut().map(|consumer| consumer.send(&mut rig));
+        let partition = if rng.one_in(4) { rng.below(6) as i32 } else { busy };
+        let (start, end) = expected.get_mut(&partition).expect("it exists");
+        let mut results = vec![];
+        match rng.below(8) {
+            0 => rig.apply(&[records::partition_in(epoch, 1, partition, &[1], &[1], 1)]),
+            1 => {
+                rig.ask(2, &delete_records::request("t", &[(partition, *end)]));
+                *start = *end;
+            }
+            _ => {
+                rig.produce_sized("t", partition, 10);
+                *end += 1;
+                results.push((partition, 0));
+            }
+        }
+        if results.is_empty() {
+            rig.pass(2 * WAIT_MS);
+        }
+        for (consumer, sent) in consumers.iter_mut().zip(pending) {
+            assert_eq!(consumer.receive(&mut rig, sent).as_ref(), Some(&results));
+            assert_eq!(consumer.seen, expected);
+        }
+    }
+    assert_ne!(rig.core_of(consumers[0].conn), 0, "the connection has moved");
+}
