@@ -401,6 +401,14 @@ impl Machine for Shard {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_partition_due(&mut turn, token);
                 }
+                Timer::ShareWait(holder) => {
+                    let (shares, mut turn) = self.shares(now, effects);
+                    shares.on_wait_due(&mut turn, holder);
+                }
+                Timer::ShareWatch(holder) => {
+                    let (shares, mut turn) = self.shares(now, effects);
+                    shares.on_watch_due(&mut turn, holder);
+                }
                 Timer::ShareFetch(id) => {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_fetch_due(&mut turn, id);

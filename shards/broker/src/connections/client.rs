@@ -36,6 +36,7 @@ impl Client {
             writable_topics: protocol::Set::default(),
             writable_generation: 0,
             share_tag: None,
+            share_session: Default::default(),
             fetch_session: 0,
             affinity: Affinity::default(),
         }

@@ -40,6 +40,7 @@ pub struct Client {
     pub writable_generation: u64,
     /// Set by its first share request: the share sessions that it opens end with the connection.
     pub share_tag: Option<super::share::ConnectionTag>,
+    pub share_session: super::share_session::LastSession,
     /// The session of its last Fetch; 0 for none.
     pub fetch_session: i32,
     pub affinity: Affinity,

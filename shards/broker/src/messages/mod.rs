@@ -30,6 +30,7 @@ pub mod request_head;
 pub mod security;
 pub mod series;
 pub mod share;
+pub mod share_session;
 pub mod telemetry;
 pub mod tiered;
 pub mod timer;

@@ -9,17 +9,14 @@ use storage::{FileRef, ReadRange};
 
 use super::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use super::io::IoResult;
+use super::share_session::{Holder, SharedSession};
 
-/// The shard that keeps all share sessions of the broker.
+/// The shard that opens, changes and closes all share sessions of the broker.
 pub const SESSIONS_SHARD: CoreId = CoreId(0);
 
 /// A fetch with more results than this does not wait for records. A session can name 50,000 unknown
 /// partitions, and each small request in it would hold their errors for `MaxWaitMs`.
 pub const WAITING_ROWS_COUNT_MAX: usize = 1_000;
-
-/// The owner of acquisition locks: a member, from the opening of its session until the session closes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Holder(pub u64);
 
 /// Identifies a connection that has opened share sessions, on whichever shard it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,6 +28,12 @@ pub type FetchId = (CoreId, RequestRef);
 /// A variant with a requester gets exactly one [`ShareResponse`].
 pub enum ShareMessage {
     Session(Requester, SessionRequest),
+    /// To the connection's own shard: the request has taken its epoch, and leaves the session as it is.
+    Continue {
+        requester: Requester,
+        session: Arc<SharedSession>,
+        is_fetch: bool,
+    },
     /// To the sessions' shard, after the acknowledgements of a request with the final epoch.
     CloseSession {
         group: Arc<str>,
@@ -56,6 +59,11 @@ pub enum ShareMessage {
     Fetch(Requester, FetchRequest),
     /// Completes the fetch now, if it is pending.
     CancelFetch(FetchId),
+    /// To the connection's own shard. It acts as one probe of all the idle shards.
+    Wait(Requester, WaitRequest),
+    CancelWait(Holder, FetchId),
+    /// To the shard of a session's wait: the sender is no longer idle.
+    Wake(Holder),
 }
 
 pub enum ShareResponse {
@@ -65,6 +73,8 @@ pub enum ShareResponse {
     Fetched(Vec<(PartitionKey, Result<Records, ErrorCode>)>),
     /// To a probe: a partition has records.
     Ready,
+    /// The session has changed, or another of its fetches waits. This one has to send probes.
+    WaitRejected,
 }
 
 /// An error of one partition, with a message where the code alone does not explain it.
@@ -87,15 +97,20 @@ pub struct SessionUpdate {
     pub forgotten: Vec<PartitionKey>,
 }
 
+impl SessionUpdate {
+    /// Whether it adds nothing to these sorted partitions, and removes nothing.
+    #[must_use]
+    pub fn keeps(&self, partitions: &[PartitionKey]) -> bool {
+        let is_known = |key| partitions.binary_search(key).is_ok();
+        self.wanted.iter().all(is_known) && !self.forgotten.iter().any(is_known)
+    }
+}
+
 pub struct SessionState {
-    pub holder: Holder,
-    /// Rises above that of all other sessions when this one opens or adds a partition.
-    pub generation: u64,
-    /// Sorted.
-    pub partitions: Arc<[PartitionKey]>,
+    pub shared: Arc<SharedSession>,
     /// The partitions that this request has added.
     pub added: Vec<PartitionKey>,
-    /// Counts the session's fetches, so that each begins with another partition.
+    /// The session's earlier fetches.
     pub fetch_count: usize,
     pub lock_duration_ms: i32,
 }
@@ -121,7 +136,7 @@ pub enum AcknowledgeType {
 pub struct FetchRequest {
     pub id: FetchId,
     pub group: Arc<str>,
-    /// See [`SessionState::generation`].
+    /// See [`SharedSession::generation`].
     pub generation: u64,
     /// In the order in which they are tried.
     pub partitions: Arc<[PartitionKey]>,
@@ -130,6 +145,15 @@ pub struct FetchRequest {
     pub deadline: Mono,
     /// Acquires nothing: the response is [`ShareResponse::Ready`] as soon as a fetch would get records.
     pub is_probe: bool,
+    /// The session, if the owner is to watch `partitions` for it. It has no others on that shard.
+    pub watcher: Option<Arc<SharedSession>>,
+}
+
+pub struct WaitRequest {
+    pub id: FetchId,
+    pub session: Arc<SharedSession>,
+    pub shards: Vec<CoreId>,
+    pub deadline: Mono,
 }
 
 /// What a fetch may still acquire.

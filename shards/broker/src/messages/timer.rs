@@ -8,6 +8,7 @@ use protocol::Mono;
 
 use super::ids::{ConnId, PartitionKey, RequestRef, Token};
 use super::share::FetchId;
+use super::share_session::Holder;
 
 const SLOTS: usize = 4096;
 const WORDS: usize = SLOTS / 64;
@@ -55,6 +56,10 @@ pub enum Timer {
     SharePartition(Token),
     /// The deadline of a ShareFetch that waits on this shard's partitions.
     ShareFetch(FetchId),
+    /// The deadline of a ShareFetch that waits for idle shards.
+    ShareWait(Holder),
+    /// Checks whether a share session's watch has expired.
+    ShareWatch(Holder),
     /// The next task or retry of tiered storage.
     Tiered,
     /// A connection's throttle time has passed.

@@ -25,7 +25,7 @@ use crate::turn::Turn;
 const BUSY_GRACE_MS: i64 = 500;
 const BUSY_POLL_MS: i64 = 5;
 /// After this long the next fetch is served, in case a woken probe does not return.
-const PROBE_RETURN_MS: i64 = 2;
+pub const PROBE_RETURN_MS: i64 = 2;
 /// A fetch looks at no further partition once it waits for so many reads of logs: they will have records for
 /// it.
 const READS_COUNT_MAX: usize = 4;
@@ -48,7 +48,7 @@ type Results = Vec<(PartitionKey, Result<Records, ErrorCode>)>;
 
 impl Shares {
     pub(super) fn fetch(&mut self, turn: &mut Turn<'_>, requester: Requester, request: FetchRequest) {
-        let FetchRequest { id, group, generation, partitions: keys, mut demand, deadline, is_probe } =
+        let FetchRequest { id, group, generation, partitions: keys, mut demand, deadline, is_probe, watcher } =
             request;
         let (mut results, mut partitions) = (Results::new(), Vec::new());
         let (mut reads_count, mut failed) = (0, Vec::new());
@@ -78,6 +78,9 @@ impl Shares {
                     }
                 }
             }
+        }
+        if let Some(session) = watcher.filter(|_| partitions.len() == keys.len()) {
+            self.watch(turn, session, &partitions);
         }
         let now = turn.now.mono;
         let may_wait = !partitions.is_empty()
@@ -138,6 +141,7 @@ impl Shares {
 
     /// Adds an error to all pending fetches of a share-partition. Those with other partitions keep waiting.
     pub(super) fn fail_fetches(&mut self, turn: &mut Turn<'_>, token: Token, error: ErrorCode) {
+        self.end_watches(turn, token);
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         let key = partition.origin.key;
         for id in std::mem::take(&mut partition.fetches) {

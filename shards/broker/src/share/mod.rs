@@ -5,6 +5,7 @@
 //! share coordinator, `fetches` queues the requests that wait for records, and `dead_letters` writes rejected
 //! records to their topic. This module knows no connection and no encoding of a client's request. `salvage`
 //! handles corrupt batches, and `stored` a state that an administrator has replaced.
+//! `watches` and `waits` let a fetch skip the shards whose share-partitions are idle.
 //!
 //! Invariants:
 //! - a share-partition is loaded by its first fetch, and only while this broker leads the partition;
@@ -18,6 +19,8 @@ mod sessions;
 mod settings;
 mod source;
 mod stored;
+mod waits;
+mod watches;
 pub mod window;
 
 use std::sync::Arc;
@@ -32,7 +35,8 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::peer::PeerError;
-use crate::messages::share::{FetchId, Holder, ShareJobResult, ShareMessage, ShareResponse};
+use crate::messages::share::{FetchId, SessionState, ShareJobResult, ShareMessage, ShareResponse};
+use crate::messages::share_session::Holder;
 use crate::metrics::ShareCounts;
 use crate::node::Node;
 use crate::turn::Turn;
@@ -41,6 +45,8 @@ use partition::SharePartition;
 use sessions::{Closed, Sessions};
 use settings::SettingsCache;
 use source::Origin;
+use waits::PendingWait;
+use watches::SessionWatch;
 
 /// Of a shard. Beyond it, a fetch that needs another one gets an error that its client retries.
 const PARTITIONS_COUNT_MAX: usize = 250_000;
@@ -55,6 +61,8 @@ pub struct Shares {
     topics: Map<Uuid, Set<Token>>,
     partitions: Map<Token, Box<SharePartition>>,
     fetches: Map<FetchId, PendingFetch>,
+    watches: Map<Holder, SessionWatch>,
+    waits: Map<Holder, PendingWait>,
     /// Share-partitions that write or verify their state at the end of the pass.
     unwritten: Vec<Token>,
     /// The share-partition of each Produce or Fetch in flight to another broker.
@@ -92,7 +100,8 @@ impl Shares {
                         announce(turn.node, &closed);
                     }
                 }
-                let state = self.sessions.handle(request, count_max, lock_duration_ms);
+                let state =
+                    self.sessions.handle(request, count_max, turn.node.identity.shards, lock_duration_ms);
                 if matches!(state, Err(ErrorCode::ShareSessionLimitReached)) {
                     turn.node.metrics.share.rejected += 1;
                     let message = "rejected a share session: too many sessions or partitions";
@@ -101,6 +110,13 @@ impl Shares {
                     });
                 }
                 respond(turn, requester, ShareResponse::Session(state));
+            }
+            ShareMessage::Continue { requester, session, is_fetch } => {
+                let lock_duration_ms = self.settings.get(turn.node, &session.group).limits.lock_duration_ms;
+                let fetch_count = session.count_request(is_fetch);
+                let state =
+                    SessionState { shared: session, added: Vec::new(), fetch_count, lock_duration_ms };
+                respond(turn, requester, ShareResponse::Session(Ok(state)));
             }
             ShareMessage::CloseSession { group, member } => {
                 self.sessions
@@ -133,6 +149,9 @@ impl Shares {
             }
             ShareMessage::Fetch(requester, request) => self.fetch(turn, requester, request),
             ShareMessage::CancelFetch(id) => self.cancel_fetch(turn, id),
+            ShareMessage::Wait(requester, request) => self.wait(turn, requester, request),
+            ShareMessage::CancelWait(holder, id) => self.cancel_wait(turn, holder, id),
+            ShareMessage::Wake(holder) => self.end_wait(turn, holder, ShareResponse::Ready),
         }
     }
 
@@ -286,6 +305,7 @@ impl Shares {
 
     /// Panics if an invariant does not hold between two turns.
     pub fn check(&self) {
+        self.check_watches();
         assert_eq!(self.groups.values().map(Map::len).sum::<usize>(), self.partitions.len());
         assert_eq!(self.topics.values().map(Set::len).sum::<usize>(), self.partitions.len());
         for partition in self.partitions.values() {
@@ -352,8 +372,10 @@ impl Shares {
         self.partitions.entry(origin.token).or_insert(partition)
     }
 
+    /// Follows every change, and publishes it to the watches.
     /// Lists a share-partition for a write or a verification if one is due, or unloads it if it is unused.
     fn settle(&mut self, turn: &mut Turn<'_>, token: Token) {
+        self.update_watches(turn, token);
         let Some(partition) = self.partitions.get_mut(&token) else { return };
         self.peer_requests.extend(partition.salvage.as_ref().and_then(|it| it.request()).zip(Some(token)));
         if !partition.is_listed && partition.may_send(turn.now.mono) {
@@ -383,6 +405,8 @@ impl Shares {
 
     /// A session has closed: its fetches complete, and its records are released.
     fn release(&mut self, turn: &mut Turn<'_>, group: &str, holder: Holder, is_last: bool) {
+        self.remove_watch(turn, holder);
+        self.end_wait(turn, holder, ShareResponse::Fetched(Vec::new()));
         let tokens: Vec<Token> = self.groups.get(group).into_iter().flat_map(Map::values).copied().collect();
         for token in tokens {
             let Some(partition) = self.partitions.get_mut(&token) else { continue };

@@ -19,13 +19,15 @@ use super::salvage::Salvage;
 use super::settings::{OffsetReset, Settings};
 use super::source::{self, Located, Origin, Source};
 use super::stored::StoredState;
+use super::watches::Watchers;
 use super::window::Window;
 use super::{Purpose, respond};
 use crate::coordinators::persister;
 use crate::messages::ids::Requester;
 use crate::messages::log::Level;
-use crate::messages::partition::{OffsetQuery, PartitionRequest, ShardResponse};
-use crate::messages::share::{Acknowledgement, BatchSource, Demand, FetchId, Holder, Records, ShareResponse};
+use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardResponse};
+use crate::messages::share::{Acknowledgement, BatchSource, Demand, FetchId, Records, ShareResponse};
+use crate::messages::share_session::Holder;
 use crate::messages::timer::Timer;
 use crate::partitions::search::special;
 use crate::turn::Turn;
@@ -50,6 +52,7 @@ pub struct SharePartition {
     pub salvage: Option<Box<Salvage>>,
     /// Pending fetches, oldest first.
     pub fetches: VecDeque<FetchId>,
+    pub watchers: Watchers,
     /// The group's last session on this broker has closed. Its offsets may be altered now, so the state is
     /// unloaded once stored.
     pub is_abandoned: bool,
@@ -104,6 +107,7 @@ impl SharePartition {
             dead_letter_outage: None,
             salvage: None,
             fetches: VecDeque::new(),
+            watchers: Watchers::default(),
             is_abandoned: false,
             is_listed: false,
             stage: Stage::Unloaded,
@@ -182,6 +186,30 @@ impl SharePartition {
             }
         }
         Ok(Attempt::Nothing)
+    }
+
+    /// Returns the next offset to deliver if it is idle: that offset is not readable yet, and the log will
+    /// report when it is.
+    pub fn watch_log_end(&mut self, turn: &mut Turn<'_>) -> Option<Offset> {
+        if !self.is_active() {
+            return None;
+        }
+        let (limits, committed) = (self.settings.limits, self.settings.reads_committed);
+        let (partition, epoch) = turn.partitions.leader(turn.node, self.origin.key).ok()?;
+        self.window.truncate(partition.log.log_start(), &limits);
+        let end = partition.end_for(if committed { ReadEnd::LastStable } else { ReadEnd::HighWatermark });
+        let offset =
+            self.window.next_offset(&limits).filter(|it| *it >= end && epoch == self.origin.epoch)?;
+        let located = self.source.locate(turn, self.origin, offset, 1, committed).ok()?;
+        (matches!(located, Located::Nothing) && self.source.is_watching).then_some(offset)
+    }
+
+    pub fn next_verification(&self, now: Mono) -> Mono {
+        self.stored.next_verification(now)
+    }
+
+    pub fn timer_at(&self) -> Mono {
+        self.timer_at
     }
 
     pub fn acknowledge(

@@ -1,18 +1,22 @@
 //! The share sessions of a broker (KIP-932): one per group and member, with its epoch and its partitions.
 //!
-//! One shard keeps them all, so a request may come on any connection of any shard. A session ends when its
-//! client closes it or when the connection that opened it closes. Whether the member belongs to the group is
-//! not checked, as in Kafka.
+//! One shard opens, changes and closes them all, so a request may come on any connection of any shard. Other
+//! requests only advance the [`SharedSession`] that their connection remembers. A session ends when its client
+//! closes it or when the connection that opened it closes. Whether the member belongs to the group is not
+//! checked, as in Kafka.
 //!
 //! Invariant: the sessions, and the partitions in all of them together, are bounded, and one group cannot
 //! keep the others from either.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 
 use protocol::{ErrorCode, Map};
 
 use crate::messages::ids::PartitionKey;
-use crate::messages::share::{ConnectionTag, Holder, SessionRequest, SessionState, SessionUpdate};
+use crate::messages::share::{ConnectionTag, SessionRequest, SessionState, SessionUpdate};
+use crate::messages::share_session::{Holder, ShardStatus, SharedSession, next_epoch};
 
 /// About 40 MB.
 const ALL_PARTITIONS_COUNT_MAX: usize = 2_000_000;
@@ -27,19 +31,13 @@ pub struct Sessions {
     pub count: usize,
     pub partitions_count: usize,
     last_holder: u64,
-    requests_count: u64,
+    last_generation: u64,
+    requests_count: Arc<AtomicU64>,
 }
 
 struct Session {
-    holder: Holder,
     connection: ConnectionTag,
-    /// `requests_count` at the last request, and at the last one that added partitions.
-    used_at: u64,
-    generation: u64,
-    /// Of the next request.
-    epoch: i32,
-    fetch_count: usize,
-    partitions: Arc<[PartitionKey]>,
+    shared: Arc<SharedSession>,
 }
 
 /// A session that has ended.
@@ -55,6 +53,7 @@ impl Sessions {
         &mut self,
         request: SessionRequest,
         count_max: usize,
+        shards_count: u16,
         lock_duration_ms: i32,
     ) -> Result<SessionState, ErrorCode> {
         let SessionRequest { group, member, epoch, connection, update } = request;
@@ -63,12 +62,12 @@ impl Sessions {
             _ if epoch == 0 && update.is_none() => return Err(ErrorCode::InvalidShareSessionEpoch),
             None if epoch != 0 => return Err(ErrorCode::ShareSessionNotFound),
             None if self.count >= count_max => return Err(ErrorCode::ShareSessionLimitReached),
-            Some(session) if ![0, -1, session.epoch].contains(&epoch) => {
+            Some(session) if ![0, -1, session.shared.epoch.load(SeqCst)].contains(&epoch) => {
                 return Err(ErrorCode::InvalidShareSessionEpoch);
             }
             _ => {}
         }
-        let before = known.map(|session| Arc::clone(&session.partitions)).unwrap_or_default();
+        let before = known.map(|session| Arc::clone(&session.shared.partitions)).unwrap_or_default();
         let (before_count, others_count) = (before.len(), self.partitions_count - before.len());
         let (partitions, added) = match &update {
             Some(update) if epoch == 0 => (update.wanted.as_slice().into(), update.wanted.clone()),
@@ -80,43 +79,50 @@ impl Sessions {
         }
         if partitions.len() > before_count && others_count + partitions.len() > GROUP_PARTITIONS_COUNT_MAX {
             let sessions = self.groups.get(&group).into_iter().flat_map(Map::values);
-            let group_count: usize = sessions.map(|session| session.partitions.len()).sum();
+            let group_count: usize = sessions.map(|session| session.shared.partitions.len()).sum();
             if group_count - before_count + partitions.len() > GROUP_PARTITIONS_COUNT_MAX {
                 return Err(ErrorCode::ShareSessionLimitReached);
             }
         }
-        self.requests_count += 1;
-        self.partitions_count = others_count + partitions.len();
-        // A session that is opened again keeps its holder, and so its locks.
-        let session = self.groups.entry(group).or_default().entry(member).or_insert_with(|| {
-            self.count += 1;
-            self.last_holder += 1;
-            let holder = Holder(self.last_holder);
-            Session {
-                holder,
-                connection,
-                used_at: 0,
-                generation: 0,
-                epoch,
-                fetch_count: 0,
-                partitions: Arc::default(),
+        // A request on another shard may have taken the epoch since the check above.
+        match known.map(|session| &session.shared) {
+            Some(shared) if epoch == 0 => shared.retire(),
+            Some(shared) if Arc::ptr_eq(&shared.partitions, &partitions) => {
+                if epoch > 0 && !shared.advance(epoch) {
+                    return Err(ErrorCode::InvalidShareSessionEpoch);
+                }
+                let fetch_count = shared.count_request(update.is_some());
+                return Ok(SessionState { shared: Arc::clone(shared), added, fetch_count, lock_duration_ms });
             }
+            Some(shared) if !shared.retire_at(epoch) => return Err(ErrorCode::InvalidShareSessionEpoch),
+            Some(_) => {}
+            None => (self.count, self.last_holder) = (self.count + 1, self.last_holder + 1),
+        }
+        self.partitions_count = others_count + partitions.len();
+        self.last_generation += 1;
+        let continued = known.filter(|_| epoch != 0);
+        let shared = Arc::new(SharedSession {
+            group: Arc::clone(&group),
+            member: Arc::clone(&member),
+            // A session that is opened again keeps its holder, and so its locks.
+            holder: known.map_or(Holder(self.last_holder), |it| it.shared.holder),
+            generation: known
+                .filter(|_| added.is_empty())
+                .map_or(self.last_generation, |it| it.shared.generation),
+            partitions,
+            epoch: next_epoch(epoch).into(),
+            fetch_count: continued.map_or(0, |it| it.shared.fetch_count.load(Relaxed)).into(),
+            requests_count: Arc::clone(&self.requests_count),
+            used_at: 0.into(),
+            has_waiter: false.into(),
+            shards: (0..shards_count).map(|_| ShardStatus::default()).collect(),
         });
-        session.used_at = self.requests_count;
-        if !added.is_empty() {
-            session.generation = self.requests_count;
-        }
-        if epoch == 0 {
-            (session.connection, session.fetch_count) = (connection, 0);
-        }
-        if epoch >= 0 {
-            session.epoch = epoch.checked_add(1).unwrap_or(1);
-        }
-        session.partitions = Arc::clone(&partitions);
-        let fetch_count = session.fetch_count;
-        session.fetch_count += usize::from(update.is_some());
-        let Session { holder, generation, .. } = *session;
-        Ok(SessionState { holder, generation, partitions, added, fetch_count, lock_duration_ms })
+        let connection = continued.map_or(connection, |it| it.connection);
+        self.groups
+            .entry(group)
+            .or_default()
+            .insert(member, Session { connection, shared: Arc::clone(&shared) });
+        Ok(SessionState { fetch_count: shared.count_request(true), shared, added, lock_duration_ms })
     }
 
     /// Makes room for a new session of a group with fewer than `members_max`, at the cost of a group that has
@@ -130,14 +136,15 @@ impl Sessions {
         }
         let oversized = self.groups.iter().filter(|(_, members)| members.len() > members_max);
         let (group, members) = oversized.max_by_key(|(group, members)| (members.len(), *group))?;
-        let (member, _) = members.iter().min_by_key(|(_, session)| session.used_at)?;
+        let (member, _) = members.iter().min_by_key(|(_, session)| session.shared.used_at.load(Relaxed))?;
         let (group, member) = (Arc::clone(group), Arc::clone(member));
         self.close(group, &member)
     }
 
     pub fn close(&mut self, group: Arc<str>, member: &str) -> Option<Closed> {
         let members = self.groups.get_mut(&group)?;
-        let session = members.remove(member)?;
+        let session = members.remove(member)?.shared;
+        session.retire();
         let is_last = members.is_empty();
         if is_last {
             self.groups.remove(&group);
@@ -186,7 +193,7 @@ mod tests {
             let update = Some(SessionUpdate { wanted: keys[..count].to_vec(), forgotten: Vec::new() });
             let (group, member) = (group.into(), member.to_string().into());
             let request = SessionRequest { group, member, epoch: 0, connection: ConnectionTag(0), update };
-            sessions.handle(request, 100, 0).err()
+            sessions.handle(request, 100, 1, 0).err()
         };
         let (mut sessions, rejected) = (Sessions::default(), Some(ErrorCode::ShareSessionLimitReached));
         for group in ["g", "h"] {

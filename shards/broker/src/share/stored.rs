@@ -50,6 +50,12 @@ impl StoredState {
         generation <= self.generation_verified
     }
 
+    /// When a fetch has to call `admit` again, after one has done so `now`.
+    pub fn next_verification(&self, now: Mono) -> Mono {
+        let latest = now.after_ms(VERIFY_INTERVAL_MS);
+        if self.expires_at <= now { latest } else { self.expires_at.min(latest) }
+    }
+
     /// Whether a session waits for a verification.
     pub fn is_awaited(&self) -> bool {
         self.generation_verified < self.generation_seen

@@ -15,9 +15,8 @@
 use coordinator::share_state::{BATCHES_COUNT_MAX, StateBatch};
 use protocol::{ErrorCode, Mono, Offset};
 
-use crate::messages::share::{
-    AcknowledgeType, Acknowledgement, BatchPosition, Delivery, Demand, Failure, Holder,
-};
+use crate::messages::share::{AcknowledgeType, Acknowledgement, BatchPosition, Delivery, Demand, Failure};
+use crate::messages::share_session::Holder;
 
 /// The upper bound of `share.partition.max.record.locks`.
 const SIZE_MAX: i64 = 10_000;

@@ -6,6 +6,8 @@
 //! that responds first. A partition that fails is left out, and the fetch keeps waiting for the others
 //! (KAFKA-20736).
 //!
+//! Shards that are idle for the session get neither a visit nor a probe: one local wait stands for them all.
+//!
 //! Invariant: at most one shard at a time may acquire for a request.
 
 use std::sync::Arc;
@@ -16,8 +18,9 @@ use super::{Row, send};
 use crate::api::Cx;
 use crate::messages::ids::{CoreId, PartitionKey, RequestRef, Requester};
 use crate::messages::share::{
-    Demand, FetchRequest, SessionState, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX,
+    Demand, FetchRequest, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX, WaitRequest,
 };
+use crate::messages::share_session::SharedSession;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 
@@ -31,13 +34,24 @@ pub struct Acquisition {
     generation: u64,
     deadline: Mono,
     /// In the order of the visits.
-    shards: Vec<(CoreId, Arc<[PartitionKey]>)>,
+    shards: Vec<Owner>,
+    /// Set if the owners' watches apply: the fetch has all partitions of the session, on several shards.
+    session: Option<Arc<SharedSession>>,
+    /// The shards that have a request of this stage.
+    in_flight: Vec<CoreId>,
     stage: Stage,
     /// The `row` of the first request of the stage. Responses with lower rows are from cancelled probes.
     first_row: u32,
     has_records: bool,
     /// It has waited, so it responds with the first records that it gets.
     has_waited: bool,
+}
+
+struct Owner {
+    shard: CoreId,
+    keys: Arc<[PartitionKey]>,
+    /// A partition has failed, and is left out of `keys`.
+    has_failure: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -54,6 +68,8 @@ impl Acquisition {
             generation: 0,
             deadline,
             shards,
+            session: None,
+            in_flight: Vec::new(),
             stage,
             first_row: FIRST_ROW,
             has_records: false,
@@ -61,22 +77,29 @@ impl Acquisition {
         }
     }
 
-    /// Returns false if there is no partition to fetch from.
+    /// Returns false if the acquisition is complete already.
     pub fn start(
         &mut self,
         cx: &mut Cx<'_>,
         group: &Arc<str>,
-        session: &SessionState,
-        mut keys: Vec<PartitionKey>,
+        session: Arc<SharedSession>,
+        keys: &[PartitionKey],
     ) -> bool {
         let identity = &cx.node.identity;
         let Some(first) = keys.first().map(|key| identity.owner(*key)) else { return false };
         (self.demand.holder, self.generation) = (session.holder, session.generation);
         self.demand.bytes_min = self.demand.bytes_min.div_ceil(keys.len() as u32);
-        keys.sort_by_key(|key| identity.owner(*key).0.wrapping_sub(first.0));
-        let by_owner = keys.chunk_by(|a, b| identity.owner(*a) == identity.owner(*b));
-        self.shards = by_owner.map(|keys| (identity.owner(keys[0]), keys.into())).collect();
-        self.enter(cx, group, Stage::Visiting(0));
+        let mut by_owner = vec![Vec::new(); usize::from(identity.shards)];
+        keys.iter().for_each(|key| by_owner[usize::from(identity.owner(*key).0)].push(*key));
+        for shard in (first.0..identity.shards).chain(0..first.0).map(CoreId) {
+            let keys = &by_owner[usize::from(shard.0)][..];
+            if !keys.is_empty() {
+                self.shards.push(Owner { shard, keys: keys.into(), has_failure: false });
+            }
+        }
+        self.session = Some(session).filter(|it| self.shards.len() > 1 && it.partitions.len() == keys.len());
+        let Some(stage) = self.stage_from(cx.now.mono, 0) else { return false };
+        self.enter(cx, group, stage);
         true
     }
 
@@ -90,7 +113,11 @@ impl Acquisition {
         rows: &mut Vec<Row>,
     ) -> bool {
         let Some(index) = row.checked_sub(self.first_row) else { return false };
-        let (is_ready, mut has_room) = (matches!(response, ShareResponse::Ready), true);
+        let (now, index) = (cx.now.mono, index as usize);
+        if matches!(response, ShareResponse::WaitRejected) {
+            self.session = None;
+        }
+        let (is_ready, mut has_room) = (!matches!(response, ShareResponse::Fetched(_)), true);
         let mut failed = Set::default();
         if let ShareResponse::Fetched(results) = response {
             for (key, result) in results {
@@ -105,8 +132,10 @@ impl Acquisition {
         }
         let next = match self.stage {
             Stage::Probing => {
+                let responder = self.shards.get(index).map(|owner| owner.shard);
+                self.in_flight.retain(|shard| Some(*shard) != responder);
                 self.cancel(cx.node, cx.request);
-                self.shards.rotate_left(index as usize);
+                self.shards.rotate_left(index);
                 self.remove(0, &failed);
                 self.has_waited = true;
                 let has_timed_out = !is_ready && failed.is_empty();
@@ -114,15 +143,15 @@ impl Acquisition {
                     self.deadline = Mono(0);
                 }
                 // A probe that has timed out has ignored `MinBytes` on its own shard only.
-                (!has_timed_out || self.demand.bytes_min > 1).then_some(Stage::Visiting(0))
+                self.stage_from(now, 0).filter(|_| !has_timed_out || self.demand.bytes_min > 1)
             }
             Stage::Visiting(_) if !has_room || (self.has_records && self.has_waited) => None,
-            Stage::Visiting(at) => match at + usize::from(self.remove(at, &failed)) {
-                next if next < self.shards.len() => Some(Stage::Visiting(next)),
-                _ if self.has_records || self.deadline <= cx.now.mono => None,
-                _ if self.shards.len() > 1 => Some(Stage::Probing),
-                _ => (!failed.is_empty()).then_some(Stage::Visiting(0)),
-            },
+            Stage::Visiting(at) => {
+                let next = at + usize::from(self.remove(at, &failed));
+                // If a failure leaves one shard, the fetch waits there.
+                let may_wait = !failed.is_empty() && !self.has_records && now < self.deadline;
+                self.stage_from(now, next).or(may_wait.then_some(Stage::Visiting(0)))
+            }
         };
         let next = next.filter(|_| !self.shards.is_empty());
         if let Some(stage) = next {
@@ -136,10 +165,22 @@ impl Acquisition {
         self.cancel(node, request);
     }
 
+    /// The next visit from `index` on, or else the wait for several shards.
+    fn stage_from(&self, now: Mono, index: usize) -> Option<Stage> {
+        let visit = (index..self.shards.len()).find(|at| !self.is_idle(now, self.shards[*at].shard));
+        let may_probe = self.shards.len() > 1 && !self.has_records && now < self.deadline;
+        visit.map(Stage::Visiting).or(may_probe.then_some(Stage::Probing))
+    }
+
+    fn is_idle(&self, now: Mono, shard: CoreId) -> bool {
+        self.shards.len() > 1 && self.session.as_ref().is_some_and(|it| now < it.status(shard).idle_until())
+    }
+
     /// Leaves out partitions of the shard at `index`. Returns whether it has others.
     fn remove(&mut self, index: usize, failed: &Set<PartitionKey>) -> bool {
-        let keys = &mut self.shards[index].1;
+        let Owner { keys, has_failure, .. } = &mut self.shards[index];
         if !failed.is_empty() {
+            *has_failure = true;
             *keys = keys.iter().copied().filter(|key| !failed.contains(key)).collect();
         }
         let has_others = !keys.is_empty();
@@ -151,14 +192,19 @@ impl Acquisition {
     }
 
     fn cancel(&self, node: &mut Node, request: RequestRef) {
-        for (shard, _) in &self.shards {
+        if matches!(self.stage, Stage::Probing) {
+            send(node, node.core, ShareMessage::CancelWait(self.demand.holder, (node.core, request)));
+        }
+        for shard in &self.in_flight {
             send(node, *shard, ShareMessage::CancelFetch((node.core, request)));
         }
     }
 
     fn enter(&mut self, cx: &mut Cx<'_>, group: &Arc<str>, stage: Stage) {
         self.stage = stage;
-        self.first_row += self.shards.len() as u32;
+        // The row after those of the probes belongs to the wait.
+        self.first_row += self.shards.len() as u32 + 1;
+        self.in_flight.clear();
         if self.first_row >= ROWS_END {
             self.deadline = Mono(0);
         }
@@ -170,8 +216,14 @@ impl Acquisition {
             Stage::Probing => (&self.shards[..], true),
         };
         let deadline = if is_probe || self.shards.len() == 1 { self.deadline } else { Mono(0) };
-        for (row, (shard, keys)) in (self.first_row..).zip(shards) {
-            let (id, group, partitions) = ((cx.node.core, cx.request), Arc::clone(group), Arc::clone(keys));
+        let (id, mut idle) = ((cx.node.core, cx.request), Vec::new());
+        for (row, Owner { shard, keys, has_failure }) in (self.first_row..).zip(shards) {
+            if is_probe && self.is_idle(cx.now.mono, *shard) {
+                idle.push(*shard);
+                continue;
+            }
+            self.in_flight.push(*shard);
+            let (group, partitions) = (Arc::clone(group), Arc::clone(keys));
             let request = FetchRequest {
                 id,
                 group,
@@ -180,10 +232,16 @@ impl Acquisition {
                 demand: self.demand,
                 deadline,
                 is_probe,
+                watcher: self.session.clone().filter(|_| !has_failure),
             };
             let requester = Requester::row_of(cx.node.core, cx.request, row);
             cx.vote(*shard, REQUEST_VOTES);
             send(cx.node, *shard, ShareMessage::Fetch(requester, request));
+        }
+        if let Some(session) = self.session.clone().filter(|_| !idle.is_empty()) {
+            let requester = Requester::row_of(cx.node.core, cx.request, self.first_row + shards.len() as u32);
+            let request = WaitRequest { id, session, shards: idle, deadline };
+            send(cx.node, requester.core, ShareMessage::Wait(requester, request));
         }
     }
 }

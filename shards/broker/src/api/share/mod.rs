@@ -1,8 +1,8 @@
 //! ShareFetch and ShareAcknowledge, versions 1 and 2 (KIP-932).
 //!
-//! A request first goes to the shard that keeps the share sessions. Then its acknowledgements go to the
-//! owners of their partitions, and a ShareFetch acquires records (`acquire`). The response waits for both.
-//! Records leave by `sendfile`, as for a Fetch.
+//! A request that opens, changes or closes its session first goes to the shard of the share sessions. Then its
+//! acknowledgements go to the owners of their partitions, and a ShareFetch acquires records (`acquire`). The
+//! response waits for both. Records leave by `sendfile`, as for a Fetch.
 //!
 //! Versions: 2 acquire modes (KIP-1206), renewal of locks (KIP-1222).
 
@@ -26,9 +26,10 @@ use crate::messages::mesh::Mesh;
 use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
 use crate::messages::share::{
-    AcknowledgeType, Acknowledgement, ConnectionTag, Demand, Failure, Holder, Records, SESSIONS_SHARD,
+    AcknowledgeType, Acknowledgement, ConnectionTag, Demand, Failure, Records, SESSIONS_SHARD,
     SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX,
 };
+use crate::messages::share_session::{Holder, LastSession};
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 use acquire::Acquisition;
@@ -189,7 +190,7 @@ impl ShareWait {
                 self.rows[row as usize].acknowledged = Some(result);
                 self.pending_count -= 1;
             }
-            ShareResponse::Fetched(_) | ShareResponse::Ready => {
+            ShareResponse::Fetched(_) | ShareResponse::Ready | ShareResponse::WaitRejected => {
                 let (group, rows) = (&self.group, &mut self.rows);
                 self.acquisition.take_if(|it| it.on_response(cx, group, row, response, rows));
             }
@@ -222,16 +223,30 @@ impl ShareWait {
         epoch: i32,
         update: Option<SessionUpdate>,
     ) -> Outcome {
+        let requester = Requester::row_of(cx.node.core, cx.request, 0);
+        if let Some(session) = std::mem::take(&mut cx.client.share_session).0.upgrade()
+            && (&session.group, &session.member) == (&self.group, &self.member)
+            && update.as_ref().is_none_or(|update| update.keeps(&session.partitions))
+            && session.advance(epoch)
+        {
+            let message = ShareMessage::Continue { requester, session, is_fetch: update.is_some() };
+            send(cx.node, requester.core, message);
+            return cx.wait(Wait::Share(self));
+        }
         let connection = *cx.client.share_tag.get_or_insert_with(|| ConnectionTag(cx.node.rng.next_u64()));
         let (group, member) = (Arc::clone(&self.group), Arc::clone(&self.member));
-        let requester = Requester::row_of(cx.node.core, cx.request, 0);
         let request = SessionRequest { group, member, epoch, connection, update };
         send(cx.node, SESSIONS_SHARD, ShareMessage::Session(requester, request));
         cx.wait(Wait::Share(self))
     }
 
-    fn on_session(&mut self, cx: &mut Cx<'_>, session: SessionState) {
-        self.lock_duration_ms = session.lock_duration_ms;
+    fn on_session(&mut self, cx: &mut Cx<'_>, state: SessionState) {
+        let SessionState { shared: session, added, fetch_count, lock_duration_ms } = state;
+        self.lock_duration_ms = lock_duration_ms;
+        // After the final request, the next one has to follow `CloseSession` to the sessions' shard.
+        if !self.is_final {
+            cx.client.share_session = LastSession(Arc::downgrade(&session));
+        }
         let mut topics = TopicCheck::default();
         for (index, acknowledgements) in std::mem::take(&mut self.unsent).into_iter().enumerate() {
             let row = &mut self.rows[index];
@@ -249,10 +264,9 @@ impl ShareWait {
                 result => row.acknowledged = Some(result.map(|_| ()).map_err(|error| (error, None))),
             }
         }
-        self.rows.extend(session.added.iter().copied().map(Row::new));
+        self.rows.extend(added.into_iter().map(Row::new));
         let Some(acquisition) = &mut self.acquisition else { return };
-        let (last, first) =
-            session.partitions.split_at(session.fetch_count % session.partitions.len().max(1));
+        let (last, first) = session.partitions.split_at(fetch_count % session.partitions.len().max(1));
         let mut readable = Vec::with_capacity(session.partitions.len());
         for &key in first.iter().chain(last) {
             match topics.check(cx, key) {
@@ -263,7 +277,7 @@ impl ShareWait {
         if self.rows.len() > WAITING_ROWS_COUNT_MAX {
             acquisition.expedite(cx.node, cx.request);
         }
-        if !acquisition.start(cx, &self.group, &session, readable) {
+        if !acquisition.start(cx, &self.group, session, &readable) {
             self.acquisition = None;
         }
     }

@@ -377,6 +377,8 @@ impl Partitions {
             | Timer::RetryShareState(_)
             | Timer::SharePartition(_)
             | Timer::ShareFetch(_)
+            | Timer::ShareWait(_)
+            | Timer::ShareWatch(_)
             | Timer::Tiered
             | Timer::Listings => {}
         }

@@ -5,6 +5,7 @@
 
 mod dead_letters;
 mod delivery;
+mod idle;
 mod remote;
 mod salvage;
 mod sessions;

@@ -1,7 +1,8 @@
 //! The state machine of a share-partition by itself: scripts, and random histories against a model with one
 //! state per offset.
 
-use broker::messages::share::{AcknowledgeType, Acknowledgement, BatchPosition, Demand, Holder};
+use broker::messages::share::{AcknowledgeType, Acknowledgement, BatchPosition, Demand};
+use broker::messages::share_session::Holder;
 use broker::share::window::{Limits, Window};
 use protocol::{Mono, Offset, Rng};
 
