@@ -222,7 +222,7 @@ impl Shard {
                 self.partitions.on_probed(now, &mut self.node, dir, result, effects)
             }
             JobResult::CheckpointsWritten(dir, result, table) => {
-                self.dirs.on_written(&mut self.node, dir, result, table, effects);
+                self.dirs.on_written(now.mono, &mut self.node, dir, result, table, effects);
             }
             JobResult::CoordinatorLoaded(loaded) => {
                 let (coordinators, mut turn) = self.coordinators(now, effects);
@@ -401,6 +401,7 @@ impl Machine for Shard {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_partition_due(&mut turn, token);
                 }
+                Timer::CheckpointRetry(dir) => self.dirs.retry(&mut self.node, dir, effects),
                 Timer::ShareWait(holder) => {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_wait_due(&mut turn, holder);

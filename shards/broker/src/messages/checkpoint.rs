@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use protocol::{Offset, PartitionIndex};
+use protocol::{Mono, Offset, PartitionIndex};
 
 use super::ids::{CoreId, Requester, Token};
 use super::partition::ShardResponse;
@@ -22,8 +22,8 @@ pub struct CheckpointEntries {
 }
 
 pub(crate) enum CheckpointWaiter {
-    /// A pending request and its response.
-    Requester(Requester, ShardResponse),
+    /// A pending request and its response. After a shortage the write is retried until the deadline.
+    Requester(Requester, ShardResponse, Mono),
     /// A replica that is being removed or moved: its shard, and that shard's token for it.
     Partition(CoreId, Token),
 }

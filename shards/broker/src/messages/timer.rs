@@ -37,6 +37,8 @@ pub enum Timer {
     /// Expires `acks=all` produces that wait for the ISR.
     ProduceTimeout(PartitionKey),
     DeleteRecordsTimeout(PartitionKey),
+    /// Retries the write of a log dir's checkpoints that a DeleteRecords waits for.
+    CheckpointRetry(u16),
     /// Expires produces that wait for a new partition's log to open.
     EarlyProduceTimeout(PartitionKey),
     /// Retries the verifications that a transaction coordinator was too busy for.

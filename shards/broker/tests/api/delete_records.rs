@@ -93,10 +93,24 @@ fn delete_records_responds_once_the_log_start_is_durable() {
     for sent in [sent, again] {
         assert_eq!(rig.answer(sent).map(|answer| shown(&answer)), Some(vec![(0, 0, 7)]));
     }
+}
+
+#[test]
+fn delete_records_waits_for_a_checkpoint_that_cannot_be_written_yet() {
+    let mut rig = ten();
     rig.refuse(Kind::NewFile, "");
-    assert_eq!(shown(&rig.ask(2, &request("t", &[(0, 8)]))), [(0, 56, -1)], "no room");
+    let sent = rig.send(2, &request("t", &[(0, 7)]));
+    rig.pass(1_300);
+    assert_eq!(rig.answer(sent).map(|it| shown(&it)), Some(vec![(0, 7, 7)]), "it times out");
+    assert_eq!(fetched(&mut rig, 7), (0, 7));
+    let sent = rig.send(2, &request("t", &[(0, 8)]));
+    rig.pass(400);
+    assert!(rig.answer(sent).is_none());
     rig.heal();
-    assert_eq!(shown(&rig.ask(2, &request("t", &[(0, 8)]))), [(0, 0, 8)]);
+    rig.pass(300);
+    assert_eq!(rig.answer(sent).map(|it| shown(&it)), Some(vec![(0, 0, 8)]));
+    rig.restart_after(Crash::Process);
+    assert_eq!(fetched(&mut rig, 8), (0, 8));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use protocol::{BrokerEpoch, ErrorCode, Offset, PartitionIndex};
+use protocol::{BrokerEpoch, ErrorCode, Mono, Offset, PartitionIndex};
 use storage::Disk;
 use storage::jobs::dir::{self, Checkpoint};
 use storage::jobs::perform::replace_with_reserve;
@@ -26,11 +26,13 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
+use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::partition::{Partition, delete_records_error};
 
 /// A line of a checkpoint file without its topic.
 const NUMBERS_BYTES_MAX: u64 = 32;
+const RETRY_BACKOFF_MS: i64 = 250;
 
 impl CheckpointEntries {
     #[must_use]
@@ -62,8 +64,8 @@ impl CheckpointEntries {
     }
 
     /// Sends the response once these entries are durable.
-    pub fn respond_when_durable(&mut self, requester: Requester, response: ShardResponse) {
-        self.waiters.push(CheckpointWaiter::Requester(requester, response));
+    pub fn respond_when_durable(&mut self, requester: Requester, response: ShardResponse, deadline: Mono) {
+        self.waiters.push(CheckpointWaiter::Requester(requester, response, deadline));
     }
 
     /// Notifies the partition on `core` once these entries are durable.
@@ -152,9 +154,34 @@ struct Files {
     /// Notified when the next write completes.
     waiters: Vec<CheckpointWaiter>,
     waiters_in_flight: Vec<CheckpointWaiter>,
+    /// Requests that wait for `Timer::CheckpointRetry`.
+    postponed: Vec<CheckpointWaiter>,
 }
 
 impl Files {
+    /// Keeps the DeleteRecords of a write that has failed for a shortage. Their log starts have moved and cannot
+    /// move back, so they succeed or time out, as when a follower is slow.
+    fn postpone_requests(&mut self, now: Mono, node: &mut Node, dir: u16) {
+        for waiter in std::mem::take(&mut self.waiters_in_flight) {
+            match &waiter {
+                CheckpointWaiter::Requester(_, _, deadline) if now < *deadline => {
+                    if self.postponed.is_empty() {
+                        node.timers.insert(now.after_ms(RETRY_BACKOFF_MS), Timer::CheckpointRetry(dir));
+                    }
+                    self.postponed.push(waiter);
+                }
+                CheckpointWaiter::Requester(requester, ShardResponse::DeleteRecords { log_start, .. }, _) => {
+                    let response = ShardResponse::DeleteRecords {
+                        error: ErrorCode::RequestTimedOut,
+                        log_start: *log_start,
+                    };
+                    node.send(requester.core, Mesh::Response { requester: *requester, response });
+                }
+                _ => self.waiters_in_flight.push(waiter),
+            }
+        }
+    }
+
     /// Loads the checkpoint entries of the partitions found in a log dir.
     fn found(identity: &Identity, dir: u16) -> Self {
         let log_dir = &identity.dirs[usize::from(dir)];
@@ -221,6 +248,13 @@ impl Dirs {
         self.write(node, entries.dir, effects);
     }
 
+    /// Writes the files again for the requests that a shortage has postponed.
+    pub fn retry(&mut self, node: &mut Node, dir: u16, effects: &mut Effects) {
+        let Some(files) = self.files.get_mut(&dir) else { return };
+        let waiters = std::mem::take(&mut files.postponed);
+        self.merge(node, CheckpointEntries { waiters, ..CheckpointEntries::of(dir) }, effects);
+    }
+
     fn write(&mut self, node: &mut Node, dir: u16, effects: &mut Effects) {
         let Some(files) = self.files.get_mut(&dir) else { return };
         let marker = self.closing.filter(|_| !files.dirty && !files.writing);
@@ -265,6 +299,7 @@ impl Dirs {
     /// Handles a completed write. `Ok(true)` means that the clean shutdown marker was written.
     pub fn on_written(
         &mut self,
+        now: Mono,
         node: &mut Node,
         dir: u16,
         result: IoResult<bool>,
@@ -273,6 +308,9 @@ impl Dirs {
     ) {
         let Some(files) = self.files.get_mut(&dir) else { return };
         files.writing = false;
+        if matches!(result, Err(IoFailure::Full(_))) && self.closing.is_none() {
+            files.postpone_requests(now, node, dir);
+        }
         notify_waiters(node, std::mem::take(&mut files.waiters_in_flight), result.is_ok());
         files.table = table;
         files.dirty |= files.table.merge(std::mem::take(&mut files.waiting));
@@ -370,7 +408,7 @@ impl Dirs {
 fn notify_waiters(node: &mut Node, waiters: Vec<CheckpointWaiter>, is_durable: bool) {
     for waiters in waiters {
         match waiters {
-            CheckpointWaiter::Requester(requester, response) => {
+            CheckpointWaiter::Requester(requester, response, _) => {
                 let response =
                     if is_durable { response } else { delete_records_error(ErrorCode::KafkaStorageError) };
                 node.send(requester.core, Mesh::Response { requester, response });

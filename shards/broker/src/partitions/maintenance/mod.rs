@@ -380,6 +380,7 @@ impl Partitions {
             | Timer::ShareWait(_)
             | Timer::ShareWatch(_)
             | Timer::Tiered
+            | Timer::CheckpointRetry(_)
             | Timer::Listings => {}
         }
     }

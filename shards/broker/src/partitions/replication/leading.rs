@@ -25,6 +25,9 @@ use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role, delete_records_error};
 
+/// How long DeleteRecords waits for a checkpoint that cannot be written, whatever its timeout.
+const CHECKPOINT_WAIT_MS_MAX: i64 = 30_000;
+
 /// A DeleteRecords that waits until the logs of all live replicas begin at `before`.
 pub(in crate::partitions) struct Deletion {
     pub requester: Requester,
@@ -245,6 +248,7 @@ impl Partitions {
                 entries.respond_when_durable(
                     deletion.requester,
                     ShardResponse::DeleteRecords { error, log_start: low },
+                    deletion.deadline.min(now.mono.after_ms(CHECKPOINT_WAIT_MS_MAX)),
                 );
                 node.send(self.identity.dir_owner(partition.dir), Mesh::CheckpointRequest(Box::new(entries)));
             }
