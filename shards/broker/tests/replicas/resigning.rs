@@ -152,12 +152,14 @@ fn an_unwritable_follower_is_truncated_only_after_its_queued_writes() {
 }
 
 #[test]
-fn a_leader_without_descriptors_resigns_though_its_follower_cannot_fetch() {
+fn a_leader_without_descriptors_resigns_only_to_a_follower_that_has_its_records() {
     let mut rig = leader();
     write(&mut rig, "a");
     rig.refuse(Kind::NewFile, "");
     rig.fail_next(Kind::Write, "t-0", Reason::NoDescriptor);
     assert_eq!(acks_1(&mut rig), STORAGE_ERROR);
+    assert_eq!(reported(&mut rig, 3_000), None);
+    reach(&mut rig, 2, 1);
     assert_eq!(reported(&mut rig, 1_100), Some(directory::LOST));
 }
 

@@ -29,7 +29,7 @@ use storage::names::DirName;
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{CoreId, PartitionKey};
-use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
+use crate::messages::io::{IoFailure, IoResult, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
@@ -77,7 +77,7 @@ struct Replica {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cause {
-    FailedWrite(IoFailure),
+    FailedWrite,
     CorruptSegment,
 }
 
@@ -106,7 +106,7 @@ impl Partitions {
         if matches!(failure, IoFailure::Broken(_)) || image.is_none_or(|image| image.replicas.len() < 2) {
             return;
         }
-        self.set_unwritable(now, node, key, size_bytes, Cause::FailedWrite(failure), effects);
+        self.set_unwritable(now, node, key, size_bytes, Cause::FailedWrite, effects);
     }
 
     /// Moves the leadership of a partition with a corrupt segment to another in-sync replica. Returns false
@@ -293,10 +293,7 @@ impl Partitions {
         if isr.members.iter().any(can_lead) && isr.maybe_shrink_to(end, &context) {
             self.replication.proposed.push(key);
         }
-        // Without descriptors the leader accepts no connection, so followers that have none cannot catch up.
-        let cause = self.replication.unwritable.replicas.get(&key).map(|replica| replica.cause);
-        cause == Some(Cause::FailedWrite(IoFailure::Full(Shortage::Descriptors)))
-            && isr.followers.iter().all(|follower| follower.end == Offset::NONE)
+        false
     }
 
     /// Replaces a resignation that the controller may not have received yet.
