@@ -9,7 +9,7 @@ use client::Error;
 use protocol::client::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
 use protocol::client::end_txn::EndTxnRequest;
 use protocol::client::init_producer_id::InitProducerIdRequest;
-use protocol::{ApiKey, ProducerEpoch, ProducerId};
+use protocol::{ApiKey, ErrorCode, ProducerEpoch, ProducerId};
 use std::collections::BTreeSet;
 use std::time::Instant;
 
@@ -202,10 +202,11 @@ impl<M> Producer<M> {
             let version = connection.version(ApiKey::AddPartitionsToTxn, ADD_PARTITIONS_VERSION_MAX)?;
             let response = connection.call(&request, version)?;
             let topics = response.results_by_topic_v3_and_below.iter();
-            let mut codes =
+            let codes =
                 topics.flat_map(|topic| &topic.results_by_partition).map(|row| row.partition_error_code);
-            // The first partition error fails the request.
-            match codes.find(|&code| code != 0) {
+            // When one partition is rejected, the others get OPERATION_NOT_ATTEMPTED.
+            let errors = codes.filter(|&code| code != 0);
+            match errors.min_by_key(|&code| code == ErrorCode::OperationNotAttempted.code()) {
                 Some(code) => Err(Error::Kafka { code, message: None }),
                 None => Ok(()),
             }

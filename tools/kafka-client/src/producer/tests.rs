@@ -4,6 +4,7 @@ use super::*;
 use crate::stub::{Reply, StubRequest, brokers};
 use protocol::ApiKey;
 use protocol::ErrorCode;
+use protocol::client::add_partitions_to_txn as add;
 use protocol::client::end_txn::EndTxnRequest;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicI32, AtomicUsize};
@@ -181,6 +182,32 @@ fn commit_aborts_the_transaction_after_a_failed_send() {
     producer.send(&record(b"v", None), 1).unwrap();
     assert!(producer.commit().is_err());
     assert_eq!(ended.try_iter().collect::<Vec<_>>(), [false]);
+}
+
+#[test]
+fn a_partition_that_was_not_attempted_does_not_hide_the_error_of_another() {
+    let servers = brokers(1, &[0, 0], |request| {
+        if request.key != ApiKey::AddPartitionsToTxn {
+            return Reply::Default;
+        }
+        let rows = [(0, ErrorCode::OperationNotAttempted), (1, ErrorCode::TopicAuthorizationFailed)];
+        let rows = rows.map(|(partition_index, error)| add::AddPartitionsToTxnPartitionResult {
+            partition_index,
+            partition_error_code: error.code(),
+        });
+        let topic =
+            add::AddPartitionsToTxnTopicResult { name: "t".into(), results_by_partition: rows.into() };
+        request.reply(&add::AddPartitionsToTxnResponse {
+            results_by_topic_v3_and_below: vec![topic],
+            ..Default::default()
+        })
+    });
+    let mut producer = producer(&servers, &[("transactional.id", "x"), ("linger.ms", "60000")]);
+    producer.init_transactions().unwrap();
+    (0..2).for_each(|partition| producer.send(&record(b"v", Some(partition)), 1).unwrap());
+    producer.flush();
+    let failure = producer.delivered().unwrap().failure.unwrap();
+    assert!(failure.is("TopicAuthorization"), "{failure:?}");
 }
 
 #[test]
