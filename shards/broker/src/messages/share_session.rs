@@ -1,7 +1,7 @@
 //! The part of a share session that all shards can read: its epoch, and which shards have nothing for it.
 //!
-//! It replaces two round trips of each request by atomic operations: one to the shard of the sessions, and one
-//! to each shard whose share-partitions are idle.
+//! It replaces two round trips of each request by atomic operations: one to the shard of the sessions, and
+//! one to each shard whose share-partitions are idle.
 //!
 //! Invariants:
 //! - each epoch is taken by one request, on whichever shard;

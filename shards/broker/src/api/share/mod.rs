@@ -1,8 +1,8 @@
 //! ShareFetch and ShareAcknowledge, versions 1 and 2 (KIP-932).
 //!
-//! A request that opens, changes or closes its session first goes to the shard of the share sessions. Then its
-//! acknowledgements go to the owners of their partitions, and a ShareFetch acquires records (`acquire`). The
-//! response waits for both. Records leave by `sendfile`, as for a Fetch.
+//! A request that opens, changes or closes its session first goes to the shard of the share sessions. Then
+//! its acknowledgements go to the owners of their partitions, and a ShareFetch acquires records (`acquire`).
+//! The response waits for both. Records leave by `sendfile`, as for a Fetch.
 //!
 //! Versions: 2 acquire modes (KIP-1206), renewal of locks (KIP-1222).
 

@@ -159,8 +159,8 @@ struct Files {
 }
 
 impl Files {
-    /// Keeps the DeleteRecords of a write that has failed for a shortage. Their log starts have moved and cannot
-    /// move back, so they succeed or time out, as when a follower is slow.
+    /// Keeps the DeleteRecords of a write that has failed for a shortage. Their log starts have moved and
+    /// cannot move back, so they succeed or time out, as when a follower is slow.
     fn postpone_requests(&mut self, now: Mono, node: &mut Node, dir: u16) {
         for waiter in std::mem::take(&mut self.waiters_in_flight) {
             match &waiter {
