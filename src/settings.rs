@@ -55,9 +55,10 @@ const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
 const LAG_SERIES_DEFAULT: usize = 2000;
-/// This key and the next are only validated here.
+/// This key and the next two are only validated here.
 const TELEMETRY: &str = "corelog.client.telemetry";
 const PRODUCERS: &str = "corelog.producers.max";
+const TAIL: &str = "corelog.tail.bytes";
 
 pub struct UnknownKey<'a> {
     /// As written. It may be part of a secret, so only `printable` is shown.
@@ -75,7 +76,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 18] = [
+pub const OWN_KEYS: [OwnKey; 19] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -150,6 +151,13 @@ pub const OWN_KEYS: [OwnKey; 18] = [
         doc: ["`false`", "Whether clients may push their metrics (KIP-714), shown at `/metrics`"],
     },
     OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
+    OwnKey {
+        name: TAIL,
+        doc: [
+            "8 MiB per shard, up to a 64th of the memory",
+            "The node's memory for serving the newest small batches to fetches; `0` turns that off",
+        ],
+    },
     OwnKey {
         name: tls::CRL_LOCATION,
         doc: [
@@ -313,6 +321,7 @@ pub fn from_props(
     let telemetry =
         own(&props, TELEMETRY, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
     props.extend(telemetry.map(|is_on: bool| (TELEMETRY.to_owned(), is_on.to_string())));
+    own(&props, TAIL, "Must be a number of bytes, 0 or more", |text| text.parse::<u64>().ok())?;
     own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
         text.parse::<i32>().ok().filter(|count| *count > 0)
     })?;

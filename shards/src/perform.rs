@@ -58,8 +58,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 let from = from as usize;
                 self.sockets.queue_copy(conn, &self.effects.bytes[from..from + len as usize], now);
             }
-            Effect::SendBytes { conn, bytes } => self.sockets.queue_shared(conn, bytes, now),
-            Effect::SendFile { conn, file, position, len } => {
+            Effect::SendBytes { conn, bytes } | Effect::SendFile { conn, copy: Some(bytes), .. } => {
+                self.sockets.queue_shared(conn, bytes, now);
+            }
+            Effect::SendFile { conn, file, position, len, copy: None } => {
                 self.files.open(&file);
                 self.sockets.queue_file(conn, file, position, len as usize, now);
             }

@@ -94,3 +94,16 @@ fn idle_node_makes_no_system_calls() {
         node.stop();
     }
 }
+
+#[test]
+fn four_hundred_ranges_from_the_tail_cost_one_send() {
+    for runtime in BOTH {
+        let node = start(runtime, 1, |_| {});
+        let (mut client, body) = (node.connect(), Vec::from_iter(0..100));
+        assert_eq!(client.call(b'V', &body), body);
+        let calls = count(&node, &mut client, &frame(b'V', &body));
+        assert_about("send", calls.send, ROUNDS);
+        assert!(calls.sendfile == 0 && calls.other <= 10, "{runtime:?}: {calls:?}");
+        node.stop();
+    }
+}

@@ -223,6 +223,12 @@ pub static TABLE: &[Metric] = table! {
     gauge("kafka.network:type=SocketServer,name=ExpiredConnectionsKilledCount", |v, out| one(out, sum(v, |core| core.loop_.closed_idle)));
     /// Bytes of buffers that hold requests and unsent responses.
     gauge("kafka.network:type=SocketServer,name=MemoryPoolUsed", |v, out| one(out, v.cores[0].loop_.buffer_bytes));
+    /// Bytes of memory for the newest small batches, at most `corelog.tail.bytes`.
+    gauge("corelog.server:type=Tail,name=MemoryUsed", |v, out| one(out, of_shards(v, |s| s.tail.size)));
+    /// Reads of small, recent ranges that were served from that memory.
+    meter("corelog.server:type=Tail,name=HitsPerSec", "reads", |v, out| one(out, of_shards(v, |s| s.tail.hits)));
+    /// Reads of small, recent ranges that fell back to the file.
+    meter("corelog.server:type=Tail,name=MissesPerSec", "reads", |v, out| one(out, of_shards(v, |s| s.tail.misses)));
     /// Mean idle time of the shards since the previous scrape, from 0 to 1.
     gauge("kafka.network:type=SocketServer,name=NetworkProcessorAvgIdlePercent", |v, out| out(&[], idle(v)));
     /// Idle time of each shard since the previous scrape, from 0 to 1.

@@ -57,6 +57,8 @@ pub struct EffectCounts {
     pub buffers: u64,
     /// The file ranges of all responses.
     pub ranges: u64,
+    /// Ranges that were sent from memory instead.
+    pub tail_ranges: u64,
     pub jobs: u64,
     pub turns: u64,
 }
@@ -187,6 +189,7 @@ impl Harness {
     fn perform(&mut self, effect: Effect) {
         match effect {
             Effect::Send { len, .. } => self.counts.sent_bytes += u64::from(len),
+            Effect::SendFile { copy: Some(_), .. } => self.counts.tail_ranges += 1,
             Effect::SendFile { .. } => self.counts.ranges += 1,
             Effect::Append { token, mut buffers, .. } => {
                 self.counts.appends += 1;
@@ -381,6 +384,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         found: FoundPartitions::default(),
         memory_bytes: 8 << 30,
         producers_max: 1 << 20,
+        tail_size_max: 8 << 20,
         takes_telemetry: false,
         incarnation: Uuid([1; 16]),
         controller_incarnation: Uuid([3; 16]),

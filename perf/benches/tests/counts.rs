@@ -112,6 +112,27 @@ fn a_hot_fetch_allocates_nothing_beyond_the_receive_buffer() {
 }
 
 #[test]
+fn a_produce_and_its_fetch_from_the_tail_allocate_nothing() {
+    let mut harness = Harness::new(1, 8);
+    let produce = harness::produce(0, &harness::batch(1, 1024));
+    let mut allocated = 0;
+    for (offset, produce) in harness::receive_buffer(&produce, WARM_COUNT + COUNTED).into_iter().enumerate() {
+        let fetch = harness::fetch(0, offset as i64, 64 * 1024)[..].into();
+        let (before, jobs) = (allocations::totals().0, harness.counts.jobs);
+        for frame in [produce, fetch] {
+            harness.push_frame(0, frame);
+            harness.run();
+        }
+        if offset >= WARM_COUNT && harness.counts.jobs == jobs {
+            allocated += allocations::totals().0 - before;
+        }
+    }
+    // The list of pending index entries grows again after each of their writes.
+    assert!(allocated <= 32, "{allocated} in {COUNTED} rounds");
+    assert_eq!(harness.counts.tail_ranges as usize, WARM_COUNT + COUNTED - 1);
+}
+
+#[test]
 fn a_turn_of_eight_requests_is_one_write() {
     let mut harness = Harness::new(1, 8);
     let frame = harness::produce(0, &harness::batch(1, 100));

@@ -78,6 +78,16 @@ pub struct MoveCounts {
     pub for_load: u64,
 }
 
+/// A shard's copy of its newest small writes.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct TailCounts {
+    /// Bytes, including chunks that only unsent responses hold.
+    pub size: u64,
+    /// Reads of small, recent ranges that it served, and that fell back to the file.
+    pub hits: u64,
+    pub misses: u64,
+}
+
 /// The metrics of share sessions and of the share-partitions that a shard leads.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShareCounts {

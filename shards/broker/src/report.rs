@@ -133,6 +133,7 @@ pub struct CoreReport {
 /// The metrics that only shards have.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShardReport {
+    pub tail: crate::metrics::TailCounts,
     pub moves: crate::metrics::MoveCounts,
     /// Fetch sessions (KIP-227).
     pub fetch_sessions: u64,

@@ -457,7 +457,7 @@ impl Machine for Shard {
         }
         let (replicas, mut turn) = self.replicas(now, effects);
         replicas.finish(&mut turn);
-        self.partitions.finish(&mut self.node, effects);
+        self.partitions.finish(now.mono, &mut self.node, effects);
         self.links.finish(now.mono, &mut self.node, effects);
         if !self.node.pending_moves.is_empty() {
             let (requests, mut turn) = self.requests(now, effects);

@@ -25,8 +25,10 @@ use crate::sys;
 const SENT_SIZE_MAX: usize = 256 << 10;
 /// Bytes per read that replaces a `sendfile`. A stalled client pins this much memory.
 const LOAD_SIZE_MAX: usize = 128 << 10;
-/// Slices per vectored send.
-const SEND_SLICES_MAX: usize = 64;
+/// Slices per vectored send: the kernel's limit. A Fetch response has two for each range from the tail.
+const SEND_SLICES_MAX: usize = 1024;
+/// A queue of at most this many pieces has its slices on the stack.
+const SEND_SLICES_FEW: usize = 64;
 /// Bytes encrypted at once: four TLS records. A stalled client pins this much memory.
 const ENCRYPTED_SIZE_MAX: usize = 64 << 10;
 /// The last chunk may hold one more record, so that a short tail needs no separate read and send.
@@ -317,7 +319,14 @@ impl Output {
         backend: &mut B,
         most: usize,
     ) -> io::Result<(usize, bool)> {
-        let mut slices = [IoSlice::new(&[]); SEND_SLICES_MAX];
+        let (mut few, mut many);
+        let slices: &mut [IoSlice<'_>] = if self.pieces.len() <= SEND_SLICES_FEW {
+            few = [IoSlice::new(&[]); SEND_SLICES_FEW];
+            &mut few
+        } else {
+            many = vec![IoSlice::new(&[]); self.pieces.len().min(SEND_SLICES_MAX)];
+            &mut many
+        };
         let (mut count, mut total, mut at) = (0, 0, self.sent);
         let mut file_follows = false;
         for piece in &self.pieces {

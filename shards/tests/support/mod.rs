@@ -153,7 +153,19 @@ impl TestMachine {
                 let from = effects.bytes.len();
                 effects.bytes.extend_from_slice(&len.to_be_bytes());
                 effects.send_since(conn, from);
-                effects.push(Effect::SendFile { conn, file: self.file.clone(), position, len });
+                effects.push(Effect::SendFile { conn, file: self.file.clone(), position, len, copy: None });
+            }
+            // An echo in which every other byte is a range from the tail.
+            b'V' => {
+                let (rest, mut from) = (rest.freeze(), effects.bytes.len());
+                effects.bytes.extend_from_slice(&(rest.len() as u32).to_be_bytes());
+                for pair in rest.chunks(2) {
+                    effects.bytes.push(pair[0]);
+                    effects.send_since(conn, from);
+                    from = effects.bytes.len();
+                    let (file, copy) = (self.file.clone(), Some(rest.slice_ref(&pair[1..])));
+                    effects.push(Effect::SendFile { conn, file, position: 0, len: 1, copy });
+                }
             }
             b'S' => {
                 let token = self.token(Waiting::Reply(conn));

@@ -385,13 +385,13 @@ impl Connections {
         };
         debug_assert!(connection.started.len() == 1 && connection.first_sequence == request.sequence);
         let mut sent = from;
-        for (at, FileRange { file, position, len }) in pieces.drain(..) {
+        for (at, FileRange { file, position, len, copy }) in pieces.drain(..) {
             if at > sent {
                 connection.unsent += at - sent;
                 effects.push(Effect::Send { conn, from: sent as u32, len: (at - sent) as u32 });
             }
             sent = at;
-            effects.push(Effect::SendFile { conn, file, position, len });
+            effects.push(Effect::SendFile { conn, file, position, len, copy });
         }
         connection.send_since(conn, sent, effects);
         connection.end_first();

@@ -1,5 +1,6 @@
 //! Response framing: the size prefix, the response header, and body ranges that are sent from files.
 
+use bytes::Bytes;
 use protocol::EncodeError;
 use protocol::api;
 use storage::FileRef;
@@ -11,6 +12,8 @@ pub struct FileRange {
     pub file: FileRef,
     pub position: u64,
     pub len: u32,
+    /// The same bytes from the tail.
+    pub copy: Option<Bytes>,
 }
 
 /// Appends a size placeholder and the response header to `out`. Returns the frame's position.

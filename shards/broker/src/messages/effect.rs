@@ -44,6 +44,8 @@ pub enum Effect {
         file: FileRef,
         position: u64,
         len: u32,
+        /// The same bytes from the tail, which are sent instead.
+        copy: Option<Bytes>,
     },
     /// Queues a buffer without copying it.
     SendBytes {
@@ -158,7 +160,7 @@ pub enum Effect {
     Fatal(Box<str>),
 }
 
-const _: () = assert!(size_of::<Effect>() <= 160);
+const _: () = assert!(size_of::<Effect>() <= 168);
 
 /// Connections per second allowed from an IP address; `None` is the default for all other addresses
 /// (KIP-612).

@@ -65,4 +65,4 @@ pub enum Event {
     Stop,
 }
 
-const _: () = assert!(size_of::<Event>() <= 160);
+const _: () = assert!(size_of::<Event>() <= 168);

@@ -129,7 +129,7 @@ pub enum Mesh {
     Cleaner(CleanerPermit),
 }
 
-const _: () = assert!(size_of::<Mesh>() <= 152);
+const _: () = assert!(size_of::<Mesh>() <= 160);
 
 /// Each compaction needs one of `log.cleaner.threads` permits, which shard 0 hands out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -264,6 +264,8 @@ pub struct FetchResult {
     pub log_start: Offset,
     /// `None` when there is nothing to read yet.
     pub plan: Option<ReadRange>,
+    /// Covers the plan, if the owner has it in memory.
+    pub tail: Option<Arc<TailBytes>>,
     pub alternative: Option<Box<Alternative>>,
     pub readiness: Readiness,
     /// Set if a client has reached the end of the partition. It then waits on its own shard.
@@ -288,6 +290,27 @@ pub enum Alternative {
     RemoteRecords(Bytes),
     /// With KAFKA_STORAGE_ERROR: neither the log nor remote storage has intact records below this offset.
     Corrupt(Offset),
+}
+
+/// A copy of a range of a segment file, from its shard's tail.
+#[derive(Default)]
+pub struct TailBytes {
+    pub position: u64,
+    pub bytes: Bytes,
+}
+
+impl TailBytes {
+    #[must_use]
+    pub fn end(&self) -> u64 {
+        self.position + self.bytes.len() as u64
+    }
+
+    /// The bytes of a file range that this copy covers.
+    #[must_use]
+    pub fn slice(&self, position: u64, len: u32) -> Bytes {
+        let from = (position - self.position) as usize;
+        self.bytes.slice(from..from + len as usize)
+    }
 }
 
 impl FetchResult {

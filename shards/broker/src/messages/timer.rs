@@ -32,6 +32,8 @@ pub enum Timer {
     Probe(u16),
     /// Retries file work that failed for lack of a resource.
     RetryFileWork,
+    /// Frees the old chunks of the tail.
+    TailExpiry,
     /// Removes deleted files after their delay.
     Removal,
     /// Expires `acks=all` produces that wait for the ISR.

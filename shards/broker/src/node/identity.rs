@@ -194,6 +194,7 @@ pub fn read(
         shards: origin.shards,
         memory_bytes: origin.memory_bytes,
         producers_max: producers_max(&origin.config),
+        tail_size_max: tail_size_max(&origin.config, origin.memory_bytes, origin.shards),
         found: found_partitions,
         incarnation: Uuid::random(&mut rng),
         controller_incarnation: Uuid::random(&mut rng),
@@ -244,6 +245,12 @@ fn mark_offline<'a>(
 fn producers_max(config: &StaticConfig) -> usize {
     let wanted = config.originals().get("corelog.producers.max").and_then(|text| text.trim().parse().ok());
     wanted.unwrap_or(LogConfig::default().producers_max)
+}
+
+/// By default 8 MiB per shard, up to a 64th of the memory.
+fn tail_size_max(config: &StaticConfig, memory_bytes: u64, shards: u16) -> u64 {
+    let configured = config.originals().get("corelog.tail.bytes").and_then(|text| text.trim().parse().ok());
+    configured.unwrap_or((u64::from(shards) * (8 << 20)).min(memory_bytes / 64))
 }
 
 fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> LogDirError {

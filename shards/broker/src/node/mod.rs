@@ -185,6 +185,8 @@ pub struct Identity {
     pub memory_bytes: u64,
     /// `corelog.producers.max`: how many producers a partition remembers.
     pub producers_max: usize,
+    /// `corelog.tail.bytes`, of which each shard gets an equal share.
+    pub tail_size_max: u64,
     /// `server.properties`
     pub config: StaticConfig,
     /// The partition directories found at startup.

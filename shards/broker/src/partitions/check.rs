@@ -27,6 +27,7 @@ impl Partitions {
         Cleaner::check_cleaning(self);
         self.open().for_each(Partition::check);
         self.verifier.check();
+        self.tail.check();
     }
 
     /// The partitions whose logs are open.

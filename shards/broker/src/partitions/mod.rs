@@ -25,6 +25,7 @@ pub mod search;
 mod serial_jobs;
 mod shard_watches;
 pub mod sizes;
+mod tail;
 pub mod transactions;
 mod verifications;
 mod writes;
@@ -49,7 +50,7 @@ use crate::partitions::remote::RemoteReads;
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, Token};
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 pub use crate::messages::job::OpenedLog;
 use crate::messages::job::{FoundRecord, JobQueue, JobResult};
@@ -98,6 +99,7 @@ pub struct Partitions {
     /// Partitions with something to write at the end of the pass.
     dirty: Vec<PartitionKey>,
     page_cache: PageCache,
+    tail: tail::Tail,
     /// The jobs that search a batch for a record.
     finds: SerialJobs,
     spare: Vec<Vec<Bytes>>,
@@ -176,6 +178,7 @@ impl Partitions {
             subscribers: Map::default(),
             dirty: Vec::new(),
             page_cache: PageCache::new(identity.memory_bytes, identity.shards),
+            tail: tail::Tail::new(identity.tail_size_max / u64::from(identity.shards.max(1))),
             finds: SerialJobs::of(JobQueue::Compute),
             spare: Vec::new(),
             retries: Vec::new(),
@@ -315,6 +318,12 @@ impl Partitions {
                         }
                         let counts = &self.identity.stale_counts;
                         partition.maybe_watch_for_shard(&request, requester, counts, &mut result);
+                        if result.error == ErrorCode::None
+                            && !matches!(requester.kind, RequesterKind::Internal(_))
+                        {
+                            let (log, plan) = (&mut partition.tail, result.plan.as_ref());
+                            result.tail = self.tail.on_fetch(now.mono, log, plan, request.max_bytes);
+                        }
                         partition.maybe_watch(&request, requester, &mut result);
                         Some(ShardResponse::Fetch(result))
                     }
@@ -622,7 +631,7 @@ impl Partitions {
     }
 
     /// Writes the queued batches of every partition at the end of a pass.
-    pub fn finish(&mut self, node: &mut Node, effects: &mut Effects) {
+    pub fn finish(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         for key in self.dirty.drain(..) {
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             let Some(partition) = entry.open() else { continue };
@@ -633,11 +642,14 @@ impl Partitions {
             }
             if partition.may_write() {
                 let token = node.token(Issuer::Partition);
-                partition.write(token, node.dirs.spare_bytes(partition.dir), effects);
+                partition.write(now, token, &mut self.tail, node.dirs.spare_bytes(partition.dir), effects);
                 self.schedule.track_preallocation(partition);
                 entry.in_flight += 1;
                 self.operations.insert(token, (key, Operation::Append));
             }
+        }
+        if let Some(deadline) = self.tail.next_expiry(now) {
+            node.timers.insert(deadline, Timer::TailExpiry);
         }
         if !self.lifecycle.leaving.is_empty() {
             self.rename_leaving(node, effects);

@@ -41,6 +41,7 @@ use super::replication::following::Following;
 use super::replication::isr::Isr;
 use super::replication::leading::Deletion;
 use super::shard_watches::ShardWatch;
+use super::tail::{LogTail, Tail};
 
 /// This broker's role for the partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -126,6 +127,7 @@ pub struct Partition {
     pub dirty: bool,
     pub(super) schedule: ScheduleState,
     pub(super) idle: IdleState,
+    pub(super) tail: LogTail,
     /// When pending Produce requests are next checked for timeouts. `NEVER` if no timer is set.
     expiry_timer_at: Mono,
     /// These requesters receive every [`PartitionChange`].
@@ -176,6 +178,7 @@ impl Partition {
             dirty: false,
             schedule: ScheduleState::default(),
             idle,
+            tail: LogTail::default(),
             expiry_timer_at: Mono::NEVER,
             subscribers: Vec::new(),
             queued: VecDeque::new(),
@@ -483,7 +486,14 @@ impl Partition {
     }
 
     /// Starts the next queued write. Preallocated space is deducted from the log dir's `spare_bytes`.
-    pub fn write(&mut self, token: Token, spare_bytes: &mut u64, effects: &mut Effects) {
+    pub(super) fn write(
+        &mut self,
+        now: Mono,
+        token: Token,
+        tail: &mut Tail,
+        spare_bytes: &mut u64,
+        effects: &mut Effects,
+    ) {
         let Some(queued) = self.queued.pop_front() else { return };
         assert!(self.write_in_flight.is_none(), "one write is in flight at a time");
         if let Some(ahead) = self.log.preallocation(*spare_bytes) {
@@ -492,6 +502,7 @@ impl Partition {
         }
         self.write_in_flight =
             Some(WriteInFlight { token, end: queued.end, size: queued.next - queued.position });
+        tail.on_write(now, &mut self.tail, &queued.file, queued.position, &queued.buffers);
         effects.push(Effect::Append {
             token,
             file: queued.file,

@@ -6,6 +6,7 @@ use super::Partitions;
 use super::lifecycle::{Entry, ReplicaState};
 use super::partition::{Partition, Role};
 use crate::messages::ids::PartitionKey;
+use crate::metrics::TailCounts;
 use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};
 
 impl Partitions {
@@ -29,6 +30,11 @@ impl Partitions {
     #[must_use]
     pub fn cleaner(&self) -> CleanerReport {
         self.cleaner.report
+    }
+
+    #[must_use]
+    pub fn tail_counts(&self) -> TailCounts {
+        self.tail.counts()
     }
 }
 

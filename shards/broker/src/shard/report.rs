@@ -23,6 +23,7 @@ impl Report {
             ReportRequest::Core => {
                 let (mut report, rebalances) = (CoreReport::of(node), node.metrics.rebalances);
                 report.shard = Some(ShardReport {
+                    tail: partitions.tail_counts(),
                     cleaner: partitions.cleaner(),
                     remote_reads: partitions.report_remote_reads(),
                     quotas_uncounted: node.quotas.uncounted,

@@ -52,7 +52,7 @@ fn produce_to(rig: &mut Rig, conn: ConnRef, partitions: impl IntoIterator<Item =
     }
 }
 
-fn report(rig: &Rig, core: u16) -> ShardReport {
+pub fn report(rig: &Rig, core: u16) -> ShardReport {
     let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else {
         panic!("it is a core")
     };

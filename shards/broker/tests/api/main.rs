@@ -36,6 +36,7 @@ mod share_state;
 mod shortages;
 mod shutdown;
 mod startup;
+mod tail;
 mod telemetry;
 mod tiering;
 mod topic_configs;

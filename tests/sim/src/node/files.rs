@@ -86,6 +86,14 @@ impl Files {
 }
 
 impl RunningNode {
+    /// Panics unless bytes from the tail equal the file's. A truncation after the read was planned may have
+    /// shortened the file.
+    pub(super) fn check_tail(&self, file: &FileRef, position: u64, copy: &[u8]) {
+        let mut stored = vec![0; copy.len()];
+        let size = file.get(&self.disk).and_then(|file| read_full(file, &mut stored, position)).unwrap_or(0);
+        assert!(stored[..size] == copy[..size], "the tail differs from {file:?} at {position}");
+    }
+
     fn file_delay(&mut self) -> u64 {
         let most = if self.dice.one_in(20) { 40 * MS } else { MS };
         self.dice.below(most)

@@ -136,6 +136,8 @@ pub struct Seen {
     pub active_cores: std::collections::BTreeSet<u16>,
     /// The number of connection moves between shards.
     pub moves_count: u64,
+    /// How many ranges were sent from the tail.
+    pub tail_ranges_count: u64,
 }
 
 impl Core {
@@ -482,7 +484,13 @@ impl RunningNode {
                 net.queue(queue, conn_of(net, conn), Piece::Memory(sent));
             }
             Effect::SendBytes { conn, bytes } => net.queue(queue, conn_of(net, conn), Piece::Shared(bytes)),
-            Effect::SendFile { conn, file, position, len } => {
+            Effect::SendFile { conn, file, position, len, copy: Some(copy) } => {
+                assert_eq!(copy.len(), len as usize);
+                self.check_tail(&file, position, &copy);
+                self.seen.tail_ranges_count += 1;
+                net.queue(queue, conn_of(net, conn), Piece::Shared(copy));
+            }
+            Effect::SendFile { conn, file, position, len, copy: None } => {
                 let number = conn_of(net, conn);
                 match file.get(&self.disk).is_ok() {
                     true => net.queue(queue, number, Piece::File(file, position, len)),

@@ -182,7 +182,7 @@ impl Cluster {
         let host = &mut self.hosts[number];
         let Some(node) = host.node.as_mut().filter(|node| node.run == run) else { return };
         let (core, turns) = (if let Thing::Turn(core) = thing { core } else { 0 }, node.turns);
-        let moves_count = node.seen.moves_count;
+        let (moves_count, tail_ranges_count) = (node.seen.moves_count, node.seen.tail_ranges_count);
         let files = Files { disk: &host.disk, shape: &host.shape };
         match thing {
             Thing::Turn(core) => node.turn(&mut self.queue, &mut self.net, core, &mut |shard, image| {
@@ -210,6 +210,9 @@ impl Cluster {
             let has_reason = host.disk.is_stopped() || host.disk.faults_met() > 0;
             assert!(has_reason, "a node gives up though its disk is whole: {number}, {why}");
             self.audit.say(format_args!("node {number} gives up: {why}"));
+        }
+        if node.seen.tail_ranges_count > tail_ranges_count {
+            self.audit.mark("a fetch is served from the tail");
         }
         if node.seen.moves_count > moves_count {
             self.audit.mark("a connection moves");

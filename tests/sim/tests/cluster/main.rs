@@ -32,8 +32,9 @@ use plan::{Plan, Weather};
 const COUNT: usize = 6;
 
 /// Coverage events, each with the number of seeds within which it must occur.
-const MARKS: [(usize, &str); 21] = [
+const MARKS: [(usize, &str); 22] = [
     (COUNT, "a connection moves"),
+    (COUNT, "a fetch is served from the tail"),
     (COUNT, "a batch is acknowledged"),
     (COUNT, "an election from the ISR"),
     (100, "an election from the ELR"),

@@ -1,12 +1,14 @@
 //! Fetch, versions 4 to 18.
 //!
-//! A fetch waits on its connection's shard. The owning shards return read plans, never bytes. Header fields
-//! and file ranges are sent in order, recent ranges straight from the page cache. So is an older range whose
-//! CRCs were checked in this run, if the kernel confirms that it is cached. For a cold range, the first piece
-//! is read and its CRCs are checked before the response is encoded, and the partition's records end before a
-//! corrupt batch. If the first batch is corrupt, the owning shard measures the hole and plans again; an
-//! offset inside the hole gets KAFKA_STORAGE_ERROR. The rest is read while the response is sent (`stream`).
-//! Records from remote storage arrive as bytes (`remote`).
+//! A fetch waits on its connection's shard. The owning shards return read plans, with the bytes of small
+//! ranges at the tail of a log.
+//!
+//! Header fields and file ranges are sent in order, recent ranges straight from the page cache. So is an
+//! older range whose CRCs were checked in this run, if the kernel confirms that it is cached. For a cold
+//! range, the first piece is read and its CRCs are checked before the response is encoded, and the
+//! partition's records end before a corrupt batch. If the first batch is corrupt, the owning shard measures
+//! the hole and plans again; an offset inside the hole gets KAFKA_STORAGE_ERROR. The rest is read while the
+//! response is sent (`stream`). Records from remote storage arrive as bytes (`remote`).
 //!
 //! Versions: 5 log start offset; 7 sessions (KIP-227); 9 leader epoch; 11 rack; 12 flexible, divergence; 13
 //! topic ids; 15 replica state; 16 node endpoints; 17 directory ids; 18 high watermark. A follower's fetch

@@ -189,7 +189,12 @@ fn put_row(
     current_leader: LeaderIdAndEpoch,
 ) -> Result<(), EncodeError> {
     let hot = result.plan.take_if(|plan| row.granted > 0 && plan.resident);
-    let hot = hot.map(|plan| FileRange { file: plan.file, position: plan.position, len: row.granted });
+    let hot = hot.map(|plan| FileRange {
+        file: plan.file,
+        position: plan.position,
+        len: row.granted,
+        copy: result.tail.take().map(|tail| tail.slice(plan.position, row.granted)),
+    });
     let cold = match hot {
         Some(_) => None,
         None => row.cold.take().or_else(|| row.cold_range(&result)).filter(|range| !range.is_empty()),

@@ -198,9 +198,9 @@ fn send_ready(cx: &mut Cx<'_>, stream: &mut Stream) -> Result<(), (Box<ColdRange
         stream.text_sent = upto;
         match stream.parts.front_mut() {
             None => break,
-            Some((_, Source::File(FileRange { file, position, len }))) => {
+            Some((_, Source::File(FileRange { file, position, len, copy }))) => {
                 let (file, position, len) = (file.clone(), *position, *len);
-                cx.effects.push(Effect::SendFile { conn, file, position, len });
+                cx.effects.push(Effect::SendFile { conn, file, position, len, copy: copy.take() });
             }
             Some((_, Source::Cold(range))) => match range.take() {
                 None => break,

@@ -156,7 +156,12 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
             put_length(out, row.records().map_or(0, |records| records.len as usize), true)?;
             match row.records() {
                 Some(Records { source: BatchSource::File(file), position, len, .. }) => {
-                    let range = FileRange { file: file.clone(), position: u64::from(*position), len: *len };
+                    let range = FileRange {
+                        file: file.clone(),
+                        position: u64::from(*position),
+                        len: *len,
+                        copy: None,
+                    };
                     cx.scratch.pieces.push((out.len(), range));
                 }
                 Some(Records { source: BatchSource::Memory(bytes), position, len, .. }) => {

@@ -359,6 +359,7 @@ impl Partitions {
             Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
             Timer::Probe(dir) => self.probe(node, dir, effects),
             Timer::RetryFileWork => self.retry_all(node, effects),
+            Timer::TailExpiry => self.tail.expire(now.mono),
             Timer::Removal => Retention::remove_due(self, now, node, effects),
             Timer::ProduceTimeout(key) => self.expire_produces(now, node, key),
             Timer::DeleteRecordsTimeout(key) => self.settle_leader(now, node, key),

@@ -52,7 +52,7 @@ fn produce_with_acks_1_does_not_wait_for_an_earlier_acks_all() {
     produce(&mut partition, 0, Acks::All { timeout_ms: 10 });
     produce(&mut partition, 1, Acks::Leader);
     let token = Token::new(Issuer::Partition, 1);
-    partition.write(token, &mut 0, &mut Effects::default());
+    partition.write(Mono(0), token, &mut Tail::default(), &mut 0, &mut Effects::default());
     assert!(partition.on_appended(token, Ok(()), &mut responses).is_none());
     let rows: Vec<u32> = responses.iter().map(|(requester, _)| requester.row).collect();
     assert_eq!(rows, [1], "acks=all waits for the follower");
@@ -73,7 +73,7 @@ fn produce_with_acks_all_expires_at_its_own_timeout() {
     let mut write = |partition: &mut Partition, row, timeout_ms| {
         produce(partition, row, Acks::All { timeout_ms });
         let token = Token::new(Issuer::Partition, u64::from(row) + 1);
-        partition.write(token, &mut 0, &mut Effects::default());
+        partition.write(Mono(0), token, &mut Tail::default(), &mut 0, &mut Effects::default());
         assert!(partition.on_appended(token, Ok(()), &mut responses).is_none());
         partition.next_expiry()
     };

@@ -1,0 +1,66 @@
+//! Fetch responses from the tail. The simulator compares each of their ranges with the file.
+
+use sim::assemble::Shape;
+use sim::faults::{Kind, Reason};
+use sim::rig::Rig;
+use sim::rig::clients::PLAIN;
+
+use crate::connection_moves::report;
+use crate::disk_faults::{LOG, fetch, fetch_from, with_topic};
+use crate::quotas::record;
+
+const ALL: i32 = 1 << 20;
+
+fn tail_size(rig: &Rig) -> u64 {
+    (0..Shape::default().shards).map(|shard| report(rig, shard).tail.size).sum()
+}
+
+#[test]
+fn small_ranges_come_from_the_tail_on_every_shard_and_large_ones_from_the_file() {
+    let mut rig = Rig::shards_of(Shape { shards: 3, ..Shape::default() });
+    rig.topic("t", 1, 1);
+    assert_eq!(fetch(&mut rig, 0, ALL), "0:");
+    (1..=3).for_each(|number| rig.produce_sized("t", 0, 100 * number));
+    for shard in 0..3 {
+        let conn = rig.connect(shard, PLAIN);
+        let sent = rig.send_over(conn, 11, &fetch_from(0, ALL));
+        let response = rig.answer(sent).expect("there are records");
+        assert_eq!(response.responses[0].partitions[0].records.as_deref(), rig.read(LOG).as_deref());
+    }
+    assert_eq!(fetch(&mut rig, 1, 400), "0: 1");
+    assert_eq!(rig.seen().tail_ranges_count, 4);
+    rig.produce_sized("t", 0, 50_000);
+    assert_eq!(fetch(&mut rig, 3, ALL), "0: 3");
+    assert_eq!(rig.seen().tail_ranges_count, 4);
+}
+
+#[test]
+fn tail_takes_memory_only_while_a_log_is_written_and_read() {
+    for (bound, is_on) in [("1000000", true), ("0", false)] {
+        let mut rig = with_topic(&[("corelog.tail.bytes", bound)]);
+        rig.produce_sized("t", 0, 100);
+        assert_eq!(tail_size(&rig), 0);
+        for offset in 0..100 {
+            assert_eq!(fetch(&mut rig, offset, ALL), format!("0: {offset}"));
+            rig.produce_sized("t", 0, 20_000);
+            assert!(tail_size(&rig) <= 1_000_000);
+        }
+        assert_eq!((tail_size(&rig) > 0, rig.seen().tail_ranges_count), (is_on, 99 * u64::from(is_on)));
+        rig.pass(10_100);
+        assert_eq!(tail_size(&rig), 0);
+        assert_eq!(fetch(&mut rig, 100, ALL), "0: 100");
+    }
+}
+
+#[test]
+fn tail_never_serves_a_write_that_was_rolled_back() {
+    let mut rig = with_topic(&[]);
+    rig.produce_sized("t", 0, 100);
+    assert_eq!(fetch(&mut rig, 1, ALL), "0:");
+    rig.fail_next(Kind::Write, LOG, Reason::NoRoom);
+    assert_eq!(rig.ask(9, &record(500)).responses[0].partition_responses[0].error_code, 56);
+    assert_eq!(fetch(&mut rig, 1, ALL), "0:");
+    rig.produce_sized("t", 0, 200);
+    assert_eq!(fetch(&mut rig, 1, ALL), "0: 1");
+    assert_eq!(rig.seen().tail_ranges_count, 1);
+}
