@@ -55,7 +55,8 @@ impl Bell {
         wait::raise(self.event.as_fd());
     }
 
-    /// The eventfd that the core polls.
+    /// The eventfd that the core polls. A loop polls it edge-triggered and never reads it: each write is an
+    /// edge, and the counter has 64 bits.
     pub fn event(&self) -> BorrowedFd<'_> {
         self.event.as_fd()
     }

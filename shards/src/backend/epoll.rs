@@ -34,7 +34,7 @@ impl Epoll {
     /// Creates an epoll set that watches only the core's bell.
     pub fn new(bell: Arc<Bell>, pool: Arc<FilePools>) -> io::Result<Self> {
         let set = wait::epoll()?;
-        wait::epoll_add(set.as_fd(), bell.event(), wait::IN, BELL)?;
+        wait::epoll_add(set.as_fd(), bell.event(), wait::IN | wait::EDGE, BELL)?;
         Ok(Self {
             set,
             events: EpollEvents::new(EVENTS_MAX),
@@ -115,17 +115,11 @@ impl Backend for Epoll {
             }
         };
         self.calls.enter += 1;
-        let mut rung = false;
         for (key, events) in self.events.wait(self.set.as_fd(), timeout_ms)? {
             if key == BELL {
-                rung = true;
                 continue;
             }
             ready.push(Ready::Socket(WatchKey(key), readiness(events)));
-        }
-        if rung {
-            wait::lower(self.bell.event());
-            self.calls.other += 1;
         }
         self.finished.take(&mut self.completed);
         self.in_flight -= self.completed.len();

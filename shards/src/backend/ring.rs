@@ -219,13 +219,8 @@ impl Ring {
             let is_armed = cqueue::more(entry.flags());
             match data {
                 IGNORED => {}
-                BELL => {
-                    self.calls.other += 1;
-                    wait::lower(self.bell.event());
-                    if !is_armed {
-                        self.watch_bell();
-                    }
-                }
+                BELL if is_armed => {}
+                BELL => self.watch_bell(),
                 _ if data >> KIND_SHIFT == KIND_POLL >> KIND_SHIFT => {
                     let mut changed = if result < 0 {
                         Readiness { readable: true, writable: true, hung_up: true, ended: false }
@@ -242,7 +237,7 @@ impl Ring {
 
     fn watch_bell(&mut self) {
         let event = types::Fd(self.bell.event().as_raw_fd());
-        self.push(opcode::PollAdd::new(event, wait::IN).multi(true).build().user_data(BELL));
+        self.push(opcode::PollAdd::new(event, wait::IN | wait::EDGE).multi(true).build().user_data(BELL));
     }
 
     fn slot(&mut self) -> u32 {
