@@ -254,7 +254,7 @@ mod tests {
 a.gauge Gauge 3 [] [("group_id", "g")]
 a.sum Sum { is_delta: true, is_monotonic: true } 1 [("node_id", "1")] [("group_id", "g")]
 a.odd Sum { is_delta: false, is_monotonic: false } -3 [("n", "7")] [("group_id", "g")]
-a.spread Spread 0 [] [("group_id", "g")]
+a.spread Distribution 0 [] [("group_id", "g")]
 "#;
         assert_eq!(decode(&metrics_data(&[("group_id", "g")], &metrics)), (expected.to_owned(), Ok(())));
     }

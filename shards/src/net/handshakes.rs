@@ -244,7 +244,7 @@ mod tests {
         fn new(slots_count: usize) -> Self {
             let store =
                 concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/security/tls/tests/data/server.pem");
-            let settings = tls::Settings::of_client(&|key| key.ends_with(".location").then_some(store));
+            let settings = tls::Settings::of_client(&|key| key.ends_with("store.location").then_some(store));
             let context = Context::load(&settings.unwrap()).unwrap();
             let tls = Arc::new(ListenerTls::new("A", context, false, Arc::new(|_, _| {})));
             let bell = Arc::new(Bell::new().unwrap());

@@ -19,10 +19,8 @@ enum Shown {
     By(fn(&mut Rig)),
     /// By the test with this name in this source file.
     In(&'static str, &'static str),
-    /// Not tested: the named feature is not implemented.
-    Waits(&'static str),
 }
-use Shown::{By, In, Waits};
+use Shown::{By, In};
 
 const CLEANING: &str = include_str!("compaction.rs");
 const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
@@ -37,7 +35,10 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("compression.type", By(batches_are_recompressed)),
     ("compression.zstd.level", By(|rig| levels(rig, "zstd", "-50", "19"))),
     ("delete.retention.ms", By(tombstones_go)),
-    ("errors.deadletterqueue.group.enable", Waits("share groups")),
+    (
+        "errors.deadletterqueue.group.enable",
+        In(include_str!("share/dead_letters.rs"), "an_unusable_dead_letter_topic_does_not_block_the_group"),
+    ),
     ("file.delete.delay.ms", By(given_up_files_stay_for_a_while)),
     ("flush.messages", By(a_write_is_answered_when_it_is_durable)),
     ("flush.ms", By(what_was_written_is_durable_after_a_while)),
@@ -113,7 +114,6 @@ fn every_topic_config_has_kafkas_effect_or_is_listed_as_not_implemented() {
                 failed.extend(shown.err().map(|_| *key));
             }
             In(file, test) => assert!(file.contains(&format!("fn {test}()")), "{key}: {test}"),
-            Waits(what) => assert!(*what == "share groups"),
         }
     }
     assert!(failed.is_empty(), "{failed:?}");
