@@ -23,7 +23,8 @@ const PROVIDERS: [(&str, &str); 3] = [
 /// Serves until the tests end. Returns the port.
 fn mock() -> u16 {
     let store = data("server.pem");
-    let settings = ::tls::Settings::of_client(&|key| key.ends_with(".location").then_some(store.as_str()));
+    let settings =
+        ::tls::Settings::of_client(&|key| key.ends_with("store.location").then_some(store.as_str()));
     let context = ::tls::Context::load(&settings.unwrap()).unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
