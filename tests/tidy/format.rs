@@ -37,7 +37,7 @@ fn every_claim_about_the_disk_names_a_test_that_is_there() {
     let text = std::fs::read_to_string(root().join(PAGE)).expect("the page is there");
     let tests = tests();
     let mut found = Vec::new();
-    // `Shown by` covers what follows up to the next heading.
+    // A `Shown by` line names the tests for all claims up to the next heading.
     let mut is_covered = false;
     for (i, line) in text.lines().enumerate() {
         let at = |what: &str| format!("{PAGE}:{}: {what}", i + 1);

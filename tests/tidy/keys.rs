@@ -7,7 +7,8 @@ use super::{code_lines, files, has_word, is_test_module, report, under};
 use metadata::config::key::{Class, Key};
 use metadata::config::keys;
 
-/// These look keys up under a prefix or through a constant, so a key that is named there is read.
+/// These files look keys up under a prefix or through a constant, so any key that they mention counts as
+/// read.
 const READERS: [&str; 6] = [
     "protocol/security/sasl/src/sasl/classes.rs",
     "protocol/security/sasl/src/sasl/settings.rs",
@@ -20,7 +21,7 @@ const READERS: [&str; 6] = [
 /// This module only validates and describes values, so a use there does not count.
 const REGISTRY: &str = "raft/metadata/src/config";
 
-/// Keys of which several make one value together, and the field that holds it.
+/// Config keys that are combined into one value, each with the field that holds that value.
 const TOGETHER: &[(&str, &str)] = &[
     ("advertised.listeners", "advertised_broker"),
     ("broker.id", "node.id"),

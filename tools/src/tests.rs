@@ -70,7 +70,8 @@ fn a_frozen_bootstrap_server_is_not_waited_for() {
     let servers =
         stub::brokers(2, &[1], |request| if request.node == 0 { Reply::NoResponse } else { Reply::Default });
     let mut cluster = Cluster::new(&servers.join(","), false, Default::default()).unwrap();
-    // Less than request.timeout.ms, so waiting for the first server would use it up.
+    // The call's timeout is below `request.timeout.ms`, so the call would fail if it waited for the first
+    // server.
     cluster.set_timeout(Duration::from_secs(20));
     assert_eq!(cluster.topics(None).unwrap().len(), 1);
 }

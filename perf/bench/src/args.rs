@@ -156,7 +156,7 @@ pub fn parse(args: &[String]) -> Result<Command, String> {
             Ok(Command::Merge { files: files.to_vec(), output: output("merged"), label: run.label })
         }
         Some(("workloads", name @ ([] | [_]))) => Ok(Command::Workloads(name.first().cloned())),
-        // The word is not repeated: it may be the rest of a secret that was not quoted.
+        // The error does not quote the extra argument, which may be the rest of an unquoted secret.
         Some((_, [_, ..])) => Err("more than one WORKLOAD; quote values that contain spaces".into()),
         Some(_) if run.bootstrap_server.is_empty() => Err("--bootstrap-server is missing".into()),
         Some((workload, [])) => Ok(Command::Run(RunArgs { workload: workload.to_owned(), ..run })),
@@ -164,7 +164,7 @@ pub fn parse(args: &[String]) -> Result<Command, String> {
 }
 
 impl RunArgs {
-    /// The error says what the option takes.
+    /// Sets one option. On an invalid value, the error describes the values that the option accepts.
     fn set(&mut self, option: &str, value: &str) -> Result<(), String> {
         let pair = || {
             let (key, value) =

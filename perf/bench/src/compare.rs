@@ -1,4 +1,4 @@
-//! Why the figures of several runs cannot be compared as they are.
+//! Finds the differences between runs that would make a comparison of their results misleading.
 
 use crate::result::Run;
 use std::collections::BTreeSet;
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// These settings identify the cluster, so they are expected to differ in a comparison.
 const IDENTITY: [&str; 2] = ["bootstrap.servers", "cluster id"];
 
-/// One sentence for each reason.
+/// Returns one warning for each reason why the runs are not comparable.
 pub fn warnings(runs: &[Run]) -> Vec<String> {
     let mut reasons = differences(runs);
     reasons.extend(difference(runs, "the number of merged runs", |run| run.ids.len().to_string()));

@@ -45,7 +45,8 @@ pub fn run(shared: &Shared, index: usize, props: Props) -> Result<(), Exception>
         let partition = fetched.partition as usize;
         let unexpected = read_stamps(shared, &mut fetched, now_us, &mut records)?;
         consumer.consumed(&fetched.topic, fetched.partition, fetched.position());
-        // The tally stays locked until the ledger is complete, so a collection after a check misses nothing.
+        // The tally stays locked until the ledger is updated too. So once the main thread has seen records in
+        // the ledger, its next collection of the tallies includes them.
         let mut tally = shared.tally(client);
         tally.unexpected += unexpected;
         // Partitions that were added during the run have no ledger, and no producer of this run.

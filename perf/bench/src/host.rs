@@ -7,7 +7,8 @@ pub struct LoadMeter {
 }
 
 impl LoadMeter {
-    /// Shorter than the second between two collections, so that each has a sample.
+    /// The sampling period. It is shorter than the second between two collections of the tallies, so that
+    /// each collection gets a load sample.
     const PERIOD_US: u64 = 800_000;
 
     pub fn new(now_us: u64) -> Self {

@@ -11,7 +11,7 @@ pub const COUNT_MAX: u64 = 1 << 53;
 pub struct Latency(Histogram<u64>);
 
 impl Default for Latency {
-    /// Three significant digits.
+    /// Creates a histogram with a precision of three significant digits.
     fn default() -> Self {
         Self(Histogram::new(3).expect("up to five digits are supported"))
     }

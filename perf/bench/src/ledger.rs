@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 #[derive(Debug)]
 pub struct Ledger {
-    /// By producer.
+    /// The acknowledged sequence numbers, by producer.
     acknowledged: BTreeMap<u16, Ranges>,
     /// The highest offset that a Produce response has reported, exclusive.
     pub acknowledged_end: i64,
@@ -33,7 +33,8 @@ pub struct Stored {
 #[derive(Clone, Debug, Default)]
 pub struct Subscription {
     consumed: BTreeMap<u16, Ranges>,
-    /// Acknowledged and consumed when the final check began, so below its high watermark.
+    /// The sequence numbers, by producer, that were acknowledged and consumed before the final check began.
+    /// They are below the high watermark up to which that check reads, so it must find them.
     expected: BTreeMap<u16, Ranges>,
     /// The highest offset that a member has reached, exclusive.
     pub position: i64,
@@ -104,8 +105,8 @@ impl Stored {
 
     /// How many records this subscription has consumed that were not read again and have not expired.
     ///
-    /// Missing records count as expired as far as they fit between the preceding record of their producer
-    /// and the log start offset.
+    /// Missing records count as deleted by retention, up to the number of offsets between their producer's
+    /// preceding record and the log start offset.
     pub fn vanished(&self, subscription: &Subscription) -> u64 {
         let (none, mut missing, mut expired) = (Ranges::default(), 0, 0);
         for (&producer, expected) in &subscription.expected {

@@ -103,7 +103,7 @@ fn execute(command: Command) -> Result<u8, String> {
 
 fn benchmark(args: &RunArgs) -> Result<u8, String> {
     let workload = Workload::load(&args.workload, &args.overrides)?;
-    // A folder that cannot be written is found now, not after the run.
+    // Tests the output folder first, so that an unwritable folder is reported before the run.
     let trial = temporary(args.output.as_deref().unwrap_or("bench"));
     std::fs::write(&trial, "").and_then(|()| std::fs::remove_file(&trial)).map_err(|error| {
         format!("cannot write the result {}.json: {error}", args.output.as_deref().unwrap_or("bench-ID"))
@@ -138,7 +138,7 @@ fn create_and_measure(args: &RunArgs, workload: &Workload, target: &mut Target) 
     report(&run, &args.output.clone().unwrap_or_else(|| format!("bench-{}", target.id)))
 }
 
-/// Attempts all three outputs, so that one that fails does not cost the others.
+/// Attempts all three outputs, even if an earlier output fails.
 fn report(run: &Run, output: &str) -> Result<u8, String> {
     let runs = std::slice::from_ref(run);
     let json = write(&format!("{output}.json"), &run.to_json());

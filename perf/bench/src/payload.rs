@@ -3,11 +3,12 @@
 use crate::workload::{Content, Workload};
 use protocol::Rng;
 
-/// Overwrites the start of a value. A shorter value carries it in the header [`STAMP_HEADER`].
+/// The size of the stamp, which overwrites the start of a record's value. If the value is shorter, the stamp
+/// goes into the header [`STAMP_HEADER`].
 pub const STAMP_SIZE: usize = 16;
 pub const STAMP_HEADER: &[u8] = b"b";
 
-/// As many distinct keys as OpenMessaging's distributors have, and as long.
+/// The number of distinct keys and their length match the key distributors of the OpenMessaging Benchmark.
 const KEY_COUNT: usize = 10_000;
 const KEY_SIZE: usize = 10;
 const POOL_BYTES_MAX: usize = 256 << 20;

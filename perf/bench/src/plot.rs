@@ -23,7 +23,7 @@ pub enum Across {
     Seconds {
         warmup_s: f64,
     },
-    /// 1 is p90, 2 is p99, and so on.
+    /// A percentile axis that counts nines: 1 is p90, 2 is p99, and so on.
     Nines,
     Count,
 }
@@ -91,7 +91,7 @@ pub fn svg(title: &str, across: Across, scale: Scale, series: &[Series]) -> Stri
         let (mut path, mut is_drawing) = (String::new(), false);
         for &(x, y) in &one.points {
             if let Some(y) = y {
-                // `h0` makes a dot of a point that stands alone.
+                // The zero-length SVG line `h0` draws an isolated point as a dot.
                 let (command, dot) = if is_drawing { ('L', "") } else { ('M', "h0") };
                 let _ = write!(path, "{command}{:.1} {:.1}{dot}", to_x(x), to_y(project(y)));
             }

@@ -48,7 +48,7 @@ struct Worker<'a> {
     /// Records without a key go to one partition until they fill a batch.
     sticky: usize,
     sticky_size: usize,
-    /// Sent, and neither acknowledged nor failed.
+    /// The number of sent records that are neither acknowledged nor failed.
     pending: usize,
     transaction_us: Option<u64>,
     /// Set while a transaction is open.
@@ -124,7 +124,8 @@ impl Worker<'_> {
     fn run_schedule(&mut self, schedule: Schedule) -> Result<(), Exception> {
         let (shared, workload) = (self.shared, &self.shared.workload);
         let size_max = workload.size_max() + RECORD_OVERHEAD;
-        // Compressed records can be smaller than their marks.
+        // Bounds the memory of the `Mark` kept for each pending record. `buffer.memory` alone does not,
+        // because a compressed record can be smaller than its `Mark`.
         let pending_max = self.producer.config().buffer_size_max / size_of::<Mark>();
         let backlog_max = (BACKLOG_BYTES_MAX / workload.size_mean().max(64)).max(16)
             * workload.subscriptions_per_topic as u64;
@@ -208,7 +209,8 @@ impl Worker<'_> {
         let mut tally = shared.tally(self.client);
         tally.sent += 1;
         tally.send_delay_us_max = tally.send_delay_us_max.max(now_us - intended_us);
-        // A transactional producer also waits for its coordinator, inside `send`.
+        // Transactional producers are excluded from the generator's delay, because `send` also waits for the
+        // transaction coordinator.
         if shared.workload.rate > 0 && intended_us > self.blocked_us && self.transaction_us.is_none() {
             tally.generator_delay.record(now_us - intended_us, 1);
         }
@@ -225,7 +227,8 @@ impl Worker<'_> {
     }
 
     fn sticky_partition(&mut self, size: usize) -> usize {
-        // The producer's own estimates for a record and a batch header, so that each turn fills one batch.
+        // Uses the producer's own estimates of record and batch overhead, so that the sticky partition
+        // changes after one full batch.
         let (size, capacity) = (size + 21, self.producer.config().batch_size.saturating_sub(61));
         if self.sticky_size > 0 && self.sticky_size + size > capacity {
             (self.sticky, self.sticky_size) = ((self.sticky + 1) % self.sequences.len(), 0);
@@ -261,7 +264,8 @@ impl Worker<'_> {
                 Err(error) => self.fail(delivered.marks.len(), error),
             }
         }
-        // A new epoch ends whatever the coordinator still has open, and restarts the sequence numbers.
+        // InitProducerId bumps the epoch, which aborts any open transaction and restarts the sequence
+        // numbers.
         result.or_else(|_| self.producer.init_transactions())
     }
 

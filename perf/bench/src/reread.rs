@@ -19,7 +19,8 @@ use std::time::{Duration, Instant};
 /// After this time without records, the reader checks whether retention has deleted the rest.
 const POLL: Duration = Duration::from_millis(500);
 
-/// `ledgers` counts partitions over all topics. Runs until all are read or the run closes.
+/// `ledgers` is a range of partition indexes, numbered across all topics. Runs until those partitions are
+/// read or the run closes.
 pub fn run(shared: &Shared, ledgers: Range<usize>, props: Props) -> Result<(), Exception> {
     let per_topic = shared.workload.partitions_per_topic;
     let ledger = |index: usize| shared.ledger(index / per_topic, index % per_topic);

@@ -31,7 +31,7 @@ pub struct Run {
     pub publish: Latency,
     pub end_to_end: Latency,
     pub check: Check,
-    /// False without consumers.
+    /// Whether the run checked for lost records, which needs consumers.
     pub is_checked: bool,
     pub is_rate_held: bool,
     pub is_generator_limit: bool,
@@ -42,17 +42,18 @@ pub struct Run {
     pub intervals: Vec<Interval>,
 }
 
-/// Records of the whole run, warm-up included. From `lost` on, each subscription counts.
+/// Record counts of the whole run, including the warm-up. `lost` and the fields after it count a record once
+/// per subscription.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Check {
     pub acknowledged: u64,
     pub failed: u64,
     /// Sent, with no outcome when the run ended.
     pub pending: u64,
-    /// Due, but the producer never got to them.
+    /// Records that were scheduled, but that the producer never sent.
     pub unsent: u64,
     pub lost: u64,
-    /// Acknowledged, in a partition that was not read to its end.
+    /// Acknowledged records that were not consumed, in partitions that the consumers did not read to the end.
     pub unread: u64,
     pub duplicates: u64,
     pub redelivered: u64,

@@ -21,7 +21,8 @@ use std::time::{Duration, Instant};
 
 const SECOND_US: u64 = 1_000_000;
 const POLL: Duration = Duration::from_millis(20);
-/// Producers look for the schedule every 20 ms.
+/// The delay before the first record is due. It exceeds the 20 ms interval at which producers poll for the
+/// schedule.
 const LEAD_US: u64 = 100_000;
 const SETUP_SECONDS_MIN: u64 = 120;
 /// How long clients get to settle after a signal or a fatal error, and to leave their groups.
@@ -241,7 +242,8 @@ impl Clients {
         let timeout = Duration::from_secs(args.timeout_s);
         let are_sent = || self.producers.iter().all(JoinHandle::is_finished);
         let are_consumed = || audit(shared, &[]).unread == 0;
-        // Lost records never arrive, so this is short, and the end offsets decide what to wait for.
+        // Lost records never arrive, so the wait for all acknowledged records to be consumed is short. After
+        // it, consumers only have to reach the end offsets.
         self.wait(timeout + Duration::from_micros(CATCH_UP_US), are_sent);
         self.wait(timeout.min(GRACE), are_consumed);
         if self.is_aborted() || self.consumers.is_empty() {
@@ -256,7 +258,8 @@ impl Clients {
                 })
             })
         });
-        // A high watermark can trail an acknowledgement with `acks=1`, so a loss is judged by a later one.
+        // With `acks=1` the high watermark can lag behind an acknowledged record, so the end offsets are
+        // fetched again before a record counts as lost.
         if are_consumed() || self.is_aborted() {
             ends
         } else {
@@ -330,7 +333,7 @@ fn spawn(
 
 fn next_phase(phase: Phase, workload: &Workload, second: u64, backlog: u64) -> Phase {
     let full = workload.backlog_bytes / workload.size_mean();
-    // The records in flight at this rate are never drained.
+    // Some records are always in flight at this rate, so a backlog of this size counts as drained.
     let floor = (workload.rate * workload.subscriptions_per_topic as u64 / 10).max(1000);
     let drained = ((full as f64 * (1.0 - workload.backlog_drain_ratio)) as u64).max(floor);
     match phase {

@@ -32,8 +32,8 @@ pub struct Shared {
     pub assigned: Vec<AtomicUsize>,
     /// Records that were acknowledged or have failed.
     pub settled: AtomicU64,
-    /// Records that consumers are past, over all subscriptions. Lost ones count, or a backlog would never
-    /// drain.
+    /// Records that consumers have read or skipped, over all subscriptions. Lost records count too, or the
+    /// backlog would never reach zero.
     pub passed: AtomicU64,
     /// Offsets that the final check has read.
     pub reread: AtomicU64,
@@ -65,7 +65,8 @@ pub struct Tally {
     pub consumed_bytes: u64,
     pub publish: Latency,
     pub end_to_end: Latency,
-    /// The delay from the intended time to the send, for records that only this process delayed.
+    /// The delay from the intended time to the send, for records that were delayed by the generator and not
+    /// by the cluster.
     pub generator_delay: Latency,
     /// The largest delay from the intended time to the send, over all records.
     pub send_delay_us_max: u64,

@@ -107,12 +107,12 @@ pub fn text(runs: &[Run]) -> String {
     text
 }
 
-/// With commas between thousands.
+/// Formats a count with commas as thousands separators.
 pub fn count(number: u64) -> String {
     if number < 1000 { number.to_string() } else { format!("{},{:03}", count(number / 1000), number % 1000) }
 }
 
-/// With about three significant digits.
+/// Formats milliseconds with about three significant digits.
 pub fn millis(ms: Option<f64>) -> String {
     match ms {
         None => "-".into(),

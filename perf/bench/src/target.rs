@@ -145,7 +145,7 @@ impl Target {
                 attempts += 1;
                 let partitions = workload.partitions_per_topic as i32;
                 match connection.create_topic(&name, partitions, self.replication_factor, &configs) {
-                    // An earlier attempt has created it.
+                    // On a retry, TOPIC_ALREADY_EXISTS means that an earlier attempt created the topic.
                     Err(error)
                         if attempts > 1 && error.code() == Some(ErrorCode::TopicAlreadyExists.code()) =>
                     {
@@ -200,7 +200,8 @@ impl Target {
                     .delete_topics(topics)
                     .or_else(|error| if error.is("UnknownTopicOrPartition") { Ok(()) } else { Err(error) })?;
             }
-            // A group that is left has no offsets any more, and the coordinator expires it.
+            // A group that cannot be deleted is harmless: it has no offsets left, so the coordinator expires
+            // it.
             let subscriptions = workload.subscriptions_per_topic;
             let _ = (0..self.topics.len() * subscriptions).try_for_each(|index| {
                 cluster.delete_group(&self.group(index / subscriptions, index % subscriptions))

@@ -82,7 +82,8 @@ pub struct Workload {
     pub rate: u64,
     pub backlog_bytes: u64,
     pub backlog_drain_ratio: f64,
-    /// With a backlog, counted from when it is drained. Without one, 0 runs until a signal.
+    /// The duration of the run. With a backlog, it starts once the backlog is drained. Without a backlog, 0
+    /// means until a signal arrives.
     pub duration_s: u64,
     pub warmup_s: u64,
     pub client_config: Props,

@@ -1,6 +1,6 @@
 //! The YAML of a workload file: one mapping whose values are scalars or flat mappings, each with its line.
 //!
-//! It knows no key. Aliases are rejected, so a file never expands beyond its size.
+//! The parser does not interpret keys. YAML aliases are rejected, so a file never expands beyond its size.
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 

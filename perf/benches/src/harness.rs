@@ -57,7 +57,7 @@ pub struct EffectCounts {
     pub buffers: u64,
     /// The file ranges of all responses.
     pub ranges: u64,
-    /// Ranges that were sent from memory instead.
+    /// The ranges of log data that were sent from the in-memory log tail instead of from a file.
     pub tail_ranges: u64,
     pub jobs: u64,
     pub turns: u64,

@@ -76,8 +76,8 @@ impl Socket {
         Ok(Self { stream, tls, ciphertext })
     }
 
-    /// Returns how many bytes were taken. With TLS they leave with the next call or with [`Self::flush`], and
-    /// each buffer starts a new record, as each request of a real client does.
+    /// Returns how many bytes were accepted. With TLS they are sent by the next call or by [`Self::flush`],
+    /// and each buffer starts a new TLS record, as each request of a real client does.
     pub fn write(&mut self, buffers: &[IoSlice<'_>]) -> io::Result<usize> {
         let Some(session) = &mut self.tls else { return self.stream.write_vectored(buffers) };
         session.flush(&mut self.stream)?;

@@ -88,7 +88,7 @@ pub struct Report {
     results: Vec<Measurement>,
 }
 
-/// The cleaner begins at once.
+/// A short backoff, so that the log cleaner starts at once.
 pub(crate) const BACKOFF: (&str, &str) = ("log.cleaner.backoff.ms", "100");
 /// Corelog writes the cleaner checkpoint, which shows the end of a compaction, together with the high
 /// watermark checkpoint.

@@ -42,7 +42,7 @@ pub struct Report {
 struct Round {
     saturated: Outcome,
     cpu: CpuTime,
-    /// At half of the saturated rate.
+    /// The result of a fixed-rate load at half of the maximum throughput.
     paced: Outcome,
 }
 
@@ -51,7 +51,7 @@ type Figure = fn(&Round) -> f64;
 const THROUGHPUT: Figure = |round| round.saturated.per_second(round.saturated.records);
 const SATURATED_P99: Figure = |round| round.saturated.quantile(0.99) as f64;
 const PACED_P99: Figure = |round| round.paced.quantile(0.99) as f64;
-/// For each shard.
+/// The connection count and the partition count are per shard.
 const CONNECTIONS_COUNT: usize = 64;
 const PARTITIONS_COUNT: i32 = 16;
 

@@ -196,7 +196,8 @@ fn wide_transaction(plan: &Plan, size: usize) -> io::Result<(RunningServer, Roun
         let connection = &mut connection;
         producer.produce(connection, &topic, &[b'v'; 10])?;
         producer.end(connection, true)?;
-        // EndTxn does not wait for all markers; the next epoch does.
+        // EndTxn returns before all transaction markers are written. InitProducerId succeeds only after that,
+        // so the round includes their cost.
         producer = Producer::init(connection, 0)?;
         Ok(0)
     };

@@ -38,7 +38,7 @@ pub struct Report {
     samples: Vec<Sample>,
 }
 
-/// One start. Times in seconds.
+/// The timings of one broker startup with log recovery, in seconds.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     server: Server,

@@ -57,7 +57,7 @@ fn meminfo(name: &str) -> u64 {
 pub struct CpuTime {
     /// The process under test, all its threads.
     pub server: f64,
-    /// This process.
+    /// The load generator, which is this process.
     pub generator: f64,
     /// The busy time of all CPUs.
     pub busy: f64,
@@ -124,7 +124,7 @@ impl CpuTime {
 pub fn children() -> Vec<u32> {
     let parent_of = |pid: u32| {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // The name, in parentheses, may hold anything.
+        // The process name, in parentheses, may itself contain spaces and parentheses.
         stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
     };
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();

@@ -22,7 +22,7 @@ struct Client {
     /// The client that consumes this client's records.
     reader: &'static str,
     is_idempotent: bool,
-    /// The client represents its language in the runs of a million records.
+    /// Whether this client is the one of its programming language that does the runs of a million records.
     is_of_language: bool,
 }
 

@@ -39,7 +39,8 @@ pub fn run() -> u32 {
         end(&mut node, is_clean);
         let tail = if is_clean { Tail::Whole } else { Tail::MayBeTorn };
         report.check(&format!("{how}: the dump has no complaint"), || dump(&node, tail));
-        // A corrupt replica leaves such a hole marker.
+        // Creates the marker file that Corelog leaves for a hole, which is a corrupt offset range in a
+        // replica's log.
         let mark = node.data().join("here-none-0/00000000000000000001.hole.deleted");
         std::fs::write(&mark, b"").ok();
         let is_marked = mark.exists();

@@ -36,8 +36,8 @@
 //!   compat mechanisms  the same with OAUTHBEARER and GSSAPI
 //!   compat node     start, stop, kill of one node by its folder, for scripts
 //!
-//! `--full` takes every cell. Needs what `peer/README.md` lists; the binary is `CORELOG_BIN`, or the one
-//! beside this program.
+//! `--full` runs every combination. The prerequisites are in `peer/README.md`. The tested binary is
+//! `CORELOG_BIN`, or else the `corelog` next to this program.
 
 mod answers;
 mod bench;

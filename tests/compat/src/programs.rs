@@ -235,7 +235,8 @@ impl RunningProgram {
         Ok(RunningProgram { child, rest, commits, errors })
     }
 
-    /// Transactions committed so far by a history, or batches acknowledged by the queue.
+    /// The progress so far: committed transactions for a history program, or acknowledged batches for the
+    /// share group program.
     pub fn commits(&self) -> u64 {
         self.commits.load(Ordering::Relaxed)
     }

@@ -1,4 +1,5 @@
-//! Idempotent producers under the errors of a broker that stays alive where Kafka would exit.
+//! Tests idempotent producers against the Produce errors that Corelog returns when it runs out of a resource.
+//! Kafka would exit instead.
 //!
 //! Each shortage comes and goes several times. Every record must be stored once and in order, and the
 //! producer must keep its epoch: with a new one it would resend the unacknowledged records of its other
@@ -86,7 +87,8 @@ impl Scenario {
         let (time, acked) =
             (format!("time={}", now_ms()), format!("acked={}", cluster[1].folder().join("acked").display()));
         let options = [&time, "size=512", "stop=20", &acked];
-        // The first batch is rejected too, except without descriptors: the producer could not connect.
+        // A full disk also rejects the producer's first batch. A shortage of file descriptors starts later,
+        // because the producer could not connect during it.
         let starts_full = matches!(self.shortage, Shortage::Space);
         if starts_full {
             assert_eq!(end(), 0, "the log is open and empty");

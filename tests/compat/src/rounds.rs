@@ -137,7 +137,7 @@ impl Peer for Client {
         put_request_header(&mut frame, Q::KEY, version, 1, Some("rounds")).expect("a small header");
         request.encode(&mut frame, version).expect("it can be encoded");
         self.0.send_frame(&frame).expect("the node listens");
-        // Never freed, which a test can afford.
+        // The response buffer is leaked, which is acceptable in a test.
         let response = self.0.recv_frame().expect("a response").to_vec().leak();
         let mut reader = Reader::new(response);
         read_response_header(&mut reader, Q::KEY, version).expect("a header");
@@ -246,8 +246,8 @@ impl Directory {
         });
         broker.wait_until_loaded();
         if side == Broker::Corelog && self.end == End::Kill && self.rng.one_in(3) {
-            // Kafka has to read a metadata log in which a topic id comes twice. Runs with clean shutdowns
-            // skip this, since undelete triggers recovery.
+            // Deletes and undeletes a topic, so that Kafka has to replay a metadata log that creates the same
+            // topic id twice. Runs with clean shutdowns skip this, since undelete triggers log recovery.
             broker.0.delete_topic("small").expect("it is there");
             broker
                 .0

@@ -23,7 +23,7 @@ pub enum Violation {
     AbortedRead { value: Value, transaction: u32 },
     /// A record was read before the commit of its transaction was requested.
     EarlyRead { value: Value, transaction: u32 },
-    /// A reader went back, or read something twice.
+    /// A consumer's offsets went backwards, or it read a record twice.
     WentBack { reader: u32, partition: u32, offset: i64 },
     /// A consumer skipped a committed record.
     Skipped { reader: u32, partition: u32, value: Value },

@@ -53,7 +53,7 @@ pub enum Event {
     Acknowledged { member: u32, record: Record, at_ms: i64 },
     /// The acknowledgement failed with `INVALID_RECORD_STATE`.
     NotHeld { member: u32, record: Record },
-    /// The dead-letter topic has a letter for the record.
+    /// The record was written to the dead-letter topic.
     DeadLettered { record: Record },
     /// The group's lag in the partition is zero, and no more is written or delivered.
     Drained { partition: u32 },
@@ -62,18 +62,20 @@ pub enum Event {
 /// A broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
-    /// The group has passed a record that was neither accepted, rejected nor delivered as often as the limit
-    /// allows.
+    /// The share group's start offset has moved past a record that was not accepted or rejected, and had not
+    /// reached the delivery count limit.
     Lost { record: Record },
-    /// One leader gave a record to a member while another member's lock and session lasted.
+    /// One leader delivered a record to a member while another member's acquisition lock and share session
+    /// were still valid.
     HeldTwice { record: Record, members: [u32; 2] },
     /// A record was delivered after it had been accepted or rejected with success.
     DeliveredAgain { record: Record, member: u32 },
     /// A delivery count is below 1 or above the limit.
     DeliveryCount { record: Record, delivery_count: i16 },
-    /// A record was delivered with a count that a successful release had already used.
+    /// A record was redelivered after a successful release without an increase of its delivery count.
     DeliveryUncounted { record: Record, delivery_count: i16 },
-    /// A record has a dead letter though it was not rejected and did not reach the limit.
+    /// A record is in the dead-letter topic although it was not rejected and did not reach the delivery count
+    /// limit.
     WronglyDeadLettered { record: Record },
 }
 
@@ -92,7 +94,7 @@ struct Delivery {
     fetch_index: usize,
     index: usize,
     at_ms: i64,
-    /// The lock began after the request was sent, so it lasts at least until then.
+    /// The earliest time at which the acquisition lock can expire, counted from when the ShareFetch was sent.
     locked_until_ms: i64,
     acknowledgement: Option<(usize, Acknowledgement)>,
     outcome: Outcome,
@@ -208,8 +210,8 @@ impl Delivery {
         self.may_have(Acknowledgement::Accept) || self.may_have(Acknowledgement::Reject)
     }
 
-    /// Whether both locks were in force when `later` arrived. A response to its acknowledgement shows that a
-    /// session lasted.
+    /// Whether both deliveries held their acquisition locks when `later` arrived. A delivery's share session
+    /// is known to have been open then if a later acknowledgement in it got a response.
     fn overlaps(&self, later: &Self) -> bool {
         let is_in_force = |delivery: &Self| {
             later.at_ms < delivery.locked_until_ms
@@ -225,8 +227,9 @@ impl Delivery {
     /// Whether this delivery's acknowledgement succeeded before the leader acquired the record for `other`.
     fn ended_before(&self, other: &Self) -> bool {
         let Outcome::Succeeded { index, at_ms } = self.outcome else { return false };
-        // A ShareFetch that was already waiting: under one leader, only the end of this lock can have raised
-        // the count.
+        // The other ShareFetch may have been waiting at the broker already. Within one leader epoch and
+        // before this lock expires, a higher delivery count proves that it acquired the record after the
+        // acknowledgement.
         let is_next = at_ms < self.locked_until_ms
             && self.leader_epoch == other.leader_epoch
             && self.count < other.count

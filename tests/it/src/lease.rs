@@ -5,7 +5,7 @@ use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 
-/// From `fcntl.h`; the crate has no name for it.
+/// From `fcntl.h`. The `libc` crate does not define this constant.
 const F_SETSIG: libc::c_int = 10;
 
 /// Released on drop.

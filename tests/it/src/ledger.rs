@@ -36,7 +36,7 @@ struct SentBatch {
 /// Which in-flight batches a broker can deduplicate after a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProducerState {
-    /// All five.
+    /// The broker deduplicates all five in-flight batches.
     AllInFlight,
     /// Kafka's producer snapshot keeps only the last batch. Retries of earlier batches get
     /// OUT_OF_ORDER_SEQUENCE_NUMBER.

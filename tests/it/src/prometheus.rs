@@ -54,7 +54,7 @@ impl Prometheus {
         let query = format!("sum({name}{{job=\"{job}\"{labels},{OF_CLIENTS}}})");
         let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let (_, body) = call(self.address, "GET", &format!("/api/v1/query?query={encoded}"), "").ok()?;
-        // ..."value":[1797916534.1,"3"]}]}}
+        // The response ends like this: `"value":[1797916534.1,"3"]}]}}`.
         let (_, value) = body.split_once("\"value\":[")?;
         value.split('"').nth(1)?.parse().ok()
     }

@@ -181,7 +181,7 @@ fn consumed_records_are_lost_if_the_log_is_truncated() {
     let result = bench.ends_with(2);
     let unconsumed = count(&result, "acknowledged") - result["end_to_end"]["count"].as_u64().unwrap();
     assert!(count(&result, "lost") > unconsumed, "{}", result["records"]);
-    // One offset holds the producer's probe.
+    // One offset holds the record that the producer sent to set up its connection before the run.
     let stored = it::probe::end_offset_of(node.address(), &topic, 0).unwrap() as u64 - 1;
     assert!(count(&result, "lost") + stored >= count(&result, "acknowledged"), "{}", result["records"]);
 }
@@ -217,7 +217,8 @@ fn a_frozen_broker_shows_in_the_latency_of_records_that_could_not_be_buffered() 
     node.signal("STOP");
     std::thread::sleep(Duration::from_secs(2));
     node.signal("CONT");
-    // 150 records in one of three partitions cover the 400 records that were due during the freeze.
+    // Waits for 150 more records in one of the three partitions. By then the producer has sent the 400
+    // records that were due during the freeze.
     bench
         .wait_for_records(node.address(), it::probe::end_offset_of(node.address(), &topic, 0).unwrap() + 150);
     bench.interrupt();

@@ -309,7 +309,8 @@ fn compaction_needs_space_only_for_the_records_that_it_keeps() {
     let mut connection = connect(&node);
     connection.create_topic("t", 1, 1, &[]).expect("the topic is created");
     wait_for_leader(&mut connection, "t");
-    // Nothing can be removed from the first segment, and no copy of it would fit.
+    // The first segment has only unique keys, so compaction cannot shrink it, and the disk has no space for a
+    // copy of it.
     for number in 0..110 {
         let mut builder = BatchBuilder::new(Offset(0));
         builder.append(Timestamp(1_700_000_000_000), Some(&[number.min(20)]), Some(&vec![0; 100_000]), []);

@@ -170,8 +170,8 @@ fn invalid_and_unsupported_requests_are_handled_as_on_kafka() {
             match (outcome.as_str(), got) {
                 ("closed", Outcome::Closed) => {}
                 ("open", Outcome::Response(body)) => {
-                    // The correlation id, and the error where it comes first; lengths depend on the supported
-                    // APIs.
+                    // Compares only the correlation id, and for ApiVersions the error code. The response
+                    // length depends on the supported APIs.
                     let compared = if key == 18 { 6 } else { 4 };
                     if let Some(hex) =
                         response.get(8..8 + 2 * compared).filter(|_| !response.starts_with("answers"))

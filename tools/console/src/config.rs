@@ -129,7 +129,7 @@ fn mode_of(config: &StaticConfig, endpoint: &Endpoint) -> Mode {
     let get = |key: &str| config.originals().get(key).map(|text| text.trim());
     let prefixed = |key: &str| get(&format!("listener.name.{}.{key}", name.to_lowercase()));
     let setting = |key: &str| prefixed(key).or(get(key));
-    // With SASL only the listener's own key counts (KIP-684).
+    // On a SASL listener, only the listener-prefixed `ssl.client.auth` applies (KIP-684).
     let client_auth =
         if protocol.has_sasl() { prefixed("ssl.client.auth") } else { setting("ssl.client.auth") };
     let client_auth = client_auth.filter(|_| protocol.has_tls()).unwrap_or("none").to_ascii_lowercase();

@@ -66,8 +66,8 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Strimzi's login lets a variable or a system property override the JAAS option. That token would be the
-/// node's.
+/// Whether an environment variable or a system property sets an OAuth token. Strimzi's login handler would
+/// prefer it to the JAAS option, and the user would sign in with the node's token.
 fn has_token_in_environment() -> bool {
     std::env::vars_os().any(|(name, value)| {
         let text = if name == "KAFKA_OPTS" { value } else { name };

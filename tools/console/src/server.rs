@@ -28,7 +28,7 @@ use std::time::Instant;
 const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
-/// For the first segment of a route, the key by which the body of a change names what it changes.
+/// Maps the first segment of a route to the field of the JSON body that names the resource to change.
 const TARGET_KEYS: [(&str, &str); 4] =
     [("topics", "name"), ("records", "topic"), ("groups", "group"), ("brokers", "broker")];
 
@@ -76,7 +76,8 @@ pub struct Job {
 }
 
 impl Job {
-    /// Such a job waits for no broker that is down, so it deserves a queue of its own.
+    /// Whether the job reads this node's own statistics. Such a job never waits for a broker that is down, so
+    /// the caller should queue it separately.
     #[must_use]
     pub fn is_for_node(&self) -> bool {
         self.call.path.first().is_some_and(|first| first == "node")
@@ -137,7 +138,7 @@ impl Console {
     pub fn run(&self, mut job: Job, body: &[u8]) -> Response {
         *lock(&self.last_job_at) = Some(Instant::now());
         if !body.is_empty() {
-            // The parser's message has a position and quotes nothing, so no password.
+            // The JSON parser's error has a position but no input text, so it cannot leak a password.
             match serde_json::from_slice(body) {
                 Ok(value) => job.call.body = value,
                 Err(error) => {
@@ -205,7 +206,8 @@ impl Console {
             (Err(failure), Some(session)) if failure.kind == Kind::Unauthenticated => {
                 lock(&self.sessions).remove(&session.id);
             }
-            // The listener's certificate may have been renewed.
+            // Drops the cached client after a TLS failure, because the listener's certificate may have been
+            // renewed.
             (Err(Failure { kafka: Some(class), .. }), None) if class == "SslAuthenticationException" => {
                 *lock(&self.anonymous) = None;
             }
@@ -321,8 +323,8 @@ impl Console {
         }))
     }
 
-    /// The broker's own log names this host as the client. Of the body only the target is logged: the rest
-    /// may hold a secret.
+    /// Logs a change request, since the broker's own log shows only this host as the client. Only the
+    /// resource name is taken from the body, because other fields may hold a secret.
     fn log_change(&self, job: &Job, failure: Option<&Failure>) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
         let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");

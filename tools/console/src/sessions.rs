@@ -45,7 +45,8 @@ pub struct Attempts(VecDeque<(Instant, Account)>);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Account {
     address: IpAddr,
-    /// The name itself may be long, or a password that was typed into the wrong field.
+    /// A hash of the user name, because the name may be long, or a password that was typed into the wrong
+    /// field.
     name_hash: u64,
 }
 
@@ -104,8 +105,8 @@ impl Sessions {
 }
 
 impl Attempts {
-    /// Counts a sign-in as failed until [`Self::succeed`], so that concurrent guesses count too. False at a
-    /// limit.
+    /// Counts a sign-in as failed until [`Self::succeed`], so that concurrent guesses count too. Returns
+    /// false if a limit on failed attempts is reached.
     pub fn begin(&mut self, now: Instant, account: Account) -> bool {
         self.0.retain(|(at, _)| now - *at < ATTEMPTS_WINDOW);
         let own_count = self.0.iter().filter(|(_, other)| *other == account).count();

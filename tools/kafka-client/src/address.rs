@@ -31,7 +31,8 @@ impl<'a> Address<'a> {
 impl fmt::Display for Address<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, port } = self;
-        // With a zone, only the form without brackets reaches `getaddrinfo` intact.
+        // An IPv6 address with a zone id, such as `%eth0`, reaches `getaddrinfo` intact only without
+        // brackets.
         if host.contains(':') && !host.contains('%') {
             write!(f, "[{host}]:{port}")
         } else {

@@ -124,7 +124,7 @@ pub fn duration(text: &str) -> Result<i64, Exception> {
             }
             _ => return Err(wrong()),
         };
-        // A decimal comma is for seconds alone: `PT1,000M` is not one minute.
+        // A decimal comma is accepted only in the seconds, so that `PT1,000M` is not misread as one minute.
         if std::mem::take(&mut has_comma) && !letter.eq_ignore_ascii_case(&'S') {
             return Err(wrong());
         }

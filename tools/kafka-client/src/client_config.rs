@@ -33,9 +33,9 @@ enum Support {
     UsedBy(&'static [Client]),
     /// Used by every client whose `security.protocol` needs it.
     Security,
-    /// The tools always behave as with this value. Another gets a warning.
+    /// The tools always behave as if the config had this value. Any other value causes a warning.
     Fixed(&'static str),
-    /// A warning with this reason.
+    /// The config has no effect, and causes a warning with this reason.
     Ignored(&'static str),
     /// Ignoring the key would change the produced records, so only the given value is accepted.
     Rejected {

@@ -20,7 +20,8 @@ extern "C" fn on_signal(_: libc::c_int) {
     }
 }
 
-/// Records the first signal, and returns whether this one repeats it on purpose.
+/// Records the time of the first signal. Returns whether this signal came at least `DUPLICATE_MS` after the
+/// first.
 fn is_insistent(first_ms: &AtomicI64, now_ms: i64) -> bool {
     let first = first_ms.compare_exchange(0, now_ms, Ordering::Relaxed, Ordering::Relaxed);
     first.is_err_and(|first_ms| now_ms - first_ms >= DUPLICATE_MS)

@@ -17,7 +17,7 @@ pub fn warn(text: &str) {
     let _ = std::io::stderr().write_all(format!("Warning: {text}\n").as_bytes());
 }
 
-/// A sentence that names the closest of `known`, with a space before it, or nothing.
+/// Returns ` Did you mean NAME?` with the closest name in `known`, or an empty string if none is close.
 pub fn did_you_mean<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     nearest(word, known).map(|name| format!(" Did you mean {name}?")).unwrap_or_default()
 }

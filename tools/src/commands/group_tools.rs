@@ -98,7 +98,7 @@ impl Kind {
         Ok(results)
     }
 
-    /// `end` closes the line about a partial success.
+    /// Prints the results of deleting groups. `end` is appended to the line that reports a partial success.
     pub fn print_deleted(
         &self,
         results: &Deletions,

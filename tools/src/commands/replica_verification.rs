@@ -49,7 +49,7 @@ static OPTIONS: &[Opt] = &[
 
 /// This replica id may fetch from followers, and is not tracked as a replica.
 const DEBUGGING_CONSUMER: i32 = -2;
-/// The last version that names topics.
+/// The last Fetch version that identifies topics by name.
 const FETCH_VERSION_MAX: i16 = 12;
 
 type Key = (String, i32);

@@ -56,8 +56,8 @@ pub struct Measurement {
     pub small: Outcome,
     /// The small produces that overlapped no host pause; all of them if the pause probe could not run.
     pub undisturbed: Outcome,
-    /// The undisturbed produces that were not queued after a disturbed produce. Requests that are due during
-    /// a pause are sent in a burst after it.
+    /// The produces in `undisturbed`, except those queued behind a produce that a host pause delayed.
+    /// Requests that are due during a pause are sent in a burst after it.
     pub unqueued: Outcome,
     /// The delay from a produce's due time until the generator sent it. It is part of the latency.
     pub send_delays: Outcome,

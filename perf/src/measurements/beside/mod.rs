@@ -76,7 +76,7 @@ pub const CASES: [Case; 6] = [
     case("readers, and five who do not take their answers", false, true, false, 5),
 ];
 
-/// One case on one server, once.
+/// The result of one round of one case on one server.
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub round: usize,
@@ -375,7 +375,7 @@ impl Report {
 /// The result of a case over all rounds.
 #[derive(Clone, Copy)]
 struct Medians {
-    /// Microseconds.
+    /// The p99 latency, in microseconds.
     p99: f64,
     read_rate: f64,
     /// The maximum over the rounds, not the median.

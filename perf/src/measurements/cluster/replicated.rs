@@ -82,13 +82,15 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         })?;
         for load in [STEADY, SMALL, LARGE] {
             for _ in 0..run.rounds {
-                // Only for large produces: the host pauses the machine when it reclaims this much memory.
+                // Fills the page cache only before large produces: the host pauses the virtual machine when
+                // it reclaims that much memory.
                 cache.as_mut().filter(|_| load == LARGE).map_or(Ok(()), PageCache::fill)?;
                 let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
                 let (outcome, cpu) = warmed.during(|| load.run(&cluster, seconds))?;
                 println!("{:<8}{}", server.name(), outcome.line());
                 report.samples.push((server, load, outcome, cpu));
-                // The small topics stay, so that no removal falls into the steady load.
+                // Only the large load is followed by topic deletion, so that no files are removed while the
+                // steady load is measured.
                 if load == LARGE {
                     cluster.clear()?;
                 }

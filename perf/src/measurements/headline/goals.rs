@@ -43,7 +43,7 @@ pub(super) struct GoalResult {
     pub rounds: usize,
     /// Kafka's compiler was not idle in these rounds, which favours Corelog.
     pub is_kafka_cold: bool,
-    /// The clients or the machine were the limit on either side.
+    /// Whether the clients or the machine, and not the broker, limited either of the two compared figures.
     pub is_limited: bool,
     pub is_skipped: bool,
 }

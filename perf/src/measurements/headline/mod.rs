@@ -34,7 +34,7 @@ use results::{Recorder, Results};
 pub struct Run {
     pub setup: Setup,
     pub rows: Vec<Row>,
-    /// Whether the other rows of `file` stay.
+    /// Whether the results in `file` for rows that this run does not measure are kept.
     pub merges: bool,
     pub is_quick: bool,
     pub is_tuned: bool,
@@ -242,7 +242,8 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
     Ok(failed)
 }
 
-/// Each kill makes the children of the killed process ours, so this repeats until there is none.
+/// Kills all descendants. This process adopts the children of each killed process, so it repeats until no
+/// child is left.
 fn kill_descendants() {
     loop {
         let children = machine::children();

@@ -1,4 +1,4 @@
-//! The rows with one server on one CPU and the generator on the other.
+//! The headline measurements with the server pinned to one CPU and the generator to another.
 //!
 //! One Kafka serves all of them. It is warmed further on each workload right before its rounds, and its
 //! topics are deleted after each round. Corelog and the bare server restart for each round, so that the disk
@@ -186,7 +186,8 @@ fn warm(
 ) -> io::Result<Warmed> {
     const COLD_MIB: usize = 512;
     let compacted_mib = size.compacted_mib.min(compaction::WARM_MIB);
-    // The compiler works in bursts, and a shorter pass could fall between two.
+    // The JIT compiler works in bursts. A shorter pass could fall between two bursts, and the compiler would
+    // look idle.
     let size = Size { seconds: 3.0 * size.seconds, compacted_mib, ..size };
     let cold = || {
         let pace = Pace { read: Some((COLD_MIB << 20) as f64 / (1.5 * size.seconds)), fill: None };
@@ -274,7 +275,8 @@ fn java(running: &RunningServer, records: u64, on_window: &mut dyn FnMut(bool)) 
     let mut connection = connect(running.at)?;
     let topic = create_topic(&mut connection, "java", 4)?;
     offsets::find_coordinator(&mut connection)?;
-    // The tools take seconds to start, in which Kafka's timers cost more than Corelog's.
+    // Measures the broker's idle CPU usage in order to subtract it. The tools take seconds to start, and an
+    // idle Kafka uses more CPU in that time than an idle Corelog.
     let idle = idle_share(running)?.min(idle_share(running)?);
     let tool = |name: &str, options: &str| {
         let mut command = Command::new(&running.plan().kafka);
@@ -309,7 +311,8 @@ fn idle_share(running: &RunningServer) -> io::Result<f64> {
     Ok((sys::cpu_seconds(running.pid)? - before) / clock::seconds_since(begin))
 }
 
-/// All rounds of one server, on the same topic, which is evicted before each.
+/// Measures all cold-read rounds of one server on the same topic, which is evicted from the page cache before
+/// each round.
 fn cold_rounds(
     row_servers: &RowServers<'_>,
     running: &RunningServer,

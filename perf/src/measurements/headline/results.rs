@@ -95,8 +95,8 @@ impl Results {
         *self.row_mut(row) = json!({ "state": "pending", "began_ms": clock::wall_ms(), "corelog": corelog, "series": {}, "notes": [] });
     }
 
-    /// After the row's stage: if the row is still pending, it has failed for `reason`. A failed retake gives
-    /// way to an `earlier` row that was complete. Returns whether the row succeeded.
+    /// Called when the row's stage has ended. A row that is still pending fails with `reason`. If a repeated
+    /// measurement fails, the complete result in `earlier` is kept. Returns whether the row succeeded.
     pub(super) fn conclude(&mut self, row: Row, reason: &str, earlier: &Self) -> bool {
         if self.row(row)["state"] == "pending" {
             self.row_mut(row)["state"] = json!("failed");
@@ -201,7 +201,7 @@ impl Recorder {
         self.note(row, reason);
     }
 
-    /// Results are committed, so a note keeps no path of this machine.
+    /// Adds a note to a row. Local paths are removed from it, because result files are checked in.
     pub(super) fn note(&mut self, row: Row, text: &str) {
         println!("{}: {text}", row.name());
         let text =

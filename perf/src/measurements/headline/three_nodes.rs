@@ -1,4 +1,5 @@
-//! The rows on three replicas. The three nodes of one kind and the generator share all CPUs.
+//! The headline measurements with replication factor 3. The three Kafka or Corelog nodes and the generator
+//! share all CPUs.
 
 use std::fs::{self, File};
 use std::io;

@@ -71,7 +71,7 @@ struct TestedBroker {
 
 const WORKLOADS: [Workload; 2] = [Workload::Large, Workload::Fetch];
 const PROTOCOL: &str = "TLSv1.3";
-/// The first choice of both brokers.
+/// The cipher suite that both Kafka and Corelog prefer.
 const CIPHER_SUITE: &str = "TLS_AES_256_GCM_SHA384";
 const IDLE_PRODUCE_SIZE: usize = 64 << 10;
 /// This many clients connect and produce before the measurement, and stay connected. They fill the shard's

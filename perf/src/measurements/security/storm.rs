@@ -55,7 +55,7 @@ impl Case {
     }
 }
 
-/// Leaves the whole node on the server's CPU.
+/// Measures the latencies. Afterwards all threads of the node are pinned to the server's CPU.
 pub(super) fn measure(run: &Run, subject: &TestedBroker) -> io::Result<Vec<Sample>> {
     let at = subject.endpoint()?;
     let counted = (run.seconds * SECOND as f64) as u64;

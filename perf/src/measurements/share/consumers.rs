@@ -101,9 +101,9 @@ impl Consumers {
         Ok(Self { epoll, members })
     }
 
-    /// Consumes until `records_count` records have arrived or `nanoseconds` have passed. Returns how many
-    /// have arrived; the group's window ensures that all but the last few thousand are acknowledged and
-    /// stored.
+    /// Consumes until `records_count` records have arrived or `nanoseconds` have passed, and returns how many
+    /// have arrived. The share-partition's limit on in-flight records ensures that all but the last few
+    /// thousand are acknowledged and persisted.
     pub fn drain(mut self, records_count: u64, nanoseconds: u64) -> io::Result<u64> {
         let (mut ready, mut count) = (vec![Ready::NONE; self.members.len()], 0);
         let begin = clock::now();

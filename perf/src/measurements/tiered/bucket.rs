@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::sys;
 
-/// A part's number gives its position.
+/// The part size of a multipart upload. It is fixed, so a part's number gives its position in the object.
 pub const PART_SIZE: u64 = 8 << 20;
 
 pub struct Bucket {

@@ -39,7 +39,7 @@ pub struct Run {
     pub metadata_segments_count: usize,
 }
 
-/// One round on one broker.
+/// The measurements of one round on one broker.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     server: Server,

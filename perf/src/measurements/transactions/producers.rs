@@ -84,7 +84,8 @@ fn run(at: SocketAddr, topic: &str, count: usize, seconds: f64) -> io::Result<(O
         while let Some((_, number)) = retries.pop_front_if(|(due, _)| *due <= now) {
             producers[number].send(&epoll)?;
         }
-        // A short timeout would cost the kernel a timer in every wait.
+        // Uses a short timeout only while a retry is pending, because it makes the kernel set a timer in
+        // every wait.
         let events = match retries.front() {
             Some((due, _)) => epoll.wait_ns(&mut ready, due - now)?,
             None => epoll.wait(&mut ready, 1000)?,

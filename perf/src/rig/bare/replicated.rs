@@ -1,4 +1,5 @@
-//! The bare replicated server: the least that three replicas must do for `acks=all`, with Kafka's pull.
+//! The bare replicated server: the minimum work of three replicas for `acks=all`. Followers fetch from the
+//! leader, as in Kafka.
 //!
 //! Each node checks the CRC and writes. The leader serves only Produce, for one topic. It sends a follower
 //! frames of a partition index and a batch; a follower's fetch is a frame with the count of batches it has.

@@ -50,7 +50,8 @@ pub struct Fixture {
 impl Fixture {
     pub fn up(word: &str, nodes: &[(&'static str, Broker)]) -> Self {
         let roles = Vec::from_iter(nodes.iter().map(|(roles, _)| *roles));
-        // An odd count, or the hash that picks the group coordinator would pick the share coordinator too.
+        // `__share_group_state` gets an odd partition count. Otherwise key hashing would tie the share
+        // coordinator's broker to that of the group coordinator.
         let count = if nodes.len() == 1 { "1" } else { "3" };
         let settings = [&SETTINGS[..], &[("share.coordinator.state.topic.num.partitions", count)]].concat();
         let cluster = Cluster::format(word, &roles, Voters::Static, &settings);

@@ -42,7 +42,8 @@ fn handover() {
     let mut share = ShareGroup::join(&fixture, "queue");
     let mut streams = StreamsGroup::join(&fixture, "application");
     for next in [Corelog, Broker::KAFKA] {
-        // The second broker to load the state finds a pruned log.
+        // Writes share state until `__share_group_state` is pruned, so that the next broker loads a pruned
+        // log.
         for _ in 0..2 {
             fixture.produce();
             share.consume(&fixture);

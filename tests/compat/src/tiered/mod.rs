@@ -94,7 +94,8 @@ fn mixed(tiered: &mut Tiered) {
             let responses = Responses::record(tiered);
             tiered.reassign(TOPIC, &[new, old]);
             responses.compare(tiered);
-            // Kafka 4.4.0 deletes the producer snapshot that it has just fetched from the store.
+            // Deduplication is checked only on Corelog, because Kafka 4.4.0 deletes the producer snapshot
+            // that it has just fetched from remote storage.
             if new == CORELOG {
                 assert_eq!(tiered.produce(&batch, None), offset, "a retried batch is recognised");
             }

@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// One line for each request.
 pub struct Responses {
-    /// OffsetForLeaderEpoch was sent for every lower epoch.
+    /// The leader epoch at the time of recording. OffsetForLeaderEpoch was sent for every lower epoch.
     epoch: i32,
     lines: Vec<String>,
 }

@@ -72,7 +72,8 @@ fn frozen_node_rejoins_the_isr_without_data_loss() {
             since.elapsed()
         );
         cluster[frozen].signal("CONT");
-        // The node's stale metadata shows it in the ISR until it catches up.
+        // The node's stale metadata still shows it in the ISR. Creating a topic waits until every broker's
+        // metadata has caught up.
         cluster.create(&format!("after-{is_controller}"), 1, 1);
         wait_until_in_sync(&cluster);
     }

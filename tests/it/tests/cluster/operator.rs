@@ -109,7 +109,8 @@ fn cluster_recover_restores_the_quorum_from_a_lagging_voter() {
         String::from_utf8_lossy(&read()).contains("kept").then_some(())
     });
     cluster[1].kill();
-    // The partition's log gets epochs that the survivor has never seen.
+    // Restarting the broker gives the partition's log leader epochs that the surviving controller has never
+    // seen.
     assert!(cluster[4].stop().success());
     cluster.start([4]);
     write();

@@ -35,7 +35,7 @@ const SETTINGS: [(&str, &str); 8] = [
     ("group.share.heartbeat.interval.ms", "500"),
 ];
 
-/// The members run for as long as the test holds this.
+/// The shared event history. The member threads exit when the test drops it.
 struct History {
     started: Instant,
     events: Arc<Mutex<Vec<Event>>>,
@@ -177,7 +177,7 @@ fn create_groups(cluster: &Cluster) {
              share.record.lock.duration.ms={lock_ms},errors.deadletterqueue.topic.name=dlq.t"
         ),
     );
-    // Once every broker has this topic, it has the configs too.
+    // Metadata is applied in order, so a broker that knows this topic has also applied the configs.
     cluster.create("after-configs", 1, 1);
     for group in ["workers", "console"] {
         tool("share-groups", &format!("--reset-offsets --group {group} --topic t --to-earliest --execute"));
@@ -213,7 +213,8 @@ fn printed(cluster: &Cluster) -> BTreeSet<Record> {
     text.lines().filter_map(record).collect()
 }
 
-/// The backlog depends on the machine, so the deadline is for each change of the lag.
+/// Waits until the group's lag is zero. The backlog depends on the machine's speed, so the timeout restarts
+/// whenever the lag changes.
 fn wait_until_drained(cluster: &Cluster, group: &str) {
     let mut table = String::new();
     while table.lines().filter(|line| line.ends_with(" 0")).count() < PARTITIONS {

@@ -43,7 +43,7 @@ fn a_drain_is_seen_and_restored_from_anywhere_in_its_own_cluster_only() {
     shows(&["drained"]);
     let saved = std::fs::read(folder.join("drained-1.json")).unwrap();
     let other = Node::up("drain", &[]);
-    // All clusters of the tests have the same id.
+    // All test clusters have the same cluster id, so the file is edited to look like that of another cluster.
     let mut foreign: serde_json::Value = serde_json::from_slice(&saved).unwrap();
     assert!(std::mem::replace(&mut foreign["cluster_id"], json!("staging")).is_string());
     let file = folder.file("drained-1.json", &foreign.to_string());

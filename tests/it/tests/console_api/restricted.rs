@@ -100,8 +100,8 @@ fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
     assert_eq!(error, "denied: Topic authorization failed. Only 1 of the 2 offsets changed.");
 }
 
-/// The page advises to abort a hanging transaction. Records with old timestamps make every open one look
-/// overdue.
+/// The console advises the user to abort a hanging transaction, so false positives are harmful. Old record
+/// timestamps make every open transaction look overdue.
 #[test]
 fn a_transaction_that_has_just_ended_or_has_a_hidden_id_is_not_hanging() {
     let (node, api) = start_secured();

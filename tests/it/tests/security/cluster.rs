@@ -66,7 +66,8 @@ fn a_secured_cluster_forms_replicates_and_restarts_with_a_changed_password() {
         assert!(record.contains("\"securityProtocol\":3"), "{record}");
     }
 
-    // The new password is in no snapshot, and after the restart in no committed record.
+    // The new password is in no metadata snapshot, and after the restart the nodes do not yet know that its
+    // record is committed.
     run(
         &cluster,
         "configs --alter --entity-type users --entity-name node --add-config SCRAM-SHA-256=[password=second]",

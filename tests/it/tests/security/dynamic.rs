@@ -294,7 +294,7 @@ fn a_listener_rejects_clients_while_its_dynamic_client_auth_cannot_apply() {
         std::fs::write(node.properties(), file.replace("ssl.truststore.location", "#")).unwrap();
         let (lost, content) = (folder.join(lost), std::fs::read(folder.join(lost)).unwrap());
         std::fs::remove_file(&lost).unwrap();
-        // The test CA stands for a public one.
+        // Puts the test CA into the system trust store, in the role of a public CA.
         node.start_with(|command| _ = command.env("SSL_CERT_FILE", &ca));
         node.wait_until_it_serves();
         let is_served = |client: &str| connect(&node, client).is_ok_and(|mut it| it.metadata(None).is_ok());

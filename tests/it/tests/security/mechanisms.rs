@@ -182,7 +182,7 @@ fn a_jwks_file_must_be_allowed_and_is_read_again_when_it_changes() {
     install("ec");
     assert_eq!([is_accepted("rsa"), is_accepted("ec")], [false, true]);
 
-    // After SaslHandshake v0: a bare token, and an empty frame where a request belongs.
+    // Sends SaslHandshake v0, a token without a request header, and then an empty frame instead of a request.
     let mut socket = TcpStream::connect(node.external()).unwrap();
     let handshake = frame(b"\0\x11\0\0\0\0\0\0\xff\xff\0\x0bOAUTHBEARER");
     socket.write_all(&[handshake, frame(&message(&token("ec")).auth_bytes), frame(b"")].concat()).unwrap();

@@ -202,7 +202,8 @@ impl Reader {
             }
             ["corelog", "stop", ..] => self.run_to_end(command) + &self.wait_for_output("has exited"),
             _ => {
-                // A later section may say "take over one node as above".
+                // Restarts the last node if none runs, because a later section of the page may only say "take
+                // over one node as above".
                 if self.terminals.is_empty() && command.contains("--bootstrap-server") {
                     self.start(&self.last_start.clone(), "msg=ready");
                 }

@@ -216,7 +216,7 @@ impl Pool {
     }
 }
 
-/// Whether the error took long to show, unlike a refused or closed connection.
+/// Whether the broker failed by not responding in time, as opposed to refusing or closing the connection.
 fn is_silence(error: &Error) -> bool {
     match error {
         Error::Io(error) => error.kind() == std::io::ErrorKind::HostUnreachable,

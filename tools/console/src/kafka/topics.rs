@@ -51,7 +51,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     dirs.warn("Sizes", &mut warnings);
     let bounds = Bounds::load(&brokers, &[&topic], &mut warnings);
     let shown = page.select(partitions_of(&topic).collect());
-    // The failures are those that `bounds` has reported.
+    // Warnings are discarded here, because the lookup of `bounds` has already reported the same failures.
     let local = offsets::bounds(&brokers, shown.iter().copied(), EARLIEST_LOCAL, &mut Warnings::default());
     let rows = shown.into_iter().map(|(_, partition)| {
         json!({

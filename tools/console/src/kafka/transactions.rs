@@ -1,4 +1,5 @@
-//! Open transactions as their coordinators know them, and hanging ones as partition leaders do.
+//! Lists open transactions from their coordinators, and finds hanging transactions in the producer state of
+//! partition leaders.
 
 use super::brokers::Brokers;
 use super::context::Context;
@@ -112,8 +113,9 @@ fn open(
     open
 }
 
-/// Records with old timestamps make any open transaction look overdue, and the page advises to abort a
-/// hanging one. So it lists only those that no coordinator knows and that are still open afterwards.
+/// Finds hanging transactions. Old record timestamps make any open transaction look overdue, and the console
+/// advises the user to abort a hanging transaction. So a transaction is listed only if no coordinator knows
+/// it and it is still open after that check.
 fn find_hanging(
     context: &mut Context<'_>,
     brokers: &Brokers,

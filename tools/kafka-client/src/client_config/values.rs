@@ -29,7 +29,7 @@ pub fn warn_of_invalid(path: &str, entries: &[Entry], clients: &[Client]) {
 /// Why the client rejects this value whatever its other configs are.
 fn cause(client: Client, key: &str, value: &str) -> Option<String> {
     let mut props = Props::from([(key.to_owned(), value.to_owned())]);
-    // A level is only read together with its codec.
+    // A compression level is validated only if `compression.type` selects its codec.
     if let Some(codec) = key.strip_prefix("compression.").and_then(|rest| rest.strip_suffix(".level")) {
         props.insert("compression.type".to_owned(), codec.to_owned());
     }

@@ -145,7 +145,8 @@ pub fn read_member(
 /// The user data of the eager sticky assignor: the previous assignment and, from its version 1, the
 /// generation.
 fn read_sticky_data(bytes: &[u8]) -> Option<(Vec<TopicPartition>, i32)> {
-    // The list has the layout of an assignment, whose null user data takes the place of the generation.
+    // The partition list is encoded as in a consumer protocol assignment. So it is decoded as an assignment,
+    // with a version prepended and the generation replaced by null user data.
     let padded = [bytes, &[0xff; 4]].concat();
     [(bytes.len().checked_sub(4)?), bytes.len()].into_iter().find_map(|end| {
         let owned = read_assignment(&[&[0, 0], &bytes[..end], &[0xff; 4]].concat()).ok()?;

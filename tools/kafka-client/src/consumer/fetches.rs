@@ -15,7 +15,7 @@ use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, L
 use protocol::{ApiKey, ErrorCode, Offset, ProducerId};
 use std::time::{Duration, Instant};
 
-/// The last version of Fetch that names topics.
+/// The last Fetch version that identifies topics by name.
 const FETCH_VERSION_MAX: i16 = 12;
 const SESSION_VERSION_MIN: i16 = 7;
 /// The backoff before a metadata refresh after a leader has failed.

@@ -175,7 +175,8 @@ impl Consumer {
         Ok(consumer)
     }
 
-    /// Uses fetch sessions (KIP-227). They pay in a long run, and each takes a slot in the broker's cache.
+    /// Enables fetch sessions (KIP-227). They benefit only a long-running consumer, and each takes a slot in
+    /// the broker's session cache.
     #[must_use]
     pub fn with_fetch_sessions(mut self) -> Self {
         self.uses_sessions = true;

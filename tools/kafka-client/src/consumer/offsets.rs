@@ -16,7 +16,7 @@ use protocol::{ApiKey, ErrorCode};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// The last versions that name topics.
+/// The last OffsetCommit and OffsetFetch versions that identify topics by name.
 const COMMIT_VERSION_MAX: i16 = 9;
 const COMMITTED_VERSION_MAX: i16 = 9;
 

@@ -41,7 +41,8 @@ impl FetchSession {
         }
     }
 
-    /// Returns `false` for an error that a full request would not resolve.
+    /// Updates the session id and epoch from a Fetch response. Returns `false` for an error that a full Fetch
+    /// request would not resolve.
     pub fn on_response(&mut self, error_code: i16, session_id: i32) -> bool {
         (self.id, self.epoch) = match ErrorCode::try_from(error_code) {
             Ok(ErrorCode::None) if session_id == 0 => (0, 0),

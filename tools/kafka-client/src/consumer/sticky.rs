@@ -15,7 +15,7 @@ pub fn assign(
     counts: &BTreeMap<String, i32>,
     is_cooperative: bool,
 ) -> BTreeMap<String, Vec<TopicPartition>> {
-    // Of two claims on a partition, that of the later generation holds.
+    // If two members claim to own a partition, the member with the later generation keeps it.
     let mut by_generation: Vec<usize> = (0..members.len()).collect();
     by_generation.sort_by_key(|index| members[*index].generation);
     let claims =
@@ -41,7 +41,7 @@ pub fn assign(
             held[index].push(partition);
         }
     }
-    // Each move lowers the sum of the squared loads, so this ends.
+    // Each move lowers the sum of the members' squared partition counts, so the loop terminates.
     loop {
         let mut by_load: Vec<usize> = (0..members.len()).collect();
         by_load.sort_by_key(|index| std::cmp::Reverse(held[*index].len()));

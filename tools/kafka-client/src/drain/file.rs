@@ -18,7 +18,7 @@ pub struct DrainFile {
     pub cluster_id: Option<String>,
     /// More than one if several drains were given the same `--file`.
     pub brokers: BTreeSet<i32>,
-    /// Whether the cluster's record had all of `orders` when the file was written.
+    /// Whether all of `orders` was also saved in the cluster's dynamic configs when the file was written.
     pub is_recorded: bool,
 }
 

@@ -36,7 +36,7 @@ pub struct Report {
     /// The partitions that did not move.
     pub remaining_count: usize,
     pub lines: Vec<String>,
-    /// Why the cluster's record is not up to date.
+    /// Why the drain state in the cluster's dynamic configs could not be updated.
     pub warning: Option<String>,
 }
 
@@ -214,7 +214,9 @@ fn read_file(cluster: &mut Cluster, file: &str) -> Result<Option<DrainFile>, Exc
     }
 }
 
-/// A record replaces a file that was recorded, since another host may have changed the drain afterwards.
+/// Merges the replica orders saved in the cluster (`record`) into the file's. If the file covers one broker
+/// and was also saved in the cluster, `record` replaces it, since another host may have changed the drain
+/// since.
 fn merge(saved: &mut DrainFile, mut record: Assignment) {
     if !saved.is_recorded || saved.brokers.len() > 1 {
         record.append(&mut saved.orders);
@@ -222,8 +224,9 @@ fn merge(saved: &mut DrainFile, mut record: Assignment) {
     saved.orders = record;
 }
 
-/// Whether a file whose record is gone was left behind by a restore elsewhere. The replica lists decide,
-/// because an AlterConfigs request that replaces all cluster-wide configs also deletes the record.
+/// Whether a drain file without a drain record in the cluster is obsolete, because the broker was restored
+/// from another host. The current replica lists decide, since an AlterConfigs request that replaces all
+/// cluster-wide configs also deletes the drain record.
 fn is_obsolete(saved: &DrainFile, now: &BTreeMap<PartitionName, Partition>, broker: i32) -> bool {
     let position = |replicas: &[i32]| replicas.iter().position(|id| *id == broker);
     let positions = saved.orders.iter().filter_map(|(name, before)| {
@@ -288,7 +291,8 @@ fn hidden_count(cluster: &mut Cluster, broker: i32) -> Result<usize, Exception> 
     Ok(unlisted.len())
 }
 
-/// Of partitions that the topic list lacks, keeps those that ACLs hide. The others were deleted.
+/// Filters partitions that are missing from the metadata: keeps those of topics that ACLs hide, and drops
+/// those of deleted topics.
 fn retain_hidden(cluster: &mut Cluster, orders: &mut Assignment) -> Result<(), Exception> {
     let mut names: Vec<&str> = orders.keys().map(|(topic, _)| topic.as_str()).collect();
     names.dedup();

@@ -13,7 +13,8 @@ use protocol::{ApiKey, ErrorCode, ProducerEpoch, ProducerId};
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-/// The last versions for clients that add partitions by themselves and keep their epoch.
+/// The last versions before KIP-890: the client sends AddPartitionsToTxn itself, and EndTxn does not bump the
+/// producer epoch.
 const ADD_PARTITIONS_VERSION_MAX: i16 = 3;
 const END_TXN_VERSION_MAX: i16 = 4;
 

@@ -258,8 +258,8 @@ impl<M> Producer<M> {
         self.turn_from(Instant::now(), at_most);
     }
 
-    /// One `now` decides both what is due and what to wait for. With two, a deadline between them would be in
-    /// neither.
+    /// The same `now` decides which batches are due and which timer to wait for. With two clock readings, a
+    /// deadline between them would be missed.
     fn turn_from(&mut self, now: Instant, at_most: Duration) {
         let before = self.delivered.len();
         self.advance(now);
@@ -294,8 +294,9 @@ impl<M> Producer<M> {
         due.chain(self.refresh_due()).min()
     }
 
-    /// As in Kafka's producer, a batch that cannot be sent yet keeps filling past `linger.ms`. Otherwise a
-    /// connection would carry only `max.in.flight.requests.per.connection` lingers of records per round trip.
+    /// As in Kafka's producer, a batch that cannot be sent yet keeps filling past `linger.ms`. Otherwise each
+    /// request would hold only `linger.ms` worth of records, and `max.in.flight.requests.per.connection`
+    /// would cap the throughput.
     fn close_due(&mut self, now: Instant) {
         const OVERDUE_INTERVAL: Duration = Duration::from_millis(1);
         if !self.is_flushing && !self.has_overdue && self.due.is_none_or(|due| now < due) {

@@ -1,4 +1,4 @@
-//! The records that one ShareFetch acquired in one partition, and the caller's decisions about them.
+//! The records that one ShareFetch acquired in one partition, and the caller's acknowledgements of them.
 //!
 //! Invariants:
 //! - only acquired records are shown, though the response holds whole batches;
@@ -55,8 +55,8 @@ impl Delivery {
         self.at.1
     }
 
-    /// Shows each record to `handle`, which decides about it. `None` leaves this record and the later ones
-    /// unacknowledged.
+    /// Passes each record to `handle`, which returns its acknowledgement type. `None` leaves this record and
+    /// all later records unacknowledged.
     pub fn for_each<E: From<Exception>>(
         &mut self,
         mut handle: impl FnMut(&ConsumerRecord<'_>) -> Result<Option<AcknowledgeType>, E>,
@@ -82,7 +82,8 @@ impl Delivery {
         Ok(())
     }
 
-    /// Decides again about a record whose lock was renewed. Offsets must ascend between two acknowledgements.
+    /// Acknowledges a record again after its acquisition lock was renewed. Until the acknowledgements are
+    /// queued for sending, calls must have ascending offsets.
     pub fn decide(&mut self, offset: i64, kind: AcknowledgeType) {
         push(&mut self.acknowledgements, offset..=offset, kind);
     }

@@ -279,8 +279,8 @@ fn quoted(text: &str) -> String {
     }
 }
 
-/// The plans of `--from-file` by group, checked before any group is reset. Of two rows for a partition the
-/// later holds.
+/// Reads the offsets of `--from-file` by group, and validates them before any group is reset. If a partition
+/// has two rows, the later row wins.
 pub(crate) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<String, Plan>, Exception> {
     let Some(path) = options.value("from-file") else { return Ok(BTreeMap::new()) };
     for name in ["topic", "input-topic"].into_iter().filter(|name| options.has_if_known(name)) {
@@ -291,7 +291,8 @@ pub(crate) fn read(options: &Options, groups: &[String]) -> Result<BTreeMap<Stri
     let has_short_rows = rows.iter().any(|row| row.group.is_none());
     for Row { line, group, partition, offset } in rows {
         let group = match (group, options.values("group")) {
-            // `orders,0,1,234` would pass for a row of the group `orders`, and leave the reset half done.
+            // Rejects an offset with a thousands separator: `orders,0,1,234` would be parsed as a row of the
+            // group `orders`, and that partition would not be reset.
             (Some(group), _)
                 if has_short_rows && !groups.contains(&group) && partition.0.parse::<i32>().is_ok() =>
             {

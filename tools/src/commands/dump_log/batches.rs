@@ -79,7 +79,7 @@ struct Printer<'a> {
     dump_options: &'a DumpOptions,
     control: ControlRecords,
     scratch: Scratch,
-    /// The offset of the record before.
+    /// The offset of the previous record.
     last: i64,
     gaps: &'a mut Gaps,
     out: &'a mut dyn Write,

@@ -81,7 +81,7 @@ struct Test {
     acknowledged: u64,
 }
 
-/// A record that this member holds.
+/// A record that this member has acquired.
 struct Held {
     offset: i64,
     /// The index into `--ack-pattern`.

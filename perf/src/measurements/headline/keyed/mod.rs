@@ -74,7 +74,7 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
     let mut rig =
         Rig { run, results: earlier.clone(), clients: Vec::new(), is_java_warm: false, failed: Vec::new() };
     rig.results.describe(setup)?;
-    // A missing program must show before Kafka's warm-up.
+    // Checks the programs first, so that a missing program is reported before Kafka's long warm-up.
     run.before.iter().try_for_each(|binary| servers::run(Command::new(binary).arg("--version")))?;
     for &row in &run.rows {
         rig.results.reset(row);
@@ -125,7 +125,7 @@ fn layouts(row: Row) -> Vec<(&'static str, Layout)> {
 }
 
 impl Rig<'_> {
-    /// An error fails only `rows`.
+    /// Runs `measure`. An error marks only these `rows` as failed, and the run continues.
     fn attempt(&mut self, rows: &[Row], measure: impl FnOnce(&mut Self) -> io::Result<()>) {
         if let Err(error) =
             if signals::is_stopped() { Err(io::ErrorKind::Interrupted.into()) } else { measure(self) }

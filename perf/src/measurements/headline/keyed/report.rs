@@ -57,7 +57,8 @@ pub fn markdown(results: &Results) -> String {
     })
 }
 
-/// What other than the brokers limited one side of a row.
+/// Returns the bottlenecks outside the brokers, in the clients or the machine, for one server's result in a
+/// row.
 pub(crate) fn limits(results: &Results, row: Row, side: &str) -> Vec<&'static str> {
     let median = |quantity: &str| results.median(row, &format!("{side}.{quantity}")).unwrap_or(f64::NAN);
     let limits = [

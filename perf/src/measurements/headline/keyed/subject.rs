@@ -56,7 +56,7 @@ impl Subject {
         self.check_replicas().map(|()| figures)
     }
 
-    /// Counting slows every system call, so it has rounds of its own.
+    /// Counts system calls in separate rounds, because counting slows every call.
     pub fn system_calls(&self, client: &mut Client, load: Load) -> io::Result<Figures> {
         let pids: Vec<String> = self.pids().iter().map(u32::to_string).collect();
         let mut stat = Command::new("perf");
@@ -64,7 +64,7 @@ impl Subject {
         stat.arg(pids.join(",")).env("LC_ALL", "C");
         let mut output = Ok(String::new());
         let mut figures = with_usage(&self.pids(), client.child.id(), |on_window| {
-            // The second half leaves time for the start of `perf stat`.
+            // The load runs twice as long as `perf stat` counts, which leaves time for `perf stat` to start.
             client.round(self.node(0), &self.topic, load, 2.0, &mut |is_end| {
                 on_window(is_end);
                 if !is_end {
@@ -81,7 +81,8 @@ impl Subject {
         Ok(figures)
     }
 
-    /// The generator's requests of 16 KiB, to these nodes or else to `bare`.
+    /// Measures the generator's steady load of 16 KiB Produce requests, against `bare` if given and otherwise
+    /// against these nodes.
     pub fn steady(&self, bare: Option<&BareCluster>, seconds: f64) -> io::Result<Figures> {
         let address = |id: &usize| bare.map_or(self.node(*id).address(), |bare| bare.leader);
         let addresses: Vec<_> = self.leaders.iter().map(address).collect();

@@ -94,7 +94,8 @@ fn drained(
     Ok(drain::drained_brokers(context.cluster(), brokers, &dir)?)
 }
 
-/// The brokers check every request too, but only after the file has been written.
+/// Parses the broker id and checks for Alter on the cluster. The brokers authorize each request too, but only
+/// after the drain file has been written.
 fn broker(call: &Call, context: &mut Context<'_>) -> Result<(i32, Registry), Failure> {
     let broker = required("broker", integer(&call.body, "broker", 0, i32::MAX)?)?;
     let registry = Registry::load(context.cluster())?;

@@ -1,6 +1,7 @@
 //! The routes that change the cluster, and the fields of their JSON bodies.
 //!
-//! Invariant: a destructive change is rejected unless its body has the name that the user typed.
+//! Invariant: a destructive change is rejected unless the request body has the resource's name, which the
+//! user typed as confirmation.
 
 pub mod maintenance;
 pub mod produce;

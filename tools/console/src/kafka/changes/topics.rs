@@ -79,7 +79,7 @@ pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
             let value = |key: &str| {
                 now.iter().find(|entry| entry.name == key).and_then(|entry| entry.value.as_deref())
             };
-            // The broker may write a value differently from the user.
+            // The broker may normalize a value, so any change of the configs also ends the wait.
             Ok(configs.iter().all(|(key, wanted)| value(key) == *wanted) || before.as_ref() != Some(&now))
         });
     }

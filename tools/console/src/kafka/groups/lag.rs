@@ -71,7 +71,8 @@ pub fn add_end_offsets(
     }
 }
 
-/// The partitions without an offset in the topics that a group has a position in or is `assigned`.
+/// The partitions without a committed offset, in the topics for which the group has offsets or that are in
+/// `assigned`.
 pub fn uncommitted<'a>(
     topics: &'a Topics,
     positions: &Positions,

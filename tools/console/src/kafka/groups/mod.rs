@@ -26,7 +26,8 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     if sort == "state" {
         groups.sort_by(|a, b| a.state.cmp(&b.state));
     }
-    // Offsets are the expensive part, so they are read only for the page unless they decide what is on it.
+    // Fetching offsets is expensive, so it is done only for the groups on the requested page, unless the
+    // filter or sort order depends on them.
     let topic = call.param("topic");
     let needs_all = sort == "lag" || topic.is_some();
     let mut count = groups.len();

@@ -23,7 +23,7 @@ const HEADER_NAME_BYTES_MAX: usize = 256;
 pub struct Batch<'a> {
     /// The offset after its last record.
     pub end: i64,
-    /// Its first offset, or for a batch of an old format the end of the one before it.
+    /// The base offset. For a v0 or v1 batch, the end offset of the previous batch.
     pub start: i64,
     content: Result<MixedBatch<'a>, String>,
     is_aborted: bool,
@@ -51,7 +51,8 @@ pub fn split(mut bytes: &[u8], from: i64, mut aborted: Aborted) -> Vec<Batch<'_>
         let content = parsed.clone().and_then(|batch| {
             batch.check_crc().map(|()| batch).map_err(|error| describe(LegacyError::Batch(error)))
         });
-        // The checksum covers the last offset. It is trusted only if the record count agrees.
+        // After a CRC failure the batch's last offset may be corrupt too. It is used only if it matches the
+        // record count.
         if let (Ok(MixedBatch::V2(batch)), Err(_)) = (&parsed, &content)
             && i64::from(batch.last_offset_delta()) + 1 != i64::from(batch.record_count())
         {
@@ -65,7 +66,7 @@ pub fn split(mut bytes: &[u8], from: i64, mut aborted: Aborted) -> Vec<Batch<'_>
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Scanned {
     pub records: usize,
-    /// After decompression.
+    /// The size in bytes after decompression.
     pub bytes: usize,
     /// The memory of the matches, which for many small headers is far more than their bytes.
     pub held_bytes: usize,

@@ -25,7 +25,7 @@ pub struct PartitionScan {
     /// In the order of the scan.
     pub entries: VecDeque<Entry>,
     pub fetch_bytes: usize,
-    /// Responses in a row without a whole batch.
+    /// The number of consecutive Fetch responses without a complete batch.
     pub miss_count: usize,
     /// The partition is left out of the rest of this scan.
     pub has_failed: bool,
@@ -90,7 +90,8 @@ impl PartitionScan {
         self.entries.is_empty() && self.remaining() > 0 && !self.has_failed
     }
 
-    /// The position from which another scan returns what this one has not.
+    /// The offset at which the next page resumes, so that it gets the entries that this scan has not
+    /// returned.
     pub fn cursor(&self) -> i64 {
         match self.entries.front() {
             Some(entry) if self.is_backward => entry.offsets.end,
@@ -99,8 +100,8 @@ impl PartitionScan {
         }
     }
 
-    /// The offsets that the next fetch is for. They are on one side of the last stable offset, because only a
-    /// fetch with `read_committed` names the aborted transactions, and only one without it goes beyond that
+    /// The offset range of the next Fetch. It never crosses the last stable offset, because only
+    /// `read_committed` returns the aborted transactions, and only `read_uncommitted` reads beyond that
     /// offset.
     pub fn fetch_range(&self) -> Range<i64> {
         let Range { mut start, end } = self.unscanned();
@@ -146,7 +147,7 @@ impl PartitionScan {
                 break;
             }
         }
-        // Compaction leaves offsets that no batch has.
+        // Compaction leaves offset gaps between batches.
         if is_complete && self.is_backward {
             self.position = self.position.min(wanted.start);
             self.window = self.window.saturating_mul(4);
@@ -156,7 +157,7 @@ impl PartitionScan {
         self.position != before
     }
 
-    /// Passes offsets that the broker cannot read, from the start of `fetch_range` to `end`.
+    /// Skips the offsets that the broker cannot read, from the start of `fetch_range` to `end`.
     pub fn accept_hole(&mut self, end: i64, message: &str) {
         let offsets = self.fetch_range().start..end;
         if self.is_backward && end < self.position {
@@ -213,8 +214,8 @@ mod tests {
         (builder.finish(), offsets[offsets.len() - 1] + 1)
     }
 
-    /// Reads a log in pages, from a broker that returns few batches at a time. An error is its offsets,
-    /// negated.
+    /// Reads a log in pages, from a broker that returns few batches at a time. Returns the offsets read, with
+    /// those of error entries negated.
     fn read(log: &[Stored], start: Start, rng: &mut Rng) -> Vec<i64> {
         let end = log[log.len() - 1].1;
         let limit = 1 + rng.below(9) as usize;

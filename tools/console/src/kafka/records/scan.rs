@@ -29,8 +29,8 @@ const STALL_TIME_MAX: Duration = Duration::from_secs(5);
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// The fetch size of one round, over all brokers.
 const ROUND_BYTES_MAX: usize = 8 << 20;
-/// A broker does not wait for remote storage while another partition has records, so such a partition is then
-/// fetched alone.
+/// After this many responses without a batch, a partition gets a Fetch of its own. A broker does not wait for
+/// remote storage while another partition in the request has records.
 const ALONE_MISS_COUNT: usize = 2;
 const MISS_COUNT_MAX: usize = 4;
 const MISSING: &str = "Some records could not be read";
