@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_value_is_rejected_without_being_quoted() {
+    fn an_invalid_add_scram_value_is_rejected_without_printing_its_secret() {
         for list in [
             "name=a",
             "password=secret",

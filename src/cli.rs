@@ -568,7 +568,7 @@ mod tests {
     }
 
     #[test]
-    fn an_override_without_a_value_sets_the_empty_one() {
+    fn an_override_without_a_value_sets_an_empty_string() {
         assert!(read("corelog start f --override broker.rack").is_ok());
         assert_eq!(
             read("corelog start f --override broker.rack"),

@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_bin_directory_outside_the_system_has_logs_beside_it() {
+    fn only_a_non_system_bin_directory_counts_as_a_kafka_installation() {
         assert_eq!(installation(Path::new("/opt/kafka/bin")), Some(Path::new("/opt/kafka")));
         for other in ["/bin", "/usr/bin", "/usr/local/bin", "/opt/links"] {
             assert_eq!(installation(Path::new(other)), None, "{other}");

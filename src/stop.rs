@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_root_as_the_script_stops_other_users_nodes_and_none_in_a_container() {
+    fn stopping_another_users_node_needs_kafka_server_stop_as_root_and_the_same_container() {
         let program = |user, script: &str| Program {
             user,
             root: Some((1, 2)),

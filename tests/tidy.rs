@@ -262,7 +262,7 @@ fn parse_manifest(file: String, text: &str) -> Manifest {
 }
 
 #[test]
-fn crates_depend_only_in_the_direction_of_the_arrows() {
+fn crates_depend_only_on_their_allowed_workspace_crates() {
     let ours: Vec<&str> = ARROWS.iter().map(|(name, _)| *name).collect();
     let mut found = Vec::new();
     for manifest in manifests() {
@@ -391,7 +391,7 @@ fn only_the_loop_the_simulator_and_the_benches_depend_on_broker() {
 }
 
 #[test]
-fn the_kernel_rings_are_named_by_one_manifest() {
+fn only_the_shards_crate_uses_io_uring_or_glommio() {
     let mut found = Vec::new();
     for manifest in manifests() {
         for (section, names) in &manifest.sections {
@@ -546,7 +546,7 @@ fn pure_crates_hold_no_locks_and_print_nothing() {
 }
 
 #[test]
-fn storage_knows_no_request_group_or_broker() {
+fn the_storage_crate_uses_no_request_group_or_broker_types() {
     const WORDS: &[&str] = &["BrokerId", "ProduceRequest", "FetchRequest", "GroupId", "ApiKey"];
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
@@ -599,7 +599,7 @@ fn no_file_has_a_generic_name() {
 }
 
 #[test]
-fn nothing_is_left_to_be_done_and_no_test_is_skipped() {
+fn no_code_has_a_todo_stub_or_an_ignored_test() {
     let mut found = Vec::new();
     for (name, text) in files(".rs") {
         if name == "tests/tidy.rs" {
@@ -649,7 +649,7 @@ fn no_path_of_one_machine_is_written_down() {
 }
 
 #[test]
-fn a_test_module_ends_the_part_held_to_purity() {
+fn source_checks_skip_the_test_module_of_a_file() {
     let text = "use a;\n#[cfg(test)]\nmod tests {\n    use std::fs;\n}\n";
     assert_eq!(code_lines(text).map(|(n, _)| n).collect::<Vec<_>>(), [1, 2]);
     assert!(has_word("let x: RefCell<u8>", "RefCell") && !has_word("MyRefCell", "RefCell"));

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_dense_and_found_by_their_number() {
+    fn error_codes_are_contiguous_and_convert_from_their_numbers() {
         for (index, code) in ErrorCode::all().enumerate() {
             assert_eq!(code.code(), index as i16 - 1);
             assert_eq!(ErrorCode::try_from(code.code()), Ok(code));

@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_is_reported_with_line_and_column() {
+    fn an_invalid_unicode_escape_is_reported_with_line_and_column() {
         let fault = |line, column| Err(ParseError { line, column, what: Fault::UnicodeEscape });
         assert_eq!(parse(b"a=\\u12"), fault(1, 3));
         assert_eq!(parse(b"x=1\n\n  a=b\\u12g4"), fault(3, 6));

@@ -641,7 +641,7 @@ mod tests {
     }
 
     #[test]
-    fn the_arrays_of_a_request_are_bounded_together() {
+    fn the_element_limit_applies_to_the_sum_of_all_arrays_in_a_request() {
         let read = |counts: [usize; 2], is_request| {
             let mut bytes = Vec::new();
             for count in counts {

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_before_the_start_gets_the_latest_snapshot() {
+    fn fetch_offset_or_epoch_below_the_log_start_returns_the_latest_snapshot_id() {
         let mut log = log();
         log.add_snapshot(at(3, 12), 100);
         log.add_snapshot(at(3, 18), 100);

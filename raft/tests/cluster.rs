@@ -22,7 +22,7 @@ fn run(seeds: std::ops::Range<u64>, voters: i32, observers: i32, faults: FaultPr
 }
 
 #[test]
-fn a_single_voter_never_loses_what_it_committed() {
+fn a_single_voter_loses_no_committed_record() {
     run(0..30, 1, 0, FaultProfile::ALL);
 }
 
@@ -32,17 +32,17 @@ fn a_single_voter_replicates_to_observers() {
 }
 
 #[test]
-fn three_voters_keep_what_they_committed() {
+fn three_voters_lose_no_committed_record() {
     run(200..220, 3, 0, FaultProfile::ALL);
 }
 
 #[test]
-fn three_voters_and_an_observer_keep_what_they_committed() {
+fn three_voters_and_an_observer_lose_no_committed_record() {
     run(300..310, 3, 1, FaultProfile::ALL);
 }
 
 #[test]
-fn five_voters_keep_what_they_committed() {
+fn five_voters_lose_no_committed_record() {
     run(400..408, 5, 0, FaultProfile::ALL);
 }
 

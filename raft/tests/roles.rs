@@ -101,7 +101,7 @@ fn one_vote_per_epoch_is_persisted_before_the_response() {
 }
 
 #[test]
-fn bad_votes_get_kafkas_errors() {
+fn invalid_vote_requests_get_kafkas_error_codes() {
     check(
         "start voters=3 me=1 epoch=5
          vote from=2 epoch=4 last=1:3
@@ -189,7 +189,7 @@ fn an_election_runs_pre_vote_before_vote() {
 }
 
 #[test]
-fn a_prospective_that_loses_goes_back_to_its_leader() {
+fn a_prospective_voter_that_loses_the_pre_vote_follows_its_leader_again() {
     check(
         "start voters=3 me=1 epoch=2 leader=3 log=1:3
          sync

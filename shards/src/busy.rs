@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn load_is_cpu_time_without_spinning_and_an_idle_loop_reports_it_once() {
+    fn shard_load_is_cpu_time_minus_spinning_and_is_reported_only_once_while_idle() {
         let (mut busy, at, ms) = (Busy::default(), |ms| Mono(0).after_ms(ms), Duration::from_millis);
         assert_eq!([199, 200].map(|ms| busy.is_due(at(ms))), [false, true]);
         assert_eq!(busy.measure(at(200), ms(10)), None);

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_drop_waits_until_the_queued_tasks_have_run_in_order() {
+    fn dropping_the_workers_waits_until_queued_tasks_have_run_in_order() {
         let (mut workers, done) = (Workers::new(), Arc::new(Mutex::new(Vec::new())));
         (0..5).for_each(|task| workers.put_or_drop(task, 3));
         workers.put(9);

@@ -10,7 +10,7 @@ use shards::Runtime;
 use support::*;
 
 #[test]
-fn every_shard_count_echoes_on_both_backends() {
+fn echo_requests_are_served_with_any_shard_count_on_every_runtime() {
     for runtime in ALL {
         for shards in [1, 2, 4, 8] {
             let node = start(runtime, shards, |_| {});
@@ -60,7 +60,7 @@ fn new_connection_goes_to_the_core_with_the_fewest_connections() {
 }
 
 #[test]
-fn cores_reach_one_another_and_the_quorum() {
+fn shards_exchange_messages_with_each_other_and_with_the_quorum() {
     for runtime in ALL {
         let node = start(runtime, 4, |_| {});
         let mut client = node.connect();
@@ -122,7 +122,7 @@ fn channel_backlog_to_a_blocked_core_is_bounded() {
 }
 
 #[test]
-fn a_node_without_a_quorum_reaches_no_controller() {
+fn controller_request_fails_as_unreachable_on_a_node_without_a_quorum() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| setup.quorum = false);
         assert_eq!(node.connect().call(b'Q', b"anyone"), b"unreachable");

@@ -102,7 +102,7 @@ fn configured_ring_runtime_fails_with_advice_if_io_uring_is_denied() {
 }
 
 #[test]
-fn without_a_filter_the_ring_is_the_default() {
+fn io_uring_is_the_default_runtime_where_it_is_available() {
     let node = start(Runtime::Ring, 1, |setup| setup.runtime = None);
     if node.running.fallback().is_none() {
         assert_eq!(node.running.runtime(), Runtime::Ring);

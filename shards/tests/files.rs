@@ -62,7 +62,7 @@ fn appends_beyond_the_pwritev_slice_limit_are_all_written() {
 }
 
 #[test]
-fn appends_of_a_stalled_file_take_the_detour_in_order() {
+fn appends_offloaded_after_a_write_stall_keep_their_order() {
     for runtime in ALL {
         let node = start(runtime, 1, |setup| setup.tuning.slowness.write_ns_max = 0);
         let mut client = node.connect();

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_list_or_an_unresolved_variable_is_rejected() {
+    fn a_malformed_admin_user_list_or_an_unresolved_variable_is_rejected() {
         for text in ["a", "a:", ":p", "a:p,", "a:${env:PASSWORD}", "${env:USERS}"] {
             assert!(Users::parse(text).is_err(), "{text}");
         }

@@ -575,7 +575,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wildcard_in_an_inner_path_keeps_its_level() {
+    fn a_wildcard_in_a_jolokia_inner_path_keeps_its_nesting_level_in_the_result() {
         let all = read("*:*", example(), &Attributes::All, Options::default()).expect("two beans");
         assert_eq!(select(all, &split("*/*/used")), Ok(json!({ "a:name=x,type=T": { "Usage": 5 } })));
     }

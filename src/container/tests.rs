@@ -70,7 +70,7 @@ fn a_malformed_endpoint_names_its_own_variable() {
 }
 
 #[test]
-fn variables_become_keys_by_the_spelling_of_their_image() {
+fn environment_variables_map_to_config_keys_by_the_rules_of_each_docker_image() {
     for (variable, key, value) in [
         ("KAFKA_NUM_PARTITIONS=3", "num.partitions", "3"),
         ("KAFKA_CFG_NUM_PARTITIONS=3", "num.partitions", "3"),
@@ -109,7 +109,7 @@ fn a_variable_beats_the_mounted_file_and_an_override_beats_both() {
 }
 
 #[test]
-fn each_variable_without_effect_gets_one_note_and_no_key() {
+fn an_ineffective_environment_variable_is_reported_once_and_sets_no_config() {
     let draft = Root::new().resolve(
         "JMX_PORT=1|KAFKA_HEAP_OPTS=-Xmx1G|KAFKA_JMX_PORT=1|KAFKA_OPTS=-javaagent:a.jar|KAFKA_PORT=tcp://a:1|PATH=/bin|\
          KAFKA_SERVICE_HOST=a|KAFKA_LOG4J_ROOT_LOGLEVEL=WARN|KAFKA_NUM_PARTITIONS=1|KAFKA_CFG_NUM_PARTITIONS=2|\
@@ -189,7 +189,7 @@ fn the_stored_cluster_id_is_kept_and_a_conflicting_cluster_id_variable_fails() {
 }
 
 #[test]
-fn data_of_another_image_is_found() {
+fn log_dirs_defaults_to_the_existing_data_directory_of_another_kafka_image() {
     for dir in ["tmp/kraft-combined-logs", "tmp/kafka-logs", "bitnami/kafka/data"] {
         let root = Root::new();
         root.write(&format!("{dir}/meta.properties"), "");
@@ -254,7 +254,7 @@ fn a_pod_without_a_cpu_limit_defaults_to_at_most_four_shards() {
 }
 
 #[test]
-fn a_variable_can_come_from_a_file_unless_its_suffix_has_a_meaning() {
+fn a_variable_with_the_file_suffix_is_read_from_that_file_unless_the_setting_is_a_path() {
     let root = Root::new();
     let file = root.write("value", "a:b\\n\n").0.join("value").display().to_string();
     for (variable, key, value) in [
@@ -281,7 +281,7 @@ fn a_variable_can_come_from_a_file_unless_its_suffix_has_a_meaning() {
 }
 
 #[test]
-fn the_file_of_a_cluster_id_matters_only_to_a_new_volume() {
+fn cluster_id_file_applies_only_to_an_unformatted_volume() {
     for name in ["CLUSTER_ID_FILE", "KAFKA_CLUSTER_ID_FILE", "KAFKA_KRAFT_CLUSTER_ID_FILE"] {
         let root = Root::new();
         let variable = format!("{name}={}", root.0.join("id").display());

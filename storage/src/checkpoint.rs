@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clean_marker_may_lack_its_epoch() {
+    fn the_clean_shutdown_file_may_lack_a_broker_epoch() {
         assert_eq!(encode_clean_shutdown(637), b"{\"version\":0,\"brokerEpoch\":637}");
         assert_eq!(decode_clean_shutdown(b"{\"version\":0,\"brokerEpoch\":637}"), Some(637));
         assert_eq!(decode_clean_shutdown(b"{\"brokerEpoch\" : -1 }"), Some(-1));

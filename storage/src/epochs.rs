@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn truncation_keeps_the_epoch_of_the_new_bounds() {
+    fn epoch_cache_truncation_keeps_only_the_epochs_of_the_remaining_offsets() {
         let mut known = epochs(&[(1, 5), (3, 10), (6, 20)]);
         known.truncate_from_start(Offset(12));
         assert_eq!(shown(&known), [(3, 12), (6, 20)]);

@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn look_ups_are_the_same_from_file_and_from_memory() {
+    fn offset_index_lookups_give_the_same_result_from_file_and_from_memory() {
         for count in [0u32, 1, 2, 511, 512, 513, 5000] {
             let entries: Vec<OffsetEntry> = (0..count)
                 .map(|n| OffsetEntry { offset: Offset(1000 + i64::from(n) * 10), position: n })

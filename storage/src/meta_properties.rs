@@ -97,7 +97,7 @@ mod tests {
                           cluster.id=MkU3OEVBNTcwNTJENDM2Qk\n";
 
     #[test]
-    fn kafkas_file_is_read_and_written_back_the_same() {
+    fn kafkas_meta_properties_round_trips_byte_for_byte() {
         let meta = MetaProperties::decode(KAFKAS.as_bytes()).expect("good");
         assert_eq!((meta.node_id, meta.cluster_id.as_str()), (1, "MkU3OEVBNTcwNTJENDM2Qk"));
         assert_eq!(meta.encode(Timestamp(1_795_976_634_815)), KAFKAS.as_bytes());
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_file_has_no_directory_id() {
+    fn older_meta_properties_without_a_directory_id_are_accepted() {
         let meta = MetaProperties::decode(b"version=1\nnode.id=7\ncluster.id=x\n").expect("good");
         assert_eq!(meta.directory_id, None);
         assert_eq!(MetaProperties::decode(b"broker.id=3\ncluster.id=x\nversion=0").expect("good").node_id, 3);

@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn directory_names_are_read_from_their_end() {
+    fn partition_directory_names_parse_with_dots_and_dashes_in_the_topic() {
         let parse = |name: &str| DirName::parse(name).map(|d| (d.topic, d.partition.0, d.kind));
         assert_eq!(parse("t.plain-0"), Some(("t.plain".into(), 0, DirKind::Current)));
         assert_eq!(parse("a-b-1-17"), Some(("a-b-1".into(), 17, DirKind::Current)));
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn marked_names_fit_into_a_directory_entry() {
+    fn directory_name_with_a_delete_suffix_fits_in_255_bytes() {
         let long = "x".repeat(249);
         let name = DirName::marked(&long, PartitionIndex(12345), 7, DirKind::Delete);
         assert_eq!(name.len(), 255);

@@ -651,7 +651,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_producer_may_begin_anywhere_and_a_new_epoch_at_zero_only() {
+    fn an_unknown_producer_may_start_at_any_sequence_but_a_new_epoch_only_at_zero() {
         let mut state = Producers::new(Offset(0), 100);
         assert!(append(&mut state, &data(1, 3, 77, 1, false)).is_ok());
         assert_eq!(append(&mut state, &data(1, 2, 78, 1, false)), Err(ProducerError::OldEpoch));
@@ -675,7 +675,7 @@ mod tests {
     }
 
     #[test]
-    fn an_abort_is_indexed_with_the_stable_offset_that_follows() {
+    fn an_aborted_transaction_is_indexed_with_the_last_stable_offset_after_its_marker() {
         let mut state = Producers::new(Offset(0), 100);
         append(&mut state, &data(1, 0, 0, 5, true)).unwrap();
         append(&mut state, &data(2, 0, 0, 5, true)).unwrap();

@@ -190,7 +190,7 @@ fn rebuilt_indexes_match_kafka_byte_for_byte() {
 }
 
 #[test]
-fn look_ups_by_time_find_the_batch_kafka_finds() {
+fn timestamp_lookups_find_the_same_batch_as_kafka() {
     let archive = Archive::open("static-clean");
     let times = archive.table("times.tsv");
     let mut compared = 0;
@@ -243,7 +243,7 @@ fn look_ups_by_time_find_the_batch_kafka_finds() {
 }
 
 #[test]
-fn a_killed_directory_is_recovered_to_its_last_whole_batch() {
+fn logs_of_a_killed_kafka_are_recovered_to_their_last_complete_batch() {
     for name in ["static-killed-1", "static-killed-3"] {
         let archive = Archive::open(name);
         let batches = archive.batches();

@@ -313,7 +313,7 @@ fn compaction_retains_the_newest_record_of_each_key_at_its_offset() {
 }
 
 #[test]
-fn a_tombstone_stays_until_its_horizon_has_passed() {
+fn a_tombstone_is_retained_until_its_delete_horizon_has_passed() {
     check(
         "a=1,b=1 a= / c=1 / d=1",
         "/ d=2",

@@ -61,7 +61,7 @@ fn the_final_step_of_a_move_is_cheap_with_many_small_segments() {
 }
 
 #[test]
-fn a_snapshot_from_before_a_truncation_is_not_kept() {
+fn a_future_replica_replaces_a_producer_snapshot_copied_before_a_truncation() {
     const SNAPSHOT: &str = "00000000000000000005.snapshot";
     let (disk, from) = (MemDisk::default(), Path::new("/a/t-0"));
     disk.put(Path::new("/b/meta.properties"), Vec::new());

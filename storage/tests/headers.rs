@@ -52,7 +52,7 @@ fn flips() -> impl Iterator<Item = (String, Vec<u8>)> {
 }
 
 #[test]
-fn a_flipped_header_costs_recovery_one_batch_and_does_not_move_a_truncation() {
+fn a_corrupt_batch_header_loses_one_batch_in_recovery_and_does_not_shift_a_truncation_offset() {
     for (what, bytes) in flips() {
         let (disk, log) = recovered(bytes);
         assert_eq!((holes(log.holes()), log.end().0), (vec![(9, 12)], 90), "{what}");

@@ -73,7 +73,7 @@ fn appended_batches_survive_a_clean_shutdown_and_a_kill() {
 }
 
 #[test]
-fn hot_reads_need_no_look_up() {
+fn reads_of_recent_appends_need_no_index_lookup() {
     let disk = MemDisk::default();
     let config = small();
     let mut log = fresh(&disk, &config);
@@ -133,7 +133,7 @@ fn a_failed_write_is_rolled_back_completely() {
 }
 
 #[test]
-fn a_look_up_in_a_large_index_reads_pages_of_its_file() {
+fn offset_and_timestamp_lookups_find_their_batch_in_a_multi_page_index_file() {
     let disk = MemDisk::default();
     let config = LogConfig { index_interval_bytes: 0, recent_batches_max: 4, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -166,7 +166,7 @@ fn a_look_up_in_a_large_index_reads_pages_of_its_file() {
 }
 
 #[test]
-fn sequential_cold_reads_need_no_index_look_up() {
+fn sequential_cold_reads_need_no_index_lookup() {
     let disk = MemDisk::default();
     let config = LogConfig { recent_batches_max: 1, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -327,7 +327,7 @@ fn a_failed_segment_deletion_is_retried_with_the_next_one() {
 }
 
 #[test]
-fn a_superseded_deletion_is_no_longer_pending() {
+fn a_segment_deletion_superseded_by_a_later_one_is_no_longer_pending() {
     let disk = MemDisk::default();
     let config = LogConfig { retention_ms: 10, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -702,7 +702,7 @@ fn a_segment_that_was_never_synced_may_be_torn_between_two_batches() {
 }
 
 #[test]
-fn the_check_before_a_copy_finds_a_corrupt_batch_in_any_slice() {
+fn the_segment_check_before_a_remote_copy_finds_a_corrupt_batch_in_its_last_slice() {
     let (disk, config) = (MemDisk::default(), small());
     let mut log = fresh(&disk, &config);
     for _ in 0..30 {

@@ -93,7 +93,7 @@ fn offloaded(local_start: i64) -> Log {
 }
 
 #[test]
-fn a_segment_is_read_only_between_its_copy_and_its_deletion() {
+fn a_remote_segment_is_readable_only_in_state_copy_segment_finished() {
     let mut log = RemoteLog::default();
     let add = || Change::Add(segment(7, 9, &[(0, 0)]));
     for (change, state) in [
@@ -116,7 +116,7 @@ fn a_segment_is_read_only_between_its_copy_and_its_deletion() {
 }
 
 #[test]
-fn of_overlapping_segments_the_later_copy_wins_and_hides_no_offset() {
+fn an_offset_in_overlapping_remote_segments_resolves_to_the_latest_copy_that_has_it() {
     let log = copied(&[(99, &[(0, 0)]), (49, &[(0, 20)]), (149, &[(0, 80), (1, 120)])]);
     let found = [(0, 10), (0, 30), (0, 60), (0, 90), (0, 120), (1, 119), (1, 149), (1, 150)];
     assert_eq!(
@@ -127,7 +127,7 @@ fn of_overlapping_segments_the_later_copy_wins_and_hides_no_offset() {
 }
 
 #[test]
-fn look_ups_agree_with_a_scan_under_random_overlaps_and_deletions() {
+fn remote_segment_lookups_match_a_linear_scan_under_random_overlaps_and_deletions() {
     let (mut rng, mut log) = (Rng::new(1), RemoteLog::default());
     let mut model: Vec<(u128, i64, i64)> = Vec::new();
     for number in 0..2_000 {
@@ -261,7 +261,7 @@ fn only_deletion_records_raise_the_log_start_to_the_first_remote_segment() {
 }
 
 #[test]
-fn a_long_log_is_sized_in_slices() {
+fn retention_bytes_sums_a_long_remote_log_in_slices() {
     let (mut log, known, count) = (RemoteLog::default(), epochs(&[(0, 0)]), 3 * SLICE_COUNT as i64);
     for offset in 0..count {
         log.apply(Change::Add(segment(offset as u128, offset, &[(0, offset)])));
@@ -271,7 +271,7 @@ fn a_long_log_is_sized_in_slices() {
 }
 
 #[test]
-fn lost_epochs_are_restored_in_slices() {
+fn leader_epochs_are_restored_from_remote_segments_in_slices() {
     let mut remote = RemoteLog::default();
     for offset in 0..1_200 {
         remote.apply(Change::Add(segment(offset as u128, offset, &[(offset as i32 / 500, offset)])));
@@ -321,13 +321,13 @@ fn records_with_extreme_values_cause_no_panic() {
 }
 
 #[test]
-fn records_go_to_the_partition_that_kafka_chooses() {
+fn remote_log_metadata_partitioner_matches_kafka() {
     let topic = Uuid::parse("3PJI0mTYQomlYL6ygXchjg").unwrap();
     assert_eq!([7, 50].map(|count| metadata_partition(topic, PartitionIndex(0), count).0), [5, 13]);
 }
 
 #[test]
-fn records_round_trip_and_no_prefix_of_one_is_a_record() {
+fn remote_log_metadata_records_round_trip_and_are_rejected_if_truncated() {
     let finished = Change::Update { id: id(3), state: CopyFinished, custom_metadata: vec![1, 2] };
     for (change, type_id) in [(Change::Add(segment(3, 9, &[(0, 0), (2, 5)])), 0), (finished, 1)] {
         let record =

@@ -356,7 +356,7 @@ fn producers_with_complete_state_need_no_scan() {
 }
 
 #[test]
-fn a_snapshot_still_holds_one_batch_of_each_producer() {
+fn a_producer_snapshot_stores_only_one_batch_per_producer() {
     let mut fixture = Fixture::new(LogConfig::default(), Offset(0));
     for n in 0..5 {
         fixture.write(batch(1, 3 + n, 1));

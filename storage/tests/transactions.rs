@@ -76,7 +76,7 @@ fn corrupt_transactions(commits: &[bool], corrupted: usize) -> MemDisk {
 }
 
 #[test]
-fn a_hole_below_the_log_start_hides_no_abort() {
+fn corruption_below_the_log_start_offset_loses_no_aborted_transaction() {
     let (disk, config) = (corrupt_transactions(&[true, false, true], 0), LogConfig::default());
     let mut rules = options(&config, false, Offset(6));
     rules.log_start = Some(Offset(2));
@@ -105,7 +105,7 @@ fn a_corrupt_marker_changes_no_outcome_in_the_txn_index() {
 }
 
 #[test]
-fn committed_readers_stop_at_the_oldest_open_transaction_also_after_a_kill() {
+fn last_stable_offset_stays_at_the_oldest_open_transaction_even_after_a_kill() {
     let disk = MemDisk::default();
     let config = LogConfig { segment_bytes: 400, index_interval_bytes: 100, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -150,7 +150,7 @@ fn committed_readers_stop_at_the_oldest_open_transaction_also_after_a_kill() {
 
 /// Everything was synced, so the checkpoint may name an offset that the next segment then begins at.
 #[test]
-fn an_abort_is_known_after_a_kill_in_the_middle_of_a_roll() {
+fn an_aborted_transaction_is_recovered_after_a_kill_during_a_segment_roll() {
     let disk = MemDisk::default();
     let config = LogConfig { index_interval_bytes: 0, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -233,7 +233,7 @@ fn partition_directories_are_created_renamed_and_removed_with_kafkas_names() {
 }
 
 #[test]
-fn a_full_disk_opens_a_log_with_aborted_transactions() {
+fn a_log_with_aborted_transactions_opens_on_a_full_disk() {
     let disk = MemDisk::default();
     let config = LogConfig { index_interval_bytes: 0, ..LogConfig::default() };
     let mut log = fresh(&disk, &config);
@@ -277,7 +277,7 @@ fn a_duplicate_abort_marker_needs_no_txn_index() {
 }
 
 #[test]
-fn upper_bound_of_a_range_is_within_one_batch_after_a_look_up_of_its_end() {
+fn upper_bound_offset_of_a_fetched_range_is_within_one_batch_after_an_index_lookup() {
     for (index_interval_bytes, recent_batches_max, is_reopened) in
         [(0, 4096, true), (1 << 20, 4096, true), (300, 50, false), (300, 4096, false)]
     {

@@ -35,7 +35,7 @@ fn no_file_has_a_date_in_its_name() {
 }
 
 #[test]
-fn no_page_tells_of_a_past_run() {
+fn docs_contain_no_dates_or_reports_of_past_runs() {
     let mut found = Vec::new();
     for (name, text) in pages() {
         for (number, line) in prose(&text) {

@@ -33,7 +33,7 @@ fn tests() -> BTreeSet<String> {
 }
 
 #[test]
-fn every_claim_about_the_disk_names_a_test_that_is_there() {
+fn every_claim_in_the_storage_format_document_cites_an_existing_test() {
     let text = std::fs::read_to_string(root().join(PAGE)).expect("the page is there");
     let tests = tests();
     let mut found = Vec::new();

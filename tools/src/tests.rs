@@ -186,7 +186,7 @@ fn restore_rejects_a_broker_that_its_file_does_not_name() {
 }
 
 #[test]
-fn a_release_may_have_a_patch_number() {
+fn release_version_may_have_a_patch_number() {
     let (code, out, _) = run_line("features", "version-mapping --release-version 3.9.1");
     assert!(code == 0 && out.starts_with("metadata.version=21 "), "{out}");
 }

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_jump_starts_a_hold() {
+    fn only_a_clock_jump_starts_a_retention_hold() {
         let start = |hours, config| detect(LAST, LAST.time + hours * HOUR, config).map(|it| it.last.time);
         assert_eq!([start(0, ""), start(24, ""), start(25, "")], [None, None, Some(LAST.time)]);
         assert_eq!([1, 2].map(|hours| start(hours, "appliance.ntp.servers=a")), [None, Some(LAST.time)]);
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn hold_is_bounded_by_running_time_over_reboots() {
+    fn retention_hold_is_bounded_by_total_uptime_across_reboots() {
         let first = detect(LAST, AHEAD, "").unwrap();
         let Verdict::Hold(last) = first.verdict(23 * HOUR, AHEAD + 23 * HOUR, false) else { panic!() };
         let second = detect(last, AHEAD + 9 * DAY, "").unwrap();
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn repair_of_a_clock_that_is_behind_is_no_jump() {
+    fn correcting_a_clock_that_was_behind_starts_no_retention_hold() {
         let jump = detect(LAST, DAY, "").unwrap();
         let Verdict::Hold(last) = jump.verdict(HOUR, DAY + HOUR, false) else { panic!() };
         assert_eq!(detect(last, LAST.time + 2 * HOUR, ""), None);

@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_under_another_name_are_an_error_and_not_a_single_node() {
+    fn misnamed_config_file_is_an_error_instead_of_a_single_node_default() {
         let folder = Folder::new("appliance");
         folder.file("example.properties", include_str!("../example.properties"));
         folder.file("._example.properties", "\0\u{5}\u{16}\u{7}");

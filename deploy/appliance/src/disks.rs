@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn one_byte_anywhere_makes_a_small_disk_foreign() {
+    fn one_nonzero_byte_anywhere_makes_a_small_disk_not_blank() {
         let size = 150 * MIB + 512;
         assert_eq!(content(size, &[]), Content::Blank);
         for at in [0, 510, 65_600, 75 * MIB + 7, size - 1] {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn read_error_is_not_blank() {
+    fn unreadable_disk_is_not_classified_as_blank() {
         let folder = Folder::new("appliance");
         let file = File::open(folder.file("disk", &"\0".repeat(8192))).unwrap();
         assert!(classify(&file, MIB).is_err());
@@ -270,14 +270,14 @@ mod tests {
     }
 
     #[test]
-    fn id_of_two_disks_names_neither() {
+    fn disk_id_that_matches_two_disks_formats_neither() {
         let twins = [(disk("named"), Content::Other), (disk("named"), Content::Ext)];
         let actions = plan(&twins, &[], &config("appliance.disks.format=named")).unwrap();
         assert!(actions.iter().all(|action| matches!(action, Action::Leave(_))), "{actions:?}");
     }
 
     #[test]
-    fn damaged_data_disk_that_is_still_named_is_not_formatted_until_forgotten() {
+    fn corrupt_data_disk_is_not_formatted_until_appliance_disks_forget_lists_it() {
         let known = Known::parse(&Known::text(&[Known { uuid: "u".into(), ids: vec!["named".into()] }]));
         let disks = [(disk("named"), Content::Other), (disk("new"), Content::Blank)];
         let error = plan(&disks, &known, &config("appliance.disks.format=named")).unwrap_err();
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_data_disk_that_no_list_has_is_not_erased() {
+    fn corrupt_data_disk_that_is_missing_from_the_inventory_is_not_erased() {
         let damaged = Content::Damaged("ab".repeat(16));
         for (size, at) in [(320 * MIB, 80 * MIB), (64 << 30, (4 << 30) - 65_536)] {
             let backup: [(u64, &[u8]); 3] =

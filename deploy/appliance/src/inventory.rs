@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn used_disks_without_a_list_need_their_metadata_log_and_no_damaged_disk() {
+    fn boot_without_an_inventory_fails_on_a_missing_metadata_log_or_a_corrupt_disk() {
         let folder = Folder::new("appliance");
         fs::create_dir_all(folder.join("a/log")).unwrap();
         assert_eq!(boot(&folder, Content::Blank, ""), Ok(Action::Format), "an interrupted first boot");

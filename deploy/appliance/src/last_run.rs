@@ -55,7 +55,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn last_run_is_the_record_or_else_the_time_of_the_active_metadata_segment() {
+    fn last_run_time_falls_back_to_the_mtime_of_the_active_metadata_segment() {
         let folder = Folder::new("appliance");
         let disks = [folder.join("a"), folder.join("b")];
         fs::create_dir_all(folder.join("a/metadata/__cluster_metadata-0")).unwrap();

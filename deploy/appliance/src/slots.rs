@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_update_is_reported_once_and_is_no_spare() {
+    fn failed_update_is_reported_once_and_its_slot_is_not_kept_as_the_spare() {
         let mut state = installed();
         assert_eq!(state.on_boot(Slot::A).unwrap(), "the update in slot b failed; fell back to slot a");
         assert_eq!((state.active, state.spare, state.next), (Slot::A, None, None));

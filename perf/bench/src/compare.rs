@@ -42,7 +42,7 @@ mod tests {
     use crate::{page, summary};
 
     #[test]
-    fn a_comparison_names_every_difference_but_the_cluster() {
+    fn comparison_warns_of_differences_between_runs_except_the_cluster_id() {
         let mut runs = [sample("a", 1, 1), sample("b", 1, 1)];
         runs[0].settings.insert("cluster id".into(), "x".into());
         assert!(warnings(&runs).is_empty());

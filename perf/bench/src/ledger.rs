@@ -188,7 +188,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn ranges_agree_with_a_set() {
+    fn sequence_ranges_behave_like_a_btree_set() {
         let mut rng = protocol::Rng::new(3);
         let (mut ranges, mut sets): ([Ranges; 2], [BTreeSet<u64>; 2]) = Default::default();
         for step in 0..4000 {

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_overlap_in_part_are_aligned_and_warned_of() {
+    fn merge_aligns_partly_overlapping_runs_and_warns() {
         let sum = merge(&[Run { started_ms: 6000, ..sample("a", 1, 1) }, sample("b", 2, 1)], None).unwrap();
         let counts: Vec<u64> = sum.intervals.iter().map(|one| one.publish.count()).collect();
         assert_eq!(counts, [&[2; 6][..], &[3; 4], &[1; 6]].concat());

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stamp_survives_its_encoding() {
+    fn payload_stamp_round_trips() {
         let stamp = Stamp { intended_us: (1 << 48) - 2, producer: 9_999, sequence: 1 << 40 };
         assert_eq!(Stamp::decode(&stamp.encode()), Some(stamp));
         assert_eq!(Stamp::decode(&stamp.encode()[1..]), None);

@@ -285,7 +285,7 @@ pub mod tests {
     }
 
     #[test]
-    fn the_exit_code_puts_loss_before_everything_else() {
+    fn record_loss_takes_precedence_in_the_exit_code() {
         let code = |check, is_interrupted| Run { check, is_interrupted, ..Run::default() }.exit_code();
         let clean = Check { acknowledged: 9, redelivered: 1, unsent: 1, ..Check::default() };
         assert_eq!([code(clean, false), code(clean, true)], [0, 130]);

@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn count_before_agrees_with_the_schedule() {
+    fn count_before_returns_the_number_of_records_due_before_a_time() {
         for (rate, end_us) in [(3, 1_000_500), (7, 2_345_678), (3_000_000, 501), (1000, 0)] {
             let schedule = Schedule { start_us: 500, rate };
             let first_not_due = (0..).find(|number| schedule.due_us(*number) >= Some(end_us));

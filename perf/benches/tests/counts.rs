@@ -133,7 +133,7 @@ fn a_produce_and_its_fetch_from_the_tail_allocate_nothing() {
 }
 
 #[test]
-fn a_turn_of_eight_requests_is_one_write() {
+fn eight_produce_requests_in_one_turn_share_one_write() {
     let mut harness = Harness::new(1, 8);
     let frame = harness::produce(0, &harness::batch(1, 100));
     let before = harness.counts;

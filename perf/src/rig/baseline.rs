@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn warm_up_ends_with_the_first_pass_under_five_percent() {
+    fn warm_up_ends_with_the_first_pass_under_five_percent_jit_time() {
         check(300.0, &[70.0, 5.0, 4.9, 1.0], "| 1 | 30 | 3 | 4.9 % | 0.0 % | yes |");
     }
 
@@ -380,14 +380,14 @@ mod tests {
     }
 
     #[test]
-    fn cluster_is_as_cold_as_its_coldest_node() {
+    fn jit_time_of_a_cluster_is_that_of_the_node_that_compiles_most() {
         let thread = |(pid, ran)| CompilerThread { pid, in_intervals: (ran, 0), ..Default::default() };
         let threads = [(1, 10), (1, 20), (2, 40), (2, 30), (3, 10)].map(thread).into();
         assert_eq!(Compiler { threads, begin: 0, elapsed: 1000 }.percent(), 7.0);
     }
 
     #[test]
-    fn result_says_that_the_cap_ended_the_warm_up() {
+    fn result_reports_a_warm_up_that_hit_its_time_limit() {
         check(15.0, &[70.0, 30.0, 1.0], "| 1 | 20 | 2 | 30.0 % | 0.0 % | **no: the cap of 15 s was hit");
     }
 }

@@ -79,7 +79,7 @@ fn random_bytes_never_panic_and_never_allocate_much() {
 }
 
 #[test]
-fn huge_counts_over_long_bodies_reserve_little() {
+fn huge_array_counts_in_long_bodies_cause_only_bounded_allocations() {
     let tables = Tables::read();
     let mut rng = Rng::new(7);
     for entry in ENTRIES {

@@ -13,7 +13,7 @@ use crate::allocation::counted;
 use crate::hex;
 
 #[test]
-fn views_agree_with_full_decoding() {
+fn produce_and_fetch_request_views_match_full_decoding() {
     let tables = Tables::read();
     let mut rng = Rng::new(13);
     let same = |view: String, full: String| assert_eq!(view.replace("View {", " {"), full);

@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_downgrade_loses_metadata_only_across_a_level_that_changed_it() {
+    fn a_metadata_version_downgrade_is_lossy_only_across_a_version_with_metadata_changes() {
         assert!(MetadataVersion(33).metadata_changed_since(MetadataVersion(31)));
         assert!(!MetadataVersion(31).metadata_changed_since(MetadataVersion(30)));
         assert!(!MetadataVersion(29).metadata_changed_since(MetadataVersion(23)));

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_copies_one_chunk() {
+    fn changing_a_cloned_shared_map_copies_only_one_chunk() {
         let before: SharedMap<u32, u32> = (0..10_000).map(|i| (i, i)).collect();
         let mut after = before.clone();
         *after.get_mut(&5_000).unwrap() = 1;

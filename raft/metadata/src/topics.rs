@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_named_leader_bumps_the_leader_epoch() {
+    fn a_partition_change_bumps_the_leader_epoch_only_if_it_sets_the_leader() {
         let mut change = PartitionChange::of(Uuid::ZERO, PartitionIndex(0));
         assert!(change.is_nothing());
         change.isr = Some(vec![BrokerId(1)]);

@@ -91,7 +91,7 @@ fn check_writes(existing: &str, change: &str, expected: &[(&str, Option<&str>)])
 }
 
 #[test]
-fn a_change_becomes_a_write_per_key_that_changes() {
+fn incremental_alter_configs_writes_only_the_topic_configs_that_change() {
     check_writes("-", "retention.ms=5", &[("retention.ms", Some("5"))]);
     check_writes("retention.ms=5", "retention.ms=5", &[]);
     check_writes("retention.ms=5", "-retention.ms=", &[("retention.ms", None)]);
@@ -145,7 +145,7 @@ fn alter_configs_deletes_unlisted_keys() {
 }
 
 #[test]
-fn a_broker_key_is_written_even_when_it_stays_the_same() {
+fn incremental_alter_configs_writes_a_broker_config_even_if_it_is_unchanged() {
     let file = load("-");
     let existing = props("num.io.threads=9");
     let layers = Layers::resolve(&file, &Props::new(), &existing);
@@ -277,7 +277,7 @@ fn topic_configs_follow_source_precedence() {
 }
 
 #[test]
-fn the_configs_of_a_new_topic_are_listed_with_their_layers() {
+fn create_topics_lists_the_configs_of_a_new_topic_with_their_sources() {
     let file = load("log.retention.hours=3");
     let layers = Layers::resolve(&file, &props("min.insync.replicas=1"), &Props::new());
     let listed = created_configs(&file, &layers, &props("segment.ms=9"));
@@ -390,7 +390,7 @@ fn stale_dynamic_listeners_do_not_close_a_new_static_listener() {
 }
 
 #[test]
-fn a_conflicting_key_keeps_listener_overrides_in_effect() {
+fn dropping_an_invalid_dynamic_config_keeps_listener_overrides_in_effect() {
     const LIMIT: &str = "listener.name.plaintext.max.connections";
     let layers =
         Layers::resolve(&load("-"), &Props::new(), &props(&format!("{LIMIT}=5|cordoned.log.dirs=/gone")));

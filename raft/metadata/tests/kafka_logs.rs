@@ -106,7 +106,7 @@ fn rebuilt(image: &Image) -> Image {
 }
 
 #[test]
-fn every_record_is_written_again_byte_for_byte() {
+fn kafkas_metadata_records_round_trip_byte_for_byte() {
     let mut kinds = BTreeMap::new();
     for node in NODES {
         let mut replay = Replay::default();
@@ -367,7 +367,7 @@ fn features_configs_quotas_credentials_and_acls_are_what_kafka_described() {
 }
 
 #[test]
-fn no_bytes_make_the_decoder_panic() {
+fn truncated_or_corrupt_metadata_records_do_not_panic_the_decoder() {
     let mut rng = protocol::Rng::new(5);
     for (_, values) in log("static-clean") {
         for value in values {

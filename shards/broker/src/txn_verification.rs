@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn rejected_sequence_is_not_overtaken_before_its_retry() {
+    fn later_sequences_are_out_of_order_until_a_batch_that_failed_verification_is_retried() {
         let rejected = "? 0:0=NotCoordinator ? 0:1=OutOfOrderSequenceNumber ? 0:0 0:1";
         assert_eq!(run(false, "0:0 no 0:1 ok 0:0 0:1 ok"), rejected);
         assert_eq!(run(false, "0:1 0:0 ok"), "? 0:1=OutOfOrderSequenceNumber 0:0");

@@ -193,7 +193,7 @@ mod tests {
     /// The model lists the open offsets in log order, each with whether it is superseded, and rolls back by a
     /// copy.
     #[test]
-    fn random_changes_and_rollbacks_agree_with_a_list_in_log_order() {
+    fn pending_transactional_offsets_match_a_model_under_random_changes_and_rollbacks() {
         let mut rng = Rng::new(1);
         let (mut offsets, mut model) = (OpenOffsets::default(), Vec::<(ProducerId, i64, bool)>::new());
         let mut history = Vec::new();

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_in_the_order_of_kafkas_tables() {
+    fn group_ids_are_sorted_in_kafkas_hash_table_order() {
         let sorted = |count: usize| {
             let mut names: Vec<String> = (1..=count).map(|number| format!("grp-{number}")).collect();
             sort_as_table(&mut names, count, |name| name);

@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slices_of_any_budget_have_each_offset_once() {
+    fn committed_offsets_listed_in_slices_of_any_size_appear_exactly_once() {
         let (mut groups, mut expected) = (Groups::new(Rng::new(1)), Vec::new());
         for (group, topic) in [("", "t"), ("a", "t"), ("a", "u"), ("b", "s")] {
             let offsets = (0..7).map(|partition| (partition, OffsetCommitValue::default()));

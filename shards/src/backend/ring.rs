@@ -507,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn idle_enter_returns_at_the_deadline() {
+    fn idle_io_uring_enter_waits_until_the_deadline() {
         let Some((mut ring, _here, _there)) = watching() else { return };
         let began = ring.mono();
         ring.enter(Wait::Until(began.after_ms(20)), &mut Vec::new()).expect("the ring works");
@@ -535,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wake_up_is_unsubmitted_until_the_next_enter() {
+    fn a_wake_up_is_submitted_by_the_next_io_uring_enter() {
         let (Some((mut ring, _a, _b)), Some((other, _c, _d))) = (watching(), watching()) else { return };
         assert!(!ring.has_unsubmitted());
         other.bell.begin_sleep();

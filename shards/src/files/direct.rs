@@ -256,7 +256,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cache_window_is_whole_pages_of_any_size() {
+    fn the_page_cache_window_is_aligned_to_any_page_size() {
         assert_eq!(cache_window(69_632, 8192, 4096), (69_632, 8192));
         assert_eq!(cache_window(69_632, 8192, 16_384), (65_536, 16_384));
         assert_eq!(cache_window(126_976, 8192, 65_536), (65_536, 131_072));

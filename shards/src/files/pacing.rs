@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_whole_chunk_is_written_back_once_and_the_tail_never() {
+    fn write_back_covers_each_complete_chunk_once_and_never_a_partial_chunk() {
         for size in [100, 16_500, CHUNK_SIZE, 3 * CHUNK_SIZE + 1] {
             let mut written_back = 0;
             for end in (1..20_000).map(|count| count * size) {

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hold_grows_with_the_stall_and_lasts_while_backend_writes_are_slow() {
+    fn inline_writes_stay_suspended_in_proportion_to_a_stall_and_while_the_device_is_slow() {
         let mut stalls = Stalls::new(StallThresholds::default());
         stalls.on_slow_inline_write(1, ms(0), ms(500), None);
         assert_eq!(stalls.held_until(1), Some(ms(10_500)));

@@ -155,7 +155,7 @@ fn flush(conn: &mut Conn, core: &mut Core) -> Flushed {
 }
 
 #[test]
-fn a_stalled_append_detours_every_file_of_its_device_and_no_other() {
+fn a_stalled_append_suspends_inline_appends_for_all_files_of_its_device_only() {
     let mut core = Core::new("stall", EXT4);
     let [stalled, neighbour, third, elsewhere] = ["a/0", "a/1", "a/2", "b/0"].map(|name| core.file(name));
     core.backend.write_ms = 500;
@@ -173,7 +173,7 @@ fn a_stalled_append_detours_every_file_of_its_device_and_no_other() {
 }
 
 #[test]
-fn appends_wait_off_the_core_for_a_cold_read_only_on_xfs() {
+fn a_cold_read_in_flight_prevents_inline_appends_only_on_xfs() {
     for (kind, is_inline) in [(EXT4, true), (XFS, false)] {
         let mut core = Core::new("cold", kind);
         let file = core.file("a/0");
@@ -284,7 +284,7 @@ fn reading_a_segment_does_not_update_its_access_time() {
 }
 
 #[test]
-fn a_new_segment_is_created_off_the_core_and_its_effects_keep_their_order() {
+fn appends_and_syncs_keep_their_order_while_a_new_segment_is_created_in_the_background() {
     let mut core = Core::new("open", EXT4);
     let (new, neighbour) = (FileHandle::new(core.dir.join("a/new")), core.file("a/0"));
     assert!(!core.append(&new, 0, b"one") && !new.path().exists());
@@ -326,7 +326,7 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
 }
 
 #[test]
-fn inline_and_detoured_appends_write_back_the_chunks_that_they_complete() {
+fn inline_and_offloaded_appends_start_write_back_of_the_chunks_that_they_complete() {
     const CHUNK: u64 = pacing::CHUNK_SIZE;
     let mut core = Core::new("paced", EXT4);
     core.files.background = Background::without_thread();

@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn at_max_connections_only_brokers_are_accepted() {
+    fn at_max_connections_only_the_inter_broker_listener_accepts_connections() {
         let mut quotas = quotas(&ConnectionLimits { connections_max: 2, ..ConnectionLimits::default() });
         for _ in 0..2 {
             assert_eq!(quotas.gate(CLIENTS, at(0)), Gate::Open);

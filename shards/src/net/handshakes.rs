@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_handshake_is_evicted_only_after_its_slot_time_and_only_for_a_new_connection() {
+    fn the_oldest_tls_handshake_is_evicted_only_after_a_minimum_time_and_for_a_new_connection() {
         let mut rig = Rig::new(2);
         let mut clients = [(); 3].map(|()| rig.connect());
         let addresses = clients.each_ref().map(|client| client.local_addr().unwrap());

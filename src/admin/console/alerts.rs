@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn every_alert_is_a_problem_with_the_same_metrics_threshold_and_severity() {
+    fn every_prometheus_alert_has_a_console_rule_with_the_same_metrics_threshold_and_severity() {
         let yaml = file("deploy/monitoring/alerts.yaml");
         let alerts: Vec<_> =
             yaml.split("- alert: ").skip(1).map(|alert| alert.split_once('\n').unwrap()).collect();
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_counter_is_critical_only_if_it_rose_within_the_window() {
+    fn a_counter_alert_is_critical_only_if_the_counter_rose_within_the_window() {
         let alerts = &mut Alerts::default();
         let drops = |count| [("corelog_server_bounds_drops_total", "write", count)];
         assert_eq!(check(alerts, 9000.0, &drops(3.0)), ["warning writes_rejected"]);
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn gauges_shares_and_means_are_problems_past_their_thresholds() {
+    fn gauge_ratio_and_mean_alerts_fire_only_past_their_thresholds() {
         let series = |[errors, idle, open, days]: [f64; 4]| {
             [
                 ("corelog_remote_store_errors_total", "get", errors),

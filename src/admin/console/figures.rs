@@ -318,7 +318,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn with_acls_a_group_event_names_no_topic() {
+    fn group_events_hide_topic_names_when_acls_are_enabled() {
         for (message, field) in [
             ("committed offsets deleted", "topics"),
             ("streams group is not ready; assigning no tasks", "reason"),

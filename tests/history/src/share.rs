@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kafka_allows_is_no_violation() {
+    fn share_group_histories_that_kafka_allows_have_no_violation() {
         for script in [
             "1 takes 1, 1 accepts, 1 ok, drained",
             "1 takes 1, 1 accepts, drained",
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn each_violation_is_found() {
+    fn the_checker_detects_each_share_group_delivery_violation() {
         let record = RECORD;
         let again = Violation::DeliveredAgain { record, member: 2 };
         for (script, violation) in [

@@ -52,14 +52,14 @@ fn unacknowledged_write_or_commit_may_or_may_not_apply() {
 }
 
 #[test]
-fn an_acknowledged_write_that_is_gone_is_lost() {
+fn a_missing_acknowledged_record_is_reported_as_lost() {
     let lost = [Violation::Lost { value: 10, partition: 0 }];
     assert_eq!(found(&[&wrote(10, 0, None), &[drained(&[])]]), lost);
     assert_eq!(found(&[&wrote(10, 0, Some(1)), &ended(1, Commit), &[drained(&[])]]), lost);
 }
 
 #[test]
-fn a_transaction_that_is_there_in_part_is_torn() {
+fn a_partly_visible_transaction_is_reported_as_torn() {
     let history: [&[Event]; 4] = [
         &wrote(10, 0, Some(1)),
         &wrote(11, 1, Some(1)),
@@ -76,7 +76,7 @@ fn a_record_at_two_offsets_is_a_duplicate() {
 }
 
 #[test]
-fn an_offset_has_one_record_for_ever() {
+fn two_records_at_one_offset_are_a_violation() {
     let other = [Write { value: 11, partition: 0, producer: 2, transaction: None }];
     let history: [&[Event]; 3] = [&wrote(10, 0, None), &other, &[read(&[(0, 11)]), drained(&[(0, 10)])]];
     assert_eq!(found(&history), [Violation::TwoAtOneOffset { partition: 0, offset: 0, values: [10, 11] }]);

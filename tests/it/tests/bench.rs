@@ -91,7 +91,7 @@ fn assert_complete(result: &Value, due: u64, subscriptions: u64) {
 }
 
 #[test]
-fn groups_keys_codecs_and_transactions_deliver_every_record_and_other_topics_stay() {
+fn bench_delivers_every_record_of_each_workload_and_deletes_only_its_own_topics() {
     let node = Node::up("bench", &FEW_PARTITIONS);
     connect(node.address()).create_topic("corelog-bench-0", 1, 1, &[]).unwrap();
     let runs = [
@@ -207,7 +207,7 @@ fn a_record_stored_twice_is_reported_after_ctrl_c() {
 }
 
 #[test]
-fn a_frozen_broker_shows_in_the_latency_of_records_that_could_not_be_buffered() {
+fn bench_latency_includes_the_wait_for_buffer_memory_while_the_broker_is_frozen() {
     let node = Node::up("bench", &FEW_PARTITIONS);
     let mut bench = Bench::start(
         node.address(),

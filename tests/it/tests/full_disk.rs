@@ -170,7 +170,7 @@ fn a_full_disk_rejects_produce_and_service_resumes_by_itself() {
 }
 
 #[test]
-fn a_node_killed_on_a_full_disk_starts_on_it_and_serves_what_it_has() {
+fn a_node_killed_on_a_full_disk_restarts_and_serves_its_existing_records() {
     let Some(mount) = Mount::new("killed-full", 32) else { return };
     let dir = mount.at.join("data");
     let mut node = Node::up(
@@ -271,7 +271,7 @@ fn wait_for_space(cluster: &Cluster, disks: &[Tmpfs]) {
 }
 
 #[test]
-fn the_only_voter_restarts_and_lowers_retention_after_a_night_on_a_full_disk() {
+fn a_single_voter_restarts_and_accepts_a_lower_retention_ms_after_a_long_full_disk_period() {
     let Some((mut cluster, disks, is_rejected)) = full_overnight(1, 1) else { return };
     assert!(is_rejected);
     cluster[1].kill();
@@ -281,7 +281,7 @@ fn the_only_voter_restarts_and_lowers_retention_after_a_night_on_a_full_disk() {
 }
 
 #[test]
-fn a_full_majority_deletes_a_topic_after_a_night() {
+fn delete_topics_frees_space_after_most_voters_have_long_had_full_disks() {
     let Some((cluster, disks, is_rejected)) = full_overnight(3, 2) else { return };
     assert!(is_rejected);
     cluster[3].tool("topics --delete --topic t");

@@ -508,11 +508,11 @@ fn run_stress_test(runtime: &str, shards: &str) {
 }
 
 #[test]
-fn no_request_at_a_limit_stops_or_fills_a_node_on_io_uring() {
+fn requests_at_the_limits_neither_stop_a_node_nor_exhaust_its_memory_on_io_uring() {
     run_stress_test("ring", "2");
 }
 
 #[test]
-fn no_request_at_a_limit_stops_or_fills_a_node_on_epoll() {
+fn requests_at_the_limits_neither_stop_a_node_nor_exhaust_its_memory_on_epoll() {
     run_stress_test("epoll", "1");
 }

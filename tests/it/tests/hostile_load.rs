@@ -195,7 +195,7 @@ fn fill(address: SocketAddr, count: usize) -> Vec<TcpStream> {
 }
 
 #[test]
-fn at_max_connections_a_client_waits_until_another_goes() {
+fn at_max_connections_a_client_waits_until_another_disconnects() {
     for cell in [("ring", "2"), ("epoll", "1")] {
         // The readiness probe's connections have closed.
         let node = up("max", cell, &[("max.connections", "5")]);
@@ -254,7 +254,7 @@ fn more_than_max_connections_per_ip_are_closed_at_once() {
 }
 
 #[test]
-fn an_address_named_in_the_overrides_has_its_own_limit() {
+fn max_connections_per_ip_overrides_sets_the_limit_of_an_address() {
     let mut node = Node::format("per-ip-override", &[("corelog.shards", "2")]);
     node.start_with(|command| {
         command.args(["--override", "max.connections.per.ip=1"]);
@@ -270,7 +270,7 @@ fn an_address_named_in_the_overrides_has_its_own_limit() {
 }
 
 #[test]
-fn a_listener_has_a_creation_rate_of_its_own() {
+fn max_connection_creation_rate_applies_per_listener() {
     let limits = [("listener.name.external.max.connection.creation.rate", "2")];
     let node = up("rate-listener", ("epoll", "2"), &limits);
     let began = Instant::now();
@@ -285,7 +285,7 @@ fn a_listener_has_a_creation_rate_of_its_own() {
 }
 
 #[test]
-fn above_the_creation_rate_clients_wait_and_are_all_served() {
+fn clients_above_max_connection_creation_rate_are_delayed_but_served() {
     let node = up("rate", ("ring", "2"), &[("max.connection.creation.rate", "20")]);
     let began = Instant::now();
     let mut all: Vec<TcpStream> = (0..60).map(|_| wire::connect(node.external())).collect();

@@ -174,25 +174,25 @@ const PARTITION_CHANGE: u32 = 5;
 const REGISTRATION_CHANGE: u32 = 17;
 
 #[test]
-fn a_directory_of_a_static_quorum_opens_with_everything_in_it() {
+fn a_kafka_log_dir_of_a_static_quorum_opens_with_all_its_data() {
     let versions = [(REGISTER_BROKER, 4), (PARTITION_CHANGE, 2), (REGISTRATION_CHANGE, 3)];
     check("static-clean", "data", versions);
 }
 
 #[test]
-fn a_directory_of_a_dynamic_quorum_with_two_log_dirs_opens_with_everything_in_it() {
+fn two_kafka_log_dirs_of_a_dynamic_quorum_open_with_all_their_data() {
     let versions = [(REGISTER_BROKER, 4), (PARTITION_CHANGE, 2), (REGISTRATION_CHANGE, 3)];
     check("dynamic-clean", "data1", versions);
 }
 
 #[test]
-fn a_directory_of_4_0_opens_and_its_metadata_stays_what_4_0_reads() {
+fn a_kafka_4_0_log_dir_opens_and_keeps_its_metadata_record_versions() {
     let versions = [(REGISTER_BROKER, 3), (PARTITION_CHANGE, 2), (REGISTRATION_CHANGE, 2)];
     check("kafka-4.0-clean", "data", versions);
 }
 
 #[test]
-fn a_directory_of_3_9_opens_and_its_metadata_stays_what_3_9_reads() {
+fn a_kafka_3_9_log_dir_opens_and_keeps_its_metadata_record_versions() {
     let versions = [(REGISTER_BROKER, 3), (PARTITION_CHANGE, 1), (REGISTRATION_CHANGE, 2)];
     check("kafka-3.9-clean", "data", versions);
 }
@@ -201,7 +201,7 @@ fn a_directory_of_3_9_opens_and_its_metadata_stays_what_3_9_reads() {
 /// leaderless topic for a deleted one and completes the transaction without markers, so its records stay
 /// invisible.
 #[test]
-fn a_commit_that_was_decided_when_the_node_was_killed_is_seen_in_every_partition() {
+fn a_transaction_in_prepare_commit_at_a_kill_is_committed_in_every_partition() {
     let mut node = unpacked("static-killed-3");
     for _ in 0..2 {
         node.start();
@@ -225,7 +225,7 @@ fn a_commit_that_was_decided_when_the_node_was_killed_is_seen_in_every_partition
 }
 
 #[test]
-fn ids_are_written_as_kafka_writes_them() {
+fn the_metadata_topic_id_is_formatted_as_in_kafka() {
     assert_eq!(Uuid::METADATA_TOPIC.to_string(), "AAAAAAAAAAAAAAAAAAAAAQ");
 }
 
@@ -251,7 +251,7 @@ fn inspect(args: &[&Path]) -> (i32, String) {
 }
 
 #[test]
-fn inspect_names_corrupt_files_of_the_quorum_and_rejects_what_is_no_log_dir() {
+fn inspect_reports_corrupt_quorum_files_and_rejects_a_path_that_is_not_a_log_dir() {
     let node = unpacked("static-clean");
     let data = node.folder().join("data");
     let names = ["quorum-state", "00000000000000000001-0000000001.checkpoint"];

@@ -50,7 +50,7 @@ fn count(log: &Path, kind: impl Fn(&Record<'_>) -> bool) -> usize {
 }
 
 #[test]
-fn the_quorum_is_described_alike_on_both_listeners_and_leads_a_new_epoch_after_each_start() {
+fn describe_quorum_shows_a_new_leader_epoch_on_both_listeners_after_each_restart() {
     let mut node = Node::up("described", &[]);
     for epoch in 1..=3 {
         assert_eq!(described(node.address()), (1, epoch, 1));
@@ -108,7 +108,7 @@ fn killed_node_restarts_from_periodic_metadata_snapshots() {
 }
 
 #[test]
-fn replicas_are_spread_over_log_dirs_and_the_metadata_says_where_each_is() {
+fn replicas_are_spread_over_log_dirs_and_each_assignment_is_recorded_once() {
     let dirs = Folder::new("dirs");
     let (one, two) = (dirs.join("one"), dirs.join("two"));
     let mut node = Node::up("spread", &[("log.dirs", &format!("{},{}", one.display(), two.display()))]);

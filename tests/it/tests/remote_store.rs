@@ -19,7 +19,7 @@ const EARLIEST_LOCAL: Timestamp = Timestamp(-4);
 const CLASS: &str = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
 
 #[test]
-fn one_setting_tiers_a_development_node_and_inspect_checks_its_store() {
+fn rsm_config_dir_enables_tiered_storage_in_development_mode_and_inspect_audits_the_store() {
     let folder = Folder::new("remote-store");
     let [broker, controller, admin] = free_ports().map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
     let settings = [

@@ -21,7 +21,7 @@ fn connect(node: &Node) -> TcpStream {
 }
 
 #[test]
-fn a_clean_stop_leaves_the_marker_and_a_kill_does_not() {
+fn the_clean_shutdown_file_exists_after_a_clean_stop_but_not_after_a_kill() {
     let mut node = Node::up("marker", &[]);
     let marker = node.data().join(".kafka_cleanshutdown");
     assert!(!marker.exists(), "a running node has taken the marker away");

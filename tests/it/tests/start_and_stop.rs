@@ -94,7 +94,7 @@ fn unformatted_log_dir_error_suggests_storage_format() {
 }
 
 #[test]
-fn a_directory_without_an_id_is_given_one() {
+fn startup_adds_a_missing_directory_id_to_meta_properties() {
     let mut node = Node::format("no-id", &[]);
     let meta = node.data().join("meta.properties");
     std::fs::write(&meta, "version=1\nnode.id=1\ncluster.id=old\n").expect("writable");
@@ -106,7 +106,7 @@ fn a_directory_without_an_id_is_given_one() {
 }
 
 #[test]
-fn development_mode_formats_its_folder_once_and_says_what_to_try() {
+fn development_mode_formats_its_log_dir_once_and_prints_example_commands() {
     let folder = Folder::new("develop");
     let [broker, controller, admin] = free_ports();
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}");
@@ -265,7 +265,7 @@ fn config_error_names_its_line_and_column() {
 }
 
 #[test]
-fn links_named_like_kafkas_scripts_are_those_scripts() {
+fn symlinks_named_after_kafkas_scripts_behave_like_those_scripts() {
     let folder = Folder::new("links");
     for name in ["kafka-storage.sh", "kafka-server-start.sh", "kafka-server-stop.sh"] {
         std::os::unix::fs::symlink(binary(), folder.join(name)).expect("writable");
@@ -414,7 +414,7 @@ fn the_stop_script_finds_a_node_whose_executable_was_replaced() {
 }
 
 #[test]
-fn the_stop_script_finds_a_node_of_development_mode_by_its_number() {
+fn stop_finds_a_development_mode_node_by_its_node_id() {
     let folder = Folder::new("stop-develop");
     let [broker, controller] = free_ports();
     // `stop` selects by node id, so the id must be unique on this machine.

@@ -36,7 +36,7 @@ log.retention.check.interval.ms=300000
 ";
 
 #[test]
-fn kafkas_stock_file_is_formatted_and_serves() {
+fn a_node_formats_and_starts_with_kafkas_stock_server_properties() {
     let folder = Folder::new("stock");
     let [broker, controller] = free_ports();
     // The file's ports may be taken on the machine that runs the tests, and its folder is shared.

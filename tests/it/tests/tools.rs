@@ -7,7 +7,7 @@ use it::script::{self, Runner};
 use it::tools::{DISPATCH, NODE, members, plain, scripts, words};
 
 #[test]
-fn tools_print_what_kafkas_print() {
+fn tool_output_matches_that_of_kafkas_tools() {
     let node = Node::up("tools", &NODE);
     let folder = Folder::new("tools");
     let (words, binary) = (words(&node, &folder), binary().display().to_string());

@@ -41,11 +41,11 @@ fn no_history_has_a_violation(protocol: Protocol, runtime: &str, shards: &str) {
 }
 
 #[test]
-fn no_history_has_a_violation_with_an_epoch_for_each_transaction() {
+fn transaction_histories_have_no_violation_with_transaction_version_2() {
     no_history_has_a_violation(Protocol::Second, "ring", "2");
 }
 
 #[test]
-fn no_history_has_a_violation_with_partitions_added_beforehand() {
+fn transaction_histories_have_no_violation_with_explicit_add_partitions_to_txn() {
     no_history_has_a_violation(Protocol::First, "epoll", "4");
 }

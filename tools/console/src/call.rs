@@ -200,7 +200,7 @@ mod tests {
     use protocol::ErrorCode;
 
     #[test]
-    fn a_kafka_error_decides_the_status() {
+    fn kafka_error_codes_map_to_http_statuses() {
         for (code, status) in [
             (ErrorCode::TopicAuthorizationFailed, 403),
             (ErrorCode::TransactionalIdAuthorizationFailed, 403),

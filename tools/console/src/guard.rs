@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_an_address_localhost_or_a_configured_name() {
+    fn the_host_header_must_be_an_ip_address_localhost_or_a_configured_name() {
         let config = Config { hosts: vec!["kafka.example".into()], ..Config::default() };
         for host in ["localhost", "LOCALHOST:1", "127.0.0.1:9404", "[::1]", "[::1]:9404", "Kafka.Example:443"]
         {
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn another_port_of_the_same_host_is_another_site() {
+    fn an_origin_with_another_port_of_the_same_host_is_rejected() {
         let config = Config { hosts: vec!["kafka.example".into()], allows_remote: true, ..Config::default() };
         let passes = |pair| check_origin(&config, &headers(&[("host", "localhost:9404"), pair])).is_ok();
         assert!(passes(("origin", "http://localhost:9404")) && passes(("origin", "https://kafka.example")));

@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_name_cannot_leave_its_header() {
+    fn a_download_file_name_cannot_inject_http_headers() {
         let file_name = "a\"\r\nx: y/\u{e9}.csv".to_owned();
         let response = reply(Reply::Download { content_type: "text/csv", file_name, body: Vec::new() });
         assert_eq!(response.headers()[CONTENT_DISPOSITION], "attachment; filename=\"a___x__y__.csv\"");

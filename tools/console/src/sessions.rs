@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_user_with_many_sessions_displaces_only_its_own() {
+    fn a_user_over_the_session_limit_evicts_no_other_users_session() {
         let (now, mut sessions) = (Instant::now(), Sessions::default());
         sessions.insert(session(now, 0, "other"));
         (1..200).for_each(|number| sessions.insert(session(now, number, "busy")));
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_failures_block_one_user_for_a_minute_and_a_success_forgives_none() {
+    fn ten_failed_sign_ins_block_a_user_for_a_minute_despite_successes_between_them() {
         let (now, mut attempts) = (Instant::now(), Attempts::default());
         let [one, other] = ["a", "b"].map(|name| Account::new([192, 0, 2, 1].into(), name));
         for _ in 0..ACCOUNT_ATTEMPTS_COUNT_MAX {
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn guesses_at_many_names_block_only_their_address() {
+    fn failed_sign_ins_with_many_user_names_block_only_their_client_address() {
         let (now, mut attempts) = (Instant::now(), Attempts::default());
         let mut begin =
             |last, name: u32| attempts.begin(now, Account::new([192, 0, 2, last].into(), &name.to_string()));

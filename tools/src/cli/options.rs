@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn flat_options_take_their_value_in_every_way_kafkas_do() {
+    fn options_accept_the_same_value_syntaxes_as_kafkas_tools() {
         for line in ["topics --topic a", "topics --topic=a", "topics -topic a", "kafka-topics.sh --topic a"] {
             assert_eq!(read(line).unwrap().value("topic"), Some("a"), "{line}");
         }

@@ -321,7 +321,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commas_and_equals_signs_in_brackets_split_nothing() {
+    fn config_lists_are_not_split_at_commas_or_equals_signs_inside_brackets() {
         let pairs = split_outside_brackets("a=1,b=[x,y],c=[iterations=1,password=p]", ',');
         assert_eq!(pairs, ["a=1", "b=[x,y]", "c=[iterations=1,password=p]"]);
         assert_eq!(split_outside_brackets(pairs[2], '='), ["c", "[iterations=1,password=p]"]);

@@ -60,7 +60,7 @@ fn expect_disk(boot: &mut Boot, serial: &str, outcome: &str) {
 }
 
 #[test]
-fn single_node_formats_only_what_it_may_and_keeps_synced_records_across_a_reset() {
+fn single_node_formats_only_permitted_disks_and_keeps_synced_records_across_a_reset() {
     let (mut machine, address) = single_node("virtio-net-pci", "nvme");
     machine.shell(&format!(
         "truncate -s {DISK_SIZE} foreign old kafka; echo x | dd of=foreign bs=1M seek=170 conv=notrunc

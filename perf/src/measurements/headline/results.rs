@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn second_failure_fails_the_row_and_a_failed_retake_keeps_the_complete_row() {
+    fn two_failed_rounds_fail_a_measurement_but_keep_its_earlier_complete_result() {
         let (earlier, mut results) =
             (record("complete", &[true; 3]), record("failed", &[true, false, false]));
         assert!(!results.conclude(Row::Large, "", &Results::default()));
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn row_of_a_stage_that_died_has_failed() {
+    fn measurement_fails_if_its_stage_ends_without_a_result() {
         let mut results = Results::default();
         results.reset(Row::Xfs);
         assert!(!results.conclude(Row::Xfs, "its stage took too long", &Results::default()));

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_has_bare_words_quotes_escapes_and_comments() {
+    fn a_jaas_entry_may_have_bare_words_quotes_escapes_and_comments() {
         let text = r#"a.B REQUIRED /* c */ x=old x=a.b-c_$1 "user_a@b"='p"q' z="\101\t\\\"\400${p}"; // end"#;
         let entry = Entry::parse(text).unwrap();
         assert_eq!(entry.module, "a.B");

@@ -237,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_option_is_an_error_only_for_a_listener_that_would_admit_more_clients() {
+    fn a_jvm_tls_option_is_rejected_only_if_ignoring_it_would_admit_more_clients() {
         let defaults = "jdk.tls.disabledAlgorithms=SSLv3, TLSv1, TLSv1.1, RC4, DES, MD5withRSA, DH keySize < 1024, \
                         EC keySize < 224, 3DES_EDE_CBC, anon, NULL, ECDH, TLS_RSA_*,";
         // Whether it fails without client certificates, with them, and with CRLs too.

@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_rule_is_named() {
+    fn a_malformed_principal_mapping_rule_is_reported_by_its_number() {
         for rules in [
             "DEFAULT,x",
             "DEFAULT,RULE:a/b",

@@ -79,7 +79,7 @@ fn each_certificate_of_a_client_needs_a_current_crl_that_does_not_list_it() {
 }
 
 #[test]
-fn the_first_expiry_is_of_a_crl_that_no_newer_one_replaces() {
+fn the_earliest_crl_expiry_ignores_superseded_crls() {
     let expiry = |names: &[&str]| {
         let files = Vec::from_iter(names.iter().map(|name| format!("{DATA}/{name}.crl"))).join(",");
         let settings = Settings::of_client(&|key| (key == CRL_LOCATION).then_some(files.as_str())).unwrap();

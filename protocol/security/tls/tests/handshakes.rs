@@ -246,7 +246,7 @@ fn an_ip_address_never_matches_a_common_name_and_the_check_can_be_turned_off() {
 }
 
 #[test]
-fn client_auth_decides_whether_there_is_a_user() {
+fn ssl_client_auth_decides_whether_a_connection_has_a_certificate_principal() {
     let with_certificate = format!("{CLIENT} keystore.location=@client.pem");
     let user = |more: &str, client: &str| {
         connect(&format!("{SERVER} {more}"), client, "localhost").map(|(.., user)| user)
@@ -330,7 +330,7 @@ fn unsupported_protocols_and_suites_are_left_out_unless_none_remains() {
 }
 
 #[test]
-fn plaintext_arrives_in_order_however_it_is_split_and_taken() {
+fn decrypted_bytes_arrive_in_order_with_any_fragmentation_and_read_size() {
     let sent: Vec<u8> = (0..100_000_u32).map(|number| (number % 251) as u8).collect();
     for (piece_size, room) in [(1, 7), (4_000, 1), (17_000, 16_384), (200_000, 50_000)] {
         let (mut client, mut server, _) = connect(SERVER, CLIENT, "localhost").unwrap();
@@ -467,7 +467,7 @@ fn a_flood_of_key_updates_is_decrypted_in_bounded_steps_and_data_is_not() {
 }
 
 #[test]
-fn new_stores_keep_the_identity_and_can_connect_to_the_old_ones() {
+fn replacement_tls_stores_must_keep_the_dn_and_sans_and_be_compatible_with_the_old_stores() {
     let named = |name: &str| format!("keystore.key=<client.key keystore.certificate.chain=<{name} {CLIENT}");
     let (dn, san) = (" allow.dn.changes=true", " allow.san.changes=true");
     for (old, new, expected) in [

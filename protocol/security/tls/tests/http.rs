@@ -44,7 +44,7 @@ fn serve(scheme: &'static str, response: &'static str) -> (String, JoinHandle<Op
 }
 
 #[test]
-fn a_body_ends_by_its_length_its_last_chunk_or_the_close() {
+fn an_http_body_ends_at_its_content_length_last_chunk_or_connection_close() {
     for response in [
         "HTTP/1.1 404 Not Found\r\nContent-Length: 5\r\n\r\nhello",
         "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 404 \r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n",

@@ -52,7 +52,7 @@ fn allows(image: &Image, action: &Action<'_>) -> bool {
 }
 
 #[test]
-fn only_an_allow_implies_other_operations() {
+fn only_an_allow_acl_implies_describe_or_describe_configs() {
     let on = |operation, permission| acl("User:u", "*", (LITERAL, "abc"), operation, permission);
     for &given in &AclOperation::ALL[2..] {
         let (allowing, denying) = (image([on(given, ALLOW)]), image([on(All, ALLOW), on(given, DENY)]));
@@ -118,7 +118,7 @@ fn patterns_and_principals_match_as_in_kafka() {
 }
 
 #[test]
-fn super_users_pass_before_loading_and_the_default_needs_a_resource_without_acls() {
+fn super_users_always_pass_and_allow_everyone_applies_only_to_resources_without_acls() {
     let read = action("10.0.0.1", Read, "abc");
     let (open, root) =
         (authorizer(&[(ALLOW_EVERYONE, "TRUE")]), authorizer(&[(SUPER_USERS, "User:v; User:u;")]));

@@ -154,7 +154,7 @@ mod tests {
 
     // The expected order comes from a ListOffsets response of Kafka 4.4.0.
     #[test]
-    fn a_scala_map_is_walked_as_a_trie() {
+    fn names_are_sorted_in_scala_map_iteration_order() {
         let sorted = |names: &[&str]| {
             let mut names = names.to_vec();
             sort_as_scala_map(&mut names, |name| name);
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn strings_are_walked_in_the_order_of_their_hashes() {
+    fn names_are_sorted_in_java_hash_map_iteration_order() {
         let mut names = ["min.insync.replicas", "num.io.threads", "log.retention.ms"];
         sort_as_hash_map(&mut names, buckets_grown_to(3), |n| n);
         assert_eq!(names, ["log.retention.ms", "num.io.threads", "min.insync.replicas"]);

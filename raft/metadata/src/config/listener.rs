@@ -191,7 +191,7 @@ fn check_together(endpoints: &[Endpoint], all: &str, distinct_ports: bool) -> Re
 #[cfg(test)]
 mod tests {
     #[test]
-    fn pairs_may_end_with_a_comma() {
+    fn a_config_list_of_key_value_pairs_may_end_with_a_comma() {
         assert_eq!(super::parse_pairs("key", "a:b,").ok(), Some(vec![("a".to_owned(), "b".to_owned())]));
         assert!(super::parse_pairs("key", ",a:b").is_err());
     }

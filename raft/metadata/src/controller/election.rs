@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn after_an_unclean_stop_the_last_leader_recovers() {
+    fn the_last_known_leader_is_elected_as_recovering_after_an_unclean_shutdown() {
         let gone = Case { alive: &[], min_isr: 1, unclean_shutdown: Some(1), ..CASE };
         check("1|1||", &gone, &[], "-1@6|||1");
         check("-1|||1", &Case { alive: &[1], min_isr: 1, ..CASE }, &[], "1@6|1|| recovering");

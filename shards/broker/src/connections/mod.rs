@@ -693,7 +693,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_starts_until_all_batches_are_validated() {
+    fn produce_does_not_start_until_all_its_batches_are_validated() {
         let (mut connections, mut effects) = (connections(), Effects::default());
         connections.on_frame(CONN, produce(), &mut effects);
         connections.validating(CONN, 2);

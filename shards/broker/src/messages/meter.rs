@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shard_whose_clock_is_behind_counts_in_the_current_sample() {
+    fn quota_usage_from_a_shard_with_a_lagging_clock_counts_in_the_current_sample() {
         let meter = Meter::new(Window::default(), at(5000));
         meter.add(at(5000), 1000.0);
         meter.add(at(4990), 100.0);
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_that_add_at_once_lose_nothing() {
+    fn concurrent_updates_of_a_quota_meter_are_all_counted() {
         let meter = Meter::new(Window::default(), at(0));
         std::thread::scope(|scope| {
             for _ in 0..4 {

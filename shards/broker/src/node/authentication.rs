@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_challenge_from_uncommitted_records_outlives_a_new_salt() {
+    fn scram_exchange_keeps_a_replaced_credential_only_if_it_came_from_uncommitted_records() {
         let [own, leader] = [1, 2].map(|salt| {
             let mut image = Image::empty();
             let key = ScramKey { mechanism: Hash::Sha256 as i8, user: "node".into() };

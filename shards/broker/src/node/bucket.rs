@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn credit_and_debt_are_bounded() {
+    fn token_bucket_bounds_its_burst_and_its_throttle_time() {
         let bucket = Bucket::default();
         bucket.set_rate(at(5000), Some(1000), 1.0, 11.0);
         bucket.add(at(5000), 500, 1.0, 11.0);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_rate_converts_the_debt_once_however_many_shards_set_it() {
+    fn a_rate_change_rescales_the_throttle_time_once_however_many_shards_apply_it() {
         let bucket = Bucket::default();
         let set = |rate| (0..3).for_each(|_| bucket.set_rate(at(0), rate, 1.0, f64::INFINITY));
         set(Some(1000));

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_id_names_no_group() {
+    fn an_event_with_a_truncated_group_id_is_not_stored() {
         let mut events = GroupEvents::default();
         record(&mut events, 0, &"g".repeat(600));
         assert!(events.groups.is_empty());

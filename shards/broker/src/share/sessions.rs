@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn partitions_are_bounded_per_group_and_per_broker() {
+    fn share_session_partitions_are_bounded_per_group_and_per_broker() {
         let key = |index| PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(index) };
         let keys = Vec::from_iter((0..50_000).map(key));
         let open = |sessions: &mut Sessions, group: &str, member: usize, count: usize| {

@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_without_records_loads_with_one_request() {
+    fn a_partition_without_remote_log_metadata_loads_with_one_request() {
         let mut reader = following();
         reader.add(2);
         reader.serve(1);

@@ -68,7 +68,7 @@ fn describe_topic_partitions_paginates_in_name_order() {
 }
 
 #[test]
-fn every_version_describes_the_cluster() {
+fn every_describe_cluster_version_returns_the_cluster_id_and_unfenced_brokers() {
     for version in 0..=2 {
         let mut rig = Rig::shards(&[]);
         rig.apply(&[broker(2, true)]);

@@ -21,7 +21,7 @@ fn describe(resources: &[Asked<'_>]) -> DescribeConfigsRequest<'static> {
 }
 
 #[test]
-fn every_version_describes_a_topic_with_its_sources() {
+fn every_describe_configs_version_returns_topic_configs_with_their_sources() {
     for version in 1..=4 {
         let mut rig = Rig::shards(&[]);
         rig.topic("t", 1, 1);

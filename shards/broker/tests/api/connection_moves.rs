@@ -256,7 +256,7 @@ fn a_connection_moves_to_a_busy_shard_only_from_an_equally_busy_shard() {
 }
 
 #[test]
-fn a_stalled_shard_takes_no_connection_until_its_turn_has_ended() {
+fn no_connection_moves_to_a_shard_that_is_stalled_in_a_turn() {
     let (mut rig, conn) = node(&[]);
     let (there, here) = (owner(&rig, 0), owner(&rig, 1));
     let other = rig.connect(here, PLAIN);

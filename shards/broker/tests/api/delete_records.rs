@@ -158,7 +158,7 @@ fn a_backup_log_start_checkpoint_is_ignored_if_the_leader_epochs_contradict_it()
 }
 
 #[test]
-fn a_wrong_digit_in_a_log_start_is_logged_and_does_not_empty_a_log_that_stopped_cleanly() {
+fn a_corrupt_log_start_offset_checkpoint_does_not_empty_a_cleanly_closed_log() {
     for (written, start, raised, repaired) in [(3, 3, 0, 0), (7, 7, 1, 0), (30, 3, 0, 1)] {
         let mut rig = ten();
         assert_eq!(delete(&mut rig, "t", &[(0, 3)]), [(0, 0, 3)]);

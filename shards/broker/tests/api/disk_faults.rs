@@ -120,7 +120,7 @@ fn a_duplicate_fails_with_its_original_and_the_next_retry_is_appended() {
 }
 
 #[test]
-fn no_batch_overtakes_a_first_batch_that_hit_a_full_disk() {
+fn later_sequences_are_rejected_until_a_first_batch_that_hit_a_full_disk_is_retried() {
     let mut rig = with_topic(&[]);
     rig.refuse(Kind::Write, LOG);
     let first = produce(&mut rig, -1, 0);
@@ -131,7 +131,7 @@ fn no_batch_overtakes_a_first_batch_that_hit_a_full_disk() {
 }
 
 #[test]
-fn a_duplicate_waits_for_the_sync_that_its_original_waits_for() {
+fn a_duplicate_batch_is_acknowledged_only_after_the_original_is_synced() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
     // The first sync runs as a job, because it also syncs the directory.
     let first = produce(&mut rig, 1, 0);
@@ -283,7 +283,7 @@ fn with_flush_messages_1_a_power_loss_leaves_no_hole_above_the_high_watermark() 
 }
 
 #[test]
-fn corruption_at_the_log_end_is_a_torn_tail() {
+fn corruption_at_the_log_end_is_truncated_as_a_torn_write() {
     let mut rig = damaged();
     change_log(&rig, |bytes, size| bytes[size..].fill(0));
     rig.restart();
@@ -328,7 +328,7 @@ fn checkpoints_keep_the_entries_of_unopened_logs() {
 }
 
 #[test]
-fn a_restored_directory_is_not_truncated_by_another_logs_checkpoint() {
+fn a_restored_stray_partition_ignores_the_log_start_checkpoint_of_another_log() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");
@@ -553,7 +553,7 @@ fn a_topic_created_on_a_full_disk_opens_once_space_is_free() {
 }
 
 #[test]
-fn a_negative_segment_size_rejects_every_batch() {
+fn a_tiny_or_negative_segment_size_fails_produce_with_record_list_too_large() {
     for size in ["-1", "0", "69", "-2147483648"] {
         let mut rig = with_topic(&[]);
         rig.apply(&[config(Resource::topic("t"), "internal.segment.bytes", size)]);
@@ -650,7 +650,7 @@ fn a_failed_sync_fails_the_dir_even_on_a_full_disk() {
 }
 
 #[test]
-fn no_job_starts_on_a_closing_log() {
+fn list_offsets_on_a_closing_log_returns_not_leader_or_follower() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
     assert_eq!(answer(&mut rig, sent), "0@0");

@@ -4,7 +4,7 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, Forgotte
 use sim::rig::Rig;
 
 #[test]
-fn forgotten_topics_count_only_in_an_incremental_fetch() {
+fn forgotten_topics_data_applies_only_to_an_incremental_fetch() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 1);
     rig.produce("t", 0, 1_700_000_000_000);

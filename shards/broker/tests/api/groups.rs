@@ -255,7 +255,7 @@ fn load_with_damage_at(byte: usize) {
 }
 
 #[test]
-fn only_the_oversized_write_is_rejected() {
+fn an_oversized_sync_group_assignment_does_not_fail_later_coordinator_writes() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
     rig.pass(5);

@@ -207,7 +207,7 @@ fn woken_partitions_are_returned_in_the_order_of_the_session() {
 
 /// The Fetch starts when the Produce completes, which is before the shard is notified of the change.
 #[test]
-fn a_fetch_that_does_not_wait_returns_the_record_produced_before_it() {
+fn a_fetch_with_max_wait_0_returns_the_record_of_a_produce_pipelined_before_it() {
     for (shards, has_session) in [(1, false), (1, true), (4, false), (4, true)] {
         let mut rig = node(shards, 4);
         let mut consumer = Consumer::start(&mut rig, 4, has_session);

@@ -330,7 +330,7 @@ fn a_second_alter_replica_log_dirs_cancels_or_redirects_a_move() {
 }
 
 #[test]
-fn a_topic_that_is_deleted_while_it_moves_leaves_nothing() {
+fn a_topic_deleted_during_a_log_dir_move_leaves_no_directory() {
     for steps in 0..12 {
         let mut rig = node(&[]);
         create(&mut rig, "t");
@@ -468,7 +468,7 @@ fn fail_second_dir(rig: &mut Rig) {
 }
 
 #[test]
-fn a_log_that_arrives_in_a_log_dir_that_has_just_failed_is_offline() {
+fn a_replica_moved_to_a_log_dir_that_has_just_failed_is_offline() {
     let mut arrivals_count = 0;
     for jobs_count in 1..20 {
         let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });

@@ -98,7 +98,7 @@ fn no_io_is_retried_on_a_failed_disk() {
 }
 
 #[test]
-fn the_recovery_point_follows_a_segment_that_is_finished_late() {
+fn the_recovery_point_advances_once_a_rolled_segments_index_can_be_written() {
     let settings = [("log.segment.bytes", "1048576"), ("log.flush.interval.messages", "1")];
     let mut rig = with_topic(&settings);
     rig.produce_sized("t", 0, 600_000);
@@ -113,7 +113,7 @@ fn the_recovery_point_follows_a_segment_that_is_finished_late() {
 }
 
 #[test]
-fn a_duplicate_of_a_batch_from_before_a_flush_config_change_completes() {
+fn a_duplicate_batch_is_acknowledged_after_flush_messages_changes() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 1_000);
     assert_eq!(code(&mut rig, sent), Some(0));
@@ -138,7 +138,7 @@ fn a_produce_is_not_timed_out_by_a_slow_sync() {
 
 /// After a timeout, the client resends the same batch.
 #[test]
-fn a_retry_waits_for_replicas_only_until_its_own_timeout() {
+fn a_retried_acks_all_produce_waits_for_replicas_only_until_its_own_timeout() {
     let mut rig = with_topic(&[]);
     rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
     for _ in 0..2 {

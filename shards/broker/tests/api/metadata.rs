@@ -195,7 +195,7 @@ fn metadata_reports_offline_replicas_and_leaders_by_version() {
 }
 
 #[test]
-fn a_body_that_ends_early_closes_the_connection() {
+fn a_truncated_metadata_request_closes_the_connection() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, PLAIN);
     let sent = rig.send_body(conn, ApiKey::Metadata, 1, &[0, 0, 0, 1, 0, 5, b'a']);

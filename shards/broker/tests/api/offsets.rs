@@ -48,7 +48,7 @@ fn filled() -> Rig {
 }
 
 #[test]
-fn every_version_lists_offsets() {
+fn every_list_offsets_version_returns_the_earliest_and_latest_offsets() {
     for version in 1..=11 {
         let mut rig = filled();
         let epoch = if version >= 4 { 5 } else { -1 };
@@ -104,7 +104,7 @@ fn unknown_and_duplicate_partitions_get_partition_errors() {
 }
 
 #[test]
-fn leader_epochs_are_checked() {
+fn list_offsets_rejects_a_fenced_or_unknown_leader_epoch() {
     let mut rig = filled();
     for (believed, code) in [(-1, 0), (5, 0), (4, 74), (6, 75)] {
         let mut request = of(&[("t", &[(0, -1)])]);

@@ -75,7 +75,7 @@ fn keys(topic: Uuid, count: i32) -> impl Iterator<Item = PartitionKey> {
 
 /// The mean is 3.17 leaders and 9.5 replicas.
 #[test]
-fn of_200_leaders_on_63_shards_the_fullest_has_at_most_1_3_times_the_mean() {
+fn no_shard_has_over_1_3_times_the_mean_of_200_leaders_on_63_shards() {
     for seed in 0..10 {
         let mut broker = Broker::new(63, seed);
         (0..50).for_each(|_| _ = broker.create(12, &[1, 2, 3]));
@@ -158,7 +158,7 @@ fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
 /// A shard with an older image may look up an owner before the replica is assigned here, or after its topic
 /// is deleted.
 #[test]
-fn an_owner_that_was_once_looked_up_never_changes() {
+fn the_owning_shard_of_a_partition_never_changes_after_its_first_lookup() {
     let mut broker = Broker::new(8, 1);
     (0..5).for_each(|_| _ = broker.create(1, &[1]));
     let id = broker.create(8, &[2, 3]);

@@ -227,7 +227,7 @@ fn read_committed_lists_transactions_aborted_in_later_remote_and_local_segments(
 }
 
 #[test]
-fn the_search_for_aborts_ends_at_a_snapshot_without_open_transactions_and_not_before() {
+fn remote_aborted_transaction_search_ends_only_at_a_producer_snapshot_without_open_transactions() {
     let mut rig = empty(1);
     (1..=2).for_each(|producer| produce_in_transaction(&mut rig, producer));
     end_transaction(&mut rig, 1, true);
@@ -296,7 +296,7 @@ fn local_retention_deletes_nothing_that_is_not_copied() {
 
 /// KAFKA-15351.
 #[test]
-fn log_start_and_leader_epochs_describe_the_whole_log_after_every_kind_of_start() {
+fn tiered_log_start_offset_and_leader_epochs_survive_crashes_and_lost_checkpoints() {
     let mut rig = empty(1);
     produce(&mut rig, 3);
     rig.apply(&[partition_in(7, 1, 0, &[1], &[1], 1)]);
@@ -422,7 +422,7 @@ fn remote_fetches_do_not_shrink_while_others_wait_for_a_slow_store() {
 /// The controller of this rig responds to no heartbeat. It might have undeleted the topic, or tiered it
 /// again.
 #[test]
-fn a_broker_that_is_cut_off_from_the_controller_deletes_no_whole_remote_tier() {
+fn deleting_a_topic_or_disabling_tiering_removes_no_remote_segment_without_the_controller() {
     let disable = [("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")];
     for is_deleted in [false, true] {
         let mut rig = offloaded(1);
@@ -509,7 +509,7 @@ fn remote_segments_stay_readable_after_the_metadata_topic_has_grown() {
 
 /// KAFKA-16780.
 #[test]
-fn the_search_for_aborts_does_not_read_every_segment_that_lacks_txn_index_empty() {
+fn aborted_transaction_search_does_not_read_every_remote_segment_without_txn_index_empty() {
     let mut rig = empty(1);
     produce_in_transaction(&mut rig, 1);
     end_transaction(&mut rig, 1, true);
@@ -579,7 +579,7 @@ fn a_segment_that_straddles_the_log_start_is_copied_only_if_it_is_intact_from_th
 }
 
 #[test]
-fn a_corrupt_segment_is_copied_once_the_other_replica_lacks_the_batch_too() {
+fn a_corrupt_segment_is_copied_to_remote_storage_once_the_other_replica_lacks_the_batch_too() {
     let mut rig = replicated_with_corruption(1, 0);
     rig.apply(&[partition_in(8, 1, 0, &[1, 2], &[1, 2], 1)]);
     // NOT_LEADER_OR_FOLLOWER proves nothing, and KAFKA_STORAGE_ERROR is a hole.

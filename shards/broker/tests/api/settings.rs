@@ -22,7 +22,7 @@ fn first() -> FetchRequest<'static> {
 }
 
 #[test]
-fn there_are_as_many_fetch_sessions_as_slots() {
+fn max_incremental_fetch_session_cache_slots_limits_fetch_sessions() {
     for slots in 0..3 {
         let text = slots.to_string();
         let mut rig = Rig::shards(&[("max.incremental.fetch.session.cache.slots", &text)]);
@@ -38,7 +38,7 @@ fn there_are_as_many_fetch_sessions_as_slots() {
 }
 
 #[test]
-fn checkpoints_are_written_as_often_as_the_shortest_interval() {
+fn high_watermarks_are_checkpointed_at_the_shortest_configured_checkpoint_interval() {
     let said = |rig: &Rig| rig.text("replication-offset-checkpoint");
     for (settings, wait) in [
         (&[][..], 5_000),

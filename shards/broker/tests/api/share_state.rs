@@ -163,7 +163,7 @@ fn serve_remotely(rig: &mut Rig, codes: &[i16]) -> Vec<(String, Vec<i32>)> {
 }
 
 #[test]
-fn writes_merge_by_count_and_state_and_survive_a_reload() {
+fn write_share_group_state_merges_state_batches_that_survive_a_coordinator_reload() {
     let mut rig = rig(&[("share.coordinator.snapshot.update.records.per.snapshot", "3")]);
     assert_eq!(initialize(&mut rig, 0, 2, -1), 0);
     assert_eq!(read(&mut rig, 5), "-1");
@@ -184,7 +184,7 @@ fn writes_merge_by_count_and_state_and_survive_a_reload() {
 }
 
 #[test]
-fn old_epochs_and_unknown_keys_get_kafkas_codes() {
+fn stale_epochs_and_unknown_share_partitions_get_kafkas_error_codes() {
     let mut rig = rig(&[]);
     assert_eq!((read(&mut rig, 0), write(&mut rig, (0, 0), (0, 0), &[])), ("error 42".to_owned(), 42));
     assert_eq!((summary(&mut rig, 0), delete(&mut rig, 0)), ((0, 0, 0, -1, -1), 0));
@@ -222,7 +222,7 @@ fn a_failed_append_is_rolled_back() {
 }
 
 #[test]
-fn cold_snapshots_let_the_log_be_pruned_and_then_stop() {
+fn idle_share_partitions_are_snapshotted_once_so_that_the_state_topic_can_be_pruned() {
     let mut rig = rig(&[
         ("share.coordinator.cold.partition.snapshot.interval.ms", "5000"),
         ("share.coordinator.state.topic.prune.interval.ms", "700"),
@@ -252,7 +252,7 @@ fn the_state_of_a_deleted_topic_gets_tombstones_even_from_a_later_coordinator() 
 }
 
 #[test]
-fn find_coordinator_and_the_persister_each_create_the_topic() {
+fn find_coordinator_and_the_persister_each_create_the_share_group_state_topic() {
     let coordinator_keys = vec![format!("a:b:{}:0", uuid(TOPIC)).into()];
     let request = FindCoordinatorRequest { coordinator_keys, key_type: 2, ..Default::default() };
     for by_persister in [false, true] {
@@ -289,7 +289,7 @@ fn the_persister_batches_by_group_and_follows_the_coordinator() {
 }
 
 #[test]
-fn the_persister_sends_no_more_partitions_of_a_long_group_id_than_a_broker_serves() {
+fn the_persister_splits_requests_with_a_long_group_id_to_fit_the_brokers_limit() {
     let (mut rig, group) = (rig(&[]), "g".repeat(i16::MAX as usize));
     for (count, is_closed) in [(127, false), (128, true)] {
         let partitions = (0..count).map(|partition| delete::PartitionData { partition }).collect();
@@ -306,7 +306,7 @@ fn the_persister_sends_no_more_partitions_of_a_long_group_id_than_a_broker_serve
 }
 
 #[test]
-fn a_repeated_partition_is_rejected() {
+fn read_share_group_state_rejects_a_duplicate_partition() {
     let mut rig = rig(&[]);
     assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
     let topic = read::ReadStateData { topic_id: uuid(TOPIC), partitions: vec![Default::default(); 2] };
@@ -344,7 +344,7 @@ fn the_persister_logs_the_failure_after_its_last_retry() {
 }
 
 #[test]
-fn every_api_needs_cluster_action() {
+fn every_share_group_state_api_requires_cluster_action() {
     let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
     crate::acls::publish(&mut rig, &crate::denied::May::NotCluster.acls());
     rig.topic("t", TOPIC, 1);

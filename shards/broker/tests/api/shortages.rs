@@ -14,7 +14,7 @@ fn send(rig: &mut Rig, acks: i16, sequences: &[i32]) -> String {
 }
 
 #[test]
-fn successors_of_a_rejected_batch_get_its_error_until_all_are_retried() {
+fn sequences_after_a_failed_batch_get_its_storage_error_until_retried_in_order() {
     for first in [0, 100, i32::MAX - 3] {
         let [a, b, c, d, gap] = [0, 2, 4, 6, 20].map(|delta| storage::batch::add_sequence(first, delta));
         let mut rig = with_topic(&[]);
@@ -25,7 +25,7 @@ fn successors_of_a_rejected_batch_get_its_error_until_all_are_retried() {
 }
 
 #[test]
-fn a_rejected_batch_is_awaited_for_a_bounded_time() {
+fn later_sequences_get_out_of_order_sequence_number_if_a_failed_batch_is_not_retried_in_time() {
     let mut rig = with_topic(&[]);
     rig.fail_next(Kind::Write, LOG, Reason::NoRoom);
     assert_eq!(send(&mut rig, 1, &[0]), "56@-1");
@@ -52,7 +52,7 @@ fn no_batch_overtakes_a_first_batch_that_got_a_replication_error() {
 }
 
 #[test]
-fn a_failed_removal_is_logged_once_and_retried() {
+fn failed_removal_of_a_deleted_partition_directory_is_logged_once_and_retried() {
     let mut rig = with_topic(&[("log.segment.delete.delay.ms", "1000")]);
     let is_left = |rig: &Rig| rig.names("").iter().any(|name| name.ends_with("-delete"));
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);

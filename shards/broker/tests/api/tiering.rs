@@ -152,7 +152,7 @@ fn closed_segments_are_copied_once_even_across_restarts() {
 }
 
 #[test]
-fn the_metadata_topic_is_created_for_the_first_tiered_topic_and_serves_later_ones() {
+fn the_remote_log_metadata_topic_is_created_with_the_first_tiered_topic_and_then_reused() {
     let mut rig = node(&[]);
     rig.pass(ROUNDS_MS);
     assert!(!rig.names("").contains(&format!("{METADATA_TOPIC}-0")));
@@ -177,7 +177,7 @@ fn local_retention_deletes_copied_segments() {
 }
 
 #[test]
-fn a_segment_waits_for_either_copy_lag() {
+fn a_segment_is_copied_once_it_reaches_remote_copy_lag_ms_or_bytes() {
     let mut rig = tiered(&[("remote.copy.lag.ms", "20000")]);
     assert_eq!(remote(&rig), [0_i64; 0]);
     alter(&mut rig, &[("remote.copy.lag.bytes", &(3 * SEGMENT_BYTES).to_string())]);
@@ -219,7 +219,7 @@ fn a_copy_or_a_deletion_that_a_kill_interrupts_is_cleaned_up() {
 
 /// KAFKA-20732: all records are in both tiers, and the leader is new.
 #[test]
-fn retention_by_size_counts_each_record_once() {
+fn retention_bytes_counts_a_segment_in_both_tiers_once() {
     let mut rig = tiered(&[("retention.bytes", &(5 * SEGMENT_BYTES).to_string())]);
     rig.restart();
     rig.pass(ROUNDS_MS);
@@ -229,7 +229,7 @@ fn retention_by_size_counts_each_record_once() {
 }
 
 #[test]
-fn retention_by_time_raises_the_log_start_before_it_deletes() {
+fn retention_ms_raises_the_log_start_offset_before_it_deletes_remote_segments() {
     let mut rig = tiered(&[("local.retention.bytes", "1")]);
     rig.pass(30_000);
     produce(&mut rig, "t", 2);
@@ -243,7 +243,7 @@ fn retention_by_time_raises_the_log_start_before_it_deletes() {
 }
 
 #[test]
-fn nothing_is_deleted_while_the_metadata_cannot_be_read_to_its_end() {
+fn retention_deletes_no_remote_segment_while_the_remote_log_metadata_is_incomplete() {
     let mut rig = tiered(&[("local.retention.bytes", "1")]);
     // With another number of partitions, the records of `t` may be anywhere.
     let count = rig.shape.props.iter().position(|(key, _)| key.ends_with("topic.num.partitions")).unwrap();
@@ -278,7 +278,7 @@ fn with_copying_disabled_the_remote_segments_stay_readable() {
 }
 
 #[test]
-fn disabling_deletes_all_remote_segments_and_enabling_copies_the_local_ones_again() {
+fn reenabling_remote_storage_after_delete_on_disable_copies_the_local_segments_again() {
     let mut rig = tiered(&[("local.retention.bytes", &(3 * SEGMENT_BYTES).to_string())]);
     rig.bucket().faults.outage = Some(StoreError::Unavailable);
     alter(&mut rig, &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")]);
@@ -293,7 +293,7 @@ fn disabling_deletes_all_remote_segments_and_enabling_copies_the_local_ones_agai
 }
 
 #[test]
-fn enabling_while_deletion_records_are_in_flight_loses_no_local_segment_and_leaves_no_gap() {
+fn reenabling_remote_storage_during_remote_deletion_loses_no_local_segment() {
     let mut rig = tiered(&[("local.retention.bytes", &(3 * SEGMENT_BYTES).to_string())]);
     // The broker writes the records, and cannot read them back.
     rig.refuse(Kind::Read, &format!("{METADATA_TOPIC}-0"));
@@ -346,7 +346,7 @@ fn a_restart_after_a_long_store_outage_still_deletes_the_objects_of_a_deleted_to
 }
 
 #[test]
-fn a_short_undelete_window_keeps_the_objects_to_its_end() {
+fn remote_segments_can_be_undeleted_within_a_short_log_segment_delete_delay() {
     let mut rig = node(&[("log.segment.delete.delay.ms", "6000")]);
     create_tiered(&mut rig, "t", &[("local.retention.bytes", "1")]);
     produce(&mut rig, "t", 5);
@@ -432,7 +432,7 @@ fn metadata_records_are_durable_before_local_segments_are_deleted() {
 }
 
 #[test]
-fn a_copy_whose_last_record_was_lost_is_finished_only_if_its_objects_exist() {
+fn a_lost_copy_segment_finished_record_is_rewritten_only_if_the_remote_objects_exist() {
     for (exists, history) in [(true, "3: 01"), (false, "3: 0")] {
         let mut rig = tiered(&[("local.retention.bytes", "1")]);
         rig.bucket().objects.retain(|_, object| exists || object.segment.base.0 != 3);
@@ -471,7 +471,7 @@ fn the_metadata_topic_is_neither_grown_nor_deleted_while_a_topic_is_tiered() {
 }
 
 #[test]
-fn the_controller_reports_an_open_undelete_window_until_its_delay_is_over() {
+fn the_controller_reports_a_topic_as_restorable_until_its_delete_delay_has_passed() {
     let mut rig = tiered(&[]);
     let request = window_request(rig.bucket().objects.values().next().unwrap().segment.topic_id);
     assert!(!is_window_closed(&rig.ask(7, &request)));
@@ -483,7 +483,7 @@ fn the_controller_reports_an_open_undelete_window_until_its_delay_is_over() {
 }
 
 #[test]
-fn a_long_outage_leaves_the_reserved_space_of_the_metadata_topic_and_copying_resumes() {
+fn copy_retries_in_a_long_store_outage_do_not_grow_the_remote_log_metadata_topic() {
     let mut rig = tiered(&[]);
     assert!(rig.seen().allocated.iter().any(|(_, len)| *len == 256 << 10));
     rig.bucket().faults.outage = Some(StoreError::Unavailable);

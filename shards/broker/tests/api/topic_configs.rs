@@ -73,12 +73,12 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("min.compaction.lag.ms", By(|rig| holds_the_cleaner_back(rig, "min.compaction.lag.ms", "3600000"))),
     ("min.insync.replicas", By(too_few_replicas_refuse_a_write)),
     ("preallocate", In(PREALLOCATION, "preallocate_reserves_a_whole_segment")),
-    ("remote.copy.lag.bytes", In(TIERING, "a_segment_waits_for_either_copy_lag")),
-    ("remote.copy.lag.ms", In(TIERING, "a_segment_waits_for_either_copy_lag")),
+    ("remote.copy.lag.bytes", In(TIERING, "a_segment_is_copied_once_it_reaches_remote_copy_lag_ms_or_bytes")),
+    ("remote.copy.lag.ms", In(TIERING, "a_segment_is_copied_once_it_reaches_remote_copy_lag_ms_or_bytes")),
     ("remote.log.copy.disable", In(TIERING, "with_copying_disabled_the_remote_segments_stay_readable")),
     (
         "remote.log.delete.on.disable",
-        In(TIERING, "disabling_deletes_all_remote_segments_and_enabling_copies_the_local_ones_again"),
+        In(TIERING, "reenabling_remote_storage_after_delete_on_disable_copies_the_local_segments_again"),
     ),
     (
         "remote.storage.enable",

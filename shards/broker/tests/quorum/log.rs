@@ -38,7 +38,7 @@ fn has_topic(rig: &Rig, name: &str) -> bool {
 }
 
 #[test]
-fn a_full_disk_makes_changes_wait_and_loses_none() {
+fn metadata_changes_wait_on_a_full_disk_and_commit_once_space_is_free() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     assert!(created(&mut rig, "before"));
@@ -343,7 +343,7 @@ fn a_corrupt_snapshot_is_skipped_while_the_log_has_its_records() {
 }
 
 #[test]
-fn no_write_starts_while_another_is_in_flight() {
+fn no_metadata_log_write_starts_while_another_is_in_flight() {
     for segment_bytes in [1_000, 1 << 20] {
         let mut rig = Rig::quorum(Shape { metadata_segment_bytes: Some(segment_bytes), ..Shape::default() });
         register(&mut rig);

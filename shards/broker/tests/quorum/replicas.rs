@@ -236,7 +236,7 @@ fn a_replica_behind_the_log_start_fetches_the_snapshot_in_chunks() {
 }
 
 #[test]
-fn describe_quorum_lists_observers_on_both_routes() {
+fn describe_quorum_lists_observers_whether_forwarded_or_sent_to_the_controller() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     fetched(&mut rig, &fetch(0, 0, 0, 1));

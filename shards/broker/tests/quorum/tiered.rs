@@ -47,7 +47,7 @@ fn found(files: &[(String, Vec<u8>)]) -> String {
 }
 
 #[test]
-fn a_topic_in_remote_storage_is_found_in_the_snapshot_and_in_every_segment() {
+fn tiered_topics_are_found_from_the_metadata_snapshot_and_later_log_segments() {
     let topic = |id: u8| Record::Topic { name: format!("t{id}").into(), id: Uuid([id; 16]) };
     let set = |id: u8, value: Option<&str>| Record::Config {
         resource: Resource::topic(&format!("t{id}")),

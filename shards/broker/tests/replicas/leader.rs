@@ -217,7 +217,7 @@ fn alter_partition_is_batched_and_retried() {
 }
 
 #[test]
-fn a_proposed_follower_is_waited_for_until_it_is_known_not_to_be_in_sync() {
+fn acks_all_waits_for_a_proposed_isr_member_until_alter_partition_has_definitely_failed() {
     for (error, is_known, is_again) in [
         (ErrorCode::IneligibleReplica, true, false),
         (ErrorCode::OperationNotAttempted, true, false),
@@ -288,7 +288,7 @@ fn nothing_is_committed_under_min_isr() {
 }
 
 #[test]
-fn a_new_leader_shows_no_offsets_before_its_high_watermark_has_reached_its_epoch() {
+fn list_offsets_returns_offset_not_available_until_the_high_watermark_reaches_the_new_epoch() {
     let mut rig = leader();
     write(&mut rig, "a");
     reach(&mut rig, 2, 1);

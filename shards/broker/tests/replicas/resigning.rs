@@ -89,7 +89,7 @@ fn leader() -> Rig {
 }
 
 #[test]
-fn a_full_leader_resigns_once_its_follower_has_every_acknowledged_record() {
+fn a_leader_with_a_full_disk_resigns_once_its_follower_has_every_acknowledged_record() {
     let mut rig = leader();
     write(&mut rig, "a");
     rig.fill();
@@ -102,7 +102,7 @@ fn a_full_leader_resigns_once_its_follower_has_every_acknowledged_record() {
 }
 
 #[test]
-fn a_full_leader_removes_a_follower_that_is_behind_before_it_resigns() {
+fn a_leader_with_a_full_disk_removes_a_lagging_follower_from_the_isr_before_it_resigns() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2, 3], 1);
     rig.register();
     reported(&mut rig, 50);
@@ -164,7 +164,7 @@ fn a_leader_without_descriptors_resigns_only_to_a_follower_that_has_its_records(
 }
 
 #[test]
-fn the_last_replica_stays_and_serves_reads_until_another_is_in_sync() {
+fn the_last_isr_member_keeps_leading_on_a_full_disk_until_another_replica_is_in_sync() {
     let mut rig = leader();
     rig.apply(&[isr(&[1])]);
     write(&mut rig, "a");
@@ -179,7 +179,7 @@ fn the_last_replica_stays_and_serves_reads_until_another_is_in_sync() {
 
 /// All replicas have resigned at once. Kafka's controller elects no leader in the request that ends `LOST`.
 #[test]
-fn a_replica_of_a_partition_without_a_leader_reports_its_log_dir_twice() {
+fn a_replica_of_a_leaderless_partition_sends_assign_replicas_to_dirs_twice() {
     let mut rig = leader();
     let dir = own_dir(&rig);
     for named in [directory::LOST, dir] {
@@ -214,7 +214,7 @@ fn a_leader_that_cannot_create_its_log_resigns() {
 }
 
 #[test]
-fn a_full_leader_exits_where_the_metadata_version_has_no_log_dirs() {
+fn a_leader_with_a_full_disk_exits_if_the_metadata_version_lacks_directory_assignments() {
     let mut rig = broker_of(1, Shape::with(&[("log.dir.failure.timeout.ms", "3000")]), &[1, 2], 1);
     rig.apply(&[feature("metadata.version", 14)]);
     rig.fill();
@@ -223,7 +223,7 @@ fn a_full_leader_exits_where_the_metadata_version_has_no_log_dirs() {
 }
 
 #[test]
-fn a_full_follower_leaves_the_isr_at_once_and_rejoins_only_when_it_can_write() {
+fn a_follower_with_a_full_disk_leaves_the_isr_at_once_and_rejoins_only_when_it_can_write() {
     let mut pair = Pair::new(&[]);
     pair.apply(&[set("min.insync.replicas", "2")]);
     pair.two.fill();
@@ -244,7 +244,7 @@ fn a_full_follower_leaves_the_isr_at_once_and_rejoins_only_when_it_can_write() {
 }
 
 #[test]
-fn delete_records_reaches_a_full_follower() {
+fn delete_records_completes_although_a_follower_has_a_full_disk() {
     let mut pair = Pair::new(&[("replica.fetch.backoff.ms", "100")]);
     write(&mut pair.one, "a b");
     pair.agree_on("0@5 1@5");
@@ -283,7 +283,7 @@ fn has_log(rig: &Rig) -> bool {
 }
 
 #[test]
-fn an_emptied_last_leader_is_offline_until_another_replica_leads() {
+fn a_last_known_leader_that_lost_its_log_is_offline_until_another_replica_leads() {
     for is_whole_dir in [true, false] {
         let mut rig = emptied(is_whole_dir, |it| it.last_known_elr = ids(&[1]));
         assert_eq!(reported(&mut rig, 500), Some(directory::LOST));
@@ -320,7 +320,7 @@ fn a_wiped_log_dir_gets_no_new_log_until_the_controller_has_its_lost_replicas() 
 
 /// The replica had just moved to a log dir that is gone now, and its old copy was not removed yet.
 #[test]
-fn an_emptied_replica_does_not_restore_the_copy_that_a_move_left_behind() {
+fn a_replica_that_lost_its_log_does_not_restore_the_leftover_of_a_log_dir_move() {
     let mut rig = leader();
     write(&mut rig, "a");
     rig.close();
@@ -338,7 +338,7 @@ fn an_emptied_replica_does_not_restore_the_copy_that_a_move_left_behind() {
 }
 
 #[test]
-fn a_last_leader_whose_directory_is_empty_counts_as_emptied() {
+fn a_last_known_leader_with_an_empty_partition_directory_reports_its_replica_as_lost() {
     let mut rig = emptied(false, |it| it.last_known_elr = ids(&[1]));
     rig.disk().create_dir(&rig.path("t-0")).expect("it is not there");
     rig.restart();
@@ -347,13 +347,13 @@ fn a_last_leader_whose_directory_is_empty_counts_as_emptied() {
 }
 
 #[test]
-fn an_emptied_replica_leads_where_every_replica_was_emptied() {
+fn a_replica_that_lost_its_log_comes_online_if_all_replicas_lost_theirs() {
     let mut rig = emptied(true, |it| (it.directories, it.elr) = (vec![directory::LOST; 2], ids(&[1, 2])));
     assert_eq!(reported(&mut rig, 100), Some(own_dir(&rig)));
 }
 
 #[test]
-fn an_emptied_replica_that_is_eligible_stays_offline_while_it_catches_up() {
+fn an_elr_member_that_lost_its_log_stays_offline_until_it_rejoins_the_isr() {
     let mut rig = emptied(false, |it| (it.leader, it.isr, it.elr) = (BrokerId(2), ids(&[2]), ids(&[1])));
     assert_eq!(reported(&mut rig, 100), Some(directory::LOST));
     rig.apply(&[state(6, &[2], 2, |it| (it.directories[0], it.elr) = (directory::LOST, ids(&[1])))]);
@@ -363,7 +363,7 @@ fn an_emptied_replica_that_is_eligible_stays_offline_while_it_catches_up() {
 }
 
 #[test]
-fn a_replica_that_is_added_again_does_not_reopen_its_stray() {
+fn a_replica_that_is_added_again_does_not_reuse_its_stray_directory() {
     let mut rig = leader();
     write(&mut rig, "a");
     rig.close();
@@ -411,7 +411,7 @@ fn a_reassignment_removes_the_leader_only_when_the_new_one_has_every_acks_1_reco
 }
 
 #[test]
-fn acks_1_resumes_when_the_new_replica_stalls_in_a_hand_over() {
+fn acks_1_produce_resumes_when_the_new_replica_stalls_during_a_leader_handover() {
     let mut rig = moving("2");
     reach(&mut rig, 2, 0);
     write(&mut rig, "c");

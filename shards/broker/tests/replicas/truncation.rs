@@ -66,7 +66,7 @@ fn a_truncated_file_is_not_appended_to() {
 }
 
 #[test]
-fn an_epoch_without_records_is_forgotten_even_if_its_file_still_has_it() {
+fn startup_drops_a_leader_epoch_without_records_from_the_leader_epoch_checkpoint() {
     let mut pair = Pair::new(&[]);
     write(&mut pair.one, "a");
     pair.pass(0);
@@ -194,7 +194,7 @@ fn damage_at(rig: &Rig, offset: usize) {
 }
 
 #[test]
-fn an_unclean_leader_keeps_its_hole_and_fills_it_when_another_leads() {
+fn an_unclean_leader_refetches_its_corrupt_range_once_it_becomes_a_follower() {
     let mut pair = damaged();
     let whole = log(&pair.one);
     pair.elect(2, 6);
@@ -232,7 +232,7 @@ fn a_hole_is_refetched_only_if_the_leader_has_all_later_records() {
 }
 
 #[test]
-fn a_follower_gets_past_a_hole_at_the_leaders_very_end() {
+fn a_follower_skips_a_corrupt_range_at_the_end_of_the_leaders_log() {
     let mut pair = Pair::new(&[]);
     pair.elect(2, 6);
     write(&mut pair.two, "a b");
@@ -291,7 +291,7 @@ fn a_hole_is_cleared_if_the_leader_has_compacted_its_records() {
 }
 
 #[test]
-fn a_replica_that_joins_by_a_fetch_from_its_hole_is_still_truncated() {
+fn a_diverged_replica_is_truncated_even_if_it_joins_the_isr_while_refetching_a_corrupt_range() {
     let mut pair = Pair::new(&[]);
     write(&mut pair.one, "a");
     pair.pass(0);

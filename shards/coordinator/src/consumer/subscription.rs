@@ -103,7 +103,7 @@ mod tests {
 
     /// The numbers are Kafka's.
     #[test]
-    fn topics_hash_to_what_kafka_writes() {
+    fn topic_metadata_hash_matches_kafka() {
         let hash = |id: (i64, i64), name: &str, racks: Vec<Vec<&'static str>>| {
             let mut bytes = [0; 16];
             bytes[..8].copy_from_slice(&id.0.to_be_bytes());

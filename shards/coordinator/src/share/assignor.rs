@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_growing_share_group_stays_even_and_an_unchanged_one_keeps_its_targets() {
+    fn share_assignment_stays_balanced_and_stable_as_members_join() {
         for partitions_count in 1..12 {
             let mut targets = Vec::new();
             for members_count in 1..25_usize {

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_offset_gets_the_highest_count_and_state_of_any_batch() {
+    fn merged_state_batches_keep_the_highest_delivery_count_and_state_of_each_offset() {
         let mut rng = Rng::new(1);
         for _ in 0..2_000 {
             let count = rng.below(7);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn the_extreme_offsets_do_not_overflow() {
+    fn merging_state_batches_with_extreme_offsets_does_not_overflow() {
         let all = StateBatch {
             first_offset: i64::MIN,
             last_offset: i64::MAX,

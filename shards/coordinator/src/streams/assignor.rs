@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn streams_targets_are_complete_and_even_while_members_come_and_go() {
+    fn streams_assignments_stay_complete_and_balanced_as_members_join_and_leave() {
         for seed in 0..100 {
             let mut rng = Rng::new(seed);
             let counts: Vec<i32> = (0..=rng.below(4)).map(|_| 1 + rng.below(9) as i32).collect();
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unchanged_streams_group_keeps_its_targets() {
+    fn an_unchanged_streams_group_keeps_its_target_assignment() {
         let mut spec = spec(&[4, 3, 5], &[0, 0, 1, 2, 2], 1);
         assert_eq!(reassign(&mut spec), reassign(&mut spec));
     }
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_standby_goes_to_another_value_of_the_rack_aware_tag() {
+    fn a_standby_task_goes_to_a_member_with_a_different_rack_aware_tag_value() {
         let mut spec = spec(&[1], &[0, 1, 2], 1);
         for (member, zone) in spec.members.iter_mut().zip(["a", "a", "b"]) {
             member.tags = vec![Some(zone.to_owned())];
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_streams_failover_leaves_the_processes_even() {
+    fn active_tasks_stay_balanced_across_processes_after_a_streams_failover() {
         let mut spec = spec(&[4; 6], &Vec::from_iter((0..20).map(|it| it / 4)), 1);
         spec.subtopologies.values_mut().for_each(|shape| shape.is_stateful = true);
         reassign(&mut spec);

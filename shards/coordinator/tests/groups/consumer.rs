@@ -275,7 +275,7 @@ fn invalid_member_epochs_are_fenced() {
 }
 
 #[test]
-fn requests_are_checked_in_kafkas_order() {
+fn consumer_group_heartbeat_is_validated_in_kafkas_order() {
     check(
         "a beat g id= epoch=-3
          a beat g epoch=-3

@@ -614,7 +614,7 @@ fn a_classic_member_that_waits_for_partitions_gets_them_when_the_group_becomes_c
 
 /// `b` has no assignment yet when it rejoins with the other protocol.
 #[test]
-fn a_static_member_that_changes_its_protocol_in_a_rebalance_is_assigned_something() {
+fn a_static_member_that_switches_to_kip_848_during_a_rebalance_gets_partitions() {
     check(
         "a join g as=x topics=t
          wait 10000

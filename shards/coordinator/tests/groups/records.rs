@@ -46,7 +46,7 @@ fn read((key, value): Written) -> Record {
 }
 
 #[test]
-fn records_are_written_as_kafka_writes_them() {
+fn kafkas_group_metadata_and_offset_commit_records_round_trip_byte_for_byte() {
     let mut shown = String::new();
     for written in WRITTEN {
         let record = read(written);

@@ -142,7 +142,7 @@ fn a_large_share_group_is_initialized_in_slices_and_assigned_in_a_job() {
 }
 
 #[test]
-fn share_offsets_are_altered_only_in_an_empty_group_and_joins_wait_for_that() {
+fn alter_share_group_offsets_requires_an_empty_group_and_delays_joins_until_it_completes() {
     let mut host = stable();
     alter(&mut host, 0, 7);
     assert!(short(host.responses.last().unwrap()).contains("NON_EMPTY_GROUP"));
@@ -189,7 +189,7 @@ fn a_share_group_is_deleted_only_after_its_state() {
 }
 
 #[test]
-fn a_deleted_topic_leaves_its_share_groups() {
+fn a_deleted_topic_is_removed_from_its_share_groups() {
     let mut host = stable();
     host.run("forget t");
     assert_eq!(beat(&mut host, "a", 3), Ok((4, Some(vec![]))));
@@ -199,7 +199,7 @@ fn a_deleted_topic_leaves_its_share_groups() {
 }
 
 #[test]
-fn a_deleted_topic_leaves_a_share_members_assignment_before_the_next_target() {
+fn a_deleted_topic_is_revoked_from_a_share_member_before_the_next_target_assignment() {
     let mut host = stable();
     host.group_settings.share.assignment_interval_ms = 15_000;
     host.run("forget t");

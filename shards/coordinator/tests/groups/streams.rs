@@ -163,7 +163,7 @@ fn a_streams_group_is_not_ready_until_its_topics_exist() {
 }
 
 #[test]
-fn a_copartition_group_sets_the_count_of_a_repartition_topic() {
+fn a_copartition_group_sets_the_partition_count_of_a_repartition_topic() {
     let joined = |sources: &[i16], partitions| {
         let mut host = Host::new(1);
         host.run_all("topic u 6\ntopic mid 0");
@@ -248,7 +248,7 @@ fn a_streams_shutdown_request_lasts_until_the_group_is_empty() {
 }
 
 #[test]
-fn endpoint_information_is_sent_when_the_members_epoch_for_it_differs() {
+fn partitions_by_user_endpoint_is_sent_when_the_endpoint_information_epoch_differs() {
     let mut host = Host::new(1);
     let user_endpoint = Some(Endpoint { host: "h".into(), port: 1 });
     let first = send(&mut host, Heartbeat { user_endpoint, ..join("a") }).response;
@@ -262,7 +262,7 @@ fn endpoint_information_is_sent_when_the_members_epoch_for_it_differs() {
 }
 
 #[test]
-fn a_commit_in_an_older_epoch_needs_a_task_held_since_then() {
+fn offset_commit_with_an_older_member_epoch_requires_a_task_owned_since_that_epoch() {
     let mut host = stable();
     beat(&mut host, join("b"));
     beat(&mut host, report("a", 2, &[0, 1], &[]));
@@ -312,7 +312,7 @@ fn an_abandoned_streams_group_expires_with_its_offsets() {
 }
 
 #[test]
-fn a_streams_target_from_a_job_is_dropped_if_its_epoch_is_rolled_back() {
+fn a_streams_assignment_computed_in_a_job_is_dropped_if_its_group_epoch_is_rolled_back() {
     let mut host = stable();
     host.settings.slices.assignment_size_max = 0;
     let before = describe(&mut host);
@@ -346,7 +346,7 @@ fn a_converted_streams_group_is_replayed_in_any_order() {
 }
 
 #[test]
-fn streams_tasks_that_were_lost_while_a_target_was_pending_are_repeated_after_it() {
+fn tasks_of_a_lost_streams_heartbeat_response_are_resent_after_a_delayed_assignment() {
     let silent = || Heartbeat {
         active_tasks: None,
         standby_tasks: None,
@@ -364,7 +364,7 @@ fn streams_tasks_that_were_lost_while_a_target_was_pending_are_repeated_after_it
 }
 
 #[test]
-fn endpoint_information_is_sent_again_when_a_narrower_input_grows() {
+fn endpoint_information_is_resent_when_the_smaller_source_topic_gains_partitions() {
     let mut host = Host::new(1);
     host.run("topic u 1");
     let user_endpoint = Some(Endpoint { host: "h".into(), port: 1 });
@@ -382,7 +382,7 @@ fn endpoint_information_is_sent_again_when_a_narrower_input_grows() {
 }
 
 #[test]
-fn an_inflated_task_report_confirms_no_revocation() {
+fn a_streams_heartbeat_with_an_oversized_task_list_does_not_acknowledge_a_revocation() {
     let mut host = stable();
     beat(&mut host, join("b"));
     assert_eq!(beat(&mut host, report("a", 2, &[0, 1, 2, 3], &[])), "2 [0, 1] []");
@@ -391,7 +391,7 @@ fn an_inflated_task_report_confirms_no_revocation() {
 }
 
 #[test]
-fn task_offsets_far_beyond_the_groups_tasks_are_not_read() {
+fn streams_heartbeat_ignores_task_offset_entries_far_beyond_the_groups_task_count() {
     let mut host = stable();
     let offset = |offset| TaskOffset { subtopology_id: "0".into(), partition: 0, offset };
     let task_offsets = Some((1..5_000).map(offset).collect());
@@ -400,7 +400,7 @@ fn task_offsets_far_beyond_the_groups_tasks_are_not_read() {
 }
 
 #[test]
-fn a_commit_in_an_older_epoch_is_checked_against_one_reader_of_its_topic() {
+fn offset_commit_with_an_older_epoch_is_checked_against_the_last_subtopology_of_its_topic() {
     let mut host = Host::new(1);
     host.run("topic t 1");
     let join = |member| join_with(member, vec![subtopology("0", &["t"]), subtopology("1", &["t"])]);
@@ -442,7 +442,7 @@ fn foreign_key_join(ids: [&'static str; 3], existing: &str) -> String {
 }
 
 #[test]
-fn a_repartition_topic_gets_the_count_of_its_first_writer_in_kafkas_order() {
+fn a_repartition_topic_gets_the_partition_count_of_its_first_upstream_subtopology_as_in_kafka() {
     assert_eq!(foreign_key_join(["0", "1", "2"], ""), "status 3 counts=2 grouped=2");
     assert_eq!(foreign_key_join(["1", "0", "2"], ""), "status 3 counts=4 grouped=4");
     // Java's hash map has "11" before "10".
@@ -450,7 +450,7 @@ fn a_repartition_topic_gets_the_count_of_its_first_writer_in_kafkas_order() {
 }
 
 #[test]
-fn internal_topics_with_the_count_of_the_widest_writer_stay_valid() {
+fn existing_internal_topics_sized_for_the_largest_upstream_subtopology_stay_valid() {
     for (grouped, counts, expected) in [
         (2, 2, ""),
         (4, 4, ""),
@@ -480,7 +480,7 @@ fn a_topology_is_configured_again_only_after_a_change_of_its_own_topics() {
 }
 
 #[test]
-fn an_endpoint_is_rebuilt_only_when_its_member_changes() {
+fn cached_endpoint_information_is_rebuilt_only_for_the_member_that_changed() {
     let mut host = Host::new(1);
     let mut endpoints = |request: Heartbeat| {
         let user_endpoint = Some(Endpoint { host: request.member_id.clone(), port: 1 });

@@ -20,13 +20,13 @@ fn heartbeat_is_rejected_when_its_subscription_is_rolled_back() {
 }
 
 #[test]
-fn rollback_of_a_later_write_keeps_the_target_and_the_heartbeat() {
+fn rollback_of_a_later_write_does_not_fail_a_heartbeat_that_awaits_its_target_assignment() {
     let shown = host("").run_all("a beat g topics=t+u\n hold\n b beat g\n fail\n compute");
     assert!(shown.contains("a: ConsumerHeartbeat (member_id=a member_epoch=3"), "{shown}");
 }
 
 #[test]
-fn static_member_that_left_while_its_heartbeat_waited_stays_away() {
+fn pending_heartbeat_of_a_static_member_that_has_left_gets_fenced_member_epoch() {
     let mut host = host("as=i");
     let shown = host.run_all("a beat g as=i topics=t+u\n a beat g as=i epoch=-2\n compute");
     assert!(shown.contains("a: ConsumerHeartbeat (error_code=FENCED_MEMBER_EPOCH"), "{shown}");
@@ -46,14 +46,14 @@ fn superseded_heartbeat_does_not_acknowledge_a_revocation() {
 }
 
 #[test]
-fn target_of_an_earlier_epoch_does_not_follow_a_newer_one() {
+fn late_target_assignment_of_an_older_group_epoch_does_not_replace_a_newer_one() {
     let mut host = host("");
     let shown = host.run_all("a beat g topics=t+u\n a beat g epoch=-1\n a beat g\n compute\n x show g");
     assert!(shown.contains("group_epoch=5 assignment_epoch=4"), "{shown}");
 }
 
 #[test]
-fn partitions_move_on_when_a_members_new_pattern_matches_nothing() {
+fn partitions_are_reassigned_when_a_members_new_regex_matches_no_topic() {
     for turn in ["a beat g regex=none.*", "a beat g regex=none.*\n a beat g regex=nor.*"] {
         let mut host = Host::new(1);
         host.run_all("topic orders 4\n a beat g regex=orders.*\n b beat g regex=orders.*");
@@ -71,7 +71,7 @@ fn partitions_move_on_when_a_members_new_pattern_matches_nothing() {
 }
 
 #[test]
-fn partitions_move_on_when_a_members_pattern_turns_to_nothing_while_its_first_target_is_computed() {
+fn partitions_are_reassigned_when_a_regex_stops_matching_while_the_assignor_runs() {
     let mut host = Host::new(1);
     host.settings.slices.assignment_size_max = 0;
     host.run_all("topic orders 4\n b beat g regex=orders.*\n wait 1000\n b beat g\n wait 11000\n slow");

@@ -191,7 +191,7 @@ fn end_txn_responds_after_its_markers_or_a_timeout() {
 }
 
 #[test]
-fn partitions_of_older_clients_are_verified() {
+fn add_partitions_to_txn_with_verify_only_accepts_only_partitions_of_the_ongoing_transaction() {
     check(
         "a init x
          a verify x t:0

@@ -248,7 +248,7 @@ fn init_producer_id_rotates_an_exhausted_producer_id() {
 }
 
 #[test]
-fn fencing_takes_the_last_epoch() {
+fn fencing_an_exhausted_producer_id_aborts_with_the_maximum_producer_epoch() {
     let script = "a add x t:0 producer=7 epoch=32766
          b init x
          b init x";

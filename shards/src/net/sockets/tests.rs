@@ -224,7 +224,7 @@ fn read_requests(
 }
 
 #[test]
-fn large_fetches_are_read_within_a_reserve_while_produces_hold_the_budget() {
+fn large_fetch_requests_use_reserved_memory_while_produces_exhaust_the_request_budget() {
     let (mut sockets, mut backend, ids, _others) = connected(2);
     sockets.buffers = Buffers::new(Budget::new(1 << 20));
     backend.frame_size = 500_000;
@@ -236,7 +236,7 @@ fn large_fetches_are_read_within_a_reserve_while_produces_hold_the_budget() {
 }
 
 #[test]
-fn muted_connection_with_a_fetch_in_the_reserve_is_not_closed() {
+fn muted_connection_whose_fetch_holds_reserved_memory_is_not_closed_as_stalled() {
     let (mut sockets, mut backend, ids, _others) = connected(2);
     sockets.buffers = Buffers::new(Budget::new(8 << 20));
     backend.frame_size = 500_000;
@@ -283,7 +283,7 @@ fn connections_waiting_for_memory_do_not_keep_the_core_busy() {
 }
 
 #[test]
-fn pipelined_fetches_do_not_monopolize_the_reserve() {
+fn pipelined_fetches_do_not_monopolize_the_reserved_request_memory() {
     let (mut sockets, mut backend, ids, _others) = connected(8);
     sockets.buffers = Buffers::new(Budget::new(0));
     assert!(sockets.buffers.acquire_overdraft());
@@ -321,7 +321,7 @@ fn partial_large_requests_do_not_starve_a_smaller_request() {
 }
 
 #[test]
-fn a_connection_whose_listener_closed_during_its_move_is_announced_and_closed() {
+fn a_connection_is_closed_on_its_new_shard_if_its_listener_closed_during_the_move() {
     let (mut old, mut backend, ids, mut clients) = connected(1);
     let (mut new, ..) = connected(0);
     let detached = old.detach(ids[0].0, &mut backend).expect("the connection can move");

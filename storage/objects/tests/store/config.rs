@@ -5,7 +5,7 @@ use storage::store::{StoreError, StoreRequest, StoreResponse};
 use crate::rig::{Rig, SECRET, Scratch, Segment, aiven, aiven_folder, config, data, encrypted, read, s3};
 
 #[test]
-fn setting_that_cannot_be_honoured_is_named() {
+fn unusable_remote_storage_setting_is_named_in_the_error() {
     let swapped =
         format!("{}.encryption.key.pairs.k1.private.key.file={}", encrypted(), data("public.pem").display());
     let azure = aiven("azure.AzureBlobStorage")
@@ -52,7 +52,7 @@ fn setting_that_cannot_be_honoured_is_named() {
 }
 
 #[test]
-fn folder_of_the_plugin_must_exist() {
+fn root_directory_of_aivens_file_system_backend_must_exist() {
     let settings = aiven_folder(&Scratch::new());
     assert!(Rig::start(&settings).is_err_and(|error| error.contains("No such file or directory")));
 }

@@ -95,7 +95,7 @@ fn a_batch_that_was_corrupt_in_one_download_is_served_by_the_next_read() {
 }
 
 #[test]
-fn wrong_offset_index_costs_only_time() {
+fn corrupt_remote_offset_index_does_not_change_the_records_read() {
     let (folder, segment) = (Scratch::new(), Segment::new(0, MIB + 1, 20_000));
     let rig = Rig::new(&local(&folder));
     rig.copy(&segment);
@@ -197,7 +197,7 @@ fn metadata_with_an_overlong_key_sends_no_request() {
 }
 
 #[test]
-fn a_chunk_that_cannot_be_decoded_costs_only_its_batches() {
+fn an_undecodable_chunk_fails_only_reads_of_its_own_batches() {
     let segment = Segment::new(0, 3000, 100);
     for transform in [COMPRESSED.to_owned(), encrypted()] {
         let folder = Scratch::new();

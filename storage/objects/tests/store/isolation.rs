@@ -47,7 +47,7 @@ fn fetch_that_times_out_is_neither_pending_nor_charged_to_the_quota() {
 }
 
 #[test]
-fn denied_and_hanging_objects_leave_memory_and_reads_to_the_rest_of_their_topic() {
+fn denied_or_hanging_objects_do_not_block_reads_of_other_segments_of_their_topic() {
     for fault in [Fault::Status(403, "InvalidObjectState"), Fault::Hang] {
         let (mock, readable) = (Mock::start(), Segment::new(1000, MIB / 2, 20_000));
         let rig = Rig::new(&(s3(mock.port) + SETTINGS));

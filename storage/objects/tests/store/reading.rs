@@ -11,7 +11,7 @@ use crate::mock::{Fault, Mock};
 use crate::rig::{DEADLINE, MIB, Rig, Scratch, Segment, local, read, s3, wait_until};
 
 #[test]
-fn concurrent_reads_share_a_request_which_finishes_into_the_cache() {
+fn concurrent_remote_reads_share_one_get_that_fills_the_cache_even_after_they_time_out() {
     let (mock, segment) = (Mock::start(), Segment::new(0, 100_000, 1000));
     let rig = Rig::new(&s3(mock.port));
     let stored = rig.copy(&segment);
@@ -138,7 +138,7 @@ fn read_returns_its_records_without_waiting_for_a_later_block() {
 }
 
 #[test]
-fn unsent_responses_keep_only_a_share_of_the_cache_alive() {
+fn unsent_fetch_responses_pin_only_a_bounded_part_of_the_chunk_cache() {
     let (folder, segment) = (Scratch::new(), Segment::new(0, MIB, 20_000));
     let rig = Rig::new(&(local(&folder) + ".fetch.chunk.cache.size=16777216"));
     let stored = rig.copy(&segment);

@@ -82,7 +82,7 @@ fn parts_are_retried_and_a_failed_upload_is_aborted() {
 }
 
 #[test]
-fn deletion_cancels_a_throttled_copy_and_a_higher_quota_finishes_one() {
+fn throttled_segment_copy_is_cancelled_by_deletion_and_resumed_by_a_higher_quota() {
     let (mock, segment) = (Mock::start(), Segment::new(0, 2 * MIB, 100_000));
     let rig = Rig::new(&(s3(mock.port) + "remote.log.manager.copy.max.bytes.per.second=1"));
     let throttled_ms = || rig.store.metrics().copy_throttle_ms.load(Relaxed);

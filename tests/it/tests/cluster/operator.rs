@@ -51,7 +51,7 @@ fn cluster_start_keeps_topics_across_a_restart() {
 }
 
 #[test]
-fn under_load_a_broker_is_drained_and_restored_and_a_new_one_is_filled() {
+fn cluster_drain_restore_and_fill_lose_no_record_under_load() {
     let mut cluster = Cluster::format("drain", &[BOTH, BROKER, BROKER, BROKER], Voters::Static, &[]);
     cluster.start(1..=3);
     let load = Load::start(&cluster, 4);

@@ -26,7 +26,7 @@ fn a_killed_node_is_replaced_as_controller_and_fenced_as_broker_without_any_time
 }
 
 #[test]
-fn brokers_follow_separate_controllers_through_a_roll_and_stop_when_all_are_gone() {
+fn brokers_survive_a_controller_roll_and_shut_down_cleanly_without_any_controller() {
     let mut cluster =
         Cluster::up("roles", &[CONTROLLER, CONTROLLER, CONTROLLER, BROKER, BROKER], &SHORT_SESSIONS);
     eventually("brokers observe", || (cluster.quorum().observers == [4, 5]).then_some(()));

@@ -30,7 +30,7 @@ fn problems(overview: &Value) -> Vec<String> {
 }
 
 #[test]
-fn a_node_drains_itself_is_restored_after_a_restart_and_reports_a_lost_quorum() {
+fn the_console_restores_its_own_drained_broker_after_a_restart_and_reports_a_lost_quorum() {
     let (mut cluster, admin) = start(2, &[]);
     cluster.create("t", 6, 3);
     let before = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);

@@ -27,7 +27,7 @@ fn create(cluster: &Cluster, topic: &str) {
 }
 
 #[test]
-fn a_drain_is_seen_and_restored_from_anywhere_in_its_own_cluster_only() {
+fn console_and_cli_restore_each_others_drains_but_not_those_of_another_cluster() {
     let (cluster, admin) = start(2, &[]);
     let (api, folder, address) = (Api::open(admin), Folder::new("drain"), cluster[1].address());
     let shows =

@@ -40,7 +40,7 @@ fn times(api: &Api, query: &[(&str, &str)]) -> Vec<i64> {
 }
 
 #[test]
-fn records_are_found_by_offset_by_time_and_live_over_all_partitions() {
+fn the_console_reads_records_by_offset_timestamp_or_live_tail_across_partitions() {
     let (node, api) = start(&[]);
     create(&node, "t", 4);
     let mut connection = connect(&node);
@@ -74,7 +74,7 @@ fn records_are_found_by_offset_by_time_and_live_over_all_partitions() {
 }
 
 #[test]
-fn any_codec_and_any_bytes_are_shown_as_they_are() {
+fn the_console_shows_binary_and_text_records_of_every_codec_unchanged() {
     let (node, api) = start(&[]);
     create(&node, "t", 3);
     let mut connection = connect(&node);

@@ -24,7 +24,7 @@ fn start_secured() -> (Node, Api) {
 }
 
 #[test]
-fn a_restricted_user_gets_partial_pages_and_nothing_from_anothers_cache() {
+fn a_user_restricted_by_acls_sees_only_authorized_data_despite_another_users_cache() {
     let (node, api) = start_secured();
     let mut connection = connect(&node);
     for name in ["open", "listed", "secret"] {

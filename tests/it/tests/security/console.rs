@@ -152,7 +152,7 @@ fn the_console_is_local_same_origin_and_read_only_by_default() {
 }
 
 #[test]
-fn settings_admit_other_hosts_and_changes_behind_the_admin_password() {
+fn console_settings_allow_remote_hosts_and_changes_with_the_admin_password() {
     let settings = [
         ("corelog.console.remote", "true"),
         ("corelog.console.hosts", "kafka.example"),
@@ -205,7 +205,7 @@ fn probes_are_served_while_console_requests_stall() {
 }
 
 #[test]
-fn the_hottest_partition_comes_first_and_a_rebalance_has_its_reason() {
+fn the_console_shows_the_busiest_partition_first_and_the_reason_for_a_rebalance() {
     let (node, browser) = up("PLAINTEXT", &[("corelog.shards", "2")]);
     node.tool("topics --create --topic orders --partitions 4");
     let mut connection = it::cluster::connect(node.address()).unwrap();
@@ -335,7 +335,7 @@ fn a_user_signs_in_over_tls_and_sees_what_the_acls_allow() {
 }
 
 #[test]
-fn a_bearer_token_signs_its_subject_in_unless_the_nodes_own_would_replace_it() {
+fn console_sign_in_accepts_a_bearer_token_unless_the_node_sets_oauth_access_token() {
     let entry = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
     let settings = [
         ("sasl.enabled.mechanisms", "OAUTHBEARER"),
@@ -375,7 +375,7 @@ fn with_only_client_certificates_the_console_shows_nothing() {
 }
 
 #[test]
-fn a_controller_shows_its_own_figures_and_points_to_the_brokers() {
+fn the_console_of_a_controller_shows_its_own_metrics_and_refers_to_brokers_for_topics() {
     let admin = SocketAddr::from(([127, 0, 0, 1], free_ports::<1>()[0]));
     let settings = [("corelog.admin.listener", &*admin.to_string())];
     let mut cluster = Cluster::format("console", &[CONTROLLER, BROKER], Voters::Static, &settings);

@@ -61,7 +61,7 @@ pub fn presents(node: &Node, certificate: &str) -> bool {
 }
 
 #[test]
-fn a_store_that_cannot_replace_the_old_one_is_rejected_and_not_written() {
+fn alter_configs_rejects_an_invalid_or_incompatible_tls_store() {
     let folder = Folder::new("stores");
     let store = folder.join("node.pem");
     std::fs::copy(data("server.pem"), &store).unwrap();
@@ -113,7 +113,7 @@ fn unauthorized_user_cannot_probe_files_and_inter_broker_stores_must_stay_compat
 }
 
 #[test]
-fn an_open_listener_follows_only_its_stores_and_providers_are_resolved() {
+fn an_open_listener_reloads_tls_stores_through_config_providers_but_not_ssl_client_auth() {
     let folder = Folder::new("providers");
     let secrets = folder.file("secrets", "store=secret\nalice=alice-secret\nother=other-secret\n");
     let variable = |key: &str| format!("${{file:{}:{key}}}", secrets.display());
@@ -217,7 +217,7 @@ fn a_secured_listener_is_added_and_comes_back_with_another_protocol() {
 }
 
 #[test]
-fn a_listener_that_cannot_be_opened_is_opened_once_its_provider_and_its_store_are_back() {
+fn a_failed_listener_opens_once_its_config_provider_file_and_key_store_are_restored() {
     let (folder, [port]) = (Folder::new("late"), free_ports());
     let store = folder.join("node.pem");
     let locations = format!("store={}\n", store.display());

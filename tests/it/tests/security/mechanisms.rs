@@ -217,7 +217,7 @@ fn a_stop_does_not_wait_for_the_identity_provider() {
 }
 
 #[test]
-fn a_silent_identity_provider_holds_a_bounded_number_of_logins_and_no_shard() {
+fn an_unresponsive_identity_provider_blocks_no_shard_and_pending_authentications_are_bounded() {
     let (mut node, provider) = with_silent_provider();
     let waiting: Vec<Connection> = (0..257)
         .map(|_| {

@@ -52,7 +52,7 @@ fn consume(connection: &mut Connection, index: i32) {
 }
 
 #[test]
-fn producers_and_consumers_move_to_their_partition_on_every_runtime() {
+fn client_connections_move_to_the_shard_of_their_partition_on_every_runtime() {
     let plain = format!("{PLAIN_MODULE} user_alice=\"alice-secret\";");
     let (store, trust) = (data("server.pem"), data("ca.crt"));
     let runtimes = ["ring", "epoll", "glommio"];

@@ -113,7 +113,7 @@ fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
 }
 
 #[test]
-fn a_failure_names_the_object_and_the_cause_and_never_the_token() {
+fn a_kubernetes_config_provider_error_gives_its_cause_but_never_the_token() {
     let (port, folder) = (mock(), Folder::new("pod"));
     let (other_ca, http) = (data("other-ca.crt"), format!("http://127.0.0.1:{port}"));
     for (path, variable, cause) in [

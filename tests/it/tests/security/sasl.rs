@@ -87,7 +87,7 @@ fn plain_and_scram_accept_the_right_password_and_log_a_failure_without_it() {
 }
 
 #[test]
-fn no_api_but_one_api_versions_is_served_before_authentication() {
+fn only_one_api_versions_request_is_served_before_sasl_authentication() {
     let node = sasl_node(&[("connection.failed.authentication.delay.ms", "0")]);
     for is_after_handshake in [false, true] {
         let expected = if is_after_handshake { ApiKey::SaslAuthenticate } else { ApiKey::SaslHandshake };
@@ -144,7 +144,7 @@ fn requests_pipelined_after_the_authentication_are_served_only_if_it_succeeds() 
 }
 
 #[test]
-fn after_handshake_v0_tokens_are_bare_frames() {
+fn sasl_tokens_have_no_request_header_after_sasl_handshake_v0() {
     let node = sasl_node(&[]);
     for (token, is_accepted) in [(ALICE, true), ("\0\0alice-secret", false)] {
         let mut connection = raw(&node);
@@ -160,7 +160,7 @@ fn after_handshake_v0_tokens_are_bare_frames() {
 }
 
 #[test]
-fn a_session_ends_unless_the_same_user_reauthenticates() {
+fn connections_max_reauth_ms_ends_a_session_unless_the_same_user_reauthenticates() {
     let node = sasl_node(&[
         ("connections.max.reauth.ms", "600000"),
         ("listener.name.external.scram-sha-512.connections.max.reauth.ms", "1200"),
@@ -215,7 +215,7 @@ fn the_jaas_file_comes_from_kafka_opts_and_a_bad_one_fails_startup() {
 }
 
 #[test]
-fn a_bad_dynamic_setting_leaves_the_controller_listener_open_to_delete_it() {
+fn an_invalid_dynamic_sasl_config_can_be_deleted_through_the_controller_listener() {
     let plain = format!("{PLAIN_MODULE} user_alice=\"alice-secret\";");
     let settings = [
         (

@@ -93,7 +93,7 @@ fn a_client_certificate_names_the_user_and_a_failed_handshake_is_logged() {
 }
 
 #[test]
-fn stores_are_renewed_by_file_and_by_config_and_a_bad_one_changes_nothing() {
+fn key_stores_reload_on_a_file_or_config_change_unless_they_are_invalid() {
     let folder = Folder::new("stores");
     let store = folder.join("node.pem");
     std::fs::copy(data("server.pem"), &store).unwrap();
@@ -133,7 +133,7 @@ fn stores_are_renewed_by_file_and_by_config_and_a_bad_one_changes_nothing() {
 
 /// Like KeyUpdates, such records are mostly overhead, so the shard decrypts them over several turns.
 #[test]
-fn requests_in_records_of_one_byte_are_all_served() {
+fn requests_split_into_one_byte_tls_records_are_all_served() {
     const COUNT: usize = 2_000;
     let (store, ca) = (data("server.pem"), data("ca.crt"));
     let node = started(crate::node("SSL", &[("ssl.keystore.location", &store)]));

@@ -5,7 +5,7 @@ use it::cluster::{BOTH, BROKER, Cluster, Voters, corelog, eventually};
 use crate::{PLAIN_MODULE, SCRAM_MODULE, login};
 
 #[test]
-fn a_token_authenticates_as_its_owner_across_a_restart_until_it_is_expired() {
+fn a_delegation_token_authenticates_as_its_owner_across_a_restart_until_it_is_expired() {
     let (plain, scram) = (
         format!("{PLAIN_MODULE} username=node password=n user_node=n user_alice=a user_bob=b;"),
         format!("{SCRAM_MODULE};"),

@@ -42,7 +42,7 @@ const BUGS: &[(&str, &str)] = &[
 const NOT_FOUND: [&str; 3] = ["KAFKA-14704", "KAFKA-7395", "KAFKA-14617"];
 
 #[test]
-fn every_bug_is_found() {
+fn the_simulator_detects_every_bug_that_is_injected() {
     let only = std::env::var("BUGS").ok();
     let finds_count = std::env::var("BUGS_FINDS").map_or(1, |count| count.parse().expect("a number"));
     let mut missed = Vec::new();

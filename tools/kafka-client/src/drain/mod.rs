@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_without_its_record_is_obsolete_only_once_the_broker_is_restored() {
+    fn a_drain_file_without_a_drain_record_is_obsolete_only_once_the_broker_is_restored() {
         let name = ("t".to_owned(), 0);
         let check = |is_recorded, replicas: &[i32]| {
             let orders = [(name.clone(), vec![1, 2, 3])].into();

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_drain_of_many_partitions_is_read_back_from_its_keys() {
+    fn a_drain_record_of_many_partitions_round_trips_through_config_keys() {
         let orders: Assignment =
             (0..30_000).map(|n| ((format!("a.ssl.b_-{}", n % 70), n / 70), vec![12, n % 9, 10])).collect();
         let keys = encode(12, &orders);

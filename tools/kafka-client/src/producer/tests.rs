@@ -57,7 +57,7 @@ fn a_batch_keeps_filling_past_its_linger_while_it_cannot_be_sent() {
 }
 
 #[test]
-fn a_linger_that_ends_during_a_turn_is_not_slept_through() {
+fn linger_ms_that_expires_during_a_turn_closes_the_batch_without_further_waiting() {
     let servers = brokers(1, &[0], |_| Reply::Default);
     let mut producer = producer(&servers, &[("linger.ms", "1")]);
     producer.send(&record(b"v", None), 1).unwrap();
@@ -185,7 +185,7 @@ fn commit_aborts_the_transaction_after_a_failed_send() {
 }
 
 #[test]
-fn a_partition_that_was_not_attempted_does_not_hide_the_error_of_another() {
+fn operation_not_attempted_does_not_hide_the_error_of_another_partition() {
     let servers = brokers(1, &[0, 0], |request| {
         if request.key != ApiKey::AddPartitionsToTxn {
             return Reply::Default;

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plan_is_read_as_it_was_exported() {
+    fn an_exported_offset_reset_csv_round_trips() {
         let long = "a topic, with a name of thirty \"letters\"".to_owned();
         let plan = vec![((long, 1), 5), (("short".to_owned(), 0), 7)];
         for group in ["g", "two\r\nlines", " spaced "] {

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_is_read_as_it_was_written() {
+    fn reassignment_json_round_trips() {
         let text = r#"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2],"log_dirs":["/d","any"]}]}"#;
         let (partitions, dirs) = checked(read(text).unwrap()).unwrap();
         assert_eq!(write(&partitions, &dirs), text);

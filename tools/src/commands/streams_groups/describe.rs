@@ -212,7 +212,7 @@ mod tests {
     use protocol::client::streams_group_describe::TopologyDescriptionSubtopology;
 
     #[test]
-    fn the_graph_names_the_neighbours_of_each_node() {
+    fn topology_description_lists_the_predecessors_and_successors_of_each_node() {
         let node = |name: &'static str, node_type, successors: &[&'static str]| TopologyDescriptionNode {
             name: name.into(),
             node_type,

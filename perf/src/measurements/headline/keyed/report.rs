@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn report_has_the_baseline_and_the_limit_of_each_side() {
+    fn keyed_report_shows_the_baseline_and_the_bottleneck_of_each_run() {
         let mut results = Results::default();
         for (series, value) in [
             ("corelog.p99_ms", 8.0),

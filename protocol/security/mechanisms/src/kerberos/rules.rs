@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_rule_that_fits_gives_the_user() {
+    fn the_first_matching_principal_to_local_rule_gives_the_user_name() {
         for (rules, principal, user) in [
             ("DEFAULT", "app@A.ORG", Some("app")),
             ("DEFAULT", "app/host@A.ORG", Some("app")),
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_that_does_not_parse_is_named() {
+    fn an_invalid_principal_to_local_rule_is_named_in_the_error() {
         for rule in
             ["default", "RULE:[1:$2]", "RULE:[x:$1]", "RULE:[1:$1](", "RULE:[1:$1]s/a/$1/", "RULE:[1:$1]/X"]
         {

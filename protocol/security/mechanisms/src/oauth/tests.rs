@@ -196,7 +196,7 @@ fn kafkas_validator_rejects_a_token_that_breaks_any_rule() {
 }
 
 #[test]
-fn settings_that_cannot_be_honoured_are_named() {
+fn unusable_oauthbearer_settings_are_rejected_with_their_cause() {
     let (provider, file) = (Provider::start(EC_KEYS), kafka(&format!("file:{DATA}/ec.json")));
     let jwks = strimzi(&format!("oauth.jwks.endpoint.uri={}", provider.url));
     for (settings, cause) in [
@@ -236,7 +236,7 @@ fn settings_that_cannot_be_honoured_are_named() {
 }
 
 #[test]
-fn an_unknown_kid_fetches_the_keys_again_but_not_within_the_pause() {
+fn an_unknown_kid_refreshes_the_jwks_only_after_the_minimum_refresh_pause() {
     let provider = Provider::start(RSA_KEYS);
     let with_pause = |pause| {
         let settings =
@@ -267,7 +267,7 @@ fn a_refresh_drops_a_revoked_key_and_a_failed_one_keeps_the_old_keys() {
 }
 
 #[test]
-fn logins_end_while_a_fetch_of_the_keys_is_in_flight() {
+fn authentication_does_not_wait_for_a_jwks_fetch_in_flight() {
     let provider = Provider::start(EC_KEYS);
     let settings = format!("oauth.jwks.endpoint.uri={} oauth.jwks.refresh.min.pause.seconds=0", provider.url);
     let acceptor = acceptor(&strimzi(&settings)).unwrap();
@@ -302,7 +302,7 @@ fn strimzis_validator_checks_the_type_and_the_audience_and_finds_the_user() {
 }
 
 #[test]
-fn strimzis_validator_trims_only_a_name_that_a_path_finds() {
+fn strimzis_validator_trims_the_user_name_only_if_its_claim_is_a_json_path() {
     let provider = Provider::start(EC_KEYS);
     let changes = json!({"sub": "admin ", "name": " admin", "id": 7, "a": {"b": " c "}});
     for (claim, user) in
@@ -521,7 +521,7 @@ fn each_login_handler_sends_its_grant() {
 }
 
 #[test]
-fn a_token_is_reused_until_its_refresh_and_outlives_a_failed_one() {
+fn an_access_token_is_reused_until_it_expires_if_its_refresh_fails() {
     let provider = Provider::start(r#"{"access_token":"first","expires_in":100}"#);
     let settings =
         format!("oauth.token.endpoint.uri={} oauth.client.id=a oauth.client.secret=b", provider.url);
@@ -555,7 +555,7 @@ fn a_valid_token_serves_while_its_refresh_hangs() {
 }
 
 #[test]
-fn changed_tokens_key_sets_and_messages_neither_panic_nor_change_what_is_accepted() {
+fn mutated_jwts_key_sets_and_sasl_messages_cause_no_panic_or_false_acceptance() {
     let mut rng = protocol::Rng::new(1);
     let mut change = |text: &[u8]| {
         let (mut bytes, at) = (text.to_vec(), rng.below(text.len() as u64) as usize);

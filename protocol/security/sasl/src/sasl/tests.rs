@@ -202,7 +202,7 @@ fn listener_settings_override_general_ones_and_the_jaas_file() {
 }
 
 #[test]
-fn a_setting_that_cannot_be_honoured_is_an_error_that_names_it() {
+fn an_unusable_sasl_setting_is_named_in_the_error() {
     let plain = |more: &str| format!("sasl.enabled.mechanisms=PLAIN\nlistener.name.a.plain.{more}");
     for (properties, file, error) in [
         (String::new(), "", "gssapi.sasl.jaas.config is not set"),

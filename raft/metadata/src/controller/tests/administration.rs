@@ -28,7 +28,7 @@ impl Script {
 }
 
 #[test]
-fn configs_are_changed_by_resource() {
+fn config_changes_are_validated_and_applied_per_resource() {
     let mut s = Script::with_brokers(1);
     s.create(&[topic("t", 1, 1)]).committed();
     s.effects.clear();
@@ -372,7 +372,7 @@ fn update_features_rejects_unsupported_or_lossy_changes() {
 }
 
 #[test]
-fn quotas_are_set_by_entity() {
+fn alter_client_quotas_validates_and_applies_each_entity() {
     let mut s = Script::with_brokers(1);
     let entry = |entity: &[(&'static str, Option<&'static str>)], ops: &[(&'static str, Option<f64>)]| {
         RequestEntryData {

@@ -110,7 +110,7 @@ fn a_broker_that_was_fenced_at_its_stop_registers_at_once_after_a_restart() {
 }
 
 #[test]
-fn after_a_kill_the_old_session_must_end_and_the_leader_recovers() {
+fn a_killed_broker_can_register_again_only_after_its_old_session_expires() {
     let mut s = Script::with_brokers(1);
     s.create(&[topic("t", 1, 1)]).committed();
     s.effects.clear();
@@ -413,7 +413,7 @@ fn topics_are_deleted_by_name_and_by_id() {
 }
 
 #[test]
-fn a_transaction_left_open_is_aborted_and_the_bootstrap_written_again() {
+fn an_unfinished_bootstrap_transaction_is_aborted_and_rewritten_after_failover() {
     let mut s = Script::new();
     s.end = 2;
     s.log.apply(&Record::BeginTransaction { name: None }).unwrap();
@@ -513,7 +513,7 @@ fn broker_exit_ends_only_the_session_of_its_epoch() {
 }
 
 #[test]
-fn the_former_controllers_broker_keeps_a_quarter_session() {
+fn the_former_controllers_broker_is_fenced_after_a_quarter_of_the_session_timeout() {
     let mut s = Script::with_brokers(2);
     s.wait(8_000).heartbeat(1, |_| {}).heartbeat(2, |_| {}).committed();
     s.event(Event::PreviousLeaderContact { id: BrokerId(2), at: protocol::Mono(0) });

@@ -74,7 +74,7 @@ fn a_heartbeat_does_not_elect_replicas_in_its_offline_log_dirs() {
 }
 
 #[test]
-fn stalls_of_the_log_extend_a_session_by_their_length_and_no_more() {
+fn metadata_log_stalls_extend_a_broker_session_only_by_their_duration() {
     let mut s = pair();
     for _ in 0..3 {
         assert!(!s.broker(2).fenced);
@@ -130,7 +130,7 @@ fn the_last_leader_is_elected_when_every_replica_got_a_new_disk() {
 
 /// Both disks fill up at once, and broker 2 is killed before it has reverted its `LOST` assignment.
 #[test]
-fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
+fn the_last_leader_is_elected_once_its_replica_is_reassigned_from_lost_to_a_log_dir() {
     let mut s = pair();
     assign(&mut s, "t", 1, directory::LOST);
     assert_eq!((partition(&s).leader, &partition(&s).isr[..]), (BrokerId(2), &[BrokerId(2)][..]));
@@ -143,7 +143,7 @@ fn the_last_leader_is_elected_when_it_returns_from_the_lost_directory() {
 }
 
 #[test]
-fn a_reassignment_echoes_its_flag_and_checks_the_replicas_before_their_count() {
+fn reassignment_validates_replicas_before_it_rejects_a_replication_factor_change() {
     let mut s = pair();
     for (replicas, code) in [(vec![1, 2, 7], 39), (vec![], 39), (vec![1], 38), (vec![2, 1], 0)] {
         let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(replicas) }];

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_cache_keeps_a_further_snapshot_only_while_it_has_a_waiter() {
+    fn a_full_idle_cache_keeps_an_extra_partition_only_while_a_fetch_waits_on_it() {
         let (mut cache, waiter) = (IdleCache::default(), Requester::of_session(CoreId(0), 1, 0, 0));
         assert!((1..ENTRIES_COUNT_MAX + 10).all(|index| cache.insert(&snapshot(index), None)));
         let further = snapshot(0);
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_notification_wakes_only_the_waiters_of_the_older_snapshot() {
+    fn a_late_notification_wakes_only_fetches_that_wait_on_the_stale_partition_snapshot() {
         let (mut cache, older, newer) = (IdleCache::default(), snapshot(0), snapshot(0));
         let [first, second] = [1, 2].map(|id| Requester::of_session(CoreId(0), id, 0, 0));
         cache.insert(&older, Some(first));

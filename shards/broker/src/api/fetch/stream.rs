@@ -287,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_core_may_use_the_whole_budget_and_the_others_keep_their_guarantee() {
+    fn one_shard_may_use_the_whole_cold_fetch_memory_budget_while_others_keep_a_minimum() {
         let held_by_node = Arc::new(AtomicU64::new(0));
         let [mut busy, mut other] = [(); 2].map(|()| ColdMemory::new(held_by_node.clone(), 256 << 30, 128));
         let fill = |memory: &mut ColdMemory| {
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn remote_fetches_share_the_budget_and_shrink_only_far_beyond_it() {
+    fn remote_fetches_shrink_to_the_minimum_size_only_far_beyond_the_memory_budget() {
         let mut memory = ColdMemory::new(Arc::default(), 4 << 30, 1);
         let mut fetch = || {
             let share = memory.remote_share();

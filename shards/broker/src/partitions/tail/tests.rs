@@ -79,7 +79,7 @@ fn tail_equals_the_file_through_truncations_and_replaced_files() {
 }
 
 #[test]
-fn tail_stops_copying_when_the_reader_has_left() {
+fn tail_cache_stops_copying_appends_when_no_consumer_fetches_them() {
     let (mut tail, mut log) = (Tail::new(BOUND), Model::new());
     log.fetch_at_end(&mut tail);
     for _ in 0..1_000 {

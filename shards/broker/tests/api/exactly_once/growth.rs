@@ -122,7 +122,7 @@ fn respond_as_coordinator(rig: &mut Rig) -> Vec<Vec<i32>> {
 }
 
 #[test]
-fn each_request_to_a_remote_coordinator_names_all_partitions_of_the_produce() {
+fn add_partitions_to_txn_to_a_remote_coordinator_lists_all_partitions_of_the_produce() {
     let mut script = with_remote_coordinator();
     let request = script.wide_produce();
     let sent = script.rig.send(12, &request);
@@ -133,7 +133,7 @@ fn each_request_to_a_remote_coordinator_names_all_partitions_of_the_produce() {
 }
 
 #[test]
-fn batches_that_arrive_one_by_one_do_not_each_name_all_partitions() {
+fn separately_validated_batches_list_all_partitions_in_add_partitions_to_txn_once_per_shard() {
     let mut script = with_remote_coordinator();
     // The batch is so large after decompression that a job validates it.
     let (id, epoch) = script.producer;

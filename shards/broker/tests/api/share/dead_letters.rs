@@ -179,7 +179,7 @@ fn a_transaction_marker_at_the_delivery_limit_is_not_dead_lettered() {
 }
 
 #[test]
-fn a_new_leader_copies_a_rejected_record_once_its_high_watermark_has_caught_up() {
+fn a_new_leader_dead_letters_a_rejected_record_once_its_high_watermark_has_caught_up() {
     let mut rig = started(&[]);
     create_topic(&mut rig);
     configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");

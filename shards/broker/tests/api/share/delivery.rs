@@ -48,7 +48,7 @@ fn share_fetch_limits_yield_the_same_ranges_for_cached_and_cold_batches() {
 }
 
 #[test]
-fn new_records_wake_only_the_oldest_fetches_that_get_them() {
+fn new_records_wake_only_as_many_pending_share_fetches_as_needed_oldest_first() {
     let mut rig = started(&[]);
     let send = |rig: &mut Rig, number: usize| {
         let member = Member::new(rig, &number.to_string());
@@ -146,7 +146,7 @@ fn read_committed_archives_aborted_records_and_stops_at_an_open_transaction() {
 }
 
 #[test]
-fn deleted_records_are_skipped_even_if_they_are_held() {
+fn share_fetch_skips_records_below_the_log_start_offset_even_if_they_are_acquired() {
     let mut rig = started(&[]);
     (0..3).for_each(|_| produce(&mut rig, 0, 10));
     let mut member = Member::new(&mut rig, "a").with(|it| it.max_records = 1);

@@ -35,7 +35,7 @@ fn cost(rig: &mut Rig, act: impl FnOnce(&mut Rig)) -> (u64, u64) {
 }
 
 #[test]
-fn a_record_costs_three_messages_however_many_shards_are_idle() {
+fn waking_a_share_fetch_costs_three_inter_shard_messages_at_any_shard_count() {
     for shards in [32, 4] {
         let mut rig = spread(shards);
         produce(&mut rig, 0, 1);
@@ -59,7 +59,7 @@ fn a_record_costs_three_messages_however_many_shards_are_idle() {
 }
 
 #[test]
-fn a_fetch_that_has_skipped_all_shards_misses_no_change() {
+fn a_share_fetch_on_idle_partitions_wakes_whenever_records_become_available() {
     type Act = fn(&mut Rig, &mut Member);
     let cases: [(Act, &str); 8] = [
         (|rig, _| produce(rig, 5, 1), "p5:0-0"),
@@ -104,7 +104,7 @@ fn every_fetch_reports_an_idle_partition_that_has_another_leader() {
 }
 
 #[test]
-fn waiting_members_take_turns_and_one_that_does_not_wait_sees_the_rest() {
+fn pending_share_fetches_take_turns_and_a_fetch_with_max_wait_0_gets_the_remaining_records() {
     let mut rig = spread(4);
     let mut members = ["a", "b", "c"].map(|id| watching(&mut rig, id));
     let mut pending = [0, 1].map(|index| members[index].send(&mut rig, &[]));
@@ -121,7 +121,7 @@ fn waiting_members_take_turns_and_one_that_does_not_wait_sees_the_rest() {
 }
 
 #[test]
-fn two_connections_share_the_epochs_of_a_session_and_can_both_wait() {
+fn two_connections_can_have_pending_share_fetches_in_one_share_session() {
     let mut rig = spread(4);
     let mut member = watching(&mut rig, "a");
     let conns = [member.conn, rig.connect(3, ListenerId(0))];

@@ -9,7 +9,7 @@ use super::*;
 use crate::acls::{self, ANYONE, allow};
 
 #[test]
-fn a_session_counts_epochs_over_both_apis_and_any_connection() {
+fn share_fetch_and_share_acknowledge_advance_one_session_epoch_on_any_connection() {
     let mut rig = started(&[]);
     produce(&mut rig, 0, 10);
     let mut member = Member::new(&mut rig, "a");
@@ -75,7 +75,7 @@ fn only_the_first_share_fetch_response_lists_partitions_without_records_or_error
 }
 
 #[test]
-fn bad_requests_get_kafkas_codes() {
+fn invalid_share_fetch_requests_get_kafkas_error_codes() {
     let mut rig = started(&[]);
     type Change = fn(&mut ShareFetchRequest<'static>);
     let cases: [(Change, &str); 8] = [
@@ -96,7 +96,7 @@ fn bad_requests_get_kafkas_codes() {
 }
 
 #[test]
-fn bad_acknowledgements_change_nothing() {
+fn invalid_acknowledgements_are_rejected_and_change_no_share_state() {
     let mut rig = started(&[]);
     produce(&mut rig, 0, 20);
     let mut member = Member::new(&mut rig, "a");
@@ -171,7 +171,7 @@ fn a_member_over_its_quota_gets_its_records_and_is_throttled() {
 }
 
 #[test]
-fn a_fetch_does_not_wait_with_the_errors_of_many_unknown_partitions() {
+fn share_fetch_with_many_unknown_partitions_returns_without_waiting() {
     for (count, waits) in [(500, true), (1_500, false)] {
         let mut rig = started(&[]);
         let all: Vec<i32> = (0..count).collect();
@@ -206,7 +206,7 @@ fn a_connection_that_moves_keeps_its_session_and_its_locks_until_it_closes() {
 }
 
 #[test]
-fn a_group_with_more_sessions_than_members_yields_a_slot_to_another() {
+fn a_full_share_session_cache_evicts_from_a_group_above_group_share_max_size() {
     let mut rig = started(&[("group.share.max.share.sessions", "3"), ("group.share.max.size", "2")]);
     initialize(&mut rig, "h", 1, 0);
     let mut members = ["a", "b", "c"].map(|id| Member::new(&mut rig, id));

@@ -80,7 +80,7 @@ fn a_new_leader_redelivers_only_the_unfinished_offsets_of_a_batch() {
 
 /// KAFKA-18084
 #[test]
-fn records_are_not_delivered_while_their_release_is_written_and_return_to_their_member_if_it_fails() {
+fn acknowledged_records_stay_acquired_until_their_share_state_write_succeeds() {
     let mut rig = started(&[]);
     produce(&mut rig, 0, 10);
     let (mut member, mut other) = (Member::new(&mut rig, "a"), Member::new(&mut rig, "b"));
@@ -107,7 +107,7 @@ fn share_fetch_waits_for_an_unavailable_share_coordinator() {
 }
 
 #[test]
-fn altered_offsets_take_effect_when_the_group_has_left_or_its_next_write_is_fenced() {
+fn altered_share_offsets_apply_once_the_session_closes_or_a_state_write_is_fenced() {
     for has_left in [true, false] {
         let mut rig = started(&[]);
         produce(&mut rig, 0, 10);
@@ -143,7 +143,7 @@ fn an_unused_share_partition_is_unloaded_and_loses_nothing() {
 
 /// A new group begins with a low state epoch, so the coordinator would not fence a write of the old state.
 #[test]
-fn a_session_that_stays_open_does_not_hide_altered_offsets_or_a_new_group() {
+fn altered_or_recreated_share_state_applies_despite_an_idle_open_share_session() {
     for state_epoch in [8, 1] {
         let mut rig = started(&[]);
         initialize(&mut rig, "g", 7, 0);
@@ -161,7 +161,7 @@ fn a_session_that_stays_open_does_not_hide_altered_offsets_or_a_new_group() {
 }
 
 #[test]
-fn a_replaced_state_takes_effect_at_once_although_a_former_member_holds_a_lock() {
+fn reinitialized_share_state_applies_at_once_despite_a_former_members_acquisition_lock() {
     type Act = fn(&mut Rig, &mut Member);
     let acts: [Act; 5] = [
         |_, _| {},

@@ -175,7 +175,7 @@ fn lock_expiry_repeats_a_release_that_was_rolled_back() {
 }
 
 #[test]
-fn random_histories_deliver_each_offset_to_one_member_at_a_time_and_end() {
+fn random_share_operations_finish_every_offset_and_never_lock_it_for_two_members() {
     for seed in 0..200 {
         let rng = &mut Rng::new(seed);
         let mut log = vec![(0, 7)];

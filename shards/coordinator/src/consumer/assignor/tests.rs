@@ -43,7 +43,7 @@ fn show(targets: &[Arc<Partitions>]) -> String {
 }
 
 #[test]
-fn targets_are_those_of_kafka() {
+fn server_assignors_compute_the_same_target_assignments_as_kafka() {
     let mut spec = Spec::default();
     let mut ours = String::new();
     for line in KAFKA.lines() {

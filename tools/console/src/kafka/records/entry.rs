@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_headers_count_towards_the_size() {
+    fn empty_record_headers_count_towards_the_entry_size() {
         let origin = Origin { is_append_time: false, codec: Codec::None, producer_id: -1, transaction: None };
         let headers = (0..100).map(|_| (Payload::new(b"", 0), None)).collect();
         let record = Record { timestamp: 0, key: None, value: None, headers, header_count: 100, origin };
