@@ -64,7 +64,7 @@ pub enum Wake {
     Response(u32, ShardResponse),
     /// The watch of the entry at this index has fired.
     Fired(u32),
-    /// The watch of the idle partition in this slot of a follower's session has fired.
+    /// The watch of the idle partition in this slot of a fetch session has fired.
     IdlePartitionWoken(u64, PartitionKey),
     /// The fetch should stop waiting: the follower may have new partitions, or the client has disconnected.
     Expedite,
@@ -146,7 +146,8 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::Fired(row)) => {
                 let row = fetch.index_of(row);
-                (fetch.reading == 0 && fetch.reopen(row)).then_some(Wake::Fired(row))
+                (fetch.reading == 0 && !fetch.defers_change(now, row) && fetch.reopen(row))
+                    .then_some(Wake::Fired(row))
             }
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..) | Wake::Expedite) if fetch.reading > 0 => None,
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.watch_below == 0 => None,

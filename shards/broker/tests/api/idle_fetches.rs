@@ -2,15 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::process::Command;
+use std::sync::Arc;
 
 use ::metadata::records::Record;
+use broker::api::fetch::wait::FetchWait;
+use broker::api::waiting::{Wait, Wake};
+use broker::messages::fetch_session::FetchPosition;
+use broker::messages::idle::{EndState, IdleKey, IdleSnapshot};
+use broker::messages::ids::PartitionKey;
+use broker::messages::partition::{FetchResult, ShardResponse};
+use broker::messages::request_head::RequestHead;
 use broker::report::{Report, ReportRequest};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic};
 use protocol::enums::{AclOperation, ResourceType};
-use protocol::{ErrorCode, Rng};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, Mono, Offset, PartitionIndex, Rng};
 use sim::assemble::Shape;
 use sim::rig::clients::{ConnRef, PLAIN, Sent};
 use sim::rig::{Rig, records};
+use storage::{FileHandle, ReadRange, SegmentId};
 
 use crate::acls::{self, ANYONE, AUTHORIZER, allow};
 use crate::connection_moves::owner;
@@ -313,4 +322,46 @@ fn consumers_see_every_change_through_deletions_elections_and_connection_moves()
         }
     }
     assert_ne!(rig.core_of(consumers[0].conn), 0, "the connection has moved");
+}
+
+/// Two partitions change in turn without becoming readable, each while the other's result is in flight.
+#[test]
+fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has_expired() {
+    let (leader_epoch, end) = (LeaderEpoch(0), Offset(0));
+    let partition = PartitionKey { topic: records::uuid(1), partition: PartitionIndex(0) };
+    let state = EndState { leader_epoch, is_leader: true, log_start: end, lso: end, hw: end, end };
+    let snapshot = Arc::new(IdleSnapshot::new(IdleKey { partition, is_for_followers: false }, state));
+    let idle = || FetchResult { idle: Some(Arc::clone(&snapshot)), ..FetchResult::error(ErrorCode::None) };
+    let position = FetchPosition {
+        offset: end,
+        max_bytes: 100,
+        leader_epoch,
+        last_fetched_epoch: leader_epoch,
+        log_start: end,
+        hw: end,
+    };
+    for (now, len, completes) in [(Mono(0), 99, false), (Mono(0), 100, true), (Mono(1), 99, true)] {
+        let mut fetch = FetchWait::new(RequestHead { key: ApiKey::Fetch, version: 12, correlation_id: 0 });
+        (fetch.deadline, fetch.min_bytes, fetch.missing) = (Mono(1), 100, 3);
+        (0..3).for_each(|index| fetch.row(0, index, position, Some(partition), 0));
+        let plan = Some(ReadRange {
+            file: FileHandle::new("log".into()),
+            segment: SegmentId { base: end, copy: 0 },
+            position: 0,
+            len,
+            first_len: len,
+            segment_span: u32::MAX,
+            resident: true,
+            is_checked: false,
+            on_older_segment: false,
+        });
+        fetch.fill(2, FetchResult { plan, ..FetchResult::error(ErrorCode::None) });
+        fetch.fill(0, idle());
+        let mut wait = Wait::Fetch(fetch);
+        let has_completed = [0, 1, 0, 1].into_iter().any(|row| {
+            assert_eq!(wait.absorb(now, Wake::Fired(row)).is_none(), completes);
+            wait.absorb(now, Wake::Response(1 - row, ShardResponse::Fetch(idle()))).is_some()
+        });
+        assert_eq!(has_completed, completes);
+    }
 }

@@ -598,6 +598,7 @@ fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             continue;
         };
         fetch.missing += 1;
+        fetch.planned_size -= i64::from(plan.len);
         let query = fetch.params(number, false);
         let query = PartitionRequest::FetchAfterCorruption {
             params: query,

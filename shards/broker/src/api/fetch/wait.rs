@@ -134,6 +134,8 @@ pub struct FetchWait {
     pub rows: Vec<FetchEntry>,
     /// The count of partitions without a result.
     pub missing: u32,
+    /// The bytes in the read plans of all results.
+    pub planned_size: i64,
     /// The count of cold reads in flight.
     pub reading: u32,
     /// The budget was shared out before the page cache was checked, and stays as it is.
@@ -170,6 +172,7 @@ impl FetchWait {
             timed: false,
             rows: Vec::new(),
             missing: 0,
+            planned_size: 0,
             reading: 0,
             is_budget_allocated: false,
             held: 0,
@@ -192,6 +195,7 @@ impl FetchWait {
         self.timed = false;
         self.rows.clear();
         self.missing = 0;
+        self.planned_size = 0;
         self.reading = 0;
         self.is_budget_allocated = false;
         self.held = 0;
@@ -328,8 +332,10 @@ impl FetchWait {
         let Some(row) = self.rows.get_mut(row as usize) else { return };
         row.watching |= result.readiness == Readiness::Watching;
         row.has_waiter |= result.idle.is_some() && self.watch_below > 0;
-        if row.result.replace(result).is_none() {
-            self.missing -= 1;
+        self.planned_size += planned_size(&result);
+        match row.result.replace(result) {
+            Some(previous) => self.planned_size -= planned_size(&previous),
+            None => self.missing -= 1,
         }
     }
 
@@ -374,7 +380,18 @@ impl FetchWait {
         row.watching = false;
         let result = row.result.take();
         self.missing += u32::from(result.is_some());
+        self.planned_size -= result.as_ref().map_or(0, planned_size);
         result.is_some()
+    }
+
+    /// Whether a change of an idle partition is left to the next fetch, because this one waits only for
+    /// results in flight. Behind open transactions, partitions can change so often that one always is.
+    #[must_use]
+    pub fn defers_change(&self, now: Mono, row: u32) -> bool {
+        let result = self.rows.get(row as usize).and_then(|row| row.result.as_ref());
+        self.missing > 0
+            && (now >= self.deadline || self.planned_size >= self.min_bytes)
+            && result.is_some_and(|result| result.idle.is_some())
     }
 
     /// Whether the fetch can complete now.
@@ -441,6 +458,10 @@ impl FetchWait {
         }
         has_remote
     }
+}
+
+fn planned_size(result: &FetchResult) -> i64 {
+    result.plan.as_ref().map_or(0, |plan| i64::from(plan.len))
 }
 
 /// The size of a result's remote records and of their first batch. Before they are read they count as enough
