@@ -707,6 +707,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["controller-request", "backlog"], sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.backlog_rejections)).into());
         out(&["quota-usage", "no-room"], of_shards(v, |s| s.quotas_uncounted).into());
         out(&["fetch-session", "no-room"], of_shards(v, |s| s.fetch_session_evictions).into());
+        out(&["idle-partition", "no-room"], of_shards(v, |s| s.idle_partition_drops).into());
         out(&["client-series", "no-room"], of_shards(v, |s| s.telemetry_over_capacity).into());
         out(&["client-series", "left-out"], of_shards(v, |s| s.telemetry_left_out).into());
         v.drops.iter().for_each(|(what, reason, count)| out(&[what, reason], (*count).into()));

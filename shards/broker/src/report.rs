@@ -141,6 +141,8 @@ pub struct ShardReport {
     pub fetch_session_partitions: u64,
     /// Fetch sessions evicted from the cache.
     pub fetch_session_evictions: u64,
+    /// Snapshots of idle partitions that did not fit in their cache.
+    pub idle_partition_drops: u64,
     /// Client instances with a telemetry subscription (KIP-714).
     pub telemetry_instances: u64,
     /// Pushes rejected with UNKNOWN_SUBSCRIPTION_ID.

@@ -23,6 +23,8 @@ const ENTRIES_COUNT_MAX: usize = 50_000;
 #[derive(Default)]
 pub struct IdleCache {
     entries: Map<IdleKey, Entry>,
+    /// The count of snapshots that were dropped because the cache was full.
+    pub drops: u64,
 }
 
 struct Entry {
@@ -70,6 +72,8 @@ impl IdleCache {
                 entry.snapshot = Arc::clone(snapshot);
             }
             entry.waiters.extend(waiter.map(|waiter| (waiter, Arc::clone(snapshot))));
+        } else if !self.entries.contains_key(&snapshot.key) {
+            self.drops += 1;
         }
         true
     }
@@ -82,6 +86,7 @@ impl IdleCache {
         }
         if waiters.is_empty() && self.entries.len() > ENTRIES_COUNT_MAX {
             self.entries.remove(&key);
+            self.drops += 1;
         }
     }
 
@@ -129,7 +134,7 @@ mod tests {
         cache.insert(&further, Some(waiter));
         assert!(cache.has_waiter(further.key, waiter));
         cache.remove_waiter(further.key, waiter);
-        assert_eq!(cache.entries.len(), ENTRIES_COUNT_MAX);
+        assert_eq!((cache.entries.len(), cache.drops), (ENTRIES_COUNT_MAX, 10));
     }
 
     #[test]
