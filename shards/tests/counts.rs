@@ -80,7 +80,7 @@ fn a_fetch_costs_a_send_and_a_sendfile() {
 
 #[test]
 fn idle_node_makes_no_system_calls() {
-    for runtime in BOTH {
+    for runtime in ALL {
         let node = start(runtime, 2, |_| {});
         let mut clients: Vec<Client> = (0..4).map(|_| node.connect()).collect();
         for client in &mut clients {

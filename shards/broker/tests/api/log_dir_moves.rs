@@ -582,3 +582,20 @@ fn a_log_dir_assignment_is_rolled_back_before_the_metadata_shows_it() {
     assignments.tick(rig.now(), &mut first, &mut Effects::default());
     assert!(assignments.deadline() < Mono::NEVER, "it is still to be told");
 }
+
+#[test]
+fn a_consumer_at_the_tail_reads_every_record_across_a_move() {
+    let mut rig = node(&[]);
+    create(&mut rig, "t");
+    let [here, there] = there_and_back(&mut rig);
+    for (offset, dir) in (0..).zip([there, here, there]) {
+        assert_eq!(offsets_from(&mut rig, 0), Vec::from_iter(0..offset));
+        rig.produce_sized("t", 0, 100);
+        let before = rig.seen().tail_ranges_count;
+        assert_eq!(offsets_from(&mut rig, offset), [offset]);
+        assert_eq!(rig.seen().tail_ranges_count, before + 1);
+        assert_eq!(alter(&mut rig, dir, "t"), 0);
+        rig.pass(2_000);
+        assert_eq!(places(&mut rig), [dir]);
+    }
+}

@@ -1,11 +1,15 @@
 //! Fetch responses from the tail. The simulator compares each of their ranges with the file.
 
+use metadata::records::{Record, Resource};
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
+use sim::rig::records::{config, uuid};
 
+use crate::compaction::{offsets, put};
 use crate::connection_moves::report;
+use crate::delete_records;
 use crate::disk_faults::{LOG, fetch, fetch_from, with_topic};
 use crate::quotas::record;
 
@@ -63,4 +67,48 @@ fn tail_never_serves_a_write_that_was_rolled_back() {
     rig.produce_sized("t", 0, 200);
     assert_eq!(fetch(&mut rig, 1, ALL), "0: 1");
     assert_eq!(rig.seen().tail_ranges_count, 1);
+}
+
+#[test]
+fn tail_serves_no_record_that_compaction_has_removed() {
+    let mut rig = with_topic(&[("log.cleaner.backoff.ms", "100")]);
+    let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "600")];
+    rig.apply(&configs.map(|(key, value)| config(Resource::topic("t"), key, value)));
+    rig.pass(20_000);
+    assert_eq!(fetch(&mut rig, 0, ALL), "0:");
+    // Each batch of the second segment has the size and position of one in the first.
+    for offset in 0..4 {
+        put(&mut rig, "a", &offset.to_string());
+        assert_eq!(fetch(&mut rig, offset, ALL), format!("0: {offset}"));
+    }
+    assert_eq!(rig.seen().tail_ranges_count, 4);
+    rig.pass(4_000);
+    assert_eq!(offsets(&mut rig), [1, 2, 3]);
+    assert_eq!(rig.seen().tail_ranges_count, 5, "the active segment is still in the tail");
+}
+
+#[test]
+fn tail_serves_no_record_below_the_log_start_offset() {
+    let mut rig = with_topic(&[]);
+    assert_eq!(fetch(&mut rig, 0, ALL), "0:");
+    (0..3).for_each(|_| rig.produce_sized("t", 0, 100));
+    rig.ask(2, &delete_records::request("t", &[(0, 2)]));
+    assert_eq!([1, 2, 3].map(|offset| fetch(&mut rig, offset, ALL)), ["1:", "0: 2", "0:"]);
+    rig.ask(2, &delete_records::request("t", &[(0, 3)]));
+    rig.produce_sized("t", 0, 100);
+    assert_eq!([2, 3].map(|offset| fetch(&mut rig, offset, ALL)), ["1:", "0: 3"]);
+    assert_eq!(rig.seen().tail_ranges_count, 2);
+}
+
+#[test]
+fn tail_serves_no_record_of_a_deleted_topic_with_the_same_name() {
+    let mut rig = Rig::shards(&[]);
+    for id in 1..=3 {
+        rig.topic("t", id, 1);
+        assert_eq!([1, 0].map(|offset| fetch(&mut rig, offset, ALL)), ["1:", "0:"]);
+        put(&mut rig, "a", &id.to_string());
+        assert_eq!([0, 1].map(|offset| fetch(&mut rig, offset, ALL)), ["0: 0", "0:"]);
+        rig.apply(&[Record::RemoveTopic { id: uuid(id) }]);
+    }
+    assert_eq!(rig.seen().tail_ranges_count, 3);
 }
