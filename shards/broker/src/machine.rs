@@ -1,4 +1,5 @@
-//! The interface to the event loop: one synchronous, total state machine per core.
+//! The interface to the event loop: one synchronous state machine per core, which handles every event in
+//! every state.
 //!
 //! The shards and the quorum are both machines; the loop and the simulator know nothing else of them.
 

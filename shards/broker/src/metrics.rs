@@ -78,7 +78,7 @@ pub struct MoveCounts {
     pub for_load: u64,
 }
 
-/// A shard's copy of its newest small writes.
+/// The metrics of a shard's cache of recent small writes (`partitions/tail.rs`).
 #[derive(Clone, Copy, Default, Debug)]
 pub struct TailCounts {
     /// Bytes, including chunks that only unsent responses hold.
@@ -98,7 +98,7 @@ pub struct ShareCounts {
     pub fetches_expired: u64,
     /// Sessions that ended with their connection, or made room for another group.
     pub sessions_evicted: u64,
-    /// Sessions and share-partitions beyond their limits.
+    /// Sessions and share-partitions that were rejected because their count limit was reached.
     pub rejected: u64,
     pub failed_writes: u64,
     /// Offsets that were archived because every copy of them is corrupt.
@@ -276,7 +276,7 @@ pub struct TopicCounts {
     pub remote_fetches: u64,
     pub failed_remote_fetches: u64,
     pub remote_fetch_bytes: u64,
-    /// Restarts of a follower's log after a remote segment.
+    /// How often a follower's log was rebuilt to start after a remote segment.
     pub remote_rebuilds: u64,
     pub failed_remote_rebuilds: u64,
 }

@@ -211,7 +211,7 @@ fn rows<'a>(resources: impl Iterator<Item = (i8, &'a str)>) -> Vec<Row> {
     rows
 }
 
-/// The checks that need no I/O. Returns what a job has yet to validate.
+/// Runs the checks that need no I/O. Returns the security settings that a job still has to validate.
 fn check(
     node: &Node,
     client: &Client,
@@ -233,8 +233,8 @@ fn check(
             if scope == Scope::Broker {
                 let here = node.identity.id.0;
                 match name.parse::<i32>() {
-                    // Only the canonical spelling is accepted, or each spelling would be validated
-                    // separately.
+                    // The broker id must be in canonical form (`1`, not `01`), or one request could trigger a
+                    // validation for each spelling.
                     Ok(_) if name == here.to_string() => {}
                     Ok(_) => {
                         return Err((
@@ -292,8 +292,8 @@ fn alter_loggers(
     Changes::Incremental(changes).check_form().map_err(to_rejection)?;
     let here = node.identity.id.0;
     match name.parse::<i32>() {
-        // Only the canonical spelling is accepted, or one request could send the same change to all cores
-        // many times.
+        // The broker id must be in canonical form (`1`, not `01`), or one request could send the same change
+        // to all cores many times.
         Ok(_) if name == here.to_string() => {}
         Ok(_) => {
             let message = format!("Unexpected node id. Expected {here}, but received {name}");
@@ -366,7 +366,7 @@ impl From<Rejection> for Verdict {
     }
 }
 
-/// Code and message by resource.
+/// The error code and error message, by resource type and name.
 type Results = Map<(i8, String), (i16, Option<String>)>;
 
 /// Merges the broker's verdicts with the controller's response.

@@ -139,8 +139,9 @@ fn keys(node: &Node, kind: ListenerKind) -> Vec<ApiVersion> {
         .collect()
 }
 
-/// On a broker listener it is the offset of the shard's image, which lags by NoOp records except on shard 0.
-/// On the controller's it stays at the last change of a feature.
+/// The `FinalizedFeaturesEpoch` of the response. On a broker listener it is the offset of the shard's
+/// metadata image, which NoOp records advance only on shard 0. On a controller listener it is the offset of
+/// the last feature change.
 fn epoch(node: &Node, kind: ListenerKind) -> i64 {
     match kind {
         ListenerKind::Broker => node.metadata_offset.0,

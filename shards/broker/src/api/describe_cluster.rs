@@ -105,7 +105,7 @@ fn check(here: (i8, &str), version: i16, requested: i8) -> Result<(), DescribeCl
         ),
         None => (ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {requested}")),
     };
-    // Version 0 knows neither code.
+    // Version 0 predates MISMATCHED_ENDPOINT_TYPE and UNSUPPORTED_ENDPOINT_TYPE.
     let code = if version == 0 { ErrorCode::InvalidRequest } else { code };
     Err(DescribeClusterResponse {
         error_code: code.code(),

@@ -132,7 +132,7 @@ enum Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// Whether any made-up name yields this subject, as for a group without overrides.
+    /// Whether a client can get these configs for any name that it invents, as for a group without overrides.
     fn is_unset(self) -> bool {
         matches!(self, Self::Own(kind, own) if ResourceKind(kind) != ResourceKind::TOPIC && own.is_empty())
     }

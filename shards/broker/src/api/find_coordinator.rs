@@ -39,7 +39,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if version < 4 {
         let response = match find(cx, kind, &request.key) {
             Ok((id, endpoint)) => FindCoordinatorResponse {
-                // Kafka gives the name of the code.
+                // On success, Kafka returns the error code's name as the error message.
                 error_message: Some(Cow::Borrowed("NONE")),
                 node_id: id.0,
                 host: endpoint.host.into(),

@@ -8,7 +8,7 @@
 //!
 //! Versions: 2 isolation level (KIP-98); 4 leader epochs (KIP-320); 6 flexible; 7 largest timestamp
 //! (KIP-734); 8 earliest local offset (KIP-405); 9 end of remote storage (KIP-1005); 10 remote timeout
-//! (KIP-1075); 11 start of what is not yet in remote storage (KIP-1023).
+//! (KIP-1075); 11 earliest offset pending upload (KIP-1023).
 
 use std::borrow::Cow;
 

@@ -106,7 +106,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }));
     let (client, node) = (&*cx.client, &*cx.node);
     if request.include_topic_authorized_operations {
-        // A topic that was not found by its id has no name to be authorized for.
+        // An unknown topic id has no topic name, so its authorized operations cannot be computed.
         for topic in &mut response.topics {
             if let Some(name) = &topic.name {
                 topic.topic_authorized_operations = client.operations(node, ResourceType::Topic, name);

@@ -277,7 +277,8 @@ impl Lifecycle {
         if done {
             self.retry_ms = RETRY_MS;
         } else {
-            // A new controller gives the previous incarnation a new session.
+            // The controller may have failed over, which renews the session of this broker's previous
+            // incarnation. So the registration timeout restarts.
             self.rejected_since = None;
             self.next = now.mono.after_ms(self.retry_ms);
             self.retry_ms = (2 * self.retry_ms).min(RETRY_MS_MAX);
@@ -355,7 +356,8 @@ impl Lifecycle {
         }
     }
 
-    /// A second process with this id must not wait until the real broker restarts.
+    /// Exits if the registration has been rejected for too long. Otherwise a second process with this
+    /// `node.id` would keep retrying, and take over the id when the real broker restarts.
     fn check_rejection(&mut self, now: Now, code: ErrorCode, effects: &mut Effects) {
         let cause = match code {
             ErrorCode::DuplicateBrokerRegistration | ErrorCode::ClusterAuthorizationFailed => {
@@ -412,8 +414,8 @@ impl Lifecycle {
             self.await_report(now);
         }
         self.extend_session(now);
-        // A broker that reaches the controller again may not have fetched the metadata log yet. By its next
-        // heartbeat it has.
+        // A broker that reaches the controller again may not have fetched the metadata log yet. So its
+        // metadata counts as current only as of the previous heartbeat.
         if self.identity.config.remote_log.is_some()
             && !(response.is_fenced || self.is_metadata_stalled)
             && let Some(at) = self.unfenced_at.replace(now.mono)

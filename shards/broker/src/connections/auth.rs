@@ -90,7 +90,7 @@ pub enum Admission {
 enum Verdict {
     Serve,
     Respond(Vec<u8>),
-    /// The frame is taken again when a job has given this token to the mechanism.
+    /// The frame is processed again after a job has passed this SASL token to the mechanism.
     Step(Arc<Spec>, Vec<u8>),
     /// Closes the connection after the delay, with this response unless it is empty.
     Fail {
@@ -99,7 +99,7 @@ enum Verdict {
         user: Option<String>,
     },
     Expired,
-    /// The frame is taken again when a job has derived this delegation token's credential.
+    /// The frame is processed again after a job has derived this delegation token's credential.
     DeriveToken(Hash, String),
 }
 
@@ -231,7 +231,8 @@ impl Connections {
             };
             let response = match std::mem::replace(&mut auth.state, State::Failed { response: Vec::new() }) {
                 State::Failed { response } => response,
-                // A health check only connects.
+                // A connection that has sent nothing is probably a TCP health check, not a failed
+                // authentication.
                 State::Handshake { has_api_versions: false } => Vec::new(),
                 _ => {
                     auth.log_failure(now, node, &connection.client, "timed out", None, effects);
@@ -285,7 +286,7 @@ impl Auth {
         let is_supported = (key.info().min..=key.info().stable_max).contains(&head.version);
         match (&mut self.state, key) {
             (State::Handshake { has_api_versions: seen @ false }, ApiKey::ApiVersions) => {
-                // A client that was too new retries with a lower version.
+                // A client whose ApiVersions version is unsupported may retry with a lower version.
                 *seen = is_supported;
                 Verdict::Serve
             }

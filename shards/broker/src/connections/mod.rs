@@ -127,7 +127,8 @@ pub struct Connections {
     connections: Map<ConnId, Connection>,
     /// Pooled buffers for out-of-order responses.
     spare: Vec<Vec<u8>>,
-    /// An entry counts if its connection still has that deadline.
+    /// Authentication deadlines, earliest first. An entry is ignored if its connection no longer has that
+    /// deadline.
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
     /// SASL jobs that have not completed.
     sasl_jobs_counts: Map<ListenerId, u32>,

@@ -13,7 +13,7 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::ConnId;
 use crate::messages::moves::ConnectionState;
 
-/// A saturated shard moves at most its active connections divided by this at a time, rounded up.
+/// A saturated shard moves at most one in this many of its active connections at a time, rounded up.
 const SHED_ONE_IN: usize = 8;
 
 pub(crate) enum Departure {
@@ -26,8 +26,8 @@ pub(crate) enum Departure {
 }
 
 impl Connections {
-    /// A client that pipelines always has a request in flight, so it is not read until it has left or
-    /// [`Self::stay`] is called.
+    /// Removes the connection for a move if it has no request in flight. A pipelining client always has one,
+    /// so reading is paused until the connection has moved or [`Self::stay`] is called.
     pub(crate) fn try_leave(&mut self, conn: ConnId, effects: &mut Effects) -> Departure {
         let Some(connection) = self.connections.get_mut(&conn) else { return Departure::Impossible };
         let State::Open { is_read } = connection.state else { return Departure::Impossible };
@@ -76,8 +76,8 @@ impl Connections {
         connection.maybe_read(conn, effects);
     }
 
-    /// The connections that a saturated shard sends away: those with the most requests since the last call.
-    /// One that is active alone stays.
+    /// The connections that a saturated shard moves to other shards: those with the most requests since the
+    /// last call. A shard's only active connection is not moved.
     pub(crate) fn most_active(&mut self, now: Mono) -> Vec<ConnId> {
         let (mut movable, mut active_count) = (Vec::new(), 0_usize);
         for (conn, connection) in &mut self.connections {

@@ -12,7 +12,7 @@ pub struct FileRange {
     pub file: FileRef,
     pub position: u64,
     pub len: u32,
-    /// The same bytes from the tail.
+    /// A copy of the range from the shard's cache of recent writes (`partitions/tail.rs`).
     pub copy: Option<Bytes>,
 }
 

@@ -14,9 +14,9 @@ use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 
 const WINDOW_MS: i64 = 10_000;
-/// In one window, of one message about one group or transactional id.
+/// How often one message is logged per window for one group or transactional id.
 const SUBJECT_COUNT_MAX: usize = 50;
-/// In one window, of one message.
+/// How often one message is logged per window in total.
 const MESSAGE_COUNT_MAX: usize = 500;
 
 /// The counts of the current window.
@@ -28,7 +28,8 @@ pub struct EventLog {
 #[derive(Default)]
 struct Counts {
     total: Counter,
-    /// By the value of the first field; at most `MESSAGE_COUNT_MAX` entries.
+    /// The count of logged events by their first field, such as the group id. At most `MESSAGE_COUNT_MAX`
+    /// entries.
     written_by_subject: BTreeMap<String, usize>,
     /// The first field of the last event that was suppressed.
     last_suppressed: Option<(&'static str, String)>,

@@ -32,8 +32,8 @@ pub fn is_producer_error(code: ErrorCode) -> bool {
     )
 }
 
-/// The error for writes that are rolled back after a rejected one. Its producer's error does not apply to
-/// them.
+/// The error for writes that are rolled back because an earlier write was rejected. A producer state error
+/// applies only to that earlier write.
 #[must_use]
 pub fn for_later_writes(code: ErrorCode) -> ErrorCode {
     if is_producer_error(code) { ErrorCode::NotCoordinator } else { code }

@@ -59,8 +59,9 @@ impl CoordinatorKind {
         })
     }
 
-    /// The batch sizes that the topic takes. A transaction is written even if it exceeds `max.message.bytes`:
-    /// after the limit was lowered it could not be ended otherwise, and would block the expiry of others.
+    /// The batch size limits for the coordinator's topic. A transaction's state record may exceed
+    /// `max.message.bytes`. Otherwise, after that limit is lowered, the transaction could never complete, and
+    /// would block the expiration of other transactions.
     pub(super) fn limits(self, node: &Node, topic: Uuid) -> Limits {
         let config = node.topic(topic).map(|topic| &topic.config);
         let segment_size_max = config.map_or(0, |config| config.segment_bytes().max(0) as usize);

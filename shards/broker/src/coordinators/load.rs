@@ -105,7 +105,7 @@ pub struct Chunk {
 impl Chunk {
     pub fn run(self, disk: &dyn Disk) -> io::Result<DecodedChunk> {
         let Self { range, from, decode } = self;
-        // The next batch's header confirms a batch's offsets.
+        // The next batch header is read too, to validate the last batch's offsets.
         let mut bytes = vec![0; range.len as usize + HEADER_BYTES];
         let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
         let mut read = DecodedChunk { entries: Vec::new(), next: from, unread: 0, damage: None, decode };

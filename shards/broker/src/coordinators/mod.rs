@@ -91,9 +91,9 @@ pub fn of_request(node: &Node, request: &Request) -> Option<PartitionKey> {
     coordinator_partition(node, TOPIC, request.group()?)
 }
 
-/// The partition of a coordinators' topic that a name belongs to, if the topic is there. As in Kafka,
-/// partitions that are added to the topic count only from the next start: the running coordinators hold the
-/// state.
+/// Maps a coordinator key, such as a group id, to its partition of `topic`; `None` if the topic does not
+/// exist. As in Kafka, partitions added to the topic are used only after a restart, since the running
+/// coordinators hold the state.
 #[must_use]
 pub fn coordinator_partition(node: &Node, topic: &str, name: &str) -> Option<PartitionKey> {
     let topic = node.topic_named(topic)?;

@@ -184,8 +184,8 @@ impl Served {
         }
     }
 
-    /// Has the coordinator undo its writes from this one on, and rejects the heartbeats that waited for the
-    /// assignor after them.
+    /// Rolls back the coordinator's writes starting at `from`. Also rejects the heartbeats that wait for the
+    /// assignor and depend on those writes.
     fn roll_back_coordinator(
         &mut self,
         turn: &mut Turn<'_>,

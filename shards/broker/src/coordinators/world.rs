@@ -30,7 +30,7 @@ pub struct View {
     defaults: GroupSettings,
     transactions: transactions::Settings,
     share_state: share_state::Settings,
-    /// For the next transactional id that needs one.
+    /// An unused producer id, reserved for the next transactional id that needs one.
     pub fresh_producer_id: Cell<Option<ProducerId>>,
     /// The offset in the metadata log at which topics, partitions or brokers have changed last.
     version: u64,
@@ -70,7 +70,8 @@ impl View {
         }
     }
 
-    /// Leaders, ISRs and fencing mean nothing to a group, and replicas only for their racks.
+    /// Records the metadata changes that affect groups. Changes of leaders, ISRs and fencing do not; replica
+    /// changes matter only because of their racks.
     fn record_changes(&mut self, published: &MetadataUpdate) {
         for broker in &published.delta.brokers {
             let [old, new] = [&broker.before, &broker.after].map(|it| it.as_ref()?.rack.as_ref());

@@ -22,7 +22,8 @@ pub struct CheckpointEntries {
 }
 
 pub(crate) enum CheckpointWaiter {
-    /// A pending request and its response. After a shortage the write is retried until the deadline.
+    /// A pending request and its response. If it lacks disk space or another resource, the write is retried
+    /// until the deadline.
     Requester(Requester, ShardResponse, Mono),
     /// A replica that is being removed or moved: its shard, and that shard's token for it.
     Partition(CoreId, Token),

@@ -31,7 +31,8 @@ pub struct Client {
     pub throttled_ms: i32,
     /// Its last Fetch was an authorized replica fetch, which client quotas do not apply to.
     pub is_follower: bool,
-    /// Its frames pass `Connections::admit`: it has yet to authenticate, or its session has an end.
+    /// Whether its frames must go through `Connections::admit`: it has not authenticated yet, or its SASL
+    /// session has an expiry time (KIP-368).
     pub needs_admission: bool,
     /// It has authenticated with a delegation token, and `principal` is the token's owner.
     pub is_token_authenticated: bool,

@@ -44,7 +44,7 @@ impl From<share_state::Request> for AnyRequest {
 pub enum AnyRecord {
     Group(Record),
     Transaction(transactions::Record),
-    /// The offset is at most the record's own.
+    /// A share state record, with a lower bound on its offset in the log.
     ShareState(Offset, share_state::Record),
 }
 
@@ -67,8 +67,8 @@ pub struct DecodedChunk {
     pub(crate) decode: Decode,
 }
 
-/// Decodes a record from the end of the batch before it, its key and its value; `None` for a record that the
-/// coordinator ignores.
+/// Decodes a record from its key and value, given the end offset of the previous batch; `None` for a record
+/// that the coordinator ignores.
 pub type Decode = fn(Offset, &[u8], Option<&[u8]>) -> Result<Option<AnyRecord>, DecodeError>;
 
 /// An entry of the log that a coordinator replays.

@@ -137,7 +137,7 @@ pub struct SentPartition {
     pub log_start: Offset,
     /// Bytes of records.
     pub records: u32,
-    /// It has a diverging epoch or other news that cannot wait.
+    /// The response must include the partition, for example because it has a diverging epoch.
     pub is_urgent: bool,
 }
 

@@ -14,7 +14,8 @@ use protocol::Mono;
 
 use super::ids::CoreId;
 
-/// A window of more samples is measured in this many longer ones, which bounds the size of a meter.
+/// If `quota.window.num` is larger, the window is divided into this many longer samples, which bounds the
+/// size of a meter.
 const SAMPLES_COUNT_MAX: u64 = 62;
 
 /// How usage is sampled.
@@ -32,7 +33,7 @@ pub struct Meter {
     window: Window,
     /// A shard has dropped the meter as idle, so the others must stop using it.
     is_retired: AtomicBool,
-    /// Counts the samples; the current one is in this slot, modulo their number.
+    /// The sequence number of the current sample. Modulo the slot count, it is the index into `slots`.
     current: AtomicU64,
     /// Two slots more than the window has samples: the oldest may straddle its start, and one is empty.
     slots: Box<[Sample]>,
@@ -41,7 +42,7 @@ pub struct Meter {
 #[derive(Default, Debug)]
 struct Sample {
     begin_ms: AtomicU64,
-    /// A window after its last use; 0 in an empty slot.
+    /// When the sample expires: one quota window after its last update. 0 in an empty slot.
     expires_ms: AtomicU64,
     /// The bits of an `f64`.
     amount: AtomicU64,
@@ -122,12 +123,13 @@ impl Meter {
         if rate > per_second { ((rate - per_second) / per_second * measured_ms).round() as u64 } else { 0 }
     }
 
-    /// Takes out all usage that still counts. Several shards may do so: each amount goes to one of them.
+    /// Removes and returns all unexpired usage. If several shards call this at once, each amount is returned
+    /// only once.
     pub(crate) fn take(&self, now: Mono) -> f64 {
         self.live(now).map(|sample| f64::from_bits(sample.amount.swap(0, Relaxed))).sum()
     }
 
-    /// Whether any of its usage still counts.
+    /// Whether the meter has unexpired usage.
     #[must_use]
     pub fn is_used(&self, now: Mono) -> bool {
         self.live(now).next().is_some()

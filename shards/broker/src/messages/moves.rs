@@ -52,7 +52,8 @@ pub struct Affinity {
     pub(crate) remote: u32,
     /// The shard that has the majority of the remote votes, if one has it (Boyer-Moore).
     pub(crate) candidate: u16,
-    /// The candidate's votes minus the others', and its own alone, since it became the candidate.
+    /// The candidate's lead over the other remote shards. Like `candidate_votes`, it counts from when the
+    /// shard became the candidate.
     pub(crate) candidate_lead: u32,
     pub(crate) candidate_votes: u32,
     pub(crate) moves_count: u32,

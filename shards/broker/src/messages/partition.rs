@@ -292,7 +292,7 @@ pub enum Alternative {
     Corrupt(Offset),
 }
 
-/// A copy of a range of a segment file, from its shard's tail.
+/// A copy of a range of a segment file, from the shard's cache of recent writes (`partitions/tail.rs`).
 #[derive(Default)]
 pub struct TailBytes {
     pub position: u64,
@@ -339,9 +339,9 @@ impl FetchResult {
 /// How a partition's result affects a fetch that may wait for `min_bytes`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Readiness {
-    /// Its bytes count, and no watch was left.
+    /// The partition's bytes count towards `min_bytes`, and the owning shard has registered no watch.
     Final,
-    /// A watch was left.
+    /// The owning shard has registered a watch, which fires when there is more to read.
     Watching,
     /// The fetch must complete now, with or without records.
     Urgent,

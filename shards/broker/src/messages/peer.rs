@@ -32,13 +32,13 @@ pub struct Address {
 /// Which listener's security settings a connection to another node uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LinkKind {
-    /// The inter-broker listener's.
+    /// The settings of the inter-broker listener.
     Broker,
-    /// Those of the first of `controller.listener.names`.
+    /// The settings of the first listener in `controller.listener.names`.
     Controller,
     /// Those of `remote.log.metadata.manager.listener.name`, or of the client settings under `rlmm.config.`.
     RemoteLogMetadata,
-    /// None: it only tests whether the port accepts connections.
+    /// No security settings: the connection only tests whether the port is open.
     Probe,
 }
 

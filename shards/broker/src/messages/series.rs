@@ -3,8 +3,8 @@
 //! Names are untrusted input. The admin server decides how to export them.
 //!
 //! Invariants:
-//! - there are at most [`SERIES_MAX`]. The first in order stay, so that they are the same from message to
-//!   message;
+//! - a client has at most [`SERIES_MAX`] series. Those with the lowest keys are kept, so that every push
+//!   keeps the same ones;
 //! - a name and its labels are at most [`KEY_SIZE_MAX`] bytes, without control characters.
 
 use std::collections::BTreeMap;
@@ -21,9 +21,10 @@ const BETWEEN: char = '\u{1f}';
 
 #[derive(Default)]
 pub struct Series {
-    /// In the order of their keys, each of which is there once.
+    /// Sorted by key, without duplicates.
     rows: Vec<Row>,
-    /// How many were left out: too many, too long, or distributions.
+    /// The count of dropped series: beyond the count limit, with too long a key, or of a distribution type
+    /// such as a histogram.
     pub left_out: u64,
 }
 
@@ -33,7 +34,7 @@ pub struct Row {
     key: Box<str>,
     /// Whether it is a monotonic counter.
     pub is_total: bool,
-    /// The newest value, or the sum of all.
+    /// The latest value or, for a delta sum, the total of all deltas.
     pub value: f64,
 }
 

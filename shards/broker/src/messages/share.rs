@@ -28,7 +28,8 @@ pub type FetchId = (CoreId, RequestRef);
 /// A variant with a requester gets exactly one [`ShareResponse`].
 pub enum ShareMessage {
     Session(Requester, SessionRequest),
-    /// To the connection's own shard: the request has taken its epoch, and leaves the session as it is.
+    /// To the connection's own shard: the request has already advanced the session epoch, and does not change
+    /// the session's partitions.
     Continue {
         requester: Requester,
         session: Arc<SharedSession>,
@@ -59,7 +60,8 @@ pub enum ShareMessage {
     Fetch(Requester, FetchRequest),
     /// Completes the fetch now, if it is pending.
     CancelFetch(FetchId),
-    /// To the connection's own shard. It acts as one probe of all the idle shards.
+    /// To the connection's own shard: waits until any of the session's idle shards has records, instead of
+    /// sending a probe to each.
     Wait(Requester, WaitRequest),
     CancelWait(Holder, FetchId),
     /// To the shard of a session's wait: the sender is no longer idle.
@@ -110,7 +112,7 @@ pub struct SessionState {
     pub shared: Arc<SharedSession>,
     /// The partitions that this request has added.
     pub added: Vec<PartitionKey>,
-    /// The session's earlier fetches.
+    /// The count of earlier fetches in the session.
     pub fetch_count: usize,
     pub lock_duration_ms: i32,
 }
@@ -145,7 +147,8 @@ pub struct FetchRequest {
     pub deadline: Mono,
     /// Acquires nothing: the response is [`ShareResponse::Ready`] as soon as a fetch would get records.
     pub is_probe: bool,
-    /// The session, if the owner is to watch `partitions` for it. It has no others on that shard.
+    /// The session, if the owner is to watch `partitions` for it. They are then all of the session's
+    /// partitions on that shard.
     pub watcher: Option<Arc<SharedSession>>,
 }
 
@@ -204,7 +207,7 @@ pub struct Records {
 pub struct Delivery {
     pub first: Offset,
     pub end: Offset,
-    /// This delivery included.
+    /// The delivery count, including this delivery.
     pub count: i16,
 }
 
@@ -223,7 +226,7 @@ pub struct BatchPosition {
 }
 
 pub enum ShareJobResult {
-    /// The batches of a range from this offset on. None if the first one is corrupt.
+    /// The batches of a range from this offset on. The list is empty if the first batch is corrupt.
     Scanned(ReadRange, Offset, IoResult<Vec<BatchPosition>>),
     DeadLetters(LetterBatch),
 }

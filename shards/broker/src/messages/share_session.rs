@@ -1,11 +1,12 @@
-//! The part of a share session that all shards can read: its epoch, and which shards have nothing for it.
+//! The part of a share session that all shards can read: its epoch, and which shards have no records for it.
 //!
 //! It replaces two round trips of each request by atomic operations: one to the shard of the sessions, and
 //! one to each shard whose share-partitions are idle.
 //!
 //! Invariants:
-//! - each epoch is taken by one request, on whichever shard;
-//! - its partitions never change: a session that changes or closes retires it for good;
+//! - only one request is accepted per session epoch, across all shards;
+//! - the partitions of a `SharedSession` never change: it is permanently retired when the session changes or
+//!   closes;
 //! - a fetch registers as waiting and then reads `idle_until`, while an owner writes `idle_until` and then
 //!   looks for a waiting fetch. So at least one of them sees the other.
 
@@ -29,15 +30,15 @@ pub struct SharedSession {
     pub group: Arc<str>,
     pub member: Arc<str>,
     pub holder: Holder,
-    /// Rises above that of all other sessions when this one opens or adds a partition.
+    /// Set higher than that of all other sessions whenever this session opens or adds a partition.
     pub generation: u64,
     /// Sorted.
     pub partitions: Arc<[PartitionKey]>,
-    /// Of the next request.
+    /// The session epoch that the next request must have.
     pub epoch: AtomicI32,
     /// Counts the session's fetches, so that each begins with another partition.
     pub fetch_count: AtomicUsize,
-    /// Of all sessions of the broker.
+    /// Counts the requests of all share sessions of the broker.
     pub requests_count: Arc<AtomicU64>,
     /// `requests_count` at the last request.
     pub used_at: AtomicU64,
@@ -76,7 +77,7 @@ impl SharedSession {
         epoch > 0 && self.epoch.compare_exchange(epoch, next_epoch(epoch), SeqCst, SeqCst).is_ok()
     }
 
-    /// Retires it, unless another request has taken `epoch`. Returns whether it did.
+    /// Retires the session if its epoch is still `epoch`. Returns false if another request has advanced it.
     pub fn retire_at(&self, epoch: i32) -> bool {
         self.epoch.compare_exchange(epoch, RETIRED, SeqCst, SeqCst).is_ok()
     }
@@ -107,7 +108,7 @@ impl Default for ShardStatus {
 }
 
 impl ShardStatus {
-    /// Until then a fetch need not visit the shard.
+    /// The time until which fetches may skip this shard.
     pub fn idle_until(&self) -> Mono {
         Mono(self.idle_until.load(SeqCst))
     }

@@ -32,7 +32,7 @@ pub enum Timer {
     Probe(u16),
     /// Retries file work that failed for lack of a resource.
     RetryFileWork,
-    /// Frees the old chunks of the tail.
+    /// Frees the old chunks of the cache of recent writes (`partitions/tail.rs`).
     TailExpiry,
     /// Removes deleted files after their delay.
     Removal,
@@ -177,15 +177,16 @@ impl<T> Wheel<T> {
         self.deadline = self.next_due();
     }
 
-    /// When to call [`Self::expire`]. Never late, but early after a removal or with many entries of later
-    /// rounds.
+    /// When to call [`Self::expire`]. Never late, but early after a removal or with many entries that are due
+    /// in later rotations of the wheel.
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.deadline
     }
 
-    /// When the first entry is due. Entries of later rounds are skipped, or every session timeout would wake
-    /// its core once a round. After `PASSED_COUNT_MAX` entries it returns the time of the next filled slot.
+    /// When the first entry is due. Entries due in later rotations of the wheel are skipped, or every session
+    /// timeout would wake its core once per rotation. After `PASSED_COUNT_MAX` entries it returns the time of
+    /// the next filled slot.
     fn next_due(&self) -> Mono {
         let (mut first, mut seen_count) = (u64::MAX, 0);
         let (mut tick, end) = (self.next_tick, self.next_tick + SLOTS as u64);

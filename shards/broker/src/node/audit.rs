@@ -3,8 +3,8 @@
 //! Requests are authorized through a shared reference to the node, so decisions wait in cells until the end
 //! of the pass.
 //!
-//! Invariant: a denial is logged, repeats the one before it in the pass, or is counted as suppressed. Only a
-//! logged decision allocates.
+//! Invariant: every denial is logged or counted as suppressed, unless it duplicates the previous one in the
+//! same pass. Only a logged decision allocates.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -20,16 +20,16 @@ use crate::metrics::AuthorizerCounts;
 
 const DENIED: &str = "authorization denied";
 const WINDOW_MS: i64 = 10_000;
-/// Per window and core.
+/// The most denials that a core logs per window.
 const DENIALS_COUNT_MAX: u64 = 100;
-/// A client can send a name of 32 KiB.
+/// Longer names are truncated in the log, since a client can send a name of 32 KiB.
 const NAME_SIZE_MAX: usize = 256;
 
 /// Which outcomes of a check are logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Logged {
     Both,
-    /// A denial only filters a list, or another check follows.
+    /// Only grants are logged, for checks whose denial just filters a list or is followed by another check.
     Grants,
     /// The result is only reported to the client.
     Neither,

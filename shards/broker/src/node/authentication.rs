@@ -1,13 +1,13 @@
 //! What a core needs to authenticate clients, and itself to other nodes: settings, SCRAM credentials and
 //! secret randomness.
 //!
-//! As in Kafka, SASL settings in the metadata log count from the next start on: they are read from the first
-//! image, and when a listener is opened.
+//! As in Kafka, SASL settings in the metadata log take effect at the next restart: they are read from the
+//! first image, and when a listener is opened.
 //!
 //! Invariants:
-//! - settings that cannot be read accept no client;
-//! - the controller listeners and the login to controllers follow the file alone, so that the metadata log
-//!   can always be repaired.
+//! - no client can authenticate while the settings are invalid;
+//! - the controller listeners and the login to controllers use only the static config, so that the metadata
+//!   log can always be repaired.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -36,14 +36,15 @@ pub struct Authentication {
     pub is_resolved: bool,
     pub rng: SecretRng,
     pub tokens: TokenCredentials,
-    /// Only on a controller, until its committed metadata has caught up with it.
+    /// Set only on a controller, until its committed metadata has caught up with the log that it started
+    /// with.
     pub uncommitted: Option<Box<Uncommitted>>,
     /// The password, what it was salted with, and the result; the newest last.
     salted_passwords: Vec<(Secret, Salting, Secret)>,
 }
 
-/// A controller's own log at its start, uncommitted records included. Controllers authenticate each other by
-/// its credentials, since nothing can be committed before they have.
+/// The metadata in a controller's log at startup, including uncommitted records. Controllers authenticate
+/// each other with these SCRAM credentials, since no record can be committed until they have authenticated.
 pub struct Uncommitted {
     pub image: Image,
     pub end: protocol::Offset,

@@ -22,8 +22,8 @@ pub struct Bucket {
 const SECOND_NS: f64 = 1e9;
 
 impl Bucket {
-    /// Every shard calls this for each change, in the same order. Whichever changes the rate converts the
-    /// balance, which stays the same in bytes as far as the bounds allow.
+    /// Every shard calls this for each config change, in the same order. The call that changes the rate
+    /// rescales the balance, so that it stays the same in bytes, within the credit and debt limits.
     pub fn set_rate(&self, now: Mono, rate: Option<u64>, credit_seconds_max: f64, debt_seconds_max: f64) {
         let new = rate.unwrap_or(0);
         let old = self.rate.swap(new, Relaxed);

@@ -11,8 +11,8 @@ use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 
 const WINDOW_MS: i64 = 10_000;
-/// Per message and window. Leadership of this many partitions of a shard can move at once and be logged in
-/// full.
+/// How often each message is logged per window. A leader change of this many of a shard's partitions is still
+/// logged in full.
 const MESSAGES_COUNT_MAX: u64 = 200;
 
 #[derive(Default)]

@@ -230,8 +230,9 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// How long the controller may reject a registration before the broker exits. After a kill it does so for
-    /// one session, whatever `initial.broker.registration.timeout.ms` says.
+    /// How long the controller may reject a registration before the broker exits. After a kill, registrations
+    /// are rejected until the old session expires, so this covers one session even if
+    /// `initial.broker.registration.timeout.ms` is shorter.
     pub(crate) fn registration_timeout_ms(&self) -> i64 {
         let fixed = &self.config.fixed;
         let session_ms = i64::from(fixed.broker_session_timeout_ms);
@@ -443,7 +444,8 @@ impl Node {
     pub fn publish(&mut self, published: &MetadataUpdate) -> Vec<Arc<TopicEntry>> {
         self.image = Arc::clone(&published.image);
         let is_first = std::mem::replace(&mut self.metadata_offset, published.offset) == Offset::NONE;
-        // A shard gets no image that is older than this run. The quorum does, and decides for itself.
+        // A shard's first image already has all ACLs committed before startup. The quorum's core also sees
+        // older images, so it sets this flag itself.
         self.are_acls_loaded |= self.core != self.identity.quorum();
         let delta = &published.delta;
         self.acl_generation += u64::from(!delta.acls.is_empty() || !delta.topics.is_empty());
@@ -471,7 +473,8 @@ impl Node {
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
             if is_first && !self.authentication.is_resolved {
                 self.authentication.configure(&self.identity, &self.layers.originals);
-                // Whether settings with variables are usable shows once the I/O layer has resolved them.
+                // Settings with config provider variables can be validated only after the I/O layer has
+                // resolved them.
                 self.authentication.error.take_if(|_| self.layers.has_variables());
             }
         }

@@ -1,12 +1,12 @@
 //! Decides which connections should move to another shard. `api/requests/moves.rs` carries the moves out.
 //!
 //! Each request to a partition or a coordinator is a vote for the shard that owns it. When a connection has
-//! cast a window of votes for other shards and one shard has two thirds of all its votes, it moves there,
-//! unless that shard is busy and its own is not. A saturated shard sends its most active connections to idle
-//! shards, which then share the work of sockets, TLS and validation.
+//! cast a threshold number of votes (its window) for other shards and one shard has two thirds of all its
+//! votes, it moves there, unless that shard is busy and its own is not. A saturated shard sends its most
+//! active connections to idle shards, which then share the work of sockets, TLS and validation.
 //!
 //! Invariants:
-//! - each move doubles the connection's window, and the time until it may follow its votes again;
+//! - each move doubles the connection's window, and the minimum time before votes can move it again;
 //! - no move is requested to a shard that is stalled;
 //! - at most `PENDING_COUNT_MAX` moves are pending, since every pass looks at them.
 
@@ -122,7 +122,8 @@ impl Node {
         if load(self.core) < SATURATED_PERCENT_MIN {
             return Vec::new();
         }
-        // Each shard begins after itself, so that saturated shards choose different ones among equals.
+        // The search starts at the next shard id, so that saturated shards pick different targets when loads
+        // are equal.
         let others = (self.core.0 + 1..self.identity.shards).chain(0..self.core.0).map(CoreId);
         let mut idle: Vec<_> = others.map(|core| (load(core), core)).collect();
         idle.retain(|(load, _)| *load <= IDLE_PERCENT_MAX);
@@ -168,7 +169,8 @@ impl Affinity {
         (self.moves_count, self.moved_at) = (self.moves_count.saturating_add(1), Some(now));
     }
 
-    /// Returns whether the window is full.
+    /// Counts votes for another shard. Returns whether the connection has enough such votes to decide on a
+    /// move.
     fn count_remote(&mut self, owner: CoreId, votes: u32) -> bool {
         if owner.0 == self.candidate {
             self.candidate_lead += votes;

@@ -30,7 +30,7 @@ impl Owners {
         Self { slots: Box::new([const { AtomicU16::new(EMPTY) }; SLOTS_COUNT]), shards: shards.max(1) }
     }
 
-    /// The owner, which from now on is fixed.
+    /// Returns the owning shard. A partition without one is permanently assigned by its hash.
     #[inline]
     #[must_use]
     pub fn of(&self, key: PartitionKey) -> CoreId {
@@ -50,7 +50,7 @@ impl Owners {
         self.slot(key).compare_exchange(EMPTY, shard.0, Relaxed, Relaxed).map_or_else(CoreId, |_| shard)
     }
 
-    /// The shard that the hash names, which is the same on all nodes with as many shards.
+    /// The shard that the partition hashes to. It is the same on all nodes with the same shard count.
     pub(crate) fn by_hash(&self, key: PartitionKey) -> CoreId {
         CoreId((hash(key) % u64::from(self.shards)) as u16)
     }

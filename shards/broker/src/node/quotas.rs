@@ -193,7 +193,7 @@ impl Quotas {
             });
             self.forget_at = now.after_ms(self.window.longest_ms() as i64);
         }
-        // Client ids can be made up, users cannot.
+        // Per-user meters are exempt from the limit: a client can invent client ids, but not users.
         self.usages.len() < USAGES_COUNT_MAX || key.1.client_id.is_empty() || self.usages.contains_key(key)
     }
 
@@ -273,8 +273,8 @@ mod tests {
         Mono(ms * 1_000_000)
     }
 
-    /// A quota of 100 a second over 11 samples: 1,000 may be used at once, and 1,100 make an excess of a
-    /// tenth of ten seconds.
+    /// With a quota of 100 bytes/s over 11 samples, a burst of 1,000 bytes is allowed. 1,100 bytes exceed it
+    /// by 10%, so the throttle time is 10% of ten seconds.
     #[test]
     fn client_over_producer_byte_rate_is_throttled() {
         let image = image(&[(&[("user", None)], 100.0)]);
@@ -412,7 +412,7 @@ mod tests {
                 shards.share(from, 0);
                 (0..4).for_each(|shard| _ = shards.charge(shard, "c", 0, 100.0));
             }
-            // 1,500 in ten seconds.
+            // The shared meter has recorded 1,500 bytes in ten seconds.
             assert_eq!([0, 1, 2, 3].map(|shard| shards.charge(shard, "c", 0, 0.0)), [5000; 4], "{order:?}");
         }
     }

@@ -49,7 +49,7 @@ impl Node {
                 if self.metadata_offset == Offset::NONE && !self.authentication.is_resolved {
                     self.on_security_update(SecurityUpdate::Resolved(Arc::clone(&props)), effects);
                 }
-                // A name that was open before keeps its id, and may come back with another protocol.
+                // A reopened listener keeps its id, but may have another security protocol.
                 for listener in self.listeners.iter_mut().filter(|listener| listener.name == endpoint.name) {
                     *listener =
                         Arc::new(Listener { protocol: endpoint.protocol, ..Listener::clone(listener) });

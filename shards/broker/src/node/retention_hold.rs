@@ -1,5 +1,6 @@
-//! The time by which stored data expires. It is the wall clock, unless the node's supervisor doubts that
-//! clock and has set a limit. Everything else, including new timestamps, uses the wall clock.
+//! The clock that retention uses. It is the wall clock, unless the node's supervisor suspects that the wall
+//! clock is wrong and has capped the time (a retention hold). Everything else, including new timestamps, uses
+//! the wall clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

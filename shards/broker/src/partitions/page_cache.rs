@@ -13,9 +13,9 @@ pub struct PageCache {
     age_bytes: u64,
 }
 
-/// Pages used once keep at least one part in this many of memory. The kernel allows the square root of ten
-/// times the gigabytes in active pages for each inactive one (`inactive_ratio` in `mm/vmscan.c`); machines
-/// below 25 GB get a margin.
+/// The kernel's inactive page list gets at least the total memory divided by this. The kernel allows the
+/// square root of ten times the gigabytes in active pages for each inactive one (`inactive_ratio` in
+/// `mm/vmscan.c`); machines below 25 GB get a margin.
 fn parts_count(memory: u64) -> u64 {
     ((10 * (memory >> 30)).isqrt() + 1).max(16)
 }
@@ -36,7 +36,7 @@ impl PageCache {
         }
     }
 
-    /// The age that a log enters before it is read or appended to.
+    /// The current age, which is passed to `Log::enter_age` before each read or append.
     #[must_use]
     pub fn age(&self) -> u64 {
         self.age

@@ -544,7 +544,8 @@ impl Partition {
         if let Role::Leader(epoch) = self.role
             && self.log.end() < self.isr.epoch_start
         {
-            // The leader epoch was to start after the failed write.
+            // The leader epoch's start offset counted the failed write, so it moves back to the log end
+            // offset.
             self.isr.epoch_start = self.log.end();
             self.log.assign_epoch(epoch);
         }

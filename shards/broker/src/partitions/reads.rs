@@ -48,7 +48,7 @@ pub enum FetchStep {
     Lookup(Box<Lookup>),
 }
 
-/// What a read_committed fetch does if memory does not know the offset at which its range ends.
+/// What a `read_committed` fetch does if the end offset of its byte range is not cached.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum UnknownEnd {
     LookUp,
@@ -92,8 +92,8 @@ impl Partition {
                 Err(code) => return Some(FetchResult::error(code)),
             }
         }
-        // A new leader may still be writing what it has fetched, and a follower may know that more is
-        // committed than it has.
+        // An offset beyond the log end offset can be valid: a new leader may still be writing records that it
+        // fetched as a follower, and a follower's log may end below the leader's high watermark.
         let is_beyond = params.offset > self.log.end()
             && params.offset > self.isr.epoch_start.max(self.following.leader_hw);
         is_beyond.then(|| FetchResult::error(ErrorCode::OffsetOutOfRange))
@@ -160,8 +160,8 @@ impl Partition {
         offset < self.log.local_start() || params.end() != ReadEnd::LogEnd
     }
 
-    /// The aborted transactions that reach into `range`, which begins at `from` and lies below `limit`; or
-    /// the look-up that has to come first.
+    /// The aborted transactions that overlap `range`, between the offsets `from` and `limit`. Returns a
+    /// lookup instead if the range's end offset must first be read from disk.
     #[inline(never)]
     fn aborted_in(
         &mut self,

@@ -15,7 +15,7 @@ use crate::messages::ids::PartitionKey;
 
 /// How long a retry is awaited: the default `request.timeout.ms`.
 const RETRY_WAIT_MS_MAX: i64 = 30_000;
-/// Further rejections are not remembered, as in Kafka.
+/// The most rejections that are tracked. Beyond that, later batches get only Kafka's usual sequence check.
 const PENDING_COUNT_MAX: usize = 100_000;
 
 #[derive(Default)]

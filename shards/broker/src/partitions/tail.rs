@@ -3,9 +3,9 @@
 //! The read plan decides what may be sent; the tail only supplies the bytes. A miss falls back to the file,
 //! so the tail can be emptied at any moment. It knows files and positions, but no offsets.
 //!
-//! A small range costs two system calls from the file, and none of its own from here. The price is one copy
-//! per write, and one more per fetch that spans several writes. A log without a reader at its end pays
-//! neither.
+//! Sending a small range from the file costs two system calls; sending it from the tail adds none. The price
+//! is one copy per write, and one more per fetch that spans several writes. A log without a reader at its end
+//! pays neither.
 //!
 //! Invariants:
 //! - A log's entries are its latest writes to one file handle, without a gap. Any other write drops them, so
@@ -26,18 +26,21 @@ use crate::metrics::TailCounts;
 
 /// Larger writes are not copied, and larger ranges go out by `sendfile`.
 const RANGE_SIZE_MAX: u32 = 32 << 10;
-/// Bytes of a log that are copied after a fetch at its end, unless another such fetch follows.
+/// After a fetch at the end of a log, this many bytes of its writes are cached. Each such fetch resets the
+/// allowance.
 const CREDIT_SIZE: u32 = 2 * RANGE_SIZE_MAX;
 /// How many of a log's writes a fetch searches, from the newest.
 const SEARCHED_COUNT_MAX: usize = 64;
 
-/// The allocator maps a block of this size by itself, so freeing it returns it to the kernel.
+/// The allocator uses a separate `mmap` for a block of this size, so freeing a chunk returns its memory to
+/// the kernel.
 const CHUNK_SIZE_MAX: u64 = 1 << 20;
-/// A small bound is divided into this many smaller chunks.
+/// With a small memory limit, chunks shrink so that this many fit.
 const CHUNKS_COUNT_MIN: u64 = 4;
 /// A chunk holds at most one entry for this many of its bytes.
 const BYTES_PER_ENTRY: u64 = 512;
-/// What those bytes count against the bound, with the entry and its slots in the queues.
+/// The memory charged per `BYTES_PER_ENTRY` of a chunk, including the overhead of one entry and its queue
+/// slots.
 const COST_PER_ENTRY: u64 = BYTES_PER_ENTRY + 128;
 
 /// A chunk of this age is reused before another is allocated, so a quiet shard stays far below its bound.
@@ -60,7 +63,7 @@ pub struct Tail {
     /// In the order of their chunks, numbered from `first_number`.
     entries: VecDeque<Entry>,
     first_number: u64,
-    /// Unshared and empty, so that a warm shard allocates nothing.
+    /// Empty, unshared objects for reuse, so that a shard allocates nothing in the steady state.
     spare: Vec<Arc<TailBytes>>,
     /// The parts of a range that spans several writes; empty between calls.
     parts: Vec<Bytes>,

@@ -52,7 +52,7 @@ impl Partition {
             && !self.log.producers().has_ongoing(info.producer_id, info.producer_epoch)
     }
 
-    /// Whether a producer is known here by a newer epoch than that of a batch.
+    /// Whether the partition's producer state has a newer producer epoch than the batch.
     fn has_fenced(&self, info: &BatchInfo) -> bool {
         let known = self.log.producers().get(info.producer_id);
         known.is_some_and(|entry| info.producer_epoch < entry.epoch)
@@ -311,7 +311,8 @@ impl Partitions {
         }
         let is_known = partition.log.producers().get(info.producer_id).is_some();
         if transaction.adds_partitions() && !is_known && info.base_sequence != 0 {
-            // With this version each transaction has an epoch of its own, which begins at 0.
+            // With transaction version 2, each transaction has its own producer epoch, so its first sequence
+            // number must be 0.
             return Some(partition.produce_error_response(ErrorCode::OutOfOrderSequenceNumber, None));
         }
         self.page_cache.pass(records.len() as u64);

@@ -28,8 +28,8 @@ pub struct Verifications {
     unsent: BTreeMap<(String, i64, i16, bool), Unsent>,
     /// By the token of the merged request.
     in_flight: Map<Token, InFlight>,
-    /// The Produce requests whose partitions a request has named, by address. The `Weak` keeps the address
-    /// from being reused.
+    /// The Produce requests whose partitions an AddPartitionsToTxn has already listed, keyed by memory
+    /// address. The `Weak` keeps the address from being reused.
     named: Map<usize, Weak<Transactional>>,
     /// Finished Produce requests are dropped from `named` when it grows beyond this.
     named_count_max: usize,
@@ -37,7 +37,7 @@ pub struct Verifications {
 
 struct InFlight {
     waiting: Vec<Waiting>,
-    /// The Produce requests that it has put into `named`.
+    /// The Produce requests that this AddPartitionsToTxn has added to `Verifications::named`.
     named: Vec<Arc<Transactional>>,
 }
 
@@ -109,7 +109,8 @@ impl Verifications {
         Some((token, request))
     }
 
-    /// Returns whether the partitions of the Produce still have to be named.
+    /// Records that an AddPartitionsToTxn lists all partitions of this Produce. Returns false if an earlier
+    /// one did, or if there are none to list.
     fn mark_named(&mut self, produce: &Arc<Transactional>) -> bool {
         if produce.partitions.is_empty() {
             return false;

@@ -47,7 +47,7 @@ impl Call {
 
 /// A link's timeouts and size limit.
 pub struct Limits {
-    /// The timeout in the queue, and again for the response.
+    /// How long a request may wait in the queue. The same timeout then applies to its response.
     pub request_ms: i64,
     /// The connection setup timeout. It doubles with every consecutive failure (KIP-601).
     pub setup_ms: i64,
@@ -69,7 +69,7 @@ enum State {
         sent: Sent,
         deadline: Mono,
     },
-    /// A SASL request is in flight, or without `sent` a job computes the next.
+    /// A SASL request is in flight or, if `sent` is `None`, a job is computing the next request.
     Authenticating {
         conn: ConnId,
         sent: Option<Sent>,
@@ -325,7 +325,8 @@ impl Link {
             }
             Ok(Next::Done(_)) => self.authenticate_at = Mono::NEVER,
             Err(cause) => {
-                // An earlier failure to connect must not hide this one.
+                // The first authentication failure is logged even if a connection failure was logged before
+                // it.
                 if !std::mem::replace(&mut self.is_rejected, true) {
                     self.failures_count = 0;
                 }

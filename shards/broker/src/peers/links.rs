@@ -208,7 +208,8 @@ impl Links {
             Ok(_) if call.request.client.is_some() => ApiKey::Envelope,
             // Registration and heartbeats share one connection.
             Ok(ApiKey::BrokerRegistration) => ApiKey::BrokerHeartbeat,
-            // A broker without file descriptors cannot connect, and has to report its replicas all the same.
+            // This reuses the heartbeat connection: a broker that is out of file descriptors cannot open
+            // another, but must still report its replicas.
             Ok(ApiKey::AssignReplicasToDirs) => ApiKey::BrokerHeartbeat,
             Ok(api) => api,
             Err(_) => return call.respond(Err(PeerError::Unsupported), effects),

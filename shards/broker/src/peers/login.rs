@@ -31,7 +31,8 @@ enum Stage {
     /// A job derives the salted password.
     Salting(Challenge),
     External(Box<dyn external::Client>),
-    /// A job has the exchange. The session's lifetime is that of the last response.
+    /// A job is running the next SASL step. The session lifetime comes from the last SaslAuthenticate
+    /// response.
     Stepping {
         lifetime_ms: i64,
     },

@@ -6,7 +6,8 @@
 //!
 //! Invariants:
 //! - Only records below the leader's high watermark are applied, so nothing is ever truncated.
-//! - The offset of the published image never falls, whichever of the two provides it.
+//! - The offset of the published image never decreases, whether the image comes from this module or from the
+//!   log.
 
 use std::sync::Arc;
 
@@ -45,9 +46,9 @@ pub(super) struct Diskless {
     in_flight: Option<(Token, ApiKey, i16)>,
     /// When the next request is sent, or the one in flight times out.
     pub(super) deadline: Mono,
-    /// Until then the leader's last response shows that the broker follows the metadata.
+    /// The broker counts as following the metadata until this time, based on the leader's last response.
     current_until: Mono,
-    /// It has published an image that the log has not reached.
+    /// This module has published an image that is ahead of the local metadata log.
     is_ahead: bool,
 }
 
@@ -205,7 +206,8 @@ impl Quorum {
             Some(
                 Response::Fetch(Fetched { at, .. }) | Response::FetchSnapshot(FetchedSnapshot { at, .. }),
             ) if at.error != code::NONE => {
-                // Two controllers cannot name each other forever: one of them has the older epoch.
+                // Leader redirects between two controllers cannot loop forever, because one of them has the
+                // older epoch.
                 let is_news = at.epoch > diskless.epoch
                     || (at.error == code::NOT_LEADER_OR_FOLLOWER && at.leader != config.node_id);
                 let leader = at.endpoints.get(&config.listener).filter(|_| is_news);

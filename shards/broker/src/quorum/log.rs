@@ -273,7 +273,8 @@ impl Quorum {
                 if self.feed.has_started() {
                     return effects.push(Effect::Fatal(why.into()));
                 }
-                // Only a start without markers writes the end of this log again.
+                // The clean shutdown markers are removed, because only a startup without them rewrites the
+                // log's unsynced tail.
                 let identity = Arc::clone(&self.identity);
                 return job(effects, move |disk| {
                     markers::remove(disk, &identity);
@@ -356,7 +357,8 @@ impl Quorum {
         let epoch = own.map_or(identity.previous_epoch, |own| own.epoch);
         let restores_markers = matches!(self.feed, Feed::RemovingMarkers { .. });
         job(effects, move |disk| {
-            // Without an image no shard has touched a log.
+            // If the shards never got a metadata image, they have opened no log, so the clean shutdown
+            // markers can be restored.
             for (_, dir) in markers::marked_dirs(&identity).filter(|_| restores_markers) {
                 let _ = write_clean_shutdown(disk, &dir.path, epoch.0);
             }

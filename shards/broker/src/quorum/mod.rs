@@ -387,7 +387,8 @@ impl Quorum {
                 {
                     self.stall.on_failure("the leader's records do not continue this node's metadata log");
                 }
-                // Any client of the listener can claim a leader, so that is only a warning.
+                // Any client of the controller listener can send a request that names a false leader, so that
+                // fault is logged only as a warning.
                 let level = match fault {
                     Fault::InconsistentLeader { .. } => Level::Warn,
                     _ => Level::Error,

@@ -6,8 +6,8 @@
 //!
 //! A follower's shard has one connection to each leader, which can move only if the leader has those
 //! partitions on one shard too. So every broker computes the same plan for the leaders of all brokers, and
-//! follows it where that keeps its own shards even. Plans agree among brokers that have as many shards, and
-//! have seen the same topics come and go or started on the same image.
+//! follows it where that keeps its own shards even. Plans agree among brokers that have the same shard count,
+//! and have seen the same topic creations and deletions or started on the same image.
 
 use metadata::delta::{Delta, TopicDelta};
 use metadata::topics::Partition;
@@ -16,11 +16,12 @@ use protocol::{BrokerId, Map};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::node::owners::Owners;
 
-/// How many more slots a shard may get than the one with the fewest. A slot outlives its partition and binds
-/// later ones, so the shard that is the emptiest while topics come and go must not collect them all.
+/// How many more [`Owners`] slots a shard may get than the shard with the fewest. A slot outlives its
+/// partition and fixes the owner of later partitions. So the least loaded shard must not collect all slots
+/// while topics are repeatedly created and deleted.
 const SLOTS_LEAD_MAX: u32 = 64;
 
-/// The plan is followed until a shard has this share of the mean of replicas.
+/// The plan is followed until a shard has this percentage of the mean replica count per shard.
 const PLANNED_PERCENT_MAX: u32 = 115;
 
 /// Chooses the owners of new replicas.
@@ -33,14 +34,15 @@ pub struct Placement {
     plan: Plan,
 }
 
-/// A shard for each partition of the cluster, even among the partitions of each preferred leader.
+/// A planned shard for each partition of the cluster. Each preferred leader's partitions are spread evenly
+/// over the shards.
 #[derive(Default)]
 struct Plan {
     shards: Map<PartitionKey, u16>,
     /// By preferred leader and shard.
     counts: Map<BrokerId, Vec<u32>>,
-    /// By shard. Among equals the plan keeps these even, and with them the brokers that have a replica of
-    /// most partitions.
+    /// The partition count per shard, over all leaders. It breaks ties, which also balances the shards of
+    /// brokers that replicate most partitions.
     totals: Vec<u32>,
 }
 
@@ -90,8 +92,8 @@ impl Placement {
         }
     }
 
-    /// One topic may be all the traffic, so its replicas go to different shards even where one shard has far
-    /// fewer than the others. Among equals the shard of the hash comes first.
+    /// A single topic may carry all the traffic, so its replicas go to different shards even if one shard has
+    /// far fewer replicas than the others. Ties go to the shard that the partition hashes to.
     fn spread(&mut self, owners: &Owners, keys: &[PartitionKey], rank: Rank, planned_count_max: u32) {
         let shards = self.counts.len();
         let mut of_topic = vec![0u32; shards];
@@ -134,7 +136,8 @@ impl Placement {
 }
 
 impl Plan {
-    /// Depends on nothing that differs between brokers but the number of shards.
+    /// Updates the plan. Its only broker-specific input is the shard count, so that brokers compute the same
+    /// plan.
     fn update(&mut self, owners: &Owners, shards: usize, topic: &TopicDelta) {
         let leader = |partition: Option<&Partition>| partition?.replicas.first().copied();
         let mut of_topic: Map<BrokerId, Vec<u32>> = Map::default();

@@ -2,12 +2,13 @@
 //!
 //! The kernel closes the connections of a dead process and refuses new ones to its ports. So the broker's
 //! listeners are dialed when its connections to this controller close, and after an election. Nothing is
-//! sent. A broker that is frozen or cut off refuses nothing, and is left to its session.
+//! sent. A broker that is frozen or partitioned from the network refuses no connection, and is fenced only
+//! when its session times out.
 //!
 //! A refusal may also come from a proxy or firewall in front of a live broker. A broker is fenced only if all
 //! of these hold:
-//! - This node has reached the same incarnation at the refusing address before. Every controller tries, since
-//!   it may lead next.
+//! - This node has reached the same incarnation at the refusing address before. Standby controllers connect
+//!   too, since they may become active.
 //! - Every probed listener that was ever reached refuses.
 //! - The broker has no open connection on which it has sent a heartbeat or a metadata Fetch.
 //! - After an election, it has had time to find the new controller.
@@ -141,8 +142,9 @@ impl Probes {
         }
     }
 
-    /// This controller has become active. The broker beside its predecessor is the likely casualty and is
-    /// dialed at once. Any other may wait out a request to the old leader before it looks for the new one.
+    /// Called when this controller becomes active. The broker on the previous active controller's node has
+    /// probably died, and is probed at once. Other brokers are probed later, since their request to the old
+    /// controller may have to time out before they look for the new one.
     pub(super) fn on_elected(&mut self, now: Mono, predecessor: Option<BrokerId>, request_timeout_ms: i64) {
         let later = now.after_ms(request_timeout_ms.saturating_mul(3) / 2);
         for (id, probe) in &mut self.0 {

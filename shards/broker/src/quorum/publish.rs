@@ -149,7 +149,7 @@ impl Quorum {
         self.feed = Feed::Live;
     }
 
-    /// Sends `image` to the shards, which have `shown`.
+    /// Sends `image` to the shards, whose current image is `shown`.
     pub(super) fn replace_image(&mut self, shown: &Image, image: Arc<Image>, effects: &mut Effects) {
         let (delta, offset) = (Delta::between(shown, &image), image.provenance.last);
         self.send_to_shards(MetadataUpdate { image, delta, offset }, effects);
@@ -157,8 +157,8 @@ impl Quorum {
 
     fn send_to_shards(&mut self, update: MetadataUpdate, effects: &mut Effects) {
         self.placement.place(&self.identity.owners, &update.delta);
-        // A NoOp record only advances the offset, which shard 0 reports in its heartbeats. The others may
-        // sleep on.
+        // A NoOp record only advances the offset, which shard 0 reports in its heartbeats. The other shards
+        // are not woken for it.
         let count =
             if matches!(self.feed, Feed::Live) && update.delta.is_empty() { 1 } else { self.identity.shards };
         let update = Arc::new(update);

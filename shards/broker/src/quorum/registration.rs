@@ -43,8 +43,8 @@ impl Registration {
 }
 
 impl Quorum {
-    /// A duplicate of the active controller's node finds no controller that could reject its registration. It
-    /// exits as any other duplicate does.
+    /// Exits if this node has the same `node.id` as the active controller. Other duplicates exit when their
+    /// registration is rejected, but this node finds no controller to register with.
     pub(super) fn check_duplicate_of_leader(&mut self, now: Now, at: &LeaderStatus, effects: &mut Effects) {
         let Some(running) = &self.running else { return };
         let since = &mut self.registration.duplicate_since;

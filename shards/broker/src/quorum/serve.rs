@@ -70,7 +70,7 @@ impl Quorum {
         if let Some(client) =
             origin.client(&self.connections).filter(|client| client.is_too_early(&self.node))
         {
-            // For the audit log: the outcome is known.
+            // This check always fails here. It runs only to record the denial in the audit log.
             let _ = client.allows_cluster(&self.node, AclOperation::ClusterAction);
             return self.reject_early(origin, (key, version), body, effects);
         }

@@ -20,7 +20,8 @@ use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 use crate::messages::quorum::QuorumJobResult;
 
-/// One less than other followers send, ours and Kafka's.
+/// The `MaxWaitMs` by which a follower signals that it is short of disk space. Other followers, including
+/// Kafka's, send 500.
 pub(super) const SHORT_FETCH_WAIT_MS: i32 = 499;
 /// How often a short controller measures its free space, and how much ends the shortage.
 const CHECK_INTERVAL_MS: i64 = 250;
@@ -57,7 +58,7 @@ impl Quorum {
         let (is_controller, len) = (self.identity.raft.controller, len + AHEAD_BYTES);
         job(effects, move |disk| {
             let allocate = || file.get(disk)?.allocate(position, len);
-            // No commit waits for a broker's log.
+            // Only controllers use the reserve, since no commit depends on an observer's metadata log.
             let is_granted =
                 is_controller && disk.use_reserve(file.path(), ReserveUse::Append(len), &allocate).is_ok();
             QuorumJobResult::Allocated { is_granted }

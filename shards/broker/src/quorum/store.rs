@@ -218,8 +218,8 @@ pub fn write_snapshot(disk: &dyn Disk, path: &Path, id: SnapshotId, bytes: &[u8]
     Ok(bytes.len() as u64)
 }
 
-/// Leaves an empty log that begins at `start`, where a snapshot ends. Interrupted, it leaves a shorter log
-/// without a gap.
+/// Leaves an empty log that begins at `start`, where a snapshot ends. A crash partway through leaves a
+/// shorter log without a gap.
 pub(super) fn reset_log(disk: &dyn Disk, path: &Path, start: Offset) -> io::Result<()> {
     remove_snapshots(disk, path, start)?;
     let mut files: Vec<String> = disk.list(path)?.into_iter().map(|entry| entry.name).collect();

@@ -30,8 +30,8 @@ use crate::partitions::search::special;
 use crate::peers;
 use crate::turn::Turn;
 
-/// How long a fetch waits for writes before it goes without their partitions, and how long it may be parked
-/// while any is left out.
+/// How long the next fetch waits for pending appends before it omits their partitions. Also limits its
+/// `MaxWaitMs` while any partition is omitted.
 const APPEND_WAIT_MS_MAX: i64 = 50;
 /// A throttled partition is checked at least this often, since the rate may change.
 const THROTTLED_MS_MAX: i64 = 1_000;
@@ -151,7 +151,8 @@ impl Fetcher {
             return Some(self.append_deadline);
         }
         self.paused.append(&mut self.writing);
-        // Nothing can be added to a fetch that is parked.
+        // Partitions cannot be added to a fetch that waits on the leader, so its wait is shortened while any
+        // are omitted.
         let backoff_end = self.backing_off.first().map(|(until, _)| *until);
         let mut wait_ms = i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms);
         if let Some(until) = backoff_end {
@@ -351,7 +352,8 @@ impl Fetcher {
                         Ok(None)
                     }
                 }
-                // All is copied, or the leader does not know this timestamp.
+                // All segments are already in remote storage, or the leader does not support this special
+                // timestamp (KIP-1023).
                 (None, OffsetSpec::PendingUpload(log_start)) => Ok(Some(OffsetSpec::LocalStart(log_start))),
                 (None, _) => Err(ReplicationFailure::Retry),
             };

@@ -94,8 +94,8 @@ impl Replicas {
     }
 }
 
-/// Waits that double from one failure to the next, up to `replica.fetch.backoff.ms`. The first are short:
-/// most failures only mean that one of two brokers has the newest metadata a moment before the other.
+/// An exponential back-off, up to `replica.fetch.backoff.ms`. It starts short, because most failures only
+/// mean that the leader and the follower received a metadata change at slightly different times.
 #[derive(Clone, Copy, Default)]
 struct Backoff {
     failures: u8,

@@ -39,14 +39,15 @@ use crate::turn::Turn;
 const LETTERS_COUNT_MAX: usize = 1_000;
 const PRODUCE_TIMEOUT_MS: i32 = 10_000;
 const RETRY_BACKOFF_MS: i64 = 250;
-/// After so long an outage, retries slow down. So long a time without a failure ends the outage.
+/// Retries slow down once the dead-letter topic has been unavailable for this long. The outage counts as over
+/// after the same time without a failure.
 const LONG_OUTAGE_MS: i64 = 120_000;
 const LONG_OUTAGE_BACKOFF_MS: i64 = 5_000;
 /// How long letters wait for records that cannot be read.
 const SOURCE_TIMEOUT_MS: i64 = 120_000;
 /// How long an outage may hold up deliveries once the backlog is full. It outlasts a leader election.
 const STALL_MS_MAX: i64 = 15_000;
-/// What a source batch may decompress to. The letters of records beyond it have no key and value.
+/// The decompressed size limit of a source batch. Records beyond it get dead letters without key and value.
 const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
 /// An upper bound on the bytes of a letter besides key, value, group id and topic name.
 const LETTER_OVERHEAD_BYTES: usize = 320;
@@ -82,13 +83,15 @@ impl SharePartition {
         if self.dead_letters.as_ref().is_some_and(|it| now < it.retry_at) {
             return;
         }
-        // Later letters do not join a retry, whose source timeout may have partly passed.
+        // New dead letters are not added to a retried batch, since part of its `SOURCE_TIMEOUT_MS` may have
+        // elapsed.
         let letters: Vec<DeadLetter> = match &self.dead_letters {
             Some(attempt) => attempt.letters.clone(),
             None => self.window.dead_letters().take(LETTERS_COUNT_MAX).collect(),
         };
         let Some(first) = letters.first().map(|letter| letter.offset) else { return };
-        // Only the log shows whether an offset that has reached the limit is a marker.
+        // Only the log shows whether an offset that has reached the delivery count limit is a transaction
+        // marker.
         let needs_source = self.settings.copies_records || letters.iter().any(|letter| !letter.is_rejected);
         let source_deadline = self.dead_letters.take().and_then(|it| it.source_deadline);
         let topic = self.dead_letter_topic(turn);
@@ -236,7 +239,8 @@ impl SharePartition {
         token.map(Some).map_err(|_| ErrorCode::MessageTooLarge)
     }
 
-    /// The group's dead-letter topic. If it is missing and may be created, the controller is asked to.
+    /// The group's dead-letter topic. If it is missing and may be created, this sends CreateTopics to the
+    /// controller.
     fn dead_letter_topic(&self, turn: &mut Turn<'_>) -> Result<Arc<TopicEntry>, Obstacle> {
         let name = self.settings.dead_letter_topic.as_str();
         let broker = BrokerConfig::read(&turn.node.layers).values;
@@ -268,7 +272,7 @@ impl SharePartition {
         };
         let request =
             CreateTopicsRequest { topics: vec![topic], timeout_ms: PRODUCE_TIMEOUT_MS, validate_only: false };
-        // The outcome shows in the metadata.
+        // The CreateTopics response is ignored: on success, the topic appears in the metadata.
         match peers::send(turn.node, Issuer::Untracked, Peer::Controller, &request, None, turn.effects) {
             Ok(_) => Err(Obstacle::Transient("it could not be created")),
             Err(_) => Err(Obstacle::Permanent("it could not be created")),

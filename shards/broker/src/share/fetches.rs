@@ -2,8 +2,8 @@
 //!
 //! Each share-partition queues its fetches, and acquires for the oldest one when records become available.
 //! Only fetches that get records are woken, however many wait. A request for partitions of several shards
-//! cannot let each of them acquire, or it would exceed its limits: it leaves probes, and returns for the
-//! records.
+//! cannot let each of them acquire, or it would exceed its limits: it queues probes, which wait without
+//! acquiring, and fetches again when one reports records.
 //!
 //! Invariant: a pending fetch is in the queue of each of its share-partitions that has not failed, and has a
 //! timer.
@@ -24,10 +24,10 @@ use crate::turn::Turn;
 /// Otherwise a client that does not wait would never get cold records.
 const BUSY_GRACE_MS: i64 = 500;
 const BUSY_POLL_MS: i64 = 5;
-/// After this long the next fetch is served, in case a woken probe does not return.
+/// How long a woken probe's request has to acquire the records, before the next pending fetch is served.
 pub const PROBE_RETURN_MS: i64 = 2;
-/// A fetch looks at no further partition once it waits for so many reads of logs: they will have records for
-/// it.
+/// A fetch tries no more partitions once this many of them have log reads in flight, since those reads will
+/// return records.
 const READS_COUNT_MAX: usize = 4;
 
 pub struct PendingFetch {
@@ -179,7 +179,7 @@ impl Shares {
         self.cancel_fetch(turn, id);
     }
 
-    /// The deadline of a fetch has passed: it takes what there is.
+    /// Handles a fetch's deadline: the fetch acquires any available records, even below `MinBytes`.
     pub fn on_fetch_due(&mut self, turn: &mut Turn<'_>, id: FetchId) {
         let now = turn.now.mono;
         // The timer may be that of an earlier fetch of the same request.

@@ -48,16 +48,16 @@ use source::Origin;
 use waits::PendingWait;
 use watches::SessionWatch;
 
-/// Of a shard. Beyond it, a fetch that needs another one gets an error that its client retries.
+/// The most share-partitions per shard. A fetch that would load another gets a retriable error.
 const PARTITIONS_COUNT_MAX: usize = 250_000;
 
 #[derive(Default)]
 pub struct Shares {
     sessions: Sessions,
     settings: SettingsCache,
-    /// No group is empty.
+    /// The loaded share-partitions by group id. A group is removed with its last share-partition.
     groups: Map<Arc<str>, Map<PartitionKey, Token>>,
-    /// No topic is empty.
+    /// The loaded share-partitions by topic id. A topic is removed with its last share-partition.
     topics: Map<Uuid, Set<Token>>,
     partitions: Map<Token, Box<SharePartition>>,
     fetches: Map<FetchId, PendingFetch>,
@@ -219,7 +219,8 @@ impl Shares {
         self.serve(turn, token);
     }
 
-    /// Another broker has responded to a Produce of dead letters or a Fetch of corrupt records, or has not.
+    /// Handles another broker's response to a dead-letter Produce or to a Fetch of locally corrupt records,
+    /// or the request's failure.
     pub fn on_peer_response(
         &mut self,
         turn: &mut Turn<'_>,
@@ -335,7 +336,7 @@ impl Shares {
         Ok(None)
     }
 
-    /// The same, created if it is absent or stale.
+    /// Like [`Self::find`], but creates the share-partition if it is absent or stale.
     fn open(
         &mut self,
         turn: &mut Turn<'_>,
@@ -372,8 +373,8 @@ impl Shares {
         self.partitions.entry(origin.token).or_insert(partition)
     }
 
-    /// Follows every change, and publishes it to the watches.
-    /// Lists a share-partition for a write or a verification if one is due, or unloads it if it is unused.
+    /// Called after every change of a share-partition. Updates its watches, queues a state write or
+    /// verification if one is due, and unloads it if it is unused.
     fn settle(&mut self, turn: &mut Turn<'_>, token: Token) {
         self.update_watches(turn, token);
         let Some(partition) = self.partitions.get_mut(&token) else { return };
@@ -425,7 +426,8 @@ fn respond(turn: &mut Turn<'_>, requester: Requester, response: ShareResponse) {
     turn.partitions.responses.push((requester, ShardResponse::Share(Box::new(response))));
 }
 
-/// Tells every shard that a session has closed: it may hold records of partitions that it has forgotten.
+/// Notifies all shards that a session has closed, since it may still hold acquisition locks on partitions
+/// that were removed from it.
 fn announce(node: &mut Node, &Closed { ref group, holder, is_last }: &Closed) {
     for shard in 0..node.identity.shards {
         let message = ShareMessage::Release { group: Arc::clone(group), holder, is_last };

@@ -5,7 +5,7 @@
 //! - it lives in one leader epoch;
 //! - its start offset is stored before its first record is delivered;
 //! - one read or write is in flight at a time, and what is queued meanwhile goes together in the next write;
-//! - an acknowledgement succeeds only when its write has.
+//! - an acknowledgement succeeds only after its state write has succeeded.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ pub struct SharePartition {
 enum Stage {
     Unloaded,
     ReadingState,
-    /// Follows `share.auto.offset.reset`.
+    /// Looks up the initial start offset according to `share.auto.offset.reset`.
     FindingStart,
     WritingStart,
     Active,
@@ -86,11 +86,11 @@ enum Stage {
 
 /// The result of a fetch on one share-partition.
 pub enum Attempt {
-    /// For this fetch and all behind it.
+    /// No records are available, for this fetch or for those queued after it.
     Nothing,
     /// Less than this fetch's `MinBytes`, or its session waits for a verification.
     TooFew,
-    /// For a probe.
+    /// Records are available. Returned only to a probe, which acquires none.
     Ready,
     Records(Records),
 }
@@ -144,7 +144,7 @@ impl SharePartition {
         }
         let log_start = turn.partitions.leader(turn.node, self.origin.key)?.0.log.log_start();
         self.window.truncate(log_start, &limits);
-        // A round that acquires nothing has archived something, or is the last.
+        // The loop terminates: an iteration that acquires nothing either archives offsets or is the last.
         let mut previous = None;
         while let Some(offset) = self.window.next_offset(&limits) {
             if self.salvage.as_ref().is_some_and(|salvage| salvage.blocks(now, offset)) {
@@ -188,8 +188,8 @@ impl SharePartition {
         Ok(Attempt::Nothing)
     }
 
-    /// Returns the next offset to deliver if it is idle: that offset is not readable yet, and the log will
-    /// report when it is.
+    /// Returns the next offset to deliver if the share-partition is idle: that offset is not readable yet,
+    /// and a watch on the partition fires when it is.
     pub fn watch_log_end(&mut self, turn: &mut Turn<'_>) -> Option<Offset> {
         if !self.is_active() {
             return None;
@@ -383,7 +383,7 @@ impl SharePartition {
         }
     }
 
-    /// Since when it loads its state or reads the log, if it does.
+    /// The start time of the state load or log read in flight, if any.
     pub fn busy_since(&self) -> Option<Mono> {
         let is_loading =
             if self.is_active() { self.stored.is_awaited() } else { self.stage != Stage::Unloaded };

@@ -1,8 +1,8 @@
 //! Gets a share-partition past corrupt batches, since a share consumer cannot seek.
 //!
-//! The leader finds how far neither its log nor remote storage has the records, and then fetches them from
-//! the other replicas, as a consumer would. What a replica returns is delivered from memory. An error does
-//! not show where a replica's own hole ends, so the offsets are tried one by one.
+//! The leader finds the offsets that are unreadable in both its log and remote storage, and then fetches them
+//! from the other replicas, as a consumer would. What a replica returns is delivered from memory. An error
+//! does not show where a replica's own hole ends, so the offsets are tried one by one.
 //!
 //! Invariant: offsets are skipped only when every copy has been seen to lack them. A replica or a store that
 //! does not respond makes the share-partition wait.
@@ -31,8 +31,8 @@ pub struct Salvage {
     from: Offset,
     end: Offset,
     rounds_count: i64,
-    /// The previous search found no copy up to here. A replica's or a store's error may be transient, so two
-    /// searches have to agree.
+    /// The previous search found no copy up to here. A replica's or a store's error may be transient, so
+    /// offsets are skipped only if two searches find no copy.
     suspected_end: Option<Offset>,
     reads_committed: bool,
     stage: Stage,
@@ -51,7 +51,7 @@ struct Round {
     /// The replicas that have responded lack the offsets from `offset` up to here.
     lost_end: Offset,
     remaining: Vec<BrokerId>,
-    /// A replica that may or may not have it.
+    /// A replica that was unavailable, and so may still have the offset.
     unavailable: Option<BrokerId>,
 }
 
@@ -185,7 +185,8 @@ impl SharePartition {
         }
     }
 
-    /// The search has found no copy up to `end`. Skips the offsets on which the previous search agrees.
+    /// The search has found no copy up to `end`. Skips the offsets for which the previous search found no
+    /// copy either.
     fn conclude(&mut self, turn: &mut Turn<'_>, end: Offset, salvage: Salvage) {
         match salvage.suspected_end {
             Some(suspected_end) => self.skip(turn, salvage.from, end.min(suspected_end)),
@@ -263,7 +264,8 @@ impl SharePartition {
                 break missing;
             }
             if header.magic == 2 && header.base > next {
-                // No checksum covers the base offset, so only a log with gaps is believed.
+                // The CRC does not cover the base offset, so an offset gap counts as corruption unless the
+                // log may have gaps, as after compaction.
                 if !partition.log.config().has_gaps {
                     break missing;
                 }

@@ -6,7 +6,7 @@
 //! not checked, as in Kafka.
 //!
 //! Invariant: the sessions, and the partitions in all of them together, are bounded, and one group cannot
-//! keep the others from either.
+//! exhaust either limit at the expense of other groups.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -1,5 +1,5 @@
-//! Where the batches of a share-partition lie. Acquiring needs their boundaries; their bytes go out by
-//! `sendfile`.
+//! Locates a share-partition's record batches in the log. Acquiring needs their boundaries; their bytes go
+//! out by `sendfile`.
 //!
 //! The log remembers the boundaries of its recent batches. Older ones are scanned by a job, as are those near
 //! an aborted transaction, whose producers have to be known. The scan of a cold range checks its CRCs and
@@ -28,8 +28,8 @@ use crate::turn::Turn;
 /// The bytes of one read plan, and so of one partition in a response, unless a single batch is larger.
 const PLAN_BYTES_MAX: u32 = 2 << 20;
 const SCAN_BATCHES_COUNT_MAX: usize = 4096;
-/// A scan is twice as large as the one before if that was used up, and otherwise this small. So a consumer
-/// that takes a little from each of many partitions does not have much more read than it gets.
+/// The minimum scan size. The size doubles if the previous scan was fully consumed, and otherwise resets to
+/// this. That limits wasted reads for a consumer that takes a few records from each of many partitions.
 const SCAN_BYTES_MIN: u32 = 256 << 10;
 /// Headers in the page cache are read in blocks of this size.
 const BLOCK_BYTES: usize = 4096;
@@ -51,7 +51,7 @@ pub struct Source {
     scan: Option<Box<Scan>>,
     /// The offset for which a read plan or a scan is in flight.
     reading: Option<Offset>,
-    /// Of the next scan.
+    /// The size of the next scan.
     scan_bytes: u32,
     /// The read in flight was started with other settings.
     is_outdated: bool,
@@ -358,7 +358,7 @@ fn scan_remote(bytes: &Bytes, from: Offset, aborted: &[AbortedTransaction]) -> V
 /// `next` is the offset after the previous batch.
 fn place_of(header: &Header, position: u32, next: Offset) -> BatchPosition {
     BatchPosition {
-        // The old formats give only the last offset of a compressed set.
+        // Message formats v0 and v1 store only the last offset of a compressed message set.
         first: if header.magic == 2 { header.base } else { next },
         end: header.last.plus(1),
         position,
@@ -371,7 +371,7 @@ fn place_of(header: &Header, position: u32, next: Offset) -> BatchPosition {
 /// Lists the whole batches of a range, up to the first corrupt one.
 fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<BatchPosition>> {
     let file = range.file.get(disk)?;
-    // The header behind a batch confirms its offsets, which no checksum covers.
+    // The next batch's header is needed to validate a batch's base offset, which the CRC does not cover.
     let block_size = if range.resident { BLOCK_BYTES } else { range.len as usize + HEADER_BYTES };
     let mut block = vec![0; block_size];
     let (mut block_at, mut block_len) = (0, read_full(file, &mut block, range.position)?);

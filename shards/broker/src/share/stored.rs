@@ -15,7 +15,7 @@ pub struct StoredState {
     pub epoch: i32,
     /// The start offset and the last offset of any state batch, as far as writes have succeeded.
     committed: (i64, Option<i64>),
-    /// The same for the newest write. A write that has failed may have been stored.
+    /// Like `committed`, for the newest write. A write that has failed may have been stored.
     sent: (i64, Option<i64>),
     /// Session generations: the newest that has fetched, the newest when the last read began, and the newest
     /// when the last successful read began.
@@ -50,7 +50,7 @@ impl StoredState {
         generation <= self.generation_verified
     }
 
-    /// When a fetch has to call `admit` again, after one has done so `now`.
+    /// When a fetch must next call `admit`, given that it was last called at `now`.
     pub fn next_verification(&self, now: Mono) -> Mono {
         let latest = now.after_ms(VERIFY_INTERVAL_MS);
         if self.expires_at <= now { latest } else { self.expires_at.min(latest) }

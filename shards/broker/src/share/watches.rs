@@ -1,8 +1,8 @@
 //! The watches of share sessions on this shard's share-partitions, which last from one fetch to the next.
 //!
 //! A watch publishes whether all the session's share-partitions here are idle. A fetch skips such a shard and
-//! waits on its own (`waits`). What a watch publishes expires when a stored state is due for verification, so
-//! a session that keeps fetching still notices a reset.
+//! waits on its connection's shard (`waits`). What a watch publishes expires when a stored state is due for
+//! verification, so a session that keeps fetching still notices a reset.
 //!
 //! Invariants:
 //! - a watch covers all partitions of its session on this shard, and ends when one fails or is unloaded;

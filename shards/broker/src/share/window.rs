@@ -1,11 +1,12 @@
 //! The state machine of a share-partition: the offsets from its start offset on, with their states, locks and
 //! delivery counts.
 //!
-//! It knows no log, request or coordinator. State is kept per range of like offsets, never per record. A
-//! transition that has to be stored is first queued, then written, and takes effect when the write commits.
+//! It knows no log, request or coordinator. State is kept per range of offsets with the same state, never per
+//! record. A transition that has to be stored is first queued, then written, and takes effect when the write
+//! commits.
 //!
 //! Invariants:
-//! - the ranges cover `start..end` without holes, and the first one is not done;
+//! - the ranges cover `start..end` without holes, and the first one is not *done* (acknowledged or archived);
 //! - an offset with a pending transition is neither acquired nor acknowledged (KAFKA-18084);
 //! - no offset is delivered more often than the delivery count limit;
 //! - an offset is delivered for the first time only if it, or its batch, begins within the window's size from
@@ -21,7 +22,8 @@ use crate::messages::share_session::Holder;
 /// The upper bound of `share.partition.max.record.locks`.
 const SIZE_MAX: i64 = 10_000;
 /// How far a large batch is acquired beyond the window's size. Each offset can become a state batch of its
-/// own, and a write that the share coordinator rejects would make the same records come again without end.
+/// own, and a write that the share coordinator rejects would cause the same records to be redelivered
+/// forever.
 const OVERSHOOT_COUNT_MAX: i64 = 20_000;
 /// The bounds of the backlog. Each of its ranges is one state batch.
 const BACKLOG_RANGES_COUNT_MAX: usize = 2_500;
@@ -101,7 +103,7 @@ pub struct Acquired {
 /// One WriteShareGroupState.
 #[derive(PartialEq, Eq, Debug)]
 pub struct Update {
-    /// Before these transitions, as Kafka writes it.
+    /// The start offset before these transitions, as Kafka writes it.
     pub start: Offset,
     /// The offsets from `start` on that are done, these transitions included.
     pub complete_count: i32,
@@ -415,8 +417,8 @@ impl Window {
         self.normalize();
     }
 
-    /// The write has failed: its records are acquired or available as before. Those whose dead letters are
-    /// out stay queued.
+    /// The write has failed: its records are acquired or available as before. Transitions of records whose
+    /// dead letters were already produced stay queued.
     pub fn roll_back(&mut self) {
         for range in &mut self.ranges {
             let Pending::Writing(stored) = range.pending else { continue };
@@ -443,7 +445,7 @@ impl Window {
         })
     }
 
-    /// These dead letters were written, or were given up.
+    /// Archives the offsets whose dead letters were written or dropped.
     pub fn archive(&mut self, letters: &[DeadLetter]) {
         self.edit(letters.iter().map(|it| (it.offset, it.offset.plus(1), ())), |range, ()| {
             range.pending = Pending::Queued(Stored::Archived);
@@ -451,7 +453,8 @@ impl Window {
         self.has_unwritten |= !letters.is_empty();
     }
 
-    /// Whether the stored state is all there is to know.
+    /// Whether the window can be rebuilt from the stored state: no transition is unwritten, and every offset
+    /// is available or done.
     #[must_use]
     pub fn is_stored(&self) -> bool {
         !self.has_unwritten && self.ranges.iter().all(|it| it.is_available() || it.is_done())
@@ -476,7 +479,7 @@ impl Window {
         Offset(self.backlog().0.0.saturating_add(limits.size))
     }
 
-    /// The end of the backlog, and whether one of its bounds has set it.
+    /// The end offset of the backlog, and whether the backlog has reached one of its limits.
     fn backlog(&self) -> (Offset, bool) {
         let mut letters_left = BACKLOG_LETTERS_COUNT_MAX;
         for (index, range) in self.ranges.iter().enumerate() {
@@ -545,7 +548,8 @@ impl Window {
         self.ranges.splice(from..to, rebuilt);
     }
 
-    /// Joins like neighbours and moves the start past what is done.
+    /// Merges adjacent ranges with the same state, and advances the start offset past acknowledged and
+    /// archived offsets.
     fn normalize(&mut self) {
         self.ranges.dedup_by(|next, previous| previous.absorb(next));
         let done_count = self.ranges.iter().take_while(|range| range.is_done()).count();
@@ -568,10 +572,11 @@ struct Selection<'a> {
     limits: &'a Limits,
     bound: Offset,
     records_left: i64,
-    /// The delivery count of the failing records that this fetch has singled out.
+    /// Set if this fetch acquires only repeatedly failing records: their delivery count.
     singled_count: Option<i16>,
     deliveries: Vec<Delivery>,
-    /// With each interval, whether it has reached the delivery count limit. Otherwise it has no records.
+    /// The offset ranges to archive. The flag is true if the range has reached the delivery count limit, and
+    /// false if it has no records.
     archived: Vec<(Offset, Offset, bool)>,
     /// Position and length.
     bytes: Option<(u32, u32)>,
@@ -624,8 +629,8 @@ impl<'a> Selection<'a> {
     /// How many offsets of an available range are taken.
     ///
     /// From half the delivery count limit on, records are delivered apart from others and in groups that
-    /// halve each time, and the last attempt is made alone. So one bad record does not take its batch with it
-    /// into the archive.
+    /// halve each time, and the last attempt is made alone. So one bad record does not cause its whole batch
+    /// to be archived.
     fn take_count(&mut self, range: &Range) -> i64 {
         let (count, limit) = (range.delivery_count, self.limits.delivery_count);
         let threshold = ((limit + 1) / 2).max(2);

@@ -39,12 +39,12 @@ use crate::turn::Turn;
 /// About a thousand records, which one turn applies.
 const FETCH_BYTES_MAX: i32 = 64 << 10;
 const FETCH_WAIT_MS: i32 = 500;
-/// Nothing can be added to a parked fetch, so it waits less while a partition of that leader lists its
-/// offsets.
+/// The fetch's `MaxWaitMs` while another partition of the same leader waits for ListOffsets. It is short
+/// because that partition cannot be added to a pending fetch.
 const SHORT_FETCH_WAIT_MS: i32 = 10;
 const BACKOFF_MS_MIN: i64 = 20;
 const BACKOFF_MS_MAX: i64 = 2_000;
-/// A change of leader causes fewer consecutive failures than this, which are logged.
+/// A failure is logged after this many consecutive failures. An ordinary leader change causes fewer.
 const LASTING_FAILURES_COUNT: u32 = 10;
 
 #[derive(Default)]
@@ -161,7 +161,8 @@ impl Consumer {
             if entries.is_empty() || self.fetches.contains_key(&leader) {
                 continue;
             }
-            // The first partitions may take all bytes of a response.
+            // The order is rotated at random, or the first partitions could fill every response and starve
+            // the others.
             let first = turn.node.rng.below(entries.len() as u64) as usize;
             entries.rotate_left(first);
             let token =
@@ -289,7 +290,8 @@ impl Consumer {
         turn.effects.job(JobQueue::Failover, move |_| {
             let chunks = fetched.iter().map(|(partition, from, bytes)| decode(*partition, *from, bytes));
             let mut chunks: Vec<_> = chunks.collect();
-            // The first batch of a response is never truncated.
+            // The first batch of a response is always complete, so no progress there means that it is
+            // corrupt.
             chunks[0].is_stuck |= chunks[0].next == fetched[0].1;
             JobResult::Tiered(token, Box::new(TieredJobResult::Decoded(chunks)))
         });

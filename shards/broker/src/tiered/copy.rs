@@ -6,7 +6,8 @@
 //!
 //! Invariants:
 //! - No object is written before its segment is in the metadata, so each can be found and deleted.
-//! - No corrupt segment is copied while another replica may have its batches, and would then delete them.
+//! - No corrupt segment is copied while another replica may have intact batches, since that replica's local
+//!   retention would then delete them.
 //! - A copy is finished only by the leader, in the epoch in which it started it, or by `recovery`.
 //! - A copy is abandoned only if it can no longer become finished.
 
@@ -28,7 +29,8 @@ use crate::partitions::partition::{Partition, Role};
 use crate::partitions::remote::NotReady;
 use crate::report::Backlog;
 
-/// Further failed copies are not remembered. The leader deletes them as it does those of a broker that died.
+/// The most failed copies that are tracked. The leader deletes further ones like the unfinished copies of a
+/// crashed broker.
 pub const ABANDONED_COUNT_MAX: usize = 256;
 /// After so many failed uploads in a row, the copier probes the store before it starts another copy.
 const FAILED_UPLOADS_COUNT_MAX: u32 = 3;
@@ -192,7 +194,8 @@ impl Copier {
             closed.is_txn_index_empty,
             closed.epochs.clone(),
         );
-        // Such a copy could not be found, and would be made again and again.
+        // A remote segment that does not match the log's leader epochs would never be found, so it would be
+        // copied again forever.
         if !segment.belongs_to(partition.log.epochs()) {
             return Step::Failed(format!("the segment at offset {} has no leader epoch", closed.base));
         }
@@ -343,7 +346,8 @@ impl Copier {
                 self.state = State::Finishing(segment);
                 Step::Write(vec![Change::Update { id, state: SegmentState::CopyFinished, custom_metadata }])
             }
-            // A write whose response was lost may yet finish it. If none does, the leader deletes it.
+            // A COPY_SEGMENT_FINISHED whose response was lost may still be committed. Otherwise the leader
+            // deletes the copy.
             Some(SegmentState::CopyStarted) => Step::Again,
             Some(SegmentState::CopyFinished) => {
                 cx.counts().remote_copy_bytes += u64::from(segment.size_bytes);
@@ -382,8 +386,9 @@ fn lag_from(log: &Log, from: Offset) -> Backlog {
     uncopied.map(|((_, size_bytes, _), _)| size_bytes).collect()
 }
 
-/// After the last copied offset, unless the oldest local segment has a gap in its copies, which would stop
-/// local retention. Lost metadata leaves such a gap, and so does an earlier leader with a higher log start.
+/// The offset at which copying continues: after the last copied offset, unless the oldest local segment has a
+/// gap in its copies, which would stop local retention. Lost metadata leaves such a gap, and so does an
+/// earlier leader with a higher log start.
 pub fn first_uncopied(log: &Log, remote: &RemoteLog) -> Offset {
     let next =
         remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1)).max(log.log_start());
@@ -431,7 +436,8 @@ fn copying_epoch(partition: &Partition) -> Option<LeaderEpoch> {
     partition.log.config().tiering.as_ref().is_some_and(|tiering| tiering.is_copying).then_some(epoch)
 }
 
-/// Whether either copy lag is reached. -1 stands for the local retention, which may be unlimited.
+/// Whether the segment has reached `remote.copy.lag.ms` or `remote.copy.lag.bytes`. A value of -1 means the
+/// local retention limit, which may be unlimited.
 fn is_due(partition: &Partition, segment: &ClosedSegment, now: Timestamp) -> bool {
     let Some(tiering) = &partition.log.config().tiering else { return false };
     let limit = |lag: i64, retention: i64| u64::try_from(if lag < 0 { retention } else { lag }).ok();

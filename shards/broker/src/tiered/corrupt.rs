@@ -13,7 +13,7 @@ use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::peers;
 
-/// Each other replica with each of `offsets`. `None` unless all replicas are in sync.
+/// The fetches to send: one per other replica and offset. `None` unless all replicas are in sync.
 pub fn plan_fetches(node: &Node, key: PartitionKey, offsets: &[Offset]) -> Option<Vec<(BrokerId, Offset)>> {
     let state =
         node.image.partition(key.topic, key.partition).filter(|it| it.isr.len() == it.replicas.len())?;

@@ -8,8 +8,9 @@
 //!
 //! Invariants:
 //! - Each record is applied to an index once, in order.
-//! - An index is loaded only at an end offset that ListOffsets gave after it was created. A fetch's high
-//!   watermark would not do: a new leader's may be behind.
+//! - An index counts as loaded only when the head reaches an end offset that ListOffsets returned after the
+//!   index was created. The high watermark in a Fetch response is not used, since a new leader's may be
+//!   stale.
 
 use protocol::{Map, Mono, Offset, Set};
 use storage::remote::RemoteLog;
@@ -19,7 +20,8 @@ use crate::messages::tiered::MetadataChunk;
 
 /// Chunks that a replay reads before it is the head's turn.
 const REPLAY_CHUNKS_COUNT: u32 = 32;
-/// Beyond so many tiered partitions in the records, a new one is replayed from the start.
+/// The most entries in `first_offsets`. Beyond that, a new tiered partition is replayed from the start of the
+/// log.
 const FIRST_OFFSETS_COUNT_MAX: usize = 16_384;
 
 #[derive(Default)]
@@ -27,19 +29,19 @@ pub struct Cursor {
     head: Offset,
     /// The partitions whose records before `head` are applied.
     members: Set<PartitionKey>,
-    /// Members that are loaded at the end offset of the next ListOffsets.
+    /// Members that count as loaded once `head` reaches the end offset from the next ListOffsets.
     joined: Set<PartitionKey>,
-    /// Members that are loaded at the end offset of the current one.
+    /// Members that count as loaded once `head` reaches the end offset from the current ListOffsets.
     loading: Set<PartitionKey>,
     /// The partitions whose records before `replay_next` are applied.
     replaying: Set<PartitionKey>,
     replay_next: Offset,
-    /// For the next replay.
+    /// The partitions that wait for the next replay.
     waiting: Set<PartitionKey>,
     /// The first record before `head` of each tiered partition of the cluster.
     first_offsets: Map<PartitionKey, Offset>,
-    /// The topic has more partitions than configured. If it was created so, the records of a tiered partition
-    /// are elsewhere. So only an index that has found records counts as loaded.
+    /// The topic has more partitions than configured. If it was created with that count, a tiered partition's
+    /// records may be in another of its partitions. So only an index that has found records counts as loaded.
     pub may_be_misplaced: bool,
     pub stage: Stage,
     pub activity: Activity,
@@ -101,7 +103,7 @@ impl Cursor {
         self.stage == Stage::Following && !(self.joined.is_empty() && self.waiting.is_empty())
     }
 
-    /// No request may be in flight.
+    /// Makes the next request a ListOffsets for the end offset. Call it only while no request is in flight.
     pub fn list_end(&mut self) {
         self.loading.extend(self.joined.drain());
         self.stage = Stage::ListingEnd;

@@ -1,4 +1,4 @@
-//! Fetched batches of `__remote_log_metadata` to changes of remote segments. Runs in a job.
+//! Decodes fetched batches of `__remote_log_metadata` into changes of remote segments. Runs in a job.
 //!
 //! Invariant: a corrupt batch is never skipped, since the index would then lack segments that exist. A record
 //! of an intact batch that is not remote log metadata is skipped and counted: any client may write to the
@@ -14,8 +14,8 @@ use storage::remote::records::SegmentRecord;
 use crate::messages::tiered::MetadataChunk;
 
 const DECOMPRESSED_BYTES_MAX: u64 = 64 << 20;
-/// One turn applies a chunk, and a compressed batch may have a million records. The next fetch returns the
-/// batch again.
+/// The most records per chunk. A chunk is applied in one turn, and a compressed batch may have a million
+/// records. The next fetch returns the same batch for its remaining records.
 const RECORDS_COUNT_MAX: usize = 2048;
 
 /// Reads the records from offset `from` on, at most [`RECORDS_COUNT_MAX`]. The last batch may be incomplete.

@@ -1,12 +1,12 @@
 //! Deleting remote segments, a batch at a time: DELETE_SEGMENT_STARTED, the objects, DELETE_SEGMENT_FINISHED.
 //!
-//! The leader deletes what retention has passed, and everything once `remote.storage.enable` is false. After
-//! a topic's deletion the broker that `members` has chosen does. Any broker deletes the copies that it has
-//! abandoned itself.
+//! The leader deletes the segments that exceed retention, and all segments once `remote.storage.enable` is
+//! false. A deleted topic's segments are deleted by the broker that `members` has chosen. Any broker deletes
+//! the copies that it has abandoned itself.
 //!
 //! Invariants:
 //! - It runs only on a loaded index.
-//! - The log start is durably beyond a finished segment of the log before that segment's deletion starts.
+//! - A finished segment of the log is deleted only after a log start offset beyond it is durable.
 //! - A broker deletes all segments only while its cluster metadata is current. One that is cut off from the
 //!   controller might have missed that the topic was undeleted, or tiered again.
 
@@ -46,7 +46,8 @@ enum State {
     RaisingLogStart(Offset),
     Starting(Vec<StoredSegment>),
     Deleting(Vec<StoredSegment>),
-    /// With the error of those that could not be deleted.
+    /// DELETE_SEGMENT_FINISHED is being written. Holds the store's error if some segments could not be
+    /// deleted.
     Finishing(Option<StoreError>),
 }
 
@@ -78,7 +79,8 @@ impl Expirer {
         if start > self.durable_start && !cx.index().is_empty() {
             return self.raise_log_start(start);
         }
-        // No other leader is elected within this broker's session.
+        // The metadata counts as current for one broker session timeout, within which no other leader is
+        // elected.
         let session_ms = cx.turn.node.identity.config.fixed.broker_session_timeout_ms;
         let is_current = current_at.is_some_and(|at| now < at.after_ms(session_ms.into()));
         if is_current { self.delete_all(cx) } else { self.await_metadata(cx, now) }
@@ -87,7 +89,8 @@ impl Expirer {
     pub fn on_outcome(&mut self, cx: &mut Context<'_, '_>, outcome: Outcome) -> Step {
         match (std::mem::take(&mut self.state), outcome) {
             (State::RaisingLogStart(start), Outcome::LogStartRaised(error)) => match error {
-                // A follower is late, or the topic has left tiered storage and is compacted now.
+                // These errors are harmless: a follower is slow, or the topic has left tiered storage and is
+                // now compacted.
                 ErrorCode::None | ErrorCode::RequestTimedOut | ErrorCode::PolicyViolation => {
                     self.durable_start = start;
                     Step::Again

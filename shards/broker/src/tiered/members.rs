@@ -1,10 +1,11 @@
 //! Decides which tiered partitions a shard indexes, and which broker deletes a deleted topic's remote
 //! segments.
 //!
-//! That is its leader, once the controller has confirmed that the topic can no longer be undeleted. In case
-//! the leader dies, the other live replicas follow one after the other, and where there is at most one of
-//! them, a broker without a replica does too. A broker that restarts takes up the topics whose `-delete`
-//! directories it finds, and keeps those directories, emptied, until their remote segments are deleted.
+//! The partition's leader deletes them, once the controller has confirmed that the topic can no longer be
+//! undeleted. In case the leader dies, the other live replicas take over in turn. If there is at most one
+//! other live replica, a broker without a replica takes a turn too. A broker that restarts takes up the
+//! topics whose `-delete` directories it finds, and keeps those directories, emptied, until their remote
+//! segments are deleted.
 //!
 //! Invariant: a topic counts as deleted only on the evidence of its deletion, never because the metadata
 //! lacks it. Metadata may be behind, or restored from a backup.
@@ -59,8 +60,8 @@ pub(super) enum PartitionState {
     /// The replica has moved away, or the topic has nothing remote any more.
     Departed,
     /// The topic is deleted. From `query_from` on this broker asks the controller whether that is final,
-    /// since each node has its own `log.segment.delete.delay.ms`. `rank` brokers delete the segments before
-    /// this one.
+    /// since each node has its own `log.segment.delete.delay.ms`. `rank` is the number of brokers whose turn
+    /// to delete the segments comes before this broker's.
     Restorable { query_from: Mono, rank: usize },
     /// This broker deletes the segments that remain at that time.
     Deleted { from: Mono },
@@ -197,7 +198,7 @@ impl Tiered {
         let is_new = !self.members.contains_key(&key);
         if is_new {
             self.consumer.add(turn, key);
-            // This broker has not seen the topic's history, which may end with a disabled tier.
+            // This broker has not seen the topic's earlier configs, so tiering may have just been disabled.
             if turn.node.topic(key.topic).is_some_and(|it| it.config.remote_log_delete_on_disable) {
                 turn.partitions.remote_logs.entry(key).or_default().on_tiering_switched();
             }
@@ -224,8 +225,9 @@ fn is_tiered(node: &Node, key: PartitionKey) -> bool {
         .is_some_and(|it| it.config.remote_storage_enable || it.config.remote_log_delete_on_disable)
 }
 
-/// A controller with the same settings undeletes a topic until this margin before its directories are
-/// removed.
+/// The state of a just deleted topic's partition. The controller is first queried when its undelete window
+/// should end, assuming that it has this broker's settings: a safety margin before
+/// `log.segment.delete.delay.ms` expires.
 fn deleted(node: &Node, now: Mono, rank: usize) -> PartitionState {
     let delay_ms: i64 = node.layers.settings.read("log.segment.delete.delay.ms");
     let margin_ms = i64::from(node.identity.config.fixed.broker_session_timeout_ms).min(delay_ms / 2);

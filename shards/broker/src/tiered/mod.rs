@@ -55,7 +55,7 @@ use task::{Context, Outcome, Step};
 const STARTS_COUNT_MAX: usize = 8;
 /// How often a task checks whether its index is loaded.
 const LOADING_INTERVAL_MS: i64 = 1_000;
-/// How long a higher log start waits for the followers.
+/// How long to wait for the followers to reach a new log start offset.
 const FOLLOWERS_WAIT_MS: i64 = 5_000;
 /// How long the deletion records of a leader that has missed a config change may be in flight.
 const SETTLE_MS: i64 = 30_000;

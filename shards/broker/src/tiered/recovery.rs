@@ -15,13 +15,13 @@ use crate::partitions::partition::Role;
 
 pub struct Recovery {
     segment: StoredSegment,
-    /// Sent from the last to the first.
+    /// The store requests that verify the copy's objects. They are sent in reverse order.
     requests: Vec<StoreRequest>,
 }
 
 impl Recovery {
-    /// On a leader, the latest unfinished copy of offsets that the copier has passed and no finished copy
-    /// has. `incomplete` are the copies that lack an object.
+    /// On a leader, the latest unfinished copy whose offsets are below the copier's position and are not
+    /// covered by any finished copy. `incomplete` are the copies that lack an object.
     pub fn plan(cx: &mut Context<'_, '_>, incomplete: &mut Vec<Uuid>) -> Option<Self> {
         let turn = &mut *cx.turn;
         let (partition, remote) = turn.partitions.tiered(turn.node, cx.key, turn.effects).ok()?;

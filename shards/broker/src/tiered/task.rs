@@ -25,7 +25,7 @@ pub enum Step {
     Prepare(ClosedSegment, StoredSegment),
     /// Produces to `__remote_log_metadata`, and waits until the index has the changes.
     Write(Vec<Change>),
-    /// Not empty. The outcome comes when all have completed.
+    /// Sends one or more requests to the remote store. The outcome arrives when all have completed.
     Store(Vec<StoreRequest>),
     /// Raises the log start, durably and on the live followers.
     RaiseLogStart(Offset),

@@ -121,8 +121,8 @@ impl ColdRange {
         let len = (self.end - self.requested).min(u64::from(most)) as u32;
         let position = self.requested;
         self.requested += u64::from(len);
-        // The header after a piece confirms the offsets before it. After the last piece, it locates the start
-        // of the next fetch.
+        // The next batch header is read too, to validate the previous batch's offsets. After the last piece,
+        // that header also locates the start of the next fetch.
         let lookahead = HEADER_BYTES as u32;
         let file = self.file.clone().expect("an in-memory range needs no reads");
         effects.push(Effect::Read { token, file, position, len: len + lookahead });

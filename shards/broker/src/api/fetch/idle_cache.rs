@@ -30,7 +30,7 @@ pub struct IdleCache {
 struct Entry {
     /// The newest snapshot. It may arrive before the notification that the previous one is stale.
     snapshot: Arc<IdleSnapshot>,
-    /// Each with the snapshot that it has seen.
+    /// The waiting fetches and fetch sessions, each with the snapshot that it last saw.
     waiters: Vec<(Requester, Arc<IdleSnapshot>)>,
 }
 

@@ -39,8 +39,8 @@ const SWEEP_MS_MAX: i64 = 8_000;
 /// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;
 pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
-/// How long a new high watermark waits for records to travel with. Sent alone, it doubles the fetches of a
-/// steady producer.
+/// How long a follower's fetch with a new high watermark but no records stays pending. Responding at once
+/// would double the number of follower fetches under a steady producer.
 const HW_LINGER_MS: i64 = 50;
 
 impl FollowerSession {
@@ -175,7 +175,8 @@ pub fn expedite(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
 /// A follower's fetch without records stays pending, for at most [`HW_LINGER_MS`] if it has a newer high
 /// watermark.
 pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
-    // Consumers may read from the follower only with a replica selector (KIP-392).
+    // With a replica selector (KIP-392), consumers may read from the follower, so it needs the new high
+    // watermark at once.
     let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });
     if deadline < fetch.deadline && fetch.rows.iter().any(FetchEntry::has_newer_hw) {
         return shorten(cx, fetch, deadline);

@@ -548,7 +548,8 @@ fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     }
 }
 
-/// Asks the page cache for the cold ranges that need no CRC check. Without any, the reads start at once.
+/// Checks whether the cold ranges whose CRCs are already verified are in the page cache. If there are no such
+/// ranges, starts the disk reads at once.
 #[inline(never)]
 fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let plans = fetch.checked_plans().take(READS_MAX as usize);

@@ -1,8 +1,8 @@
 //! The partitions of a Fetch whose records are in remote storage (KIP-405).
 //!
-//! Their owners first only report that. Once the byte budget is divided, all that have a share are read in
-//! parallel, so nothing is read that the response cannot hold. The records count as cold bytes until they are
-//! sent.
+//! At first the owning shards only report that the records are remote. Once the byte budget is divided, all
+//! partitions with a share of it are read in parallel, so nothing is read that the response cannot hold. The
+//! records count as cold bytes until they are sent.
 
 use super::cold::ColdRange;
 use super::send_query;
@@ -10,7 +10,8 @@ use super::wait::FetchWait;
 use crate::api::Cx;
 use crate::messages::partition::{Alternative, FetchParams, PartitionRequest, Readiness};
 
-/// The remote records of one response, apart from batches that are larger than their partition's share.
+/// The most bytes of remote records in one response. A batch that is larger than its partition's share may
+/// exceed this.
 const RESPONSE_BYTES_MAX: u32 = 16 << 20;
 
 /// Starts reads for the partitions that have a share of the budget; the others get no records. Returns

@@ -14,7 +14,8 @@
 //!   follower's session counts as larger than any consumer's.
 //!
 //! Unlike Kafka, the cache also bounds the memory of a shard's sessions, since a request may name any number
-//! of partitions. A follower has one session per shard, so that many follower sessions share one slot.
+//! of partitions. A follower has one session per shard, so each follower session counts as one cache slot
+//! divided by the number of shards.
 
 use protocol::{ErrorCode, Map, Mono, Rng};
 

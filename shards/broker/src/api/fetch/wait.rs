@@ -287,8 +287,8 @@ impl FetchWait {
         let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
             self.rows[row].wanted;
         let Self { committed, watch_below, mut by, .. } = *self;
-        // The owner lists the aborted transactions of all that it plans, so it plans no more than the
-        // response can hold.
+        // The owning shard lists the aborted transactions of the whole planned range, so the range is limited
+        // to what the response can hold.
         let max_bytes = if committed { max_bytes.min(self.max_bytes.max(0) as i32) } else { max_bytes };
         if let FetchedBy::Follower(replica) = &mut by {
             (replica.log_start, replica.hw, replica.is_fresh) = (log_start, hw, is_fresh);

@@ -4,11 +4,11 @@
 //! while it waits for the other members.
 //!
 //! Versions of JoinGroup (0 to 9): 1 rebalance timeout; 4 MEMBER_ID_REQUIRED (KIP-394); 5 static members
-//! (KIP-345); 6 flexible; 7 protocol type (KIP-559); 8 reason (KIP-800); 9 no assignment by a static leader
-//! that is back (KIP-814). SyncGroup (0 to 5): 3 static members; 4 flexible; 5 protocol type and name, which
-//! must be there (KIP-559). Heartbeat (0 to 4): 3 static members; 4 flexible. LeaveGroup (0 to 5): 3 several
-//! members (KIP-345); 4 flexible; 5 reason (KIP-800). ConsumerGroupHeartbeat (0 and 1, KIP-848): 1 regular
-//! expressions, and member ids made by the client (KIP-1082).
+//! (KIP-345); 6 flexible; 7 protocol type (KIP-559); 8 reason (KIP-800); 9 a rejoining static leader skips
+//! the assignment (KIP-814). SyncGroup (0 to 5): 3 static members; 4 flexible; 5 protocol type and name,
+//! which must be there (KIP-559). Heartbeat (0 to 4): 3 static members; 4 flexible. LeaveGroup (0 to 5): 3
+//! several members (KIP-345); 4 flexible; 5 reason (KIP-800). ConsumerGroupHeartbeat (0 and 1, KIP-848): 1
+//! regular expressions, and member ids made by the client (KIP-1082).
 
 use bytes::BytesMut;
 use coordinator::checks::names_no_protocol;

@@ -78,8 +78,8 @@ impl Collector for Fetch {
                 } else if !describes(cx, &topic.name) {
                     ErrorCode::TopicAuthorizationFailed
                 } else {
-                    // The coordinator's partition may have had no leader when an earlier topic of this name
-                    // was deleted.
+                    // The topic id lets the coordinator ignore offsets of a deleted topic of the same name.
+                    // They remain if the coordinator's partition had no leader during the deletion.
                     topic.topic_id = cx.node.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
                     return true;
                 };

@@ -5,7 +5,8 @@
 //! their high watermarks.
 //!
 //! A partition without state, like one that does not exist, has -1 for both and no error. The lag is the high
-//! watermark less the start offset and the finished records after it, and never negative.
+//! watermark less the start offset and the count of acknowledged or archived records after it, and never
+//! negative.
 //!
 //! Versions: 1 lag (KIP-1226).
 
@@ -43,7 +44,8 @@ const SLICE_COUNT: usize = 1_000;
 const GROUPS_SLICE_COUNT: usize = 32;
 /// A request that names more partitions closes its connection. Each costs a request to a share coordinator.
 const PARTITIONS_COUNT_MAX: usize = 200_000;
-/// That request copies and hashes the group id, so a partition counts once more for each such part of the id.
+/// Each share coordinator request copies and hashes the group id. So a partition counts once more against
+/// `PARTITIONS_COUNT_MAX` for every this many bytes of the id.
 const GROUP_ID_PART_SIZE: usize = 256;
 const UNKNOWN: i64 = -1;
 
@@ -74,10 +76,10 @@ enum Step {
 
 /// An existing partition of the response.
 struct Row {
-    /// The indexes of its group, topic and partition there.
+    /// The indexes of its group, topic and partition in the response.
     at: (usize, usize, usize),
     key: PartitionKey,
-    /// The start offset plus the finished records after it, if both are known.
+    /// The start offset plus the count of acknowledged or archived records after it, if both are known.
     finished: Option<i64>,
 }
 
@@ -246,7 +248,7 @@ impl Lookup {
 
     fn find_ends(&mut self) {
         let wanted = self.rows.iter().filter(|row| row.finished.is_some());
-        // The error stays if the leader does not respond.
+        // Each entry starts as an error, which is returned if the partition's leader does not respond.
         let ends: BTreeMap<_, _> = wanted.map(|row| (row.key, Err(ErrorCode::LeaderNotAvailable))).collect();
         (self.ends, self.step, self.next) = (ends.into_iter().collect(), Step::ReadEnds, 0);
     }

@@ -28,7 +28,8 @@ pub type Decode = fn(&[u8], i16) -> Option<DecodedGroups>;
 
 /// The API-specific steps of a sliced request.
 pub trait Collector: Send {
-    /// Checks the next group of the request. None if the collector has set its response aside.
+    /// Validates the next group of the request. Returns `None` if the collector has already stored that
+    /// group's response.
     fn check(&mut self, cx: &Cx<'_>, request: Request) -> Option<Part>;
     /// Takes the response for the next group that `check` has returned a part for.
     fn collect(&mut self, cx: &Cx<'_>, response: Response, includes_operations: bool);

@@ -42,7 +42,7 @@ use crate::node::Node;
 
 type Rejection = (ErrorCode, Option<Cow<'static, str>>);
 
-/// Failed topics that a status names.
+/// The most topics whose creation errors are listed in a heartbeat response's status.
 const FAILURES_COUNT_MAX: usize = 3;
 
 /// Starts a StreamsGroupHeartbeat.
@@ -145,8 +145,8 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond_from_job(JobQueue::Compute, move |_, out, version| result.full_response().encode(out, version))
 }
 
-/// Requests the topics if the member may create all of them. Returns what is known to keep them from being
-/// created.
+/// Starts creating the internal topics if the member is authorized to create all of them. Returns a status
+/// message if it is not, or if a recent creation has failed.
 fn create_topics(cx: &mut Cx<'_>, topics: &[CreatableTopic<'static>]) -> Option<String> {
     if !cx.client.allows_cluster_quietly(cx.node, AclOperation::Create) {
         let names = topics.iter().map(|topic| &*topic.name);

@@ -2,11 +2,12 @@
 //! bytes.
 //!
 //! If one shard owns them all, the fetch waits there. Otherwise it visits the shards in turn with what is
-//! left of its limits. If none has anything, it leaves a probe with each, and visits again from the shard
-//! that responds first. A partition that fails is left out, and the fetch keeps waiting for the others
-//! (KAFKA-20736).
+//! left of its limits. If none has anything, it sends each a probe (a fetch that waits for records but
+//! acquires none), and visits again from the shard that responds first. A partition that fails is left out,
+//! and the fetch keeps waiting for the others (KAFKA-20736).
 //!
-//! Shards that are idle for the session get neither a visit nor a probe: one local wait stands for them all.
+//! Shards on which all the session's share-partitions are idle get no request. The fetch waits for all of
+//! them on its own shard (`share/waits.rs`).
 //!
 //! Invariant: at most one shard at a time may acquire for a request.
 
@@ -24,9 +25,10 @@ use crate::messages::share_session::SharedSession;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 
-/// Lower rows are those of acknowledgements.
+/// The first `Requester::row` for fetch requests to shards. Lower values identify acknowledgements.
 const FIRST_ROW: u32 = 1 << 30;
-/// A fetch that keeps losing its records to others stops waiting before its rows run out.
+/// Each retry uses new `Requester::row` values. If other fetches keep acquiring the records first, a fetch
+/// stops waiting at this value, before the counter overflows.
 const ROWS_END: u32 = 1 << 31;
 
 pub struct Acquisition {
@@ -142,13 +144,15 @@ impl Acquisition {
                 if has_timed_out {
                     self.deadline = Mono(0);
                 }
-                // A probe that has timed out has ignored `MinBytes` on its own shard only.
+                // A timed-out probe has checked only its own shard for fewer than `MinBytes`, so the other
+                // shards may still need a visit.
                 self.stage_from(now, 0).filter(|_| !has_timed_out || self.demand.bytes_min > 1)
             }
             Stage::Visiting(_) if !has_room || (self.has_records && self.has_waited) => None,
             Stage::Visiting(at) => {
                 let next = at + usize::from(self.remove(at, &failed));
-                // If a failure leaves one shard, the fetch waits there.
+                // If only one shard remains after the failed partitions are removed, the fetch waits on that
+                // shard.
                 let may_wait = !failed.is_empty() && !self.has_records && now < self.deadline;
                 self.stage_from(now, next).or(may_wait.then_some(Stage::Visiting(0)))
             }
@@ -165,7 +169,8 @@ impl Acquisition {
         self.cancel(node, request);
     }
 
-    /// The next visit from `index` on, or else the wait for several shards.
+    /// The next stage: a visit to the first shard from `index` on that is not idle, or else probing. `None`
+    /// if neither applies.
     fn stage_from(&self, now: Mono, index: usize) -> Option<Stage> {
         let visit = (index..self.shards.len()).find(|at| !self.is_idle(now, self.shards[*at].shard));
         let may_probe = self.shards.len() > 1 && !self.has_records && now < self.deadline;
@@ -176,7 +181,7 @@ impl Acquisition {
         self.shards.len() > 1 && self.session.as_ref().is_some_and(|it| now < it.status(shard).idle_until())
     }
 
-    /// Leaves out partitions of the shard at `index`. Returns whether it has others.
+    /// Removes the failed partitions of the shard at `index`. Returns whether that shard has partitions left.
     fn remove(&mut self, index: usize, failed: &Set<PartitionKey>) -> bool {
         let Owner { keys, has_failure, .. } = &mut self.shards[index];
         if !failed.is_empty() {
@@ -202,7 +207,7 @@ impl Acquisition {
 
     fn enter(&mut self, cx: &mut Cx<'_>, group: &Arc<str>, stage: Stage) {
         self.stage = stage;
-        // The row after those of the probes belongs to the wait.
+        // Each stage uses one `row` value per shard, and one more for the local wait for idle shards.
         self.first_row += self.shards.len() as u32 + 1;
         self.in_flight.clear();
         if self.first_row >= ROWS_END {

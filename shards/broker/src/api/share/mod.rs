@@ -46,13 +46,14 @@ pub struct ShareWait {
     member: Arc<str>,
     is_final: bool,
     lock_duration_ms: i32,
-    /// The acknowledgements of the first rows, until the session is known.
+    /// The acknowledgements for the leading entries of `rows`. They are held until the share session is
+    /// validated.
     unsent: Vec<Result<Vec<Acknowledgement>, ErrorCode>>,
     /// Acknowledgements in flight.
     pending_count: usize,
     /// `None` if the request acquires nothing, or has finished doing so.
     acquisition: Option<Acquisition>,
-    /// A partition may have several; the response joins them.
+    /// The per-partition results. A partition may have several entries, which the response merges.
     rows: Vec<Row>,
 }
 
@@ -205,7 +206,7 @@ impl ShareWait {
         response::respond(cx, self.rows, self.lock_duration_ms)
     }
 
-    /// The client has left, or sends no more: the request stops waiting for records.
+    /// Stops waiting for records, because the client has disconnected or shut down its sending side.
     pub fn expedite(&mut self, node: &mut Node, request: RequestRef) {
         if let Some(acquisition) = &mut self.acquisition {
             acquisition.expedite(node, request);
@@ -243,7 +244,8 @@ impl ShareWait {
     fn on_session(&mut self, cx: &mut Cx<'_>, state: SessionState) {
         let SessionState { shared: session, added, fetch_count, lock_duration_ms } = state;
         self.lock_duration_ms = lock_duration_ms;
-        // After the final request, the next one has to follow `CloseSession` to the sessions' shard.
+        // A session that is closing is not cached on the connection: the next request must go to the
+        // sessions' shard, where it arrives after `CloseSession`.
         if !self.is_final {
             cx.client.share_session = LastSession(Arc::downgrade(&session));
         }
@@ -304,8 +306,8 @@ impl TopicCheck {
     }
 }
 
-/// Validates the acknowledgement batches of a partition (first offset, last offset, types) and joins
-/// neighbours of one type.
+/// Validates the acknowledgement batches of a partition (first offset, last offset, types) and merges
+/// adjacent ranges with the same acknowledge type.
 fn parse<'a>(
     batches: impl Iterator<Item = (i64, i64, &'a [i8])>,
     is_renewal: bool,

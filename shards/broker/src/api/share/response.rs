@@ -17,7 +17,7 @@ use crate::connections::reply::{self, FileRange};
 use crate::messages::quota::QuotaKind;
 use crate::messages::share::{BatchSource, Failure, Records};
 
-/// An error of the whole request.
+/// Responds with a top-level error.
 pub fn reject(cx: &mut Cx<'_>, error: ErrorCode) -> Outcome {
     let error_code = error.code();
     match cx.head.key {

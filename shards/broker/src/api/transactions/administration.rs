@@ -59,7 +59,7 @@ fn described(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond(DescribeTransactionsResponse { transaction_states, ..Default::default() })
 }
 
-/// A state that Kafka knows and no transaction is ever in.
+/// A valid state filter that matches no transaction.
 const NO_STATE: &str = "Dead";
 
 /// Starts a ListTransactions.

@@ -66,7 +66,7 @@ fn begin(cx: &mut Cx<'_>, finish: Finish) -> Box<Gather> {
 
 fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     let version = match cx.head.key {
-        // To the coordinator it is an AddPartitionsToTxn of an older client.
+        // The coordinator handles AddOffsetsToTxn as an AddPartitionsToTxn request of an older version.
         ApiKey::AddOffsetsToTxn => cx.head.version.min(3),
         _ => cx.head.version,
     };

@@ -3,8 +3,8 @@
 //! One unknown or unauthorized partition fails all partitions of its transaction in the request.
 //!
 //! Versions of AddPartitionsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 for brokers, several
-//! transactions, and whether partitions belong to them already; 5 adds partitions to transactions of version
-//! 2 (KIP-890). AddOffsetsToTxn: 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
+//! transactions, and `VerifyOnly`; 5 adds partitions to transactions of version 2 (KIP-890). AddOffsetsToTxn:
+//! 2 PRODUCER_FENCED (KIP-588); 3 flexible; 4 TRANSACTION_ABORTABLE (KIP-890).
 
 use bytes::BytesMut;
 use coordinator::transactions::{Request, Response};

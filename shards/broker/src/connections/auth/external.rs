@@ -1,5 +1,5 @@
-//! The steps of OAUTHBEARER and GSSAPI, which run as jobs. The client's request is put back, and finds the
-//! result when it starts again.
+//! The steps of OAUTHBEARER and GSSAPI, which run as jobs. The client's request is requeued, and is processed
+//! again with the job's result.
 //!
 //! Invariants:
 //! - a connection has one job at most, and a listener `JOBS_COUNT_MAX` on each core, each with at most
@@ -25,7 +25,7 @@ pub(super) struct External {
     exchange: Option<Box<dyn Server>>,
     /// The job's result, for the deferred request.
     pub result: Option<Result<Progress, Rejection>>,
-    /// The job has a weak reference to it.
+    /// The job holds a weak reference to this, and skips its work if the connection has closed.
     is_wanted: Arc<()>,
 }
 

@@ -29,8 +29,9 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::turn::Turn;
 
-/// The timeout of a partial round. Below `min.insync.replicas` a coordinator may take long to load, and most
-/// blocked producers belong to other coordinators.
+/// The timeout of a round when some transaction coordinators are on other brokers. Below
+/// `min.insync.replicas` a coordinator may take long to load, and most blocked producers belong to other
+/// coordinators.
 const PARTIAL_MS: i64 = 10_000;
 /// The markers sent in one turn.
 const SLICE_COUNT: usize = 200;

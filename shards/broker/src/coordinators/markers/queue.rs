@@ -1,9 +1,10 @@
-//! The markers of one transaction coordinator: sent a window at a time, and retried until they are written.
+//! The markers of one transaction coordinator: a bounded number are in flight, and each is retried until it
+//! is written.
 //!
 //! Invariants:
 //! - a marker is pending until it is committed in its partition, or until the metadata has no such partition;
-//! - each attempt carries the newest leader epoch of the coordinator, so none older than that in which the
-//!   decision was written.
+//! - each attempt carries the newest leader epoch of the coordinator, which is never older than the epoch in
+//!   which PrepareCommit or PrepareAbort was written.
 
 use std::collections::VecDeque;
 
@@ -22,7 +23,7 @@ pub struct MarkerQueue {
     /// The markers and their coordinator-assigned numbers, by `Requester::row`.
     pending: Map<u32, (u64, PendingMarker)>,
     next_row: u32,
-    /// To be sent as soon as the window allows.
+    /// Markers to send as soon as fewer than `IN_FLIGHT_COUNT_MAX` are in flight.
     ready: VecDeque<u32>,
     in_flight_count: usize,
     /// Ordered by time.
@@ -30,7 +31,7 @@ pub struct MarkerQueue {
 }
 
 impl MarkerQueue {
-    /// Adds a marker whose decision is committed.
+    /// Queues a marker whose PrepareCommit or PrepareAbort record is committed.
     pub fn add(&mut self, number: u64, marker: PendingMarker) {
         while self.pending.contains_key(&self.next_row) {
             self.next_row = self.next_row.wrapping_add(1);
@@ -39,8 +40,8 @@ impl MarkerQueue {
         self.ready.push_back(self.next_row);
     }
 
-    /// Sends what the window allows. Returns the number of a marker whose partition is gone; then there may
-    /// be more to send.
+    /// Sends ready markers, up to `IN_FLIGHT_COUNT_MAX` in flight. Stops at a marker whose partition no
+    /// longer exists and returns its number; the caller must then call again.
     pub fn send(
         &mut self,
         node: &mut Node,

@@ -9,7 +9,8 @@
 //! Invariants:
 //! - every request gets exactly one response;
 //! - a pending request is in one place: with a local coordinator, in a queue, in flight, or on a retry timer;
-//! - requests are not ordered among each other. Writes commute (`coordinator::share_state`).
+//! - requests are not ordered among each other. The order of writes does not affect the stored state
+//!   (`coordinator::share_state`).
 
 mod wire;
 

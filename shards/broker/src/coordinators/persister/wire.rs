@@ -1,4 +1,5 @@
-//! The persister's requests as the APIs 83 to 87, and their responses back.
+//! Encodes the persister's requests as the share group state APIs (keys 83 to 87), and decodes their
+//! responses.
 
 use coordinator::share_state::{Operation, PartitionState, Request, Response, StateBatch};
 use coordinator::state_batches;

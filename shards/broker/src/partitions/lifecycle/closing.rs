@@ -120,7 +120,8 @@ impl Partitions {
                 && let ReplicaState::Closing(partition) = &entry.state
                 && !is_wanted(node, key)
             {
-                // Its topic was deleted meanwhile: the next start would not know why the directory is there.
+                // The topic was deleted while the log was closing. The directory is renamed now, or the next
+                // startup would treat it as a stray.
                 entry.state = ReplicaState::Leaving(partition.log.dir().to_path_buf());
                 self.step(node, key, effects);
                 continue;

@@ -7,10 +7,10 @@
 //! Invariants:
 //! - The broker stays fenced until the metadata shows `LOST`, and no directory exists before that: a restart
 //!   finds the same state.
-//! - Nor is any other log created before that if a whole log dir was emptied, since only its blankness shows
-//!   the loss.
-//! - It leads only if every replica was emptied, or `unclean.leader.election.enable` is set and no other
-//!   replica is online.
+//! - If a whole log dir was emptied, no other log is created before then either, since the empty log dir is
+//!   the only evidence of the loss.
+//! - An emptied replica becomes the leader only if every replica was emptied, or
+//!   `unclean.leader.election.enable` is set and no other replica is online.
 
 use metadata::topics::{self, directory};
 use protocol::{Now, Offset};
@@ -22,7 +22,7 @@ use crate::node::{LogDir, Node, TopicEntry};
 use crate::partitions::Partitions;
 use crate::partitions::replication::unwritable::{is_online, report_lost};
 
-/// What keeps this shard from creating logs at the start.
+/// Emptied replicas that the metadata does not show as `LOST` yet. They block log creation at startup.
 #[derive(Default)]
 pub(super) struct Unreported {
     /// Electable replicas, of any shard, that the metadata still places in a blank log dir.
@@ -32,7 +32,8 @@ pub(super) struct Unreported {
 }
 
 impl Partitions {
-    /// Looks through the first image. Every shard sees the same images, so all resume at the same one.
+    /// Finds the unreported replicas in the first metadata image. Every shard sees the same images, so all
+    /// resume creating logs at the same image.
     pub(super) fn find_unreported(&mut self, node: &Node) {
         if !node.image.metadata_version().has_directory_assignment()
             || !self.identity.dirs.iter().any(|dir| dir.is_blank)
@@ -71,7 +72,8 @@ impl Partitions {
         true
     }
 
-    /// Holds only for a replica that `maybe_withhold` reports: the wait for any other would not end.
+    /// Whether log creation must wait until this replica is `LOST`. It must be true only for replicas that
+    /// `maybe_withhold` reports, or the wait would never end.
     fn is_unreported(&self, node: &Node, key: PartitionKey) -> bool {
         let named = self.named_dir(node, key);
         self.identity.dirs.iter().any(|dir| dir.is_blank && !dir.is_lost() && Some(dir.id) == named)
@@ -83,8 +85,8 @@ impl Partitions {
             && node.topic(key.topic).is_some_and(|topic| !topic.config.unclean_leader_election_enable)
     }
 
-    /// Whether a replica that has no directory at the start had one before. It may also have been assigned
-    /// while the broker was down.
+    /// Whether a replica without a directory at startup has lost it, as opposed to being newly assigned while
+    /// the broker was down.
     pub(super) fn was_emptied(&self, node: &Node, key: PartitionKey, topic: &str) -> bool {
         let image = node.image.partition(key.topic, key.partition);
         if !node.image.metadata_version().has_directory_assignment()

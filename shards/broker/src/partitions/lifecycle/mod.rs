@@ -169,7 +169,8 @@ impl Partitions {
                         if let Some(remote) = self.remote_logs.get_mut(&key) {
                             remote.on_tiering_switched();
                         }
-                        // The log start offset enters its checkpoint, or rises to the local one.
+                        // Tiering was enabled or disabled: the log start offset must be checkpointed, or
+                        // advanced to the local log start offset.
                         self.settle_leader(now, node, key);
                         self.work(node, key, effects);
                     }
@@ -454,8 +455,8 @@ pub(super) fn is_electable(node: &Node, key: PartitionKey) -> bool {
 }
 
 /// Whether a partition may lack a leader only because this broker's replica was `LOST`. Kafka's controller
-/// elects by the directories before a change, so it has to be told a second time. An image may skip the
-/// `LOST` state.
+/// bases the election on the directory assignments from before an AssignReplicasToDirs, so that request has
+/// to be sent twice. An image may skip the `LOST` state.
 fn needs_election(
     node: &Node,
     key: PartitionKey,

@@ -52,8 +52,8 @@ struct Unknown {
     topic_id: Uuid,
     /// Whether a directory of that name existed at startup. If so, this run has not used it.
     was_found: bool,
-    /// Whether a directory without a topic id is taken for this topic's. It may be that of a deleted topic of
-    /// the same name, so not where the records can be fetched from a leader.
+    /// Whether a directory without a topic id is adopted for this topic. It may belong to a deleted topic of
+    /// the same name, so it is not adopted if the records can be fetched from a leader.
     may_adopt: bool,
     /// The name of a directory that was set aside although it holds this partition.
     own_stray: Option<String>,
@@ -100,8 +100,8 @@ impl Partitions {
             let is_reported = self.entries[&key].is_emptied
                 || (was_emptied && self.named_dir(node, key) == Some(directory::LOST));
             let deleted = self.deleted_dir(node, key).filter(|_| own.is_none() && !is_reported);
-            // A stray may lack deletions that the leader has long compacted away. It is used only if the
-            // metadata counts on its records.
+            // A stray directory may lack tombstones that the leader has already compacted away. It is used
+            // only if the controller relies on this replica's records.
             let stray = self.identity.found.stray_of(&topic.name, key.partition, key.topic);
             let is_replaced = self.entries[&key].is_emptied || (was_emptied && found.is_none());
             let stray = stray.filter(|_| is_electable(node, key) && !is_replaced);
@@ -135,7 +135,8 @@ impl Partitions {
                 clean: is_clean,
                 recovery_point: recovery_point.filter(|_| has_checkpoints).unwrap_or(Offset::ZERO),
                 log_start: log_dir.log_start(&topic.name, key.partition).filter(|_| has_checkpoints),
-                // Records are acknowledged before they are synced, and one write follows the other.
+                // Records are acknowledged before they are synced, and writes are sequential. So valid
+                // batches after a corrupt one are kept, even above the recovery point.
                 holes_above_recovery_point: true,
                 is_replicated: node
                     .image
@@ -183,8 +184,8 @@ impl Partitions {
     /// power failure tears only such writes, but may spare a later write. Keeping that would stop consumers
     /// at a hole, and reject the producer's retry of the torn batch.
     ///
-    /// An interrupted startup loses the evidence of the power failure, so only an unreplicated log requires
-    /// it.
+    /// An interrupted startup loses the evidence of the power failure, so that evidence is required only for
+    /// an unreplicated log.
     fn may_be_torn(&self, rules: &OpenRules) -> bool {
         !rules.clean
             && rules.config.flush_messages == 1

@@ -114,7 +114,8 @@ impl Partitions {
                 if !dir::is_of(disk, &path, topic)? {
                     return Ok(());
                 }
-                // This only spares Kafka an error message. A full disk must not block a topic's deletion.
+                // The index files are created only so that Kafka logs no error if it starts on this log dir.
+                // Failures are ignored: a full disk must not block a topic's deletion.
                 let _ = dir::create_missing_indexes(disk, &path);
                 perform::rename_with_reserve(disk, &path, &root.join(to))
             };

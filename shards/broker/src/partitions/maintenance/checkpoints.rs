@@ -30,7 +30,7 @@ use crate::messages::timer::Timer;
 use crate::node::{Identity, Node};
 use crate::partitions::partition::{Partition, delete_records_error};
 
-/// A line of a checkpoint file without its topic.
+/// An upper bound on the bytes of a checkpoint line, excluding the topic name.
 const NUMBERS_BYTES_MAX: u64 = 32;
 const RETRY_BACKOFF_MS: i64 = 250;
 
@@ -45,7 +45,7 @@ impl CheckpointEntries {
         self.push(partition, partition.log.recovery_point());
     }
 
-    /// A partition that was closed cleanly, but for the sync of its files.
+    /// Adds a partition that was closed cleanly, but whose files are not synced yet.
     pub fn closed(&mut self, partition: &Partition) {
         self.is_unsynced = true;
         self.push(partition, partition.log.closed_recovery_point());
@@ -57,8 +57,8 @@ impl CheckpointEntries {
         self.open(partition);
     }
 
-    /// A log that an earlier run has not closed was not opened in this one either: its dir must not be marked
-    /// clean.
+    /// Keeps the log dir from being marked clean, because a log that needs recovery was never opened in this
+    /// run.
     pub fn unrecovered(&mut self) {
         self.unclean = true;
     }
@@ -84,8 +84,8 @@ impl CheckpointEntries {
         let is_tiered = partition.log.config().tiering.is_some();
         let offsets = CheckpointOffsets {
             recovery_point: Some(recovery_point),
-            // A restart would find the segments below the log start offset while they exist. The files do not
-            // show a tiered log's start.
+            // The log start offset needs an entry unless a restart can derive it from the first segment. It
+            // cannot while segments below it await deletion, or if the log is tiered.
             log_start: (start > first || partition.log.has_pending_deletions() || is_tiered).then_some(start),
             hw: Some(partition.hw()),
             cleaned: partition.log.cleaned(),
@@ -127,7 +127,8 @@ impl CheckpointTable {
         if !is_awaited {
             return write();
         }
-        // DeleteRecords, topic deletion and truncation wait for these files, and free space.
+        // DeleteRecords, topic deletion and truncation free disk space but first wait for these files, so the
+        // write may use the log dir's reserved space.
         let size_bytes = rows.iter().map(|(topic, ..)| topic.len() as u64 + NUMBERS_BYTES_MAX).sum();
         replace_with_reserve(disk, path, size_bytes, &write)
     }
@@ -159,8 +160,9 @@ struct Files {
 }
 
 impl Files {
-    /// Keeps the DeleteRecords of a write that has failed for a shortage. Their log starts have moved and
-    /// cannot move back, so they succeed or time out, as when a follower is slow.
+    /// Keeps DeleteRecords requests pending after a checkpoint write has failed for lack of a resource. Their
+    /// log start offsets have advanced and cannot be rolled back, so they succeed on a retry or time out, as
+    /// with a slow follower.
     fn postpone_requests(&mut self, now: Mono, node: &mut Node, dir: u16) {
         for waiter in std::mem::take(&mut self.waiters_in_flight) {
             match &waiter {
@@ -248,7 +250,8 @@ impl Dirs {
         self.write(node, entries.dir, effects);
     }
 
-    /// Writes the files again for the requests that a shortage has postponed.
+    /// Retries a checkpoint write that failed for lack of a resource, for the requests that still wait for
+    /// it.
     pub fn retry(&mut self, node: &mut Node, dir: u16, effects: &mut Effects) {
         let Some(files) = self.files.get_mut(&dir) else { return };
         let waiters = std::mem::take(&mut files.postponed);
@@ -320,7 +323,8 @@ impl Dirs {
                 files.closed = is_marked;
             }
             Err(failure) => {
-                // After a shortage, later waiters get an attempt of their own, which may use the reserve.
+                // If the write lacked a resource, waiters that arrived during it get another attempt, which
+                // may use the reserved disk space.
                 if !matches!(failure, IoFailure::Full(_)) || self.closing.is_some() {
                     notify_waiters(node, std::mem::take(&mut files.waiters), false);
                 }

@@ -1,14 +1,14 @@
 //! The log cleaner of one shard: which logs are compacted next, and what follows from each step of a
-//! compaction. The work itself is a job (`storage::jobs::clean`), which the caller starts; this knows no
-//! record.
+//! compaction. The work itself is a job (`storage::jobs::clean`), which the caller starts; this module reads
+//! no records.
 //!
 //! A node compacts up to `log.cleaner.threads` logs at once. As in Kafka each gets an equal part of
 //! `log.cleaner.dedupe.buffer.size`, and all share `log.cleaner.io.max.bytes.per.second`. A log that cannot
-//! be read is set aside until the next start; the others go on.
+//! be read is marked uncleanable until restart; other logs are still compacted.
 //!
 //! Invariants:
 //! - a compaction belongs to one incarnation of its partition, and a partition has at most one;
-//! - a compaction holds a permit until [`Cleaner::end`], when nothing of it is in flight any more.
+//! - a compaction holds a permit until [`Cleaner::end`], when none of its jobs is in flight.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -45,7 +45,7 @@ pub(in crate::partitions) struct Cleaner {
     running: BTreeMap<PartitionKey, Running>,
     /// Used on [`KEEPER`] only.
     permits: Permits,
-    /// Of the dirtiest log that the current round has seen.
+    /// The highest dirty ratio found in the current round.
     dirty_ratio_max: f64,
     pub report: CleanerReport,
 }
@@ -57,7 +57,7 @@ struct Running {
     began: Mono,
     /// Its part of `log.cleaner.dedupe.buffer.size`.
     key_bytes_max: u64,
-    /// Here while it waits for the rate limit; otherwise a job has it.
+    /// The compaction's state while it is throttled; `None` while a job owns it.
     throttled: Option<Box<Cleaning>>,
 }
 
@@ -180,7 +180,8 @@ impl Cleaner {
             release(node);
             return None;
         };
-        // New delete horizons count from the wall clock, or they would be over when a hold ends.
+        // New delete horizons are based on the wall clock, not on the capped time of a retention hold.
+        // Otherwise tombstones could expire as soon as the hold ends.
         plan.delete_retention_ms = plan.delete_retention_ms.saturating_add(now.wall.0 - held.0);
         let settings = &node.layers.settings;
         let bytes =
@@ -222,7 +223,7 @@ impl Cleaner {
             Err(CleanError::Io(error)) => {
                 let failure = io_failure(&error);
                 if matches!(failure, IoFailure::Full(_)) {
-                    // An append finds out by itself that the disk is full.
+                    // The log dir is not marked full here: appends detect a full disk themselves.
                     on_shortage(partition, vec![failure.field()], effects);
                     return Next::Discard(cleaning, None);
                 }
@@ -257,8 +258,8 @@ impl Cleaner {
         }
     }
 
-    /// Counts what a compaction has read and written. Returns it if it may continue at once, or else keeps it
-    /// until [`Timer::Clean`].
+    /// Charges a compaction's I/O to the cleaner throttle. Returns the compaction if it may continue at once,
+    /// and otherwise keeps it until [`Timer::Clean`].
     pub(super) fn throttle(
         &mut self,
         now: Now,
@@ -277,7 +278,8 @@ impl Cleaner {
             f64::INFINITY,
         );
         bucket.add(now.mono, moved_bytes, 0.0, f64::INFINITY);
-        // The bucket rounds up, and a debt of less than a millisecond can wait for the next step.
+        // The throttle time is rounded up. Less than a millisecond is carried over to the next step instead
+        // of causing a pause.
         let wait_ms = bucket.wait_ms(now.mono);
         if wait_ms <= 1 {
             return Some(cleaning);
@@ -297,7 +299,7 @@ impl Cleaner {
         self.running.iter().map(|(key, running)| (*key, running.throttled.is_some()))
     }
 
-    /// Nothing of a compaction is in flight any more.
+    /// Ends a compaction that has no job in flight, and releases its permit.
     pub fn end(&mut self, node: &mut Node, key: PartitionKey) {
         self.running.remove(&key).expect("a compaction ends once");
         release(node);

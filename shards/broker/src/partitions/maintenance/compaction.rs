@@ -51,7 +51,7 @@ impl Cleaner {
         }
     }
 
-    /// The node stops, or one partition leaves: throttled compactions do not continue.
+    /// Aborts throttled compactions, at shutdown or when their partition is removed.
     pub(in crate::partitions) fn forget_cleaning(
         partitions: &mut Partitions,
         node: &mut Node,
@@ -119,7 +119,8 @@ impl Cleaner {
                 if let IoFailure::Broken(_) = failure {
                     Self::discard_cleaning(partitions, node, key, replacing.cleaning, effects);
                 } else {
-                    // No segment of the log may be deleted until the copy has its place.
+                    // No segment of the log may be deleted until the compacted copy has replaced the original
+                    // segments.
                     partitions.retry_later(now, node, key, Retry::Replace(replacing));
                 }
             }
@@ -171,8 +172,8 @@ impl Cleaner {
         });
     }
 
-    /// Removes what a compaction has begun to write, and then ends it. What stays behind is removed when the
-    /// log is opened next.
+    /// Deletes an aborted compaction's temporary files, and then ends the compaction. Any leftover files are
+    /// deleted when the log is next opened.
     fn discard_cleaning(
         partitions: &mut Partitions,
         node: &mut Node,

@@ -74,8 +74,8 @@ impl Idle {
         false
     }
 
-    /// Syncs the next idle log, and closes files. The filesystem may have to do something for each, so a job
-    /// does it.
+    /// Syncs the next idle log, and closes files. Closing a file may block in the filesystem, so it runs in a
+    /// job.
     pub(super) fn settle_idle(partitions: &mut Partitions, now: Now, node: &mut Node, effects: &mut Effects) {
         while partitions.idle.syncing.is_none()
             && partitions.lifecycle.queue.stage < Stage::Closing

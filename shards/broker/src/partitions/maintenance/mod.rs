@@ -3,7 +3,7 @@
 //! own state.
 //!
 //! A task walks partitions in slices, a millisecond apart, and where it can only those that have changed: ten
-//! thousand of them must not hold a shard, and cost nothing while nothing happens.
+//! thousand of them must not stall a shard, and must cost no CPU while they are idle.
 
 pub mod checkpoints;
 pub(super) mod cleaner;
@@ -53,7 +53,7 @@ pub(super) struct Schedule {
     changed: Vec<PartitionKey>,
     /// Partitions that have space preallocated.
     preallocating: Vec<PartitionKey>,
-    /// Partitions whose configs ask for a sync by age and that may have something unsynced.
+    /// Partitions with `flush.ms` that may have unsynced records.
     unsynced: Vec<PartitionKey>,
     /// Whether [`MaintenanceTask::IsrExpiration`] has begun.
     has_followers: bool,

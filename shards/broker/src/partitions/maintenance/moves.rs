@@ -6,18 +6,19 @@
 //!                                        `----------------<-----'  cancelled, only while still copying
 //! ```
 //!
-//! The log is served from its old directory until the end. For that its writes are held: they wait in memory
-//! while the rest is copied and synced, the new log dir's checkpoints are written, and the controller has
-//! recorded the new log dir. Only then are the directories renamed, so that at every moment one log dir has
-//! all records, and the metadata says so if it is the new one.
+//! The log is served from its old directory until the move completes. For the final switch the log is *held*:
+//! its writes wait in memory while the rest is copied and synced, the new log dir's checkpoints are written,
+//! and the controller has recorded the new log dir. Only then are the directories renamed, so that at every
+//! moment one log dir has all records, and the metadata says so if it is the new one.
 //!
-//! A shard copies one partition at a time, and creates directories one after the other, so the end of a move,
-//! for which writes wait, is not queued behind thousands of beginnings. A future replica that a stop or a
-//! crash has left is resumed at the next start.
+//! A shard copies one partition at a time, and creates directories one after the other, so the final step of
+//! a move, which blocks writes, is not queued after thousands of directory creations. A future replica that a
+//! stop or a crash has left is resumed at the next start.
 //!
 //! Invariants:
-//! - a log is held only while its move is beyond copying;
-//! - AlterReplicaLogDirs completes once the directory exists that a restart resumes.
+//! - a log is held only after the copying stage of its move;
+//! - AlterReplicaLogDirs completes once the future replica's directory exists, from which a restart resumes
+//!   the move.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,12 +37,12 @@ use crate::partitions::serial_jobs::SerialJobs;
 
 /// The backoff after a full disk, or a step that copied nothing.
 pub(super) const RETRY_MS: i64 = 1_000;
-/// How long a log is held for the controller.
+/// How long writes are paused while waiting for the controller to record the new log dir.
 const REPORT_MS: i64 = 2_000;
-/// After that the copy starts again, with a backoff that doubles up to this.
+/// After `REPORT_MS` has expired, the copy starts again, with a backoff that doubles up to this.
 const BACKOFF_MS_MAX: i64 = 300_000;
-/// Bounds the log dirs that are remembered for partitions that do not exist here yet, of all requests and of
-/// one.
+/// The most preferred log dirs that are stored for partitions that do not exist here yet, both in total and
+/// per request.
 pub const PREFERRED_MAX: usize = 10_000;
 
 pub(in crate::partitions) struct Moves {
@@ -50,7 +51,8 @@ pub(in crate::partitions) struct Moves {
     current: Option<PartitionKey>,
     /// Where partitions that do not exist here yet are to be created, by topic and index.
     preferred: Map<(Arc<str>, i32), u16>,
-    /// DeleteRecords of held logs: the other log dir's checkpoints must learn of them.
+    /// DeleteRecords requests that are deferred while their log is held, since the destination's checkpoints
+    /// would miss the new log start offset.
     deletes: Vec<(PartitionKey, Requester, PartitionRequest)>,
     /// The jobs that create the directories of future replicas.
     pub(super) creations: SerialJobs,
@@ -68,8 +70,8 @@ struct Move {
     size_bytes: u64,
     end: Option<Offset>,
     has_warned: bool,
-    /// The log dir whose checkpoints list the partition, and that was reported to the controller, before the
-    /// log is there.
+    /// The destination log dir, once it is checkpointed and reported to the controller but the log has not
+    /// moved there yet.
     reported: Option<u16>,
     /// The pause before copying. Zero unless the controller did not record the previous attempt.
     backoff_ms: i64,
@@ -105,14 +107,15 @@ pub(super) struct Situation {
 pub(super) enum Step {
     Wait,
     End(ErrorCode),
-    /// Deletes the future replica in this log dir. `has_timed_out` the first time that the controller has not
-    /// recorded it.
+    /// Deletes the future replica in this log dir. `has_timed_out` is set on the move's first
+    /// AssignReplicasToDirs timeout.
     Abandon {
         dir: u16,
         replica: Box<FutureReplica>,
         has_timed_out: bool,
     },
-    /// The metadata assigns the destination already, where a new future replica would pass for the log.
+    /// Reports the source log dir to the controller first. The metadata already assigns the destination, so a
+    /// restart would mistake a new, incomplete future replica for the log.
     ReportSource,
     /// Creates the future replica in this log dir.
     Create(u16),
@@ -172,7 +175,7 @@ impl Moves {
         })
     }
 
-    /// The log is held: its records are deleted when it is released.
+    /// Defers a DeleteRecords until the held log is released.
     pub fn delete_later(&mut self, key: PartitionKey, requester: Requester, request: PartitionRequest) {
         self.deletes.push((key, requester, request));
     }
@@ -219,7 +222,7 @@ impl Moves {
         };
         let &Situation { dir, assigned, is_offline, is_stopping, is_truncation_pending } = situation;
         if one.stage == Stage::Copying && is_truncation_pending && !is_stopping {
-            // The truncation waits for a moment in which nothing is copied.
+            // Copying pauses, because the pending truncation can start only while no copy job is in flight.
             node.timers.insert(now.after_ms(RETRY_MS), Timer::Move(key));
             return Step::Wait;
         }
@@ -239,8 +242,8 @@ impl Moves {
         if (is_late || is_cancelled)
             && let Some((dir, replica)) = one.replica.take()
         {
-            // What is written from here on is not in the future replica, which the controller may still
-            // record.
+            // The future replica must be deleted: it will lack the writes that resume now, and the controller
+            // may still record its log dir.
             one.stage = Stage::Working;
             let backoff_ms = (2 * one.backoff_ms).clamp(RETRY_MS, BACKOFF_MS_MAX);
             let has_timed_out =
@@ -307,9 +310,9 @@ impl Moves {
         }
     }
 
-    /// A step has copied part of a log that now has these parts. Returns the bytes copied, and whether the
-    /// log is to be held for the rest. A log that `is_busy` with slow work is not held, since writes would
-    /// wait for that.
+    /// Handles a completed copy step. Returns the bytes copied, and whether to pause the log's writes while
+    /// the rest is copied. Writes are not paused if the log `is_busy` with slow work, since they would have
+    /// to wait for that work too.
     pub(super) fn on_copied(
         &mut self,
         now: Mono,
@@ -386,7 +389,7 @@ impl Moves {
         one.replica
     }
 
-    /// A move has ended or backs off: if it was its turn, the next one gets it.
+    /// Lets the next move start copying if this one, which has ended or is backing off, was the current move.
     pub(super) fn yield_turn(&mut self, now: Mono, node: &mut Node, key: PartitionKey) {
         if self.current.is_some_and(|current| current != key) {
             return;

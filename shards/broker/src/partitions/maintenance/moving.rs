@@ -131,7 +131,8 @@ impl Moves {
                     effects.log(Level::Warn, what, Self::move_fields(partitions, key, dir));
                 }
                 Self::withdraw_assignment(partitions, node, key);
-                // First: a log that nothing works on is closed when the node stops.
+                // The deletion must start before the release: during shutdown, a log with no operation in
+                // flight is closed.
                 Self::delete_future_replica(partitions, node, key, dir, replica, effects);
                 Self::release(partitions, now, node, key, effects);
             }
@@ -141,7 +142,7 @@ impl Moves {
             }
             Step::Create(to) => Self::begin_copy(partitions, node, key, to, effects),
             Step::Copy => match partitions.replication.throttles.wait_ms(now.mono, Side::Move) {
-                // The rate may be raised meanwhile.
+                // The pause is capped, since the throttle rate may be raised meanwhile.
                 wait_ms @ 1.. => {
                     partitions.moves.back_off(node, key, now.mono.after_ms(wait_ms.min(RETRY_MS)))
                 }
@@ -497,7 +498,8 @@ impl Moves {
         if is_back {
             partitions.apply_role(now, node, key, effects);
         } else if node.dirs.is_failed(to) {
-            // It was not yet among that dir's partitions when those went offline.
+            // The destination log dir failed before this partition belonged to it, so the partition is not
+            // offline yet.
             partitions.on_dir_failed(to);
         }
         Self::release(partitions, now, node, key, effects);

@@ -1,5 +1,5 @@
-//! The permits that bound the compactions of a node to `log.cleaner.threads`. Shard 0 keeps the list; it
-//! knows no log.
+//! The permits that bound the compactions of a node to `log.cleaner.threads`. Shard 0 grants them to shards,
+//! regardless of which logs they compact.
 //!
 //! Invariant: requests are granted in their order, so no shard starves.
 

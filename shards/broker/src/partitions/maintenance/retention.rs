@@ -109,7 +109,7 @@ impl Retention {
                 Removal::Contents(path) => dir::empty_partition(disk, path),
                 Removal::Segments(segments) => perform::remove_deleted(disk, segments),
             };
-            // Before producers take the space.
+            // Refills the log dir's reserved space before producers can use up the freed space.
             disk.refill_reserve(removal.path());
             JobResult::FileWork(token, io_result(result))
         };
@@ -137,7 +137,8 @@ impl Retention {
         if !is_cleaning {
             let deleted = partition.log.delete_old_segments(node.identity.retention_hold.apply(now));
             partition.log_deleted_segments(now.mono, node, deleted, effects);
-            // The last stable offset is never before the log start.
+            // A higher log start offset can also advance the last stable offset, which pending fetches may
+            // wait for.
             partition.fire(&mut partitions.fired);
         }
         partitions.idle.close_later(partition.log.close_files(false));

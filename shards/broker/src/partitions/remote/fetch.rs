@@ -28,8 +28,8 @@ use crate::partitions::partition::Partition;
 
 /// After so many segments without aborts the search reads a producer snapshot, which usually ends it.
 const WALK_COUNT_MAX: usize = 64;
-/// What a segment counts for if its transaction index is read. Older Kafka versions wrote no `TxnIndexEmpty`,
-/// so that may be every segment (KAFKA-16780).
+/// Reading a segment's transaction index counts as this many segments towards `WALK_COUNT_MAX`. Older Kafka
+/// versions wrote no `TxnIndexEmpty`, so every segment's index may have to be read (KAFKA-16780).
 const INDEX_READ_COUNT: usize = WALK_COUNT_MAX / 2;
 
 pub(super) struct RemoteFetch {
@@ -37,7 +37,7 @@ pub(super) struct RemoteFetch {
     /// The first offset that is still to be read, or, once there are records, to be searched for abort
     /// markers.
     cursor: Offset,
-    /// Up to where the segment of the request in flight has this log's records.
+    /// The end of the offsets that belong to this log in the remote segment being read.
     span_end: Offset,
     /// The records, and the offset after them.
     records: Option<(Bytes, Offset)>,
@@ -168,7 +168,8 @@ impl RemoteFetch {
         }
         let mut spans = log.remote_spans(remote, offset);
         let Some(span) = spans.next() else {
-            // At or above the local start the fetch has come here from a hole.
+            // An offset at or above the local log start offset is read remotely only because its local batch
+            // is corrupt.
             if offset >= local_start {
                 return Step::Respond(ShardResponse::Fetch(FetchResult::corrupt(
                     partition.skip_holes(offset),
@@ -209,7 +210,7 @@ impl RemoteFetch {
                     StoreRequest::Index(partition.stored(span.segment), IndexKind::ProducerSnapshot);
                 return Step::Store(span.segment.id, request);
             }
-            // Without that segment's aborts the records could be wrong.
+            // Without the missing segment's transaction index, the consumer could read aborted records.
             let Some(span) = log.remote_span(remote, self.cursor) else {
                 return fail(ErrorCode::KafkaStorageError);
             };

@@ -30,8 +30,8 @@ use crate::node::Node;
 use crate::partitions::maintenance::Schedule;
 use crate::report::RemoteReadsReport;
 
-/// Allocated ahead in each partition of `__remote_log_metadata`, because a full disk is freed only by copies
-/// that are recorded there. Half of it holds the records of about 400 copies.
+/// The space preallocated in each partition of `__remote_log_metadata`. Local retention can free a full disk
+/// only after segment copies are recorded there. Half of this holds the records of about 400 copies.
 pub(super) const METADATA_RESERVE_BYTES: u64 = 256 << 10;
 
 /// Kafka's error while a partition's remote metadata is not read to its end. Clients retry it.
@@ -76,7 +76,7 @@ enum Step {
     Pause(i64),
     /// The index has no segment for this offset, which is not local either.
     Unlisted(Offset),
-    /// The remote tier has nothing more for it.
+    /// The remote tier has no result, so the request continues in the local log.
     ContinueLocally,
 }
 

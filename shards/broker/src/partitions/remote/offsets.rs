@@ -21,9 +21,9 @@ const SLICE_COUNT: usize = 512;
 
 pub(super) struct RemoteSearch {
     pub query: OffsetQuery,
-    /// No record before this is recent enough.
+    /// All records before this offset are older than the target timestamp.
     cursor: Offset,
-    /// Up to where the segment of the request in flight has this log's records.
+    /// The end of the offsets that belong to this log in the remote segment being searched.
     span_end: Offset,
 }
 
@@ -52,7 +52,8 @@ impl RemoteReads {
             special::LATEST_TIERED | special::EARLIEST_PENDING_UPLOAD if has_remote && !is_loaded => {
                 return Some(list_offsets_error(NOT_LOADED));
             }
-            // As in Kafka, it stays when retention has deleted the last remote segment.
+            // As in Kafka, the latest tiered offset is still returned after retention has deleted the last
+            // remote segment.
             special::LATEST_TIERED if is_tiered => copied.or(deleted.filter(|last| *last < start)),
             special::EARLIEST_PENDING_UPLOAD if is_tiered => match copied {
                 Some(last) => Some(last.plus(1).max(start)),
@@ -101,7 +102,7 @@ impl RemoteSearch {
         }
         let (log, timestamp) = (&partition.log, self.query.timestamp);
         match response {
-            // The log start offset has passed it meanwhile.
+            // The log start offset has passed the matching record meanwhile.
             Some(StoreResponse::Found(Some((offset, ..)))) if offset < log.log_start() => {}
             Some(StoreResponse::Found(Some((offset, found, _)))) if offset < self.span_end => {
                 return Step::Respond(search::if_visible(partition, self.query.end, offset, found));

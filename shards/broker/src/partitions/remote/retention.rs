@@ -31,8 +31,9 @@ impl Retention {
         node.topic(key.topic).is_none() && partitions.may_have_remote_segments(node, key)
     }
 
-    /// The files do not tell a tiered log's start. If a crash rolled it back after uncopied segments below it
-    /// were deleted, neither tier would have those offsets. Returns whether retention waits for a checkpoint.
+    /// A tiered log's start offset cannot be derived from its local segments. If a crash rolled it back after
+    /// uncopied segments below it were deleted, neither tier would have those offsets. Returns whether
+    /// retention waits for a checkpoint.
     pub(in crate::partitions) fn maybe_checkpoint_start(
         partitions: &mut Partitions,
         node: &mut Node,

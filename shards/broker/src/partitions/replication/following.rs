@@ -5,12 +5,12 @@
 //!   sync is in flight.
 //! - A response counts only if the leader epoch and offset still match the request.
 //! - All other fields of a response with a diverging epoch are ignored (KAFKA-14704).
-//! - Batches are written as they came, from the receive buffer, and only if their checksums fit.
+//! - Batches are written as they came, from the receive buffer, and only if their CRCs match.
 //!
-//! A log with a hole is not fetched from its end: see `holes`. Nor is a log that cannot be written
-//! (`unwritable`). It fetches from beyond any log end, naming the leader's own epoch. That acknowledges
-//! nothing and brings no records, but the response has the leader's log start offset, so DeleteRecords frees
-//! space on a full follower too.
+//! A follower with a hole (a corrupt range) does not fetch from its log end offset: see `holes`. A follower
+//! that cannot write its log (`unwritable`) fetches from beyond any log end, naming the leader's own epoch.
+//! That acknowledges nothing and brings no records, but the response has the leader's log start offset, so
+//! DeleteRecords frees space on a full follower too.
 
 use std::borrow::Cow;
 
@@ -37,7 +37,7 @@ use crate::partitions::partition::{Partition, Role};
 /// fetched epoch.
 pub(super) const BEYOND: Offset = Offset(1 << 62);
 
-/// Records that make up less than this part of their response are copied out of it: a write that waits for a
+/// Records smaller than the response's size divided by this are copied out of it: a write that waits for a
 /// slow disk would otherwise pin a large receive buffer for a few bytes.
 const SHARED_PART_MIN: usize = 16;
 
@@ -51,7 +51,8 @@ pub(in crate::partitions) struct Following {
     pub truncation: Option<Box<Truncation>>,
     /// The store request for which a restart from the remote tier waits.
     pub restore: Option<Token>,
-    /// Holes before this offset stay: the leader lacks those records too, or later ones that are here.
+    /// Holes before this offset are not repaired: the leader lacks their records too, or lacks later records
+    /// that this replica has.
     pub holes_from: Offset,
     /// The follower has fetched from its log end while out of sync, so the controller may have it in the ISR
     /// before the local metadata does.
@@ -378,7 +379,7 @@ impl Partition {
                 hw: Offset::NONE,
             });
         }
-        // The leader does not park a fetch without a high watermark.
+        // A fetch for a hole sends -1 as its high watermark, so that the leader responds at once.
         let (offset, hw) =
             hole.map_or((self.log.end(), self.hw()), |hole| (self.verified_end(hole), Offset::NONE));
         let last_epoch = match self.epoch_of(Offset(offset.0 - 1)) {

@@ -1,4 +1,4 @@
-//! Holes in the logs of a partition that has several replicas.
+//! Repairs holes (corrupt offset ranges) in a follower's log by fetching the records again from the leader.
 //!
 //! A follower fetches from its hole, which takes it out of the ISR if those records are committed. It keeps
 //! fetching without writing until the leader has returned every record that a truncation at the hole would
@@ -8,8 +8,8 @@
 //!
 //! Invariants:
 //! - No electable replica discards a committed record.
-//! - No replica discards a committed record that the leader is seen to lack. In a compacted topic a gap
-//!   proves nothing.
+//! - No replica discards a committed record that the leader is seen to lack. In a compacted topic an offset
+//!   gap does not show that the leader has lost records.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
@@ -110,7 +110,9 @@ impl Partitions {
 }
 
 impl Partition {
-    /// The first hole that is to be fetched again; none while the partition cannot do without this replica.
+    /// The first hole to fetch again. `None` while this replica is an eligible leader replica, is needed for
+    /// `min.insync.replicas` or may have just joined the ISR, unless the repair began while it was out of
+    /// sync.
     pub(super) fn hole_to_fill(&self, node: &Node) -> Option<Hole> {
         let from = self.following.holes_from.max(self.log.log_start());
         let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
@@ -141,7 +143,7 @@ impl Partition {
                 Err(Broken::Invalid) => return Comparison::Lacks(next),
             };
             let Some((batch, rest)) = records.split_at_checked(header.size as usize) else { break };
-            // Older formats name neither their first offset nor an epoch.
+            // Message formats v0 and v1 have neither a base offset nor a leader epoch.
             let is_v2 = header.magic == 2;
             let fills_nothing = next == hole.from && header.base >= hole.end;
             let has_gap = fills_nothing || header.base > self.skip_holes(next);

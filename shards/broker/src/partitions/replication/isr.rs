@@ -18,8 +18,8 @@ use crate::messages::partition::FetchingReplica;
 
 /// The pause after a rejected proposal, during which the metadata that explains it can arrive.
 const REJECTION_BACKOFF_MS: i64 = 100;
-/// How long `acks=1` is rejected at most while followers fetch the last records before a hand-over, and how
-/// long the next try waits.
+/// The longest time that `acks=1` produces are rejected while followers catch up before a leader change. Also
+/// the back-off before the next attempt.
 const DRAIN_MS_MAX: i64 = 2_000;
 
 /// On a replica that does not lead, `members` comes from the metadata and `followers` is empty.
@@ -57,7 +57,7 @@ struct Drain {
     joiner: BrokerId,
     /// No record from here on is acknowledged with `acks=1`.
     end: Offset,
-    /// `NEVER` once the ISR is proposed.
+    /// When the wait for the followers times out; `NEVER` once the ISR is proposed.
     until: Mono,
 }
 
@@ -77,7 +77,7 @@ pub struct Follower {
     /// The follower is outside the ISR but keeps up. The high watermark waits for it, or under load it could
     /// never join.
     is_joining: bool,
-    /// Its last fetch reached where the leader's log ended at the fetch before.
+    /// The follower's last fetch offset reached the leader's log end offset as of its previous fetch.
     is_near_end: bool,
 }
 
@@ -175,8 +175,8 @@ impl Isr {
         self.set_drain(self.drain);
     }
 
-    /// A follower cannot write. Nothing waits for it to join, and it is out of sync as soon as it lacks a
-    /// record.
+    /// Handles a follower that cannot write its log. The high watermark stops waiting for it to join the ISR,
+    /// and it is out of sync as soon as it lacks a record.
     pub fn on_unwritable(&mut self, replica: &FetchingReplica) {
         if let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) {
             (follower.is_joining, follower.is_near_end) = (false, false);
@@ -303,7 +303,7 @@ impl Isr {
 
     /// Whether this ISR lets the controller complete a reassignment that removes the leader.
     fn removes_leader(&self, members: &[BrokerId]) -> bool {
-        // The leader is the one replica that is no follower.
+        // The leader is the only replica that is not in `followers`.
         self.removing.iter().any(|id| self.members.contains(id) && self.follower(*id).is_none())
             && self.adding.iter().all(|id| members.contains(id) || self.removing.contains(id))
     }
@@ -313,7 +313,8 @@ impl Isr {
         self.followers.iter().filter(|it| members.contains(&it.id) && !self.removing.contains(&it.id))
     }
 
-    /// Proposes the ISR that a drain has waited for, once any of its followers could lead without a loss.
+    /// Proposes the ISR that completes the reassignment, once every remaining follower in it could become the
+    /// leader without losing acknowledged records.
     fn maybe_end_drain(&mut self, context: &IsrContext<'_>) -> bool {
         let Some(drain) = self.drain.filter(|drain| context.now < drain.until) else { return false };
         let members = [&self.members[..], &[drain.joiner]].concat();

@@ -52,8 +52,8 @@ impl Partition {
         })
     }
 
-    /// The follower in sync that a consumer in the rack of `neighbour` is to read from, unless the leader is
-    /// there itself (KIP-392).
+    /// An in-sync follower in the rack of broker `neighbour`, for a consumer in that rack (KIP-392). `None`
+    /// if the leader is in that rack.
     pub(in crate::partitions) fn preferred_read_replica(
         &self,
         node: &Node,

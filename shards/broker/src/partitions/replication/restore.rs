@@ -25,7 +25,7 @@ pub(super) struct Restore {
     key: PartitionKey,
     segment: StoredSegment,
     leader_start: Offset,
-    /// They are read first, and then the producer snapshot.
+    /// The segment's leader epochs, which are read before its producer snapshot.
     epochs: Option<Epochs>,
 }
 
@@ -41,8 +41,8 @@ pub struct TierBoundary {
 }
 
 impl Partitions {
-    /// Whether a follower skips all that is copied, and not only what its leader has deleted locally
-    /// (KIP-1023).
+    /// Whether the follower starts after the last tiered offset, instead of at the leader's local log start
+    /// offset (KIP-1023).
     pub fn starts_at_last_tiered(&mut self, node: &Node, key: PartitionKey) -> bool {
         self.get(key)
             .is_some_and(|it| it.log.config().tiering.is_some() && it.log.end() == it.log.log_start())

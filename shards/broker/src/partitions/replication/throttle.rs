@@ -1,5 +1,5 @@
-//! How fast replicas may catch up (KIP-73): `leader.replication.throttled.rate` and the follower's, for the
-//! replicas that their topics name.
+//! How fast replicas may catch up (KIP-73): `leader.replication.throttled.rate` and
+//! `follower.replication.throttled.rate`, for the replicas that topic configs list as throttled.
 //!
 //! All bytes of such replicas count, but only out-of-sync replicas wait. The rates are per broker: all shards
 //! count in the same [`Bucket`]s, without messages. Unused quota is kept for one quota window, and excess

@@ -43,7 +43,8 @@ pub(in crate::partitions) struct Truncation {
     to: Offset,
     /// For a full truncation, the batches that the new log starts with.
     restart_with: Option<Vec<u8>>,
-    /// Where the records before `to` are in remote storage: the state at their end.
+    /// Set if the records before `to` are in remote storage: the leader epochs and producer state at that
+    /// offset.
     remote: Option<RemoteStart>,
 }
 
@@ -108,12 +109,13 @@ impl Partitions {
     pub fn begin_truncations(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         while let Some(key) = self.replication.pending_truncations.pop() {
             let open = self.entries.get_mut(&key).and_then(Entry::open);
-            // An unwritable follower fetches without waiting for its writes. The end of the last one leads
-            // here again.
+            // An unwritable follower fetches without waiting for its writes. The truncation is queued again
+            // when the last write completes.
             if open.as_ref().is_some_and(|partition| partition.has_queued()) {
                 continue;
             }
-            // On a full disk, work on files that are about to be removed would block what frees the space.
+            // A full truncation does not wait for retries on files that it will remove. On a full disk they
+            // would block the truncation that frees the space.
             let is_emptied = open.is_some_and(|it| {
                 it.following.truncation.as_ref().is_some_and(|truncation| truncation.restart_with.is_some())
             });

@@ -221,7 +221,7 @@ impl Partitions {
         }
     }
 
-    /// The next state of a replica from which another one can take over.
+    /// Returns the next state of an unwritable replica when another replica can take over.
     fn resign(
         &mut self,
         now: Now,
@@ -244,7 +244,8 @@ impl Partitions {
             return State::Draining { end, since };
         }
         if !has_dirs {
-            // A follower is removed by its leader. A leader can only do as Kafka does.
+            // This `metadata.version` has no `LOST` directory. A follower is removed from the ISR by its
+            // leader. A leader exits after `log.dir.failure.timeout.ms`, as in Kafka.
             let timeout_ms = self.identity.config.fixed.log_dir_failure_timeout_ms;
             let image = node.image.partition(key.topic, key.partition);
             if now.mono >= since.after_ms(timeout_ms) && image.is_some_and(|it| it.leader == self.identity.id)
@@ -271,7 +272,8 @@ impl Partitions {
         State::Resigning { sent_at: now.mono }
     }
 
-    /// Returns whether the leadership can move without losing a record before `end`, and works towards that.
+    /// Returns whether the leadership can move without losing a record before `end`. Shrinks the ISR if
+    /// followers take too long to catch up.
     fn drain(&mut self, now: Now, node: &Node, key: PartitionKey, end: Offset, since: Mono) -> bool {
         let Some(leader) = self.entries.get_mut(&key).and_then(Entry::open) else { return true };
         let (Some(context), Some(image)) =
@@ -296,7 +298,7 @@ impl Partitions {
         false
     }
 
-    /// Replaces a resignation that the controller may not have received yet.
+    /// Cancels a resignation that may still be in flight, by reporting the replica's real log dir again.
     fn withdraw(&mut self, node: &mut Node, key: PartitionKey, state: State) {
         if matches!(state, State::Resigning { .. }) {
             self.report_dir_again(node, key);
@@ -341,7 +343,8 @@ impl Partitions {
             Err(IoFailure::Full(_)) => return,
             Err(failure) => return self.on_io_failure(node, dir, failure, effects),
         }
-        // A resignation gets time to take effect: the failure may be this partition's alone.
+        // A resigning replica waits at least `RESEND_MS`, so that its resignation takes effect. Its own
+        // writes may still fail although the log dir's probe has succeeded.
         let is_over = |replica: &Replica| {
             let least_ms = if replica.state == State::Staying { 0 } else { RESEND_MS };
             replica.dir == Some(dir) && replica.since.after_ms(replica.backoff_ms.max(least_ms)) <= now.mono
