@@ -32,7 +32,8 @@ pub fn of_checkout(top: &Path, watched: &mut Vec<PathBuf>) -> Option<String> {
             Command::new("git").arg("--git-dir").arg(&git).args(["rev-parse", "HEAD"]).output().ok()?;
         return abbreviate(&String::from_utf8_lossy(&output.stdout));
     }
-    // A packed branch has no file until its next commit, which then changes the directory.
+    // A branch in `packed-refs` has no ref file until its next commit, so the nearest existing parent
+    // directory is watched instead.
     let loose = common.join(branch);
     watched.extend(loose.ancestors().find(|path| path.exists()).map(Path::to_owned));
     if let Some(id) = read(&loose) {

@@ -31,7 +31,7 @@ const PRESETS: [(&str, &str); 13] = [
     (console::config::CHANGES, "true"),
 ];
 
-/// Added if this key names a folder, so that one setting turns tiered storage on.
+/// If this key names a folder, `TIERED_PRESETS` are applied, so that one setting turns tiered storage on.
 const REMOTE_DIR: &str = "rsm.config.dir";
 const TIERED_PRESETS: [(&str, &str); 8] = [
     ("remote.log.storage.system.enable", "true"),

@@ -39,7 +39,7 @@ impl LogDirs {
         now: Timestamp,
     ) -> Result<LogDirs, String> {
         let (all, mut lost_count) = (paths, 0);
-        // The node needs the dir of the metadata log, and one for partitions.
+        // A node cannot start without the metadata log dir and at least one log dir for partitions.
         let mut is_lost = |path: &Path, error: &io::Error| {
             let is_spare = path != Path::new(&node.metadata_log_dir) && lost_count + 1 < node.log_dirs.len();
             let is_lost = is_spare && dir::is_failure(error);

@@ -100,8 +100,8 @@ fn start(settings: Result<settings::Settings, String>, options: &cli::StartOptio
         return 1;
     }
     if options.is_daemon {
-        // The caller is gone by the time the background process reads its settings, so they are checked here
-        // too.
+        // The settings are also validated before detaching, since the background process cannot report errors
+        // to the caller.
         return match settings.and_then(|settings| settings.check_supported().map(drop)) {
             Ok(()) => start_script::detach(options.is_script),
             Err(why) => {

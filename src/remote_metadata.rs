@@ -34,7 +34,8 @@ pub fn check_cluster(config: &StaticConfig, cluster_id: &str) -> Result<(), Stri
     let evidence = match cluster_of(remote) {
         Some(id) if id == cluster_id => return Ok(()),
         Some(id) => format!("belongs to cluster {id}, not to {cluster_id}"),
-        // Kafka creates the topic at its first start, so before any tiered topic.
+        // Kafka creates `__remote_log_metadata` at its first start, before any tiered topic. If tiered topics
+        // exist without it, it must be in another cluster.
         None if image.topics_from("").any(|topic| is_tiered(&topic.name)) => {
             format!("does not respond, and this cluster has tiered topics but no {METADATA_TOPIC}")
         }

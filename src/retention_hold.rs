@@ -10,7 +10,8 @@ use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// A hold begins only here, before any log is opened, and ends when the file is removed.
+/// Reads the retention hold file. A hold can begin only at startup, before any log is opened, and ends when
+/// the file is removed.
 pub fn start() -> Result<RetentionHold, String> {
     let hold = RetentionHold::default();
     let path = PathBuf::from(std::env::var_os("CORELOG_RETENTION_HOLD_FILE").unwrap_or_default());

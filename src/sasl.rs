@@ -11,12 +11,12 @@ use security::sasl::external::{Mechanisms, Spec};
 
 use crate::log;
 
-/// Reads local files only.
+/// Validates the OAUTHBEARER and GSSAPI settings, reading only local files.
 pub fn check(config: &StaticConfig) -> Result<(), String> {
     prepare(config, |registry, _, spec| registry.check_server(spec)).map(drop)
 }
 
-/// Also fetches the signing keys.
+/// Starts the SASL mechanisms, and fetches the OAUTHBEARER signing keys (JWKS).
 pub fn start(config: &mut StaticConfig) -> Result<(), String> {
     config.mechanisms = Mechanisms(Some(Arc::new(prepare(config, Registry::start_server)?)));
     Ok(())

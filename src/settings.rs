@@ -61,7 +61,7 @@ const PRODUCERS: &str = "corelog.producers.max";
 const TAIL: &str = "corelog.tail.bytes";
 
 pub struct UnknownKey<'a> {
-    /// As written. It may be part of a secret, so only `printable` is shown.
+    /// The key as it appears in the config. It may be part of a secret, so only `printable` is shown.
     pub key: &'a str,
     pub printable: String,
     /// A suggested correction.
@@ -232,7 +232,8 @@ impl Settings {
                 i32::from(at.port) == i32::from(*port) && at.host.as_deref().unwrap_or("localhost") == host
             })
         };
-        // With an id of its own, a node whose disk was replaced would serve a second, empty cluster.
+        // If it were formatted with a new cluster id, a node whose disk was replaced would serve a second,
+        // empty cluster.
         let how = if node.is_controller && node.voters.len() <= 1 && node.bootstrap_servers.iter().all(is_own)
         {
             format!(": {begin}")

@@ -81,8 +81,8 @@ pub fn open_server_log() {
     }
 }
 
-/// Logs the phrases that scripts wait for. Those that read only standard output, where Kafka logs, find them
-/// there too.
+/// Logs the startup messages that scripts wait for. They also go to standard output, since Kafka logs there
+/// and some scripts read nothing else.
 pub fn announce(settings: &Settings) {
     let node = &settings.config.node;
     let broker = format!("[BrokerServer id={}]", node.id);
@@ -91,7 +91,7 @@ pub fn announce(settings: &Settings) {
         let states = ["Transitioning from RECOVERY to RUNNING.", "Transition from STARTING to STARTED"];
         messages.splice(..0, states.map(|state| format!("{broker} {state}")));
     }
-    // Testcontainers waits for this one when it has configured ZooKeeper.
+    // Testcontainers waits for this message when it has configured ZooKeeper.
     if settings.config.originals().contains_key("zookeeper.connect") {
         messages.push(format!("[KafkaServer id={}] started", node.id));
     }

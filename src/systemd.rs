@@ -18,7 +18,7 @@ pub fn ready(pulse: Pulse) {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
     let Some(timeout_us) = number("WATCHDOG_USEC").filter(|usec| is_ours && *usec > 0) else { return };
-    // Allows two attempts before systemd restarts the node.
+    // This interval allows two liveness checks before the watchdog times out and systemd restarts the node.
     let interval = Duration::from_micros(timeout_us / 4);
     let watch = move || {
         loop {

@@ -238,7 +238,8 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.listeners = listeners::of(node, &node.listeners);
     let inter_broker = node.listeners.iter().position(|listener| listener.name == node.inter_broker_listener);
     setup.inter_broker = inter_broker.map(|index| ListenerId(index as u16));
-    // Dynamic configs follow with the first metadata, before any client is accepted.
+    // These are the static limits. Dynamic configs are applied with the first metadata update, before any
+    // client is accepted.
     setup.connections =
         limits::of(&Layers::resolve(&parts.config, &Props::new(), &Props::new()), Vec::new(), Vec::new());
     setup.request_size_max = usize::try_from(settings.read::<i32>("socket.request.max.bytes")).unwrap_or(0);
@@ -246,7 +247,8 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.send_buffer = buffer("socket.send.buffer.bytes");
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
     setup.backlog = settings.read("socket.listen.backlog.size");
-    // One frame may exceed the budget, so its size is reserved from the configured limit, up to half of it.
+    // One request may exceed the memory budget. Its maximum size is therefore subtracted from
+    // `queued.max.request.bytes`, but at most half of that limit.
     let allowed = fixed.queued_request_bytes_max();
     setup.queued_request_bytes_max = allowed.map(|max| max - (max / 2).min(setup.request_size_max as u64));
     setup

@@ -168,7 +168,7 @@ pub trait Backend: Sized {
     /// Stops watching a socket. Must be called before the socket is closed. A late event may still arrive.
     fn unwatch(&mut self, key: WatchKey);
 
-    /// Ends the watch of a socket that stays open. After an error it is still watched.
+    /// Stops watching a socket that stays open. If this call fails, the socket is still watched.
     fn release(&mut self, key: WatchKey, _socket: BorrowedFd<'_>) -> io::Result<()> {
         self.unwatch(key);
         Ok(())

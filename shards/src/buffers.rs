@@ -94,13 +94,13 @@ pub struct Buffers {
 /// The largest free buffer that is pooled regardless of the budget, and the total size of such buffers.
 const KEPT_SIZE_MAX: usize = 1 << 20;
 const FREE_BYTES_MAX: usize = 4 << 20;
-/// The limits that apply if buffers expire and the budget allows. The largest holds a default
-/// `replica.fetch.response.max.bytes`.
+/// The higher limits that apply if unused buffers expire and the budget allows. The largest pooled buffer
+/// fits a response of the default `replica.fetch.response.max.bytes`.
 pub const LARGE_KEPT_SIZE_MAX: usize = 16 << 20;
 const LARGE_FREE_BYTES_MAX: usize = 64 << 20;
-/// Free bytes that never expire.
+/// An idle core keeps up to this many bytes of free buffers without expiring them.
 const IDLE_BYTES_MAX: usize = 256 << 10;
-/// Unsent responses may use this much, plus the budget that requests leave.
+/// Unsent responses may use this many bytes, plus the part of the memory budget that requests are not using.
 const UNSENT_BYTES_ALLOWANCE: u64 = 32 << 20;
 /// Lent buffers checked per call, so that a turn never scans a long list.
 const RECLAIM_CHECKS_MAX: usize = 32;
@@ -126,7 +126,8 @@ impl Buffers {
         buffers
     }
 
-    /// An empty buffer of at least `size` bytes, and of less than four times as much unless it is small.
+    /// Returns an empty buffer of at least `size` bytes. A reused buffer has at most four times that size or
+    /// 64 KiB, whichever is larger.
     pub fn take(&mut self, size: usize) -> Buffer {
         self.take_free(size).unwrap_or_else(|| {
             self.charge(size);
@@ -146,7 +147,8 @@ impl Buffers {
     pub fn grow(&mut self, buffer: &mut Buffer, size: usize) {
         self.charge(size.saturating_sub(buffer.size));
         buffer.size = buffer.size.max(size);
-        // `BytesMut::reserve` would take up to twice what is charged. None of these conversions copies.
+        // `BytesMut::reserve` could allocate up to twice the size charged to the budget. None of these
+        // conversions copies the bytes.
         let mut bytes = Vec::from(std::mem::take(&mut buffer.bytes));
         bytes.reserve_exact(buffer.size - bytes.len());
         buffer.bytes = BytesMut::from(Bytes::from(bytes));

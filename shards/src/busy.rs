@@ -25,7 +25,8 @@ impl Busy {
         self.began.after_ms(LOAD_INTERVAL_MS) <= now
     }
 
-    /// Ends the interval. Returns the percentage, unless the loop was idle and still is.
+    /// Ends the measurement interval. Returns the loop's busy percentage, or `None` if the loop was idle
+    /// before and still is.
     pub fn measure(&mut self, now: Mono, cpu_time: Duration) -> Option<u8> {
         let worked = cpu_time.saturating_sub(self.cpu_time).saturating_sub(self.spun);
         let percent = (worked.as_micros() * 100 / now.since(self.began).as_micros().max(1)).min(100) as u8;

@@ -177,7 +177,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.channels.drain(&mut self.events, &mut self.backend);
         self.take_commands();
-        // After the commands, so that a connection's listener is known here.
+        // Moved connections are adopted after the inbox commands, so that this core already knows their
+        // listeners.
         while let Some(moving) = self.channels.connections.pop() {
             self.sockets.adopt(moving, self.now.mono, &mut self.backend, &mut self.events);
         }

@@ -49,7 +49,8 @@ use reads::{Read, Reads};
 use stalls::{StallThresholds, Stalls};
 use volume::{Access, Volume};
 
-/// How often detours are checked for expiry. Every file of a device may have a detour.
+/// How often detours (files whose appends go through worker threads) are checked for expiry. The check is not
+/// run in every turn, since every file of a device may have a detour.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
 
 struct Append {
@@ -65,7 +66,7 @@ impl Append {
     }
 }
 
-/// A file whose appends take the detour.
+/// A file whose appends go through the backend's worker threads instead of being written inline.
 #[derive(Default)]
 struct Detour {
     until: Mono,
@@ -215,7 +216,8 @@ impl Files {
         }
     }
 
-    /// Writes a group inline. Returns the bytes written, and the error if the write is incomplete.
+    /// Writes a group of contiguous appends on this thread. Returns the bytes written, and the error if the
+    /// write is incomplete.
     fn write_inline<B: Backend>(
         &mut self,
         fd: i32,
@@ -257,7 +259,7 @@ impl Files {
         (written, None)
     }
 
-    /// Starts the next append of a file on its detour, or ends the detour.
+    /// Submits a file's next queued append to the backend, or switches the file back to inline writes.
     fn advance_detour<B: Backend>(&mut self, key: usize, backend: &mut B, events: &mut Vec<Event>) {
         let Some(detour) = self.detours.get_mut(&key) else { return };
         if detour.in_flight.is_some() {
@@ -302,7 +304,8 @@ impl Files {
         }
     }
 
-    /// Queues a preallocation; it begins with [`Files::write_out`]. Only a lack of support is logged.
+    /// Queues a preallocation; it begins with [`Files::write_out`]. A failure is logged only if the file
+    /// system does not support `fallocate`.
     pub fn allocate(&mut self, file: FileRef, from: u64, len: u64) {
         if let Some(queue) = self.opens.queue_of(&file) {
             queue.push(Pending::Allocate { from, len });
@@ -483,7 +486,7 @@ impl Files {
         self.stalls.expire(now, &stuck);
     }
 
-    /// Files whose appends take the detour now.
+    /// The number of files whose appends currently go through worker threads.
     pub fn detour_count(&self) -> usize {
         self.detours.len()
     }

@@ -23,7 +23,7 @@ pub enum Command {
     Dialed { token: Token, frame_size_max: usize, result: Result<(Transport, SocketAddr), DialError> },
     /// The listener id now refers to this name.
     Listens { listener: ListenerId, name: String },
-    /// Precedes the `Listens` of a listener that is opened at run time.
+    /// Updates the security settings. For a listener that is opened at run time, it is sent before `Listens`.
     Security(SecurityUpdate),
     /// The listener was removed: close its connections.
     Leave { listener: ListenerId },

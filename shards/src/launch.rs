@@ -288,7 +288,7 @@ where
     }
 }
 
-/// Without a ring each device has a file thread for every shard, up to this many.
+/// Without io_uring, each device has one file thread per shard, up to this many.
 const FILE_THREADS_FOR_SHARDS_MAX: usize = 32;
 /// One thread syncs the metadata log while the other reads or preallocates.
 const QUORUM_FILE_THREADS: usize = 2;

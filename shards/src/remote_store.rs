@@ -13,8 +13,8 @@ use crate::sys;
 /// `None` if tiered storage is off.
 pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>, String> {
     let Some(config) = Config::read(config)? else { return Ok(None) };
-    // All of the node's CPUs, as for long jobs: pinned shards leave only one core, too little for TLS, zstd
-    // and CRCs.
+    // The store's threads may run on all of the node's CPUs, as long jobs do. Pinned shards leave only one
+    // core free, which is too little for TLS, zstd and CRCs.
     let (notify, cpus) = (Arc::clone(&setup.notify), [&setup.others[..], &setup.pinned].concat());
     let host = Host {
         disk: Arc::clone(&setup.disk),

@@ -1,8 +1,9 @@
 //! Disk space that a log dir reserves for the writes needed to recover from a full disk: votes, metadata
 //! records and checkpoints.
 //!
-//! It is a file without a name (`O_TMPFILE`), so the directory stays Kafka's, and the space is free again
-//! when the process ends. A file system without that or without `fallocate` has no reserve.
+//! It is a file without a name (`O_TMPFILE`), so the log dir contains only files that Kafka knows, and the
+//! space is free again when the process ends. A file system without `O_TMPFILE` or `fallocate` has no
+//! reserve.
 //!
 //! Invariant: appends, which consume space permanently, leave a quarter of the reserve for file replacements.
 
@@ -22,7 +23,8 @@ const SIZE_DIVISOR: u64 = 32;
 const SIZE_BYTES_MAX: u64 = 8 << 20;
 /// Space is taken and released in multiples of this.
 const PIECE_BYTES: u64 = 16 << 10;
-/// Another writer may take released space first.
+/// The maximum attempts of a write that uses the reserve. Retries are needed because another writer may take
+/// the released space first.
 const ATTEMPTS_MAX: usize = 4;
 
 #[derive(Debug)]

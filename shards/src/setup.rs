@@ -22,7 +22,7 @@ use crate::net::stores::Stores;
 pub enum Runtime {
     /// io_uring, from kernel 6.1 on.
     Ring,
-    /// epoll and a few file threads, everywhere.
+    /// epoll and a few file threads; works on every kernel.
     Epoll,
     /// The epoll backend under executors of glommio, where io_uring is allowed. Not in builds for musl.
     Glommio,
@@ -75,7 +75,8 @@ pub struct Tuning {
     pub slowness: StallThresholds,
     /// The size of a core's ring.
     pub ring: RingSize,
-    /// Threads for each device's file operations without a ring; a node with more shards has more.
+    /// The number of file I/O threads per device when io_uring is not used. A node with many shards starts
+    /// more.
     pub file_threads: usize,
 }
 

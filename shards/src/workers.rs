@@ -42,7 +42,7 @@ impl<T: Send + 'static> Workers<T> {
         Ok(())
     }
 
-    /// The drop will not wait for the threads that are running now.
+    /// Detaches the running threads, so that dropping `Workers` does not join them.
     pub fn detach(&mut self) {
         self.threads.clear();
     }
@@ -52,7 +52,8 @@ impl<T: Send + 'static> Workers<T> {
         self.put_or_drop(task, usize::MAX);
     }
 
-    /// Drops the task if `count_max` are queued. The lock is released by then, so the drop may queue another.
+    /// Queues the task, or drops it if `count_max` tasks are queued. The task is dropped after the lock is
+    /// released, so its destructor may queue another task.
     pub fn put_or_drop(&self, task: T, count_max: usize) {
         let mut state = self.queue.lock();
         if state.tasks.len() < count_max {

@@ -15,7 +15,7 @@ fn allowed(task: &str) -> Option<Vec<usize>> {
 #[test]
 fn thread_affinity_matches_the_cpu_layout() {
     let usable = allowed("self").expect("the kernel reports the affinity");
-    // The two are equal on a host with one CPU.
+    // On a host with a single CPU, `one` and `other` are the same CPU.
     let (one, other) = (usable[0], usable[usable.len() - 1]);
     for runtime in ALL {
         let node = start(runtime, 2, |setup| {

@@ -1,5 +1,5 @@
-//! The instructions of a turn do not grow with the number of shards. The test runs itself under callgrind,
-//! which counts inside `Loop::step` only.
+//! The CPU instruction count of an event loop turn does not grow with the number of shards. The test runs
+//! itself under callgrind, which counts inside `Loop::step` only.
 
 mod support;
 
@@ -41,7 +41,7 @@ fn cross_shards(shards: u16) {
         assert_eq!(client.call(b'M', &other), other);
     }
     std::fs::remove_dir_all(&node.dir).expect("the directory is the test's");
-    // A shutdown would be counted too.
+    // Exits at once, since callgrind would also count the instructions of a shutdown.
     std::process::exit(0);
 }
 

@@ -38,7 +38,7 @@ impl<'a> Pattern<'a> {
         Self { domain: globs(domain), keys: keys.collect(), is_open }
     }
 
-    /// Whether it can match more than one bean.
+    /// Whether the pattern can match more than one MBean.
     pub fn has_wildcard(&self) -> bool {
         let mut globs = self.keys.iter().flat_map(|(_, value)| value).chain(&self.domain);
         self.is_open || globs.any(|glob| !matches!(glob, Glob::Literal(_)))

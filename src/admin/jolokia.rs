@@ -580,7 +580,7 @@ mod tests {
         assert_eq!(select(all, &split("*/*/used")), Ok(json!({ "a:name=x,type=T": { "Usage": 5 } })));
     }
 
-    /// Matching blocks all other HTTP requests.
+    /// Pattern matching blocks all other HTTP requests, so its input must be bounded.
     #[test]
     fn oversized_patterns_and_attribute_lists_are_rejected() {
         let (long, many) = (format!("*:*{}", ",*".repeat(500)), "a,".repeat(101));

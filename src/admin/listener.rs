@@ -50,7 +50,8 @@ impl Listener {
     /// The admin listener and the metrics listener; `None` for one that is off.
     pub fn read_both(props: &Props) -> Result<[Option<Self>; 2], ConfigError> {
         let both = [Self::read(props, &ADMIN)?, Self::read(props, &METRICS)?];
-        // The admin listener would get the port, and serve the console where only metrics are expected.
+        // If both listeners had the same address, the admin listener would get the port, and serve the
+        // console where only metrics are expected.
         if let [Some(admin), Some(metrics)] = &both
             && admin.overlaps(metrics)
         {

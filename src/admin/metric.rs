@@ -41,7 +41,7 @@ pub enum Kind {
     Gauge,
     /// A counter attribute of a bean that has several attributes.
     Total,
-    /// A gauge attribute of such a bean.
+    /// A gauge attribute of a bean that has several attributes.
     Attribute,
 }
 

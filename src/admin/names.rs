@@ -1,8 +1,8 @@
 //! Derives Prometheus names from beans, as the JMX exporter does with Strimzi's rules, which most dashboards
 //! expect.
 //!
-//! Those rules differ from the exporter's example for Kafka in percentages, which get both names here. Only
-//! the example covers the coordinators' beans.
+//! Strimzi's rules and the exporter's example config for Kafka name percentage metrics differently, so those
+//! metrics are exported under both names. Only the example config has rules for the coordinators' beans.
 
 use crate::admin::metric::{Kind, Metric, parts_of};
 

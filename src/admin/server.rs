@@ -66,7 +66,7 @@ pub struct Endpoint {
     /// `None` on the metrics listener, and if the console is off.
     console: Option<Service>,
     failure_logged_at: Cell<Option<Instant>>,
-    /// For [`LARGE_RESPONSES_MAX`].
+    /// The permits that enforce [`LARGE_RESPONSES_MAX`].
     capacity: Arc<Semaphore>,
 }
 
@@ -236,8 +236,8 @@ impl Server {
         }
     }
 
-    /// Paces a rolling restart. After its first success it stays ready, so that one broker's failure does not
-    /// make all unready.
+    /// Serves `/ready?replicated`, which paces a rolling restart. After its first success it keeps
+    /// succeeding, so that one broker's failure does not make all brokers unready.
     async fn replicated(&self) -> HttpResponse {
         if !self.was_replicated.get() {
             let view = match self.take_view(&*self.history.lock().await, Parts::default()).await {
@@ -301,7 +301,8 @@ impl Server {
 
     /// Serves all requests from one view.
     async fn jolokia(&self, calls: Vec<Result<jolokia::Call, jolokia::RequestError>>) -> Vec<Value> {
-        // The stored view is also the baseline for topic rates.
+        // Topic counters are always included, since this view may be stored as the baseline for later topic
+        // rates.
         let first = Parts { topics: true, ..Parts::default() };
         let parts = calls.iter().flatten().fold(first, |parts, call| parts.and(call.operation.parts()));
         let lag = self.lag(parts).await;

@@ -17,7 +17,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-/// Turns are short, and a hung event loop must not block the health check that detects it.
+/// The timeout of a query to an event loop. A healthy loop responds quickly, and a hung loop must not block
+/// the health check that detects it.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Properties that are constant while the node runs.
@@ -109,7 +110,7 @@ pub struct View {
     /// Includes deleted topics.
     pub all_topics: TopicCounts,
     pub partitions: Vec<PartitionReport>,
-    /// Producers evicted at the limit, as of the last view that included partitions.
+    /// The consumer group lag. The caller adds it, since it needs offsets from other brokers too.
     pub producers_dropped: u64,
     pub groups: Vec<GroupCount>,
     /// The number of committed offsets.
@@ -292,7 +293,7 @@ impl View {
     }
 
     /// Milliseconds since 1970. Reads the wall clock, which may have been stepped since the start, because
-    /// the timestamps that it is compared with do.
+    /// the timestamps that it is compared with also come from the wall clock.
     pub fn now_ms(&self) -> i64 {
         wall_clock().0
     }

@@ -109,7 +109,8 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
         ));
     }
     let port = spec.port.unwrap_or(PORT_DEFAULT);
-    // Checked before the files are written, because the directory keeps its ports from then on.
+    // The ports are checked before the config files are written, because the files fix the cluster's ports
+    // for all later starts.
     if !spec.overrides.iter().any(|(key, _)| key == "listeners") {
         let of_controllers = (0..count.min(CONTROLLERS_MAX)).map(|node| port + 10 * node + 1);
         for port in (0..count).map(|node| port + 10 * node).chain(of_controllers) {
@@ -126,7 +127,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
     for (id, folder) in (1..).zip(folders(count)) {
         if let Some(secrets) = &secrets {
-            // The metadata log has the SCRAM credentials.
+            // Only the owner may read the folder, since the metadata log contains the SCRAM credentials.
             std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed)?;
             let text = properties(id, count, port, &folder, "SASL_SSL") + &secrets.add_node(&dir, &folder)?;
             secure::write_private(&folder.join(FILE), text.as_bytes())?;

@@ -20,7 +20,8 @@ use std::sync::Arc;
 use storage::Disk;
 use storage::jobs::disk::StdDisk;
 
-/// More than a survivor can have missed: an idle cluster writes as many records in a year and a half.
+/// How far the metadata log's offset is advanced. It exceeds what the surviving controller can have missed:
+/// an idle cluster writes this many records in a year and a half.
 const OFFSETS_AHEAD: i64 = 100_000_000;
 const EPOCHS_AHEAD: i32 = 100_000;
 const PRODUCER_IDS_AHEAD: i64 = 1_000_000_000;

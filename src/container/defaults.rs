@@ -35,8 +35,8 @@ pub fn apply(draft: &mut Draft) {
     }
     let roles = draft.list("process.roles");
     let has_role = |role: &str| roles.is_empty() || roles.iter().any(|it| it == role);
-    // An empty value counts: after a failed substitution, a member of a cluster must not elect itself as the
-    // only voter.
+    // An empty value still counts as a configured quorum: after a failed substitution, a member of a cluster
+    // must not elect itself as the only voter.
     let has_quorum = [VOTERS, BOOTSTRAP_SERVERS].iter().any(|key| draft.props.contains_key(*key));
     if draft.get("listeners").is_none() && draft.get("advertised.listeners").is_some() {
         let on_all_addresses = |listener: &String| match parts(listener) {
@@ -58,7 +58,8 @@ pub fn apply(draft: &mut Draft) {
         let dir = data_dir(draft);
         draft.set_default("log.dirs", dir);
     }
-    // Metrics name topics, so they are as open as the node's listeners are.
+    // Metrics reveal topic names, so they are served on all interfaces only if the node has no TLS, SASL or
+    // authorizer.
     let is_open = !draft.protocols().values().any(|it| it.ends_with("SSL") || it.starts_with("SASL"));
     if is_open && draft.get("authorizer.class.name").is_none() {
         draft.props.entry("corelog.admin.listener".to_owned()).or_insert_with(|| "0.0.0.0:9404".to_owned());

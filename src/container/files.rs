@@ -28,7 +28,8 @@ pub fn expand(draft: &mut Draft) -> Result<(), String> {
         if text.trim().is_empty() && (is_key || secrets::is_node_password(name)) {
             return Err(format!("{of_file} names an empty file"));
         }
-        // In the variable of a key a backslash starts an escape, but a file's text is literal.
+        // In a config variable a backslash starts an escape sequence. A file's text is literal, so its
+        // backslashes are escaped here.
         draft.variables.insert(name.to_owned(), if is_key { text.replace('\\', "\\\\") } else { text });
     }
     Ok(())

@@ -195,7 +195,8 @@ impl Draft {
         let mut settings = settings::from_props(self.props.clone(), &[], Some(&source)).map_err(|error| {
             let is_of_key = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
             let keys = error.message.split(|c| !is_of_key(c)).map(|word| word.trim_end_matches('.'));
-            // Kafka's message for a malformed endpoint says "listeners" of the advertised ones too.
+            // Kafka's error message for a malformed endpoint says "listeners" even if the endpoint is in
+            // `advertised.listeners`.
             let advertised = format!("listeners from '[{}]'", self.list("advertised.listeners").join(", "));
             let is_advertised = error.message.contains(&advertised);
             let keys = keys

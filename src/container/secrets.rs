@@ -83,7 +83,8 @@ impl Variables {
     }
 
     fn add_secret_files(&mut self, draft: &mut Draft) -> Result<(), String> {
-        // The images read these variables only in this case, and then let them replace the keys.
+        // Apache's and Confluent's images read these variables only if an advertised listener contains
+        // `SSL://`. The variables then override the config keys.
         let replaces = draft.get("advertised.listeners").is_some_and(|all| all.contains("SSL://"));
         for (name, key) in SECRET_FILES {
             if !replaces && draft.get(key).is_some() {
@@ -213,8 +214,8 @@ impl Variables {
         mut mechanisms: Vec<String>,
         mut users: Vec<User>,
     ) -> Result<(), String> {
-        // Only controllers write credentials, so a dedicated one also writes those for the brokers'
-        // listeners.
+        // Only controllers store SCRAM credentials when formatting, so a dedicated controller also stores the
+        // credentials for the brokers' listeners.
         if draft.get("process.roles") == Some("controller") {
             mechanisms.extend(draft.list(MECHANISMS));
             users.extend(self.clients()?);

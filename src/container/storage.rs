@@ -17,7 +17,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use storage::meta_properties::{FILE, MetaProperties};
 
-/// The default of Apache's image. Compose files of several nodes rely on all getting the same one.
+/// The default cluster id of Apache's image. Compose files with several nodes rely on all nodes getting the
+/// same id.
 const CLUSTER_ID_DEFAULT: &str = "5L6g3nShT-eMCtK--X86sw";
 const CLUSTER_ID: &str = "CLUSTER_ID";
 
@@ -82,7 +83,8 @@ pub fn maybe_format(draft: &mut Draft, settings: &Settings) -> Result<(), String
     let stored = dirs.iter().zip(&metas).find_map(|(dir, meta)| Some((dir, meta.as_ref()?)));
     let cluster_id = match (stored, draft.format.cluster_id.clone()) {
         (Some((dir, meta)), Some((name, id))) if meta.cluster_id != id => {
-            // Bitnami's image lets the stored id win, and Apache's does not read these variables.
+            // Only a mismatch with `CLUSTER_ID` is an error. For the other variables, Bitnami's image uses
+            // the stored cluster id, and Apache's image ignores them.
             if name == CLUSTER_ID {
                 meta.verify(dir, &id, node.id).map_err(|why| format!("{name}: {why}"))?;
             }
@@ -163,8 +165,8 @@ fn holds_partitions(dir: &Path) -> bool {
     })
 }
 
-/// A controller forms a quorum of its own only if it knows of no other, since it may be replacing one whose
-/// disk was lost.
+/// A controller bootstraps a standalone quorum only if its config names no other controller. Otherwise it may
+/// be the replacement for a controller whose disk was lost.
 fn initial_voters(draft: &mut Draft, node: &NodeConfig) -> Result<InitialVoters, String> {
     if !node.is_controller || !node.voters.is_empty() {
         return Ok(InitialVoters::Unspecified);

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 pub const BITNAMI: &str = "KAFKA_CFG_";
 const ROOT_LOG_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 
-/// Turns the remaining variables into keys. Bitnami's spelling wins, because only its image reads that.
+/// Converts the remaining variables to config keys. Bitnami's `KAFKA_CFG_*` form takes precedence, because
+/// only Bitnami's image reads that form.
 pub fn apply(draft: &mut Draft) -> Result<(), String> {
     if log_level(&draft.variables).is_some() {
         draft.variables.remove(ROOT_LOG_LEVEL);
@@ -34,7 +35,7 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
                 draft.note_no_effect(level, &name, hint);
             }
         } else if let Some(key) = key_of(&name) {
-            // Compose files blank these out on controllers.
+            // Compose files set these keys to an empty value on controllers, to unset them.
             if value.is_empty() && ["listeners", "advertised.listeners"].contains(&&*key) {
                 continue;
             }
@@ -90,8 +91,8 @@ fn unescape(value: &str) -> Result<String, &'static str> {
             '\n' if !is_escaped => line.push_str("\\n"),
             _ if c.is_ascii() => line.push(c),
             _ => {
-                // A backslash before this character has no effect, and must not escape the one that is added
-                // here.
+                // A backslash before a non-ASCII character has no effect. It is removed, so that it does not
+                // escape the backslash of the `\u` sequence added here.
                 line.truncate(line.len() - usize::from(is_escaped));
                 line.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
             }

@@ -19,7 +19,7 @@ pub fn maybe_convert(draft: &mut Draft) -> Result<(), String> {
     }
     let roles = draft.list("process.roles");
     let own = format!("{}@", draft.get("node.id").or(draft.get("broker.id")).unwrap_or("1"));
-    // Without roles, Kafka 3 ignored the voters.
+    // Without `process.roles`, Kafka 3 ignored `controller.quorum.voters`.
     let is_only_voter =
         roles.is_empty() && matches!(&draft.list(VOTERS)[..], [voter] if voter.starts_with(&own));
     if is_only_voter {
@@ -41,7 +41,7 @@ pub fn maybe_convert(draft: &mut Draft) -> Result<(), String> {
         ));
     }
     convert_host_and_port(draft);
-    // One broker's settings cannot prove that it is alone.
+    // One broker's settings cannot prove that its cluster has no other brokers.
     let hint = "any other broker with this zookeeper.connect is a separate cluster with its own topics; to form one \
                 cluster, set KAFKA_PROCESS_ROLES and KAFKA_CONTROLLER_QUORUM_VOTERS on all and use empty volumes";
     draft.note(

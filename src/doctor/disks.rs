@@ -31,7 +31,7 @@ pub fn check(host: &Host, dirs: &[PathBuf]) -> Vec<Finding> {
         };
         findings.push(file_system(mount, &real).about(&subject));
         findings.extend(mount_options(mount).into_iter().map(|finding| finding.about(&subject)));
-        // Btrfs reports a device number of its own, so the source is the second choice.
+        // Btrfs reports a virtual device number, so the mount's source device is tried as a fallback.
         let source = host.resolve(Path::new(&mount.source));
         let source = source.file_name().unwrap_or_default().to_string_lossy();
         let devices = [format!("/sys/dev/block/{}", mount.device), format!("/sys/class/block/{source}")];

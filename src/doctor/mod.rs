@@ -171,7 +171,8 @@ pub fn run(options: &Options) -> u8 {
 }
 
 fn read_node(options: &Options) -> Result<Node, String> {
-    // The package hides its directory from other users. They get an error, not a report on `./data`.
+    // The installed package's config directory is not readable by other users. They get an error instead of a
+    // report on `./data`.
     let is_missing = matches!(Path::new(PACKAGE_FILE).try_exists(), Ok(false));
     let packaged = (options.dirs.is_empty() && !is_missing).then_some(PACKAGE_FILE);
     let mut node = Node::default();

@@ -37,7 +37,8 @@ impl Setting {
         is_within || found == self.value
     }
 
-    /// Passes `found`, or warns with this row's reason.
+    /// Returns a passed check if `found` meets the recommendation, and otherwise a warning with this row's
+    /// reason.
     pub fn judge(&self, found: &str, change: &str) -> Finding {
         let finding = Finding::ok(self.name, found);
         if self.accepts(found) { finding } else { finding.warn(self.why, change) }

@@ -67,8 +67,8 @@ fn list(paragraph: &str) -> String {
     rows(paragraph).into_iter().map(item).collect()
 }
 
-/// Keeps roff from reading requests into the text or changing its punctuation, and lets it break long JSON
-/// after commas.
+/// Escapes text so that roff neither interprets it as formatting commands nor changes its punctuation. Also
+/// allows line breaks after the commas of long JSON.
 fn escape(text: &str) -> String {
     let pairs = [
         ("\\", "\\e"),

@@ -75,7 +75,8 @@ fn rows(paragraph: &str) -> Vec<(&str, String)> {
                 *description = format!("{description}\n{}", line.trim()).trim_start().to_owned();
             }
             _ => {
-                // The overview leaves one space after its longest names.
+                // In `corelog --help` only one space follows the longest command names, so the first
+                // capitalized word marks the start of the description.
                 let capital = line.match_indices(' ').map(|(at, _)| at).find(|at| {
                     let mut next = line[at + 1..].chars();
                     next.next().is_some_and(char::is_uppercase) && next.next().is_some_and(char::is_lowercase)

@@ -124,7 +124,8 @@ fn config(dirs: &[PathBuf], found: &[LogDir], node_id: i32) -> Result<StaticConf
     let quorum = if state.contains("\"data_version\":1") || has_voters(&log) {
         ("controller.quorum.bootstrap.servers", "localhost:9093".to_owned())
     } else {
-        // A static quorum's voters are in the config, and this file repeats them.
+        // A static quorum's voters are set in the config, which is not available here, but `quorum-state`
+        // lists them too.
         let voters = state.split("\"voterId\":").skip(1).filter_map(|rest| rest.split(['}', ',']).next());
         let mut voters: Vec<String> = voters.map(|id| format!("{}@localhost:9093", id.trim())).collect();
         if voters.is_empty() {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::time::Duration;
 
-/// A busy startup logs a tenth of this.
+/// The maximum size of all queued messages. A busy startup logs about a tenth of this.
 const QUEUE_BYTES_MAX: usize = 1 << 20;
 /// The overhead of a queued message.
 const LINE_BYTES: usize = 64;

@@ -1,4 +1,4 @@
-//! Error responses in the shape of each request: for one that no coordinator takes, and for one whose write
+//! Builds the error response of each API, for requests that reach no coordinator and for requests whose write
 //! is not committed.
 
 use std::borrow::Cow;
@@ -75,7 +75,8 @@ pub fn to_request(request: &Request, version: i16, code: ErrorCode) -> Response 
             error_code: number,
             ..Default::default()
         }),
-        // The broker that leads the partition lists these groups.
+        // Not an error for ListGroups: the broker that leads this `__consumer_offsets` partition lists its
+        // groups.
         Request::List(_) if code == ErrorCode::NotCoordinator => {
             Response::List(ListGroupsResponse::default())
         }

@@ -153,12 +153,12 @@ pub fn streams_shutdown_requested(group: &str, member: &MemberFields) -> LogEven
     member.add_to(event("streams group member requested the shutdown of its application", group))
 }
 
-/// None if there is no tombstone of an offset.
+/// The log event for expired offsets; `None` if `tombstones` deletes no committed offset.
 pub fn offsets_expired(group: &str, tombstones: &[Record]) -> Option<LogEvent> {
     with_offsets(event("committed offsets expired; deleting them", group), tombstones)
 }
 
-/// None if there is no tombstone of an offset.
+/// The log event for deleted offsets; `None` if `tombstones` deletes no committed offset.
 pub fn offsets_deleted(group: &str, reason: &'static str, tombstones: &[Record]) -> Option<LogEvent> {
     with_offsets(event("committed offsets deleted", group).with("reason", reason), tombstones)
 }

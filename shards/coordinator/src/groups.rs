@@ -32,14 +32,14 @@ use crate::uncommitted::Uncommitted;
 use crate::work::{Computed, Outcome};
 use crate::{checks, classic, consumer, errors, modern, offsets, share, streams, transactional};
 
-/// The key bytes per write for records that need not be atomic. It is small because the topic's batch limit
-/// may be; the host combines writes into larger batches.
+/// The maximum key bytes per write for records that need not be atomic. It is small because the topic's
+/// `max.message.bytes` may be small; the host combines writes into larger batches.
 const WRITE_SIZE_MAX: usize = 10_000;
 
 /// The broker state that a coordinator borrows while it handles an event.
 pub struct World<'a> {
     pub now: Now,
-    /// The time by which offsets expire: `now.wall`, or earlier during a retention hold.
+    /// The clock for offset expiration: `now.wall`, or an earlier time while a retention hold caps the clock.
     pub retention_time: protocol::Timestamp,
     pub topics: &'a dyn Topics,
     pub settings: &'a Settings,
@@ -76,8 +76,8 @@ pub(crate) enum Before {
     /// A classic group wrote its record. The rollback state is set if the write only replaced a static
     /// member.
     ClassicWrite(Arc<str>, Option<Box<classic::Replaced>>),
-    /// The classic group that a tombstone has removed. Its record would not bring back the members' other
-    /// protocols, nor a rebalance.
+    /// The classic group that a tombstone has removed. The whole group is kept, because its record stores
+    /// neither the members' unselected protocols nor a rebalance in progress.
     Classic(Arc<str>, Box<classic::Group>),
     /// The previous record under any other key.
     Record(Record),
@@ -96,16 +96,17 @@ impl Before {
 /// The effects of a rollback on one group.
 #[derive(Default)]
 struct Rollback {
-    /// Its members were restored, so their timers may be missing or stale.
+    /// The group's members were restored, so their timers may be missing or stale.
     has_new_members: bool,
-    /// Its conversion to a classic group was rolled back.
+    /// The group's conversion to a classic group was rolled back.
     was_classic: bool,
-    /// It is a classic group that is ahead of its record.
+    /// A classic group's record was rolled back, so its in-memory state is newer than the log and it must
+    /// rebalance.
     has_lost_assignment: bool,
 }
 
-/// Group epochs that were started for a member that joined or changed, or for changed topics or configs. As
-/// in Kafka, the removal of a member does not count.
+/// The number of rebalances by group type: group epoch bumps for a member that joined or changed, or for
+/// changed topics or configs. As in Kafka, the removal of a member does not count.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct RebalanceCounts {
     pub consumer: u64,
@@ -228,7 +229,8 @@ impl Groups {
         }
         let (was_held, first_write) = (self.held.contains_key(&*name), WriteId(self.written.0 + 1));
         let reads_committed = request.reads_committed();
-        // Waking may write, and a read is not to be rejected with that write.
+        // Resuming a loaded group may write records. A read of committed state skips this step, so that it
+        // cannot fail with that write.
         if !reads_committed {
             self.wake(world, &name, out);
         }
@@ -364,7 +366,8 @@ impl Groups {
     fn undo(&mut self, world: &World<'_>, before: Before, rollback: &mut Rollback, out: &mut Vec<Output>) {
         if matches!(before, Before::Classic(..) | Before::Record(_)) {
             rollback.has_new_members = true;
-            // A classic group that is here now came after this write, and is about to be replaced.
+            // If the group is classic now, it became so after the write that is being rolled back. It is
+            // about to be replaced, so its pending requests are rejected.
             if let Some(Group::Classic(group)) = self.group_mut(before.group()) {
                 group.reject_waiting(ErrorCode::CoordinatorNotAvailable, out);
                 (rollback.was_classic, rollback.has_lost_assignment) = (true, false);
@@ -466,7 +469,8 @@ impl Groups {
         self.put.push((record, before));
     }
 
-    /// Adds the record of a change that is made already to the next [`Groups::write`].
+    /// Adds a record to the next [`Groups::write`] without applying it, because the in-memory state already
+    /// has the change.
     pub(crate) fn put_applied(&mut self, record: Record, before: Before) {
         self.put.push((record, before));
     }
@@ -476,7 +480,8 @@ impl Groups {
         self.events.push(event);
     }
 
-    /// The newest write that the present state depends on, including records that were only put.
+    /// The newest write that the current state depends on. This is the upcoming write if records are applied
+    /// but not yet emitted.
     pub(crate) fn newest_write(&self) -> WriteId {
         WriteId(self.written.0 + u64::from(!self.put.is_empty()))
     }
@@ -510,7 +515,7 @@ impl Groups {
     pub(crate) fn write_in_chunks(&mut self, records: Vec<Record>, out: &mut Vec<Output>) {
         let (mut batch, mut size) = (Vec::new(), 0);
         for record in records {
-            // The rest of a key is a topic's or a member's name and a few numbers.
+            // 400 bytes allow for the rest of the key: a topic name or member id, and a few integers.
             size += record.group().len() + 400;
             batch.push(record);
             if size > WRITE_SIZE_MAX {

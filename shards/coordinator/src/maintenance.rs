@@ -16,10 +16,10 @@ use crate::offsets::Retention;
 use crate::topics::Topic;
 use crate::{events, share};
 
-/// The cost of visiting a group, in offsets.
+/// The fixed cost of visiting a group, as an equivalent number of committed offsets.
 const GROUP_AS_OFFSETS_COUNT: usize = 20;
 
-/// The queued walks.
+/// The queued maintenance scans over all groups.
 #[derive(Default, Debug)]
 pub struct Maintenance {
     walks: VecDeque<Walk>,
@@ -73,7 +73,7 @@ impl Groups {
 
     /// Schedules the removal of these topics' offsets, and runs one slice at once.
     pub(crate) fn forget_topics(&mut self, world: &World<'_>, topics: &[Topic], out: &mut Vec<Output>) {
-        // Deletions are merged into a walk that has not started yet.
+        // Topic deletions are merged into a queued scan that has not started yet.
         if !matches!(self.maintenance.walks.back(), Some(Walk { kind: WalkKind::Forget(_), last: None })) {
             self.maintenance.walks.push_back(Walk { kind: WalkKind::Forget(BTreeMap::new()), last: None });
         }
@@ -165,8 +165,8 @@ impl Groups {
     }
 }
 
-/// The commit time decides where the topic id cannot: old records have none, and an undeleted topic keeps its
-/// id.
+/// Whether a committed offset belongs to a deleted topic. The commit timestamp is used where the topic id is
+/// not enough: old records have no topic id, and an undeleted topic keeps its id.
 fn is_of_deleted_topic(
     world: &World<'_>,
     deleted: &DeletedTopics,

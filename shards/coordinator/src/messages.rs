@@ -195,10 +195,10 @@ pub struct OpenTransaction {
 /// The coordinator's decision on an [`OpenTransaction`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Resolution {
-    /// The partition will get its marker.
+    /// The coordinator still tracks the transaction, and will send the partition its marker.
     Open,
     Committed,
-    /// Also used if the outcome is uncertain.
+    /// The transaction was aborted, or its outcome is uncertain.
     Aborted,
     /// Abort the records in this partition and fence the producer there, since it may be about to commit the
     /// rest of the transaction.
@@ -221,7 +221,7 @@ pub struct Marker {
 /// How a batch relates to a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Kind {
-    /// The batch has no producer.
+    /// The batch is not transactional and has no producer id.
     #[default]
     Plain,
     Transactional(ProducerId, ProducerEpoch),
@@ -289,8 +289,8 @@ pub struct PendingMarker {
     pub decision: Decision,
 }
 
-/// How a transaction ends: all of its [`Marker`] but the coordinator's epoch, which may rise while the
-/// decision is being written.
+/// A transaction's outcome: the fields of its [`Marker`] except the coordinator epoch, which may increase
+/// while the prepare record is being written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Decision {
     pub producer_id: ProducerId,

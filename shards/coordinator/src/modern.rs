@@ -14,7 +14,7 @@ use crate::messages::WriteId;
 use crate::record::Record;
 use crate::timers::Timers;
 
-/// The group epoch and the assignment epoch before any record gives one.
+/// The initial group epoch and assignment epoch, used until a record sets them.
 pub const EPOCH_FIRST: i32 = 1;
 /// The member epoch of a heartbeat that joins.
 pub const JOIN: i32 = 0;
@@ -23,7 +23,7 @@ pub const LEAVE: i32 = -1;
 /// The epoch of a static member that has left and will come back.
 pub const AWAY: i32 = -2;
 
-/// Why a request is rejected, in Kafka's words where it has some.
+/// The error code of a rejected request, with Kafka's error message if Kafka sends one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rejection {
     pub error: ErrorCode,
@@ -49,7 +49,8 @@ pub enum Due {
 #[derive(Clone, Copy, Debug)]
 pub struct Assigning {
     pub job: u64,
-    /// The newest write when the job started; none once that is rolled back, and the result is of no use.
+    /// The newest write when the job started; `None` once that write is rolled back, which invalidates the
+    /// job's result.
     pub depends_on: Option<WriteId>,
 }
 
@@ -61,21 +62,21 @@ pub struct Roster<A, C, T> {
     pub(crate) infos: BTreeMap<String, Arc<A>>,
     pub(crate) currents: BTreeMap<String, Arc<C>>,
     pub(crate) targets: BTreeMap<String, Arc<T>>,
-    /// The epoch of the target, and when it was computed in milliseconds since 1970; 0 if the next may follow
-    /// at once.
+    /// The epoch of the target assignment, and when it was computed in milliseconds since 1970. Timestamp 0
+    /// exempts the next assignment from the assignment interval.
     pub(crate) assignment: Option<(i32, i64)>,
     /// From instance ids to member ids.
     static_members: BTreeMap<String, String>,
 
     pub timers: Timers<Due>,
-    /// Which version of the cluster's topics the epoch's hash was compared with.
+    /// The version of the topic metadata against which the group's metadata hash was last checked.
     pub seen_topics: Option<u64>,
     pub assigning: Option<Assigning>,
     /// When the group was last empty or stable, while it rebalances.
     pub rebalance_began: Option<Mono>,
 }
 
-/// How often each name occurs. A name that does not has no entry.
+/// A count per name. A name whose count is zero has no entry.
 #[derive(Clone, Default, Debug)]
 pub struct Counts(pub BTreeMap<String, u32>);
 
@@ -86,7 +87,7 @@ pub trait Recorded: Clone + Default {
     fn into_group(self) -> Group;
     /// Applies a record, and returns the previous one under its key.
     fn apply(&mut self, record: Record) -> Record;
-    /// Whether no record is left.
+    /// Whether all of the group's records have been deleted.
     fn is_gone(&self) -> bool;
 }
 
@@ -128,7 +129,7 @@ impl Rejection {
         Self::new(ErrorCode::UnreleasedInstanceId, message)
     }
 
-    /// `detail` follows the two epochs.
+    /// FENCED_MEMBER_EPOCH with Kafka's message. `detail` is inserted into the message after the two epochs.
     pub(crate) fn fenced_epoch(kind: &str, epoch: i32, known: i32, detail: &str) -> Self {
         let wrong = if epoch > known { "greater" } else { "smaller" };
         let message = format!(
@@ -233,7 +234,7 @@ impl<A, C, T> Roster<A, C, T> {
         }
     }
 
-    /// Whether a static member is the one that has its instance id.
+    /// Checks that this member id is the current owner of the `group.instance.id`.
     pub(crate) fn check_instance(&self, instance: &str, id: &str) -> Result<(), Rejection> {
         match self.static_member(instance) {
             None => {
@@ -252,26 +253,29 @@ impl<A, C, T> Roster<A, C, T> {
         self.member(id).is_some() || instance.is_some_and(|instance| self.static_member(instance).is_some())
     }
 
-    /// The member that gets a target which a job has computed for `id`: that one, or the static member that
-    /// has replaced it.
+    /// The member that receives the target assignment that a job has computed for `id`: `id` itself, or the
+    /// static member that has replaced it meanwhile.
     pub(crate) fn successor(&self, id: String, instance: Option<&str>) -> Option<String> {
         if self.member(&id).is_some() { Some(id) } else { self.static_member(instance?).map(str::to_owned) }
     }
 
-    /// Ends a job. Returns whether its result may become the target of that epoch.
+    /// Marks an assignment job as finished. Returns whether its result is still valid as the target
+    /// assignment for `epoch`.
     pub(crate) fn finish_job(&mut self, job: u64, epoch: i32) -> bool {
-        // The job may be of an earlier group of this name.
+        // The job may belong to a deleted group with the same group id.
         let assigning = self.assigning.take_if(|assigning| assigning.job == job);
-        // Its epoch may have been rolled back. A group that became empty meanwhile has a newer target.
+        // The job's group epoch may have been rolled back. A group that became empty meanwhile already has a
+        // newer target assignment.
         assigning.is_some_and(|assigning| assigning.depends_on.is_some()) && self.assignment_epoch() < epoch
     }
 
     /// Drops the in-memory state that depended on the writes from this one on.
     pub(crate) fn roll_back(&mut self, from: WriteId) {
-        // The epoch that was to follow from newer topics may be gone.
+        // An epoch bump caused by a topic change may have been rolled back, so the metadata hash must be
+        // checked again.
         self.seen_topics = None;
-        // The next epoch may have the number of the one that a target is being computed for, and other
-        // members.
+        // Invalidates a running assignment job: its group epoch may be reused after the rollback, with
+        // different members.
         if let Some(assigning) = &mut self.assigning {
             assigning.depends_on.take_if(|write| *write >= from);
         }
@@ -386,12 +390,12 @@ pub fn check_capacity(kind: &str, members_count: usize, is_known: bool, max: i32
     Err(Rejection::new(ErrorCode::GroupMaxSizeReached, message))
 }
 
-/// Whether Java's `trim` leaves nothing.
+/// Whether the text is empty after Java's `String.trim`.
 pub fn is_blank(text: &str) -> bool {
     text.chars().all(|c| c <= ' ')
 }
 
-/// Kafka's message for the first id of a heartbeat that is given and blank.
+/// Kafka's error message for the first id field of a heartbeat that is present but blank.
 pub fn blank_id(
     member: Option<&str>,
     group: &str,

@@ -30,7 +30,8 @@ use crate::record::Record;
 /// The limit on the group and topic names in one request's records: eight times Kafka's default maximum batch
 /// size.
 const KEYS_SIZE_MAX: usize = 8 << 20;
-/// No application gives its group a longer id.
+/// Real applications use shorter group ids. For a longer id, the total key size of the group's offsets is
+/// limited too.
 const LONG_ID_LEN: usize = 1024;
 
 /// An operation on a group's offsets. Each group type validates it.
@@ -56,7 +57,8 @@ pub enum Access<'a> {
 }
 
 impl Access<'_> {
-    /// Whether it is a commit that a consumer or streams group takes from a client that is no member.
+    /// Whether this is an offset commit that a consumer or streams group accepts from a client that is not a
+    /// member.
     pub(crate) fn needs_no_member(&self, is_group_empty: bool) -> bool {
         let Self::Commit { member, instance, epoch, is_transactional, .. } = *self else { return false };
         let is_non_member = epoch == -1 && member.is_empty() && instance.is_none();
@@ -99,7 +101,7 @@ impl Offsets {
         self.topics.is_empty() && self.open.is_empty()
     }
 
-    /// How many partitions are committed.
+    /// The number of partitions with a committed offset.
     #[must_use]
     pub fn len(&self) -> usize {
         self.topics.values().map(BTreeMap::len).sum()
@@ -190,7 +192,8 @@ impl Offsets {
         partitions.into_iter().map(end).collect()
     }
 
-    /// Whether a partition has offsets, committed or open, and all of them match.
+    /// Whether a partition has committed or pending transactional offsets, and all of them satisfy the
+    /// predicate.
     pub(crate) fn has_only(
         &self,
         topic: &str,
@@ -215,7 +218,7 @@ impl Offsets {
     }
 
     /// Tombstones for the partitions whose offsets all satisfy `fits`, since a tombstone also removes pending
-    /// transactional offsets. The last argument of `fits` is whether the partition has any.
+    /// transactional offsets. The last argument of `fits` is whether the partition has such pending offsets.
     pub(crate) fn tombstones(
         &self,
         group: &str,
@@ -410,7 +413,7 @@ struct FetchedTopic<'a> {
 }
 
 impl<'a> FetchedTopic<'a> {
-    /// `id` is the one in the request, or zero.
+    /// `id` is the topic id in the request, or zero if the request has none.
     fn new(world: &World<'_>, name: &'a str, id: Uuid) -> Self {
         let id = if id.is_zero() { world.topics.named(name).map(|topic| topic.id) } else { Some(id) };
         Self { name, id }
@@ -446,7 +449,8 @@ pub fn fetch_committed(
     request: &OffsetFetchRequestGroup<'static>,
     out: &mut Vec<Output>,
 ) {
-    // The oldest write of a partition comes last, and has the value that the log has committed.
+    // Uncommitted writes are visited newest first. The value that remains for a partition is therefore the
+    // one before its oldest uncommitted write, which is the value at the high watermark.
     let mut values = BTreeMap::new();
     for before in groups.uncommitted.of_group(&request.group_id) {
         if let groups::Before::Offset(before) = before {

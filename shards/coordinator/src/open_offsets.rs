@@ -4,7 +4,8 @@
 //! the partition: the newest in the log wins, however transactions overlap. Until the transaction ends, an
 //! OffsetFetch that requires stable offsets has to retry.
 //!
-//! Only the removal of a whole partition depends on how many producers have offsets open.
+//! Removing all of a partition's offsets is the only operation whose cost grows with the number of producers
+//! that have pending offsets.
 //!
 //! Invariants:
 //! - `partitions` and `by_producer` hold the same entries, and neither has an empty level;
@@ -26,7 +27,7 @@ pub struct OpenOffsets {
 #[derive(Default, Debug)]
 struct Partition {
     open: BTreeMap<ProducerId, Open>,
-    /// Offsets up to this sequence are superseded by a committed one.
+    /// Pending offsets up to this sequence number are superseded by a later committed offset.
     superseded: u64,
 }
 
@@ -45,7 +46,7 @@ pub struct Undo {
 }
 
 impl Undo {
-    /// The producers that have an open offset again after the rollback.
+    /// The producers whose pending transactional offsets the rollback restores.
     pub fn producers(&self) -> impl Iterator<Item = ProducerId> {
         self.open.iter().filter(|(_, open)| open.is_some()).map(|(producer, _)| *producer)
     }
@@ -63,12 +64,12 @@ impl OpenOffsets {
         self.get(topic, partition).is_some()
     }
 
-    /// The open offsets of a partition.
+    /// The pending transactional offsets of a partition.
     pub fn values(&self, topic: &str, partition: i32) -> impl Iterator<Item = &OffsetCommitValue<'static>> {
         self.get(topic, partition).into_iter().flat_map(|it| it.open.values()).map(|open| &open.value)
     }
 
-    /// The partitions that have open offsets.
+    /// The partitions that have pending transactional offsets.
     pub fn partitions(&self) -> impl Iterator<Item = (&str, i32)> {
         let topics = self.partitions.iter();
         topics.flat_map(|(topic, partitions)| partitions.keys().map(move |index| (topic.as_str(), *index)))
@@ -80,7 +81,7 @@ impl OpenOffsets {
         self.by_producer.get(&producer).into_iter().flatten().cloned().collect()
     }
 
-    /// A transaction writes an offset.
+    /// Adds a pending offset for the producer's transaction.
     pub fn insert(
         &mut self,
         producer: ProducerId,
@@ -94,12 +95,12 @@ impl OpenOffsets {
         Undo { superseded, open: vec![(producer, before)] }
     }
 
-    /// An offset is committed outside of a transaction.
+    /// Marks the partition's pending offsets as superseded by a non-transactional offset commit.
     pub fn supersede(&mut self, topic: &str, partition: i32) -> Undo {
         Undo { superseded: self.set_superseded(topic, partition, self.sequence), open: Vec::new() }
     }
 
-    /// A tombstone removes all open offsets of the partition.
+    /// Removes all pending offsets of the partition, as its tombstone requires.
     pub fn remove(&mut self, topic: &str, partition: i32) -> Undo {
         let Some(Partition { open, superseded }) = self.get(topic, partition) else { return Undo::default() };
         let (producers, superseded): (Vec<ProducerId>, _) = (open.keys().copied().collect(), *superseded);
@@ -107,7 +108,8 @@ impl OpenOffsets {
         Undo { superseded, open: producers.into_iter().map(remove).collect() }
     }
 
-    /// A transaction ends in one partition. Returns its offset if that takes effect.
+    /// Removes the producer's pending offset for one partition when its transaction ends. Returns the offset
+    /// if it becomes the committed offset.
     pub fn end(
         &mut self,
         producer: ProducerId,
@@ -124,7 +126,8 @@ impl OpenOffsets {
         (effective.map(|open| open.value.clone()), Undo { superseded, open: vec![(producer, ended)] })
     }
 
-    /// Rolls a change back. The group may have been deleted since, and this value may be a new one.
+    /// Rolls a change back. If the group was deleted since the change, `self` is a new instance, so
+    /// `sequence` is raised to cover the restored offsets.
     pub fn restore(&mut self, topic: &str, partition: i32, undo: Undo) {
         self.sequence = self.sequence.max(undo.superseded);
         for (producer, open) in undo.open {
@@ -190,8 +193,8 @@ mod tests {
         assert!(offsets.supersede("t", 0).open.is_empty());
     }
 
-    /// The model lists the open offsets in log order, each with whether it is superseded, and rolls back by a
-    /// copy.
+    /// The reference model lists the pending offsets in log order, each with whether it is superseded. It
+    /// rolls back by restoring a copy of the list.
     #[test]
     fn pending_transactional_offsets_match_a_model_under_random_changes_and_rollbacks() {
         let mut rng = Rng::new(1);

@@ -96,8 +96,8 @@ impl Groups {
         None
     }
 
-    /// DescribeGroups, of one group. It knows only classic groups; clients learn that from version 6 on
-    /// (KIP-1043).
+    /// DescribeGroups for one group. The API covers only classic groups; from v6 on, any other group id gets
+    /// an error (KIP-1043).
     pub(crate) fn describe(&self, request_id: RequestId, client: &Client, name: &str, out: &mut Vec<Output>) {
         let held = self.committed_group(name);
         let mut group = match &held {
@@ -143,7 +143,7 @@ impl Groups {
         self.held.len()
     }
 
-    /// ListGroups, in one slice.
+    /// Handles ListGroups in a single step, without spreading the scan over several turns.
     pub(crate) fn list(&self, request_id: RequestId, filter: &GroupFilter, out: &mut Vec<Output>) {
         let mut listing = Listing::default();
         self.list_slice(filter, &mut listing, usize::MAX);
@@ -185,12 +185,14 @@ impl Groups {
     }
 }
 
-/// A ListGroups response that is built over several turns. A group that exists all the while is in it once.
+/// A ListGroups response that is built over several turns. A group that exists during the whole scan is
+/// listed exactly once.
 #[derive(Default)]
 pub struct Listing {
-    /// The last name that was looked at.
+    /// The last group id scanned.
     after: Option<Arc<str>>,
-    /// How many groups there were at the start; Kafka's order depends on it.
+    /// The number of groups when the scan started. Kafka's listing order depends on the size of its hash
+    /// table.
     table_count: Option<usize>,
     /// In the order of the response.
     groups: BTreeMap<(u64, Reverse<usize>), ListedGroup<'static>>,

@@ -9,7 +9,7 @@ use protocol::Uuid;
 
 use crate::groups::{Group, GroupEntry, Groups};
 
-/// The cost of a group or a topic, in offsets.
+/// The fixed cost of visiting a group or a topic, as an equivalent number of committed offsets.
 const NAME_COST: usize = 10;
 
 /// Where a slice starts, inclusive. The default is before all groups.
@@ -24,7 +24,7 @@ pub struct Cursor {
 pub struct Positions {
     /// A topic that spans slices has an entry in each.
     pub topics: Vec<TopicPosition>,
-    /// Their offsets are stored by share coordinators.
+    /// Share groups are listed by id only, since share coordinators store their offsets.
     pub share_groups: Vec<Arc<str>>,
 }
 

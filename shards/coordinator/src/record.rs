@@ -148,8 +148,8 @@ macro_rules! version_of {
     };
 }
 
-/// The types of `__consumer_offsets` that [`Record`] knows. Type 0 is the offset commit of Kafka 0.8, whose
-/// value is read as the same.
+/// The record types of `__consumer_offsets` that [`Record`] supports. Type 0 is the offset commit of Kafka
+/// 0.8, which is decoded like type 1.
 const KINDS: [i16; 22] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 16, 17, 19, 20, 21, 22, 23];
 
 records! {
@@ -175,9 +175,9 @@ records! {
     ShareGroupMemberMetadata(ShareGroupMemberMetadataKey<'static>, ShareGroupMemberMetadataValue<'static>: ShareGroupMemberMetadataValue into_owned) in 0;
     /// A share group: its epoch.
     ShareGroupMetadata(ShareGroupMetadataKey<'static>, ShareGroupMetadataValue: ShareGroupMetadataValue) in 0;
-    /// The epoch of its target assignment.
+    /// The epoch of a share group's target assignment.
     ShareGroupTargetAssignmentMetadata(ShareGroupTargetAssignmentMetadataKey<'static>, ShareGroupTargetAssignmentMetadataValue: ShareGroupTargetAssignmentMetadataValue) in 0;
-    /// A member's target.
+    /// A share group member's target assignment.
     ShareGroupTargetAssignmentMember(ShareGroupTargetAssignmentMemberKey<'static>, ShareGroupTargetAssignmentMemberValue: ShareGroupTargetAssignmentMemberValue) in 0;
     /// A member's epoch and partitions.
     ShareGroupCurrentMemberAssignment(ShareGroupCurrentMemberAssignmentKey<'static>, ShareGroupCurrentMemberAssignmentValue: ShareGroupCurrentMemberAssignmentValue) in 0;
@@ -187,9 +187,9 @@ records! {
     StreamsGroupMetadata(StreamsGroupMetadataKey<'static>, StreamsGroupMetadataValue<'static>: StreamsGroupMetadataValue into_owned) in 0;
     /// A member of a streams group: its process, endpoint and tags.
     StreamsGroupMemberMetadata(StreamsGroupMemberMetadataKey<'static>, StreamsGroupMemberMetadataValue<'static>: StreamsGroupMemberMetadataValue into_owned) in 0;
-    /// The epoch of its target assignment.
+    /// The epoch of a streams group's target assignment.
     StreamsGroupTargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataKey<'static>, StreamsGroupTargetAssignmentMetadataValue: StreamsGroupTargetAssignmentMetadataValue) in 0;
-    /// A member's target.
+    /// A streams group member's target assignment.
     StreamsGroupTargetAssignmentMember(StreamsGroupTargetAssignmentMemberKey<'static>, StreamsGroupTargetAssignmentMemberValue<'static>: StreamsGroupTargetAssignmentMemberValue into_owned) in 0;
     /// A member's epoch and tasks.
     StreamsGroupCurrentMemberAssignment(StreamsGroupCurrentMemberAssignmentKey<'static>, StreamsGroupCurrentMemberAssignmentValue<'static>: StreamsGroupCurrentMemberAssignmentValue into_owned) in 0;

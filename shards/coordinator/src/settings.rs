@@ -54,24 +54,28 @@ pub struct Settings {
 /// config key sets these; the simulator makes them small, so that a few groups reach the same paths as many.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Slices {
-    /// Partitions, members and subscribed topics of a target assignment that is computed inline.
+    /// The largest target assignment that is computed on the shard instead of in a job, measured in
+    /// partitions, members and subscribed topics.
     pub assignment_size_max: usize,
-    /// Offsets that expiration, and other walks over all groups, look at. A group counts as 20 more.
+    /// The committed offsets that expiration and other scans over all groups visit per turn. Each group
+    /// counts as 20 additional offsets.
     pub maintenance_offsets_count: usize,
-    /// Groups whose timers are handled.
+    /// The number of groups whose expired timers are handled per turn.
     pub timer_groups_count: usize,
-    /// Records that a loading coordinator replays.
+    /// The number of records that a loading coordinator replays per turn.
     pub load_records_count: usize,
-    /// Groups or transactional ids that ListGroups and ListTransactions look at.
+    /// The number of groups or transactional ids that ListGroups and ListTransactions scan per turn.
     pub list_count: usize,
-    /// Groups of one request, such as DescribeGroups or OffsetFetch, that are passed to their coordinators.
+    /// The number of groups of one request, such as DescribeGroups or OffsetFetch, that are passed to their
+    /// coordinators per turn.
     pub request_groups_count: usize,
-    /// Groups, members and partitions in the responses to those; a larger response is encoded in a job.
+    /// The number of groups, members and partitions per turn in the response to a multi-group request. A
+    /// larger response is encoded in a job.
     pub response_entries_count: usize,
 }
 
 impl Slices {
-    /// Each is a fraction of a millisecond of work.
+    /// Each limit corresponds to a fraction of a millisecond of work.
     pub const DEFAULT: Self = Self {
         assignment_size_max: 2_000,
         maintenance_offsets_count: 4_000,

@@ -11,7 +11,7 @@ use protocol::Uuid;
 pub struct Topic {
     pub id: Uuid,
     pub name: String,
-    /// How many partitions it has, numbered from 0.
+    /// The topic's partition count.
     pub partitions: i32,
 }
 
@@ -26,7 +26,8 @@ pub trait Topics {
     /// The metadata log offset of the last change to topics, partitions or racks. It is stored in records, so
     /// it must be stable across restarts.
     fn version(&self) -> u64;
-    /// False only if every topic that the caller uses has the id, partitions and racks of that version.
+    /// Returns false only if no topic that the caller uses has changed its id, partition count or racks since
+    /// metadata version `version`.
     fn may_have_changed(&self, version: u64, _is_used: &dyn Fn(&str) -> bool) -> bool {
         version != self.version()
     }
@@ -35,7 +36,7 @@ pub trait Topics {
 /// The topics that have changed lately, for [`Topics::may_have_changed`].
 #[derive(Default)]
 pub struct TopicChanges {
-    /// Versions and names, the oldest first.
+    /// The metadata version and topic name of each change, oldest first.
     recent: VecDeque<(u64, String)>,
     /// `recent` has every change after this version.
     complete_after: u64,
@@ -105,7 +106,7 @@ impl TopicFilter {
         Self(Arc::new(allows))
     }
 
-    /// The names that pass. They are filtered when they are read.
+    /// The topic names that the client may describe. The filter runs lazily, when the names are read.
     #[must_use]
     pub fn apply(&self, names: Names) -> Names {
         let allows = Arc::clone(&self.0);

@@ -97,8 +97,9 @@ impl Groups {
         if offsets.is_empty() {
             return;
         }
-        // An offset of an earlier topic with this name is deleted first. Later, its tombstone would remove
-        // the transaction's offset too; without a tombstone it would outlive an abort.
+        // A committed offset of a deleted topic with the same name gets its tombstone first. A later
+        // tombstone would also remove this transaction's offset, and without a tombstone the stale offset
+        // would remain after an abort.
         let replaced = offsets.iter().filter(|(key, value)| self.has_only_deleted_offsets(world, key, value));
         let tombstones = replaced.map(|(key, _)| Record::OffsetCommit(key.clone(), None)).collect();
         self.write_in_chunks(tombstones, out);

@@ -88,7 +88,8 @@ fn groups_of(undo: &[Before]) -> impl Iterator<Item = &str> {
     undo.chunk_by(|one, next| one.group() == next.group()).map(|run| run[0].group())
 }
 
-/// The group with an earlier record in the place of a newer one; none if it had no record then.
+/// Undoes one record on a copy of the group, by applying the previous record of its key. Returns `None` if
+/// the group had no records at that point.
 fn undone<'a, G: Recorded>(group: Option<Cow<'a, G>>, record: &Record) -> Option<Cow<'a, G>> {
     let mut group = group.unwrap_or_else(|| Cow::Owned(G::default()));
     group.to_mut().apply(record.clone());
@@ -132,7 +133,7 @@ impl Groups {
         found
     }
 
-    /// The names after this one that may have a group as of the high watermark, in order.
+    /// The group ids after `after`, in order, that may exist as of the high watermark.
     pub(crate) fn names_after(&self, after: Option<&str>) -> impl Iterator<Item = &Arc<str>> {
         let range = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
         let mut held = self.held.range::<str, _>(range).map(|(name, _)| name).peekable();

@@ -34,7 +34,7 @@ pub enum Task {
         topics: Names,
         /// The version of the topic metadata.
         version: i64,
-        /// When this began, in milliseconds since 1970.
+        /// When the regex resolution started, in milliseconds since 1970.
         timestamp: i64,
     },
     /// Computes a consumer group's target assignment for that epoch.

@@ -61,13 +61,13 @@ impl Bell {
         self.event.as_fd()
     }
 
-    /// The core's ring, if it has one.
+    /// The descriptor of the core's io_uring, if it has one.
     pub fn ring_fd(&self) -> Option<i32> {
         let fd = self.ring.load(Ordering::Relaxed);
         (fd >= 0).then_some(fd)
     }
 
-    /// Announces the core's ring.
+    /// Publishes the descriptor of the core's io_uring, so that other cores can wake it through the ring.
     pub fn set_ring_fd(&self, fd: i32) {
         self.ring.store(fd, Ordering::Relaxed);
     }

@@ -39,7 +39,7 @@ pub fn run<M: Machine>(running: &mut Loop<M, Epoll>) -> io::Result<()> {
     executor.run(async {
         while let Some(wait) = running.step() {
             let mut remaining_wait = Wait::No;
-            // File operations that finished before the core announced its sleep did not ring the bell.
+            // File operations that finished before the core announced its sleep did not signal a wake-up.
             if let Wait::Until(until) = wait
                 && !running.backend.peek()
             {

@@ -92,7 +92,7 @@ fn work(submissions: Tasks<Submission>) {
     }
 }
 
-/// Opening a deleted segment fails as not found without an OS error.
+/// The errno of an I/O error. Opening a deleted segment fails with `NotFound` but carries no OS error code.
 pub fn errno(error: &io::Error) -> i32 {
     error.raw_os_error().unwrap_or(if error.kind() == io::ErrorKind::NotFound {
         libc::ENOENT

@@ -97,7 +97,8 @@ pub struct RingSize {
 }
 
 impl RingSize {
-    /// The next size to try when locked memory is short, down to one that still serves a busy core.
+    /// The next smaller ring size to try when locked memory is short; `None` if that would be too small for a
+    /// busy core.
     #[must_use]
     pub fn smaller(self) -> Option<Self> {
         let smaller = Self { submissions: self.submissions / 4, completions: self.completions / 4 };
@@ -105,10 +106,11 @@ impl RingSize {
     }
 }
 
-/// Threads for opens, and for the operations that the kernel has no worker for.
+/// The threads that open files, and that perform the file operations for which the kernel cannot start an
+/// io_uring worker.
 pub struct Reserve {
     pub pools: Arc<FilePools>,
-    /// Called for each operation that found no worker.
+    /// Called for each operation for which the kernel could not start an io_uring worker.
     pub on_use: Arc<dyn Fn() + Send + Sync>,
 }
 

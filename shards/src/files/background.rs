@@ -71,7 +71,8 @@ impl Background {
 
 /// Closes a file of `device`: in the background if a core calls, otherwise at once.
 pub fn close(device: u64, file: fs::File) {
-    // While the thread ends, the variable may be gone; the file is then dropped with the closure.
+    // During thread exit the thread-local may already be destroyed. The file is then closed here, when the
+    // closure is dropped.
     let _ = CLOSER.try_with(|closer| {
         if let Some(background) = closer.get() {
             background.offer(device, Task::Close(file));

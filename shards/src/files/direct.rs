@@ -24,8 +24,8 @@ use crate::sys::file::{self, cached, open_direct, read_direct};
 /// Direct reads begin and end at multiples of this, which suits every sector size. The kernel's pages may be
 /// larger.
 const PAGE_SIZE: u64 = 4096;
-/// A range counts as cached only if this much more is cached after it. Less is just the read-ahead of a small
-/// read, and using it would keep triggering read-ahead.
+/// A range counts as cached only if this many bytes after it are cached too. A shorter cached stretch is just
+/// the read-ahead of a small read, and reading it would keep triggering read-ahead.
 const AHEAD_SIZE: u64 = 2 << 20;
 /// The most files kept open for direct I/O.
 const FILES_MAX: usize = 64;
@@ -121,7 +121,7 @@ enum Location {
 }
 
 struct Opened {
-    /// Prevents reuse of the handle's address.
+    /// Keeps the file handle alive, so that no other file gets its address, which is the map key.
     _file: FileRef,
     /// `None` if the filesystem rejects direct I/O.
     direct: Option<Arc<OwnedFd>>,

@@ -37,7 +37,8 @@ struct LogDir {
     open: fs::File,
     lock: BootNote,
     is_marked: AtomicBool,
-    /// Locked while a write uses it, so that no refill takes the released space.
+    /// The disk space reserve. It is locked while a write uses it, so that a refill cannot take the space
+    /// released for that write.
     reserve: Mutex<Option<Reserve>>,
 }
 
@@ -46,8 +47,8 @@ impl LogDir {
         sys::file::sync_filesystem(self.open.as_raw_fd()).inspect_err(|_| self.sync_failed())
     }
 
-    /// Marks the log dir on the thread that gets the error, before the process can exit because of it. The
-    /// kernel does not report the error again after a restart.
+    /// Records a failed sync for the log dir, on the thread that gets the error and before the process can
+    /// exit because of it. The kernel does not report the error again after a restart.
     fn sync_failed(&self) {
         if !self.is_marked.load(Ordering::Relaxed) && self.lock.mark_failed_sync(&StdDisk).is_ok() {
             self.is_marked.store(true, Ordering::Relaxed);
@@ -254,7 +255,8 @@ impl Disk for RealDisk {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         match (StdDisk.sync_dir(path), self.log_dir_of(path)) {
-            // Without a free descriptor, the open log dir is synced instead, although that covers more.
+            // If the process is out of descriptors, the already open log dir is synced instead, although that
+            // flushes more than necessary.
             (Err(error), Some(dir)) if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) => {
                 dir.sync()
             }

@@ -23,7 +23,8 @@ pub(super) enum Pending {
     Read(Read),
 }
 
-/// The opens of one core. Bounded by the machine, which limits the effects that it has in flight.
+/// The file opens in flight on one core. Their number is bounded, because the state machine limits its
+/// effects in flight.
 #[derive(Default)]
 pub(super) struct Opens {
     pending: Map<usize, Vec<Pending>>,

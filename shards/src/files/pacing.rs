@@ -5,7 +5,7 @@
 //! segment. So each chunk of a segment is written back as soon as an append completes it. The chunk at the
 //! tail is left alone, so no append waits for a stable page.
 //!
-//! This promises no durability, and reports no error: the next sync does both.
+//! Write-back does not guarantee durability and reports no errors; the next fsync does both.
 //!
 //! This module performs no I/O.
 
@@ -17,7 +17,8 @@ use protocol::Mono;
 /// Large enough for any disk to write efficiently, and submitted in about 0.1 ms.
 pub const CHUNK_SIZE: u64 = 1 << 20;
 const WINDOW: Duration = Duration::from_millis(250);
-/// Above 512 MiB/s on one core the kernel writes back without pause anyway, and does it on other CPUs.
+/// Limits explicit write-back to 512 MiB/s per core. Above that rate the kernel writes back continuously
+/// anyway, and does so on other CPUs.
 const WINDOW_BYTES_MAX: u64 = 128 << 20;
 
 /// The write-back of one core.

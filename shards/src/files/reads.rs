@@ -106,7 +106,8 @@ impl Reads {
 
     fn start_one<B: Backend>(&mut self, read: Read, fd: i32, backend: &mut B) {
         let way = match read.len > SMALL_SIZE_MAX {
-            // The machine uses `sendfile` only for cached ranges.
+            // This read replaces a `sendfile`, which the state machine requests only for ranges in the page
+            // cache.
             _ if read.conn.is_some() => ReadMethod::Cached,
             true => self.direct.way(&read.file, fd, read.position, read.len, backend.mono()),
             false if self.direct.is_cached(fd, read.position, read.len) => ReadMethod::Cached,

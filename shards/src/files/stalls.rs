@@ -1,13 +1,13 @@
 //! Decides from the duration of writes which devices a core must not append to inline.
 //!
 //! The kernel throttles writers by device, so one stalled write moves the appends to all files of that device
-//! to worker threads. Those writes are the probe: the device stays *held* until they have been quick for a
-//! while. A hold lasts a multiple of the stall that caused it, which bounds the share of its time that a core
-//! spends finding out that a disk is still slow.
+//! to worker threads. This state is called a *hold*. It ends once the writes on the worker threads have been
+//! fast for a while. A hold lasts a multiple of the stall that caused it, which bounds the share of its time
+//! that a core spends finding out that a disk is still slow.
 //!
 //! A write also looks slow if the thread was preempted or its container ran out of CPU quota. Distinguishing
 //! these cases takes a system call before the write, so a first slow write only starts a period in which
-//! writes are *watched*.
+//! writes are *watched*: checked for whether the thread slept in the kernel.
 //!
 //! This module performs no I/O.
 
@@ -20,7 +20,7 @@ use protocol::Mono;
 pub struct StallThresholds {
     /// An inline write that takes longer may have been throttled by the kernel.
     pub write_ns_max: u64,
-    /// The shortest time for which appends then go through the backend.
+    /// The minimum time for which appends go through worker threads after a stalled write.
     pub detour: Duration,
 }
 
@@ -30,13 +30,14 @@ impl Default for StallThresholds {
     }
 }
 
-/// Multiple of `write_ns_max` above which preemption is no likely cause: by default one period of a CPU
-/// quota.
+/// A write that takes this multiple of `write_ns_max` is unlikely to be explained by preemption. By default
+/// that is one period of a cgroup CPU quota.
 const CERTAIN_FACTOR: u64 = 50;
 /// Multiple of `write_ns_max` above which a write through the backend is slow. Its time includes two thread
 /// switches.
 const BACKEND_FACTOR: u64 = 10;
-/// A hold lasts this multiple of the stall, so a core is stalled for about 5% of its time at most.
+/// Appends stay on worker threads for this multiple of the stall's duration, so a core is stalled for at most
+/// about 5% of its time.
 const HOLD_FACTOR: u32 = 20;
 const HOLD_MAX: Duration = Duration::from_secs(30);
 
@@ -44,7 +45,8 @@ const HOLD_MAX: Duration = Duration::from_secs(30);
 pub struct Stalls {
     thresholds: StallThresholds,
     watched_until: Mono,
-    /// Devices and the ends of their holds.
+    /// The devices whose appends go through worker threads, each with the time at which inline appends may
+    /// resume.
     held: Vec<(u64, Mono)>,
 }
 
@@ -86,15 +88,16 @@ impl Stalls {
         }
     }
 
-    /// A slow backend write extends a hold but never starts one, since it may have waited for `fallocate` or
-    /// a free thread.
+    /// A slow write on a worker thread extends the suspension of inline appends to the device. It never
+    /// starts a suspension, since it may only have waited for `fallocate` or a free thread.
     pub fn on_backend_write(&mut self, device: u64, began: Mono, now: Mono) {
         if self.is_slow_in_backend(began, now) && self.held_until(device).is_some() {
             self.hold(device, self.end_of_hold(began, now));
         }
     }
 
-    /// Ends the holds that are over, except for devices on which a slow write is still in flight.
+    /// Resumes inline appends to the devices whose suspension has expired, except those on which a slow write
+    /// is still in flight.
     pub fn expire(&mut self, now: Mono, stuck: &[u64]) {
         self.held.retain(|(device, until)| now < *until || stuck.contains(device));
     }

@@ -45,7 +45,8 @@ impl Volume {
         Self { dir: dir.to_owned(), device, reads_take_lock: kind == XFS, can_allocate }
     }
 
-    /// The counts for a newly opened file, where they are needed.
+    /// Creates the counters of inode lock users for a newly opened file; `None` if reads on this file system
+    /// do not take the inode lock.
     pub fn lock_users(&self) -> Option<Arc<LockUsers>> {
         self.reads_take_lock.then(Arc::default)
     }

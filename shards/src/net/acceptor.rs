@@ -141,7 +141,7 @@ pub struct Acceptor {
     pub controls: Arc<Controls>,
     /// `socket.send.buffer.bytes`; `None` leaves it to the kernel.
     pub send_buffer: Option<i32>,
-    /// Descriptors from this number on are kept for files.
+    /// Descriptor numbers from this value on are reserved for files, and are not used for connections.
     pub descriptor_max: i32,
     /// Receives log messages.
     pub notify: Notify,
@@ -182,8 +182,8 @@ impl Acceptor {
             {
                 names.put(newest.clone());
             }
-            // The stores get each config first, so no listener is opened and no client accepted before its
-            // TLS and SASL settings apply.
+            // The key store renewal thread gets each config first, so no listener is opened and no client
+            // accepted before its TLS and SASL settings apply.
             let are_stores_busy = self.stores.is_busy();
             if let Some(props) = self.stores.take_resolved() {
                 self.notify_shards(&SecurityUpdate::Resolved(props));

@@ -26,15 +26,15 @@ use crate::net::sockets::Releases;
 use crate::sys;
 
 const PENDING_COUNT_MAX: usize = 1024;
-/// Counted from the accept.
+/// The handshake timeout, measured from when the connection is accepted.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// While all slots are taken, a handshake that has waited this long for its client gives way to a new
-/// connection.
+/// While all handshake slots are taken, a handshake that has waited this long for its client is closed in
+/// favour of a new connection.
 const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
 /// How often timeouts are checked.
 const TICK_MS: i32 = 50;
 
-/// An accepted connection that is already counted for its loop.
+/// An accepted connection that is already included in its event loop's connection count.
 pub struct Accepted {
     pub socket: TcpStream,
     pub listener: ListenerId,

@@ -25,7 +25,8 @@ use crate::sys;
 const SENT_SIZE_MAX: usize = 256 << 10;
 /// Bytes per read that replaces a `sendfile`. A stalled client pins this much memory.
 const LOAD_SIZE_MAX: usize = 128 << 10;
-/// Slices per vectored send: the kernel's limit. A Fetch response has two for each range from the tail.
+/// The maximum slices per vectored send, which is the kernel's limit. A Fetch response has two slices for
+/// each record range that is served from the in-memory log tail.
 const SEND_SLICES_MAX: usize = 1024;
 /// A queue of at most this many pieces has its slices on the stack.
 const SEND_SLICES_FEW: usize = 64;
@@ -156,8 +157,9 @@ impl Output {
         let socket = transport.socket.as_fd();
         let flushed = match &mut transport.tls {
             None if self.has_bytes_after_file() => {
-                // `sendfile` ends its last packet, so the few bytes after each range would be a packet of
-                // their own and wake the client once more. That costs more than these two calls.
+                // `sendfile` flushes its last packet, so the few response bytes after each file range would
+                // go in a separate packet and wake the client again. That costs more than setting and
+                // clearing `TCP_CORK`.
                 backend.cork(socket, true);
                 let flushed = self.flush_plain(socket, backend, share);
                 backend.cork(socket, false);
@@ -280,7 +282,8 @@ impl Output {
         Flushed::All
     }
 
-    /// After [`Flushed::Locked`]: the read of the next bytes. Nothing is sent until [`Output::end_load`].
+    /// Called after [`Flushed::Locked`]. Returns the read that loads the next bytes of the file range into
+    /// memory. Nothing is sent until [`Output::end_load`].
     pub fn begin_load(&mut self, conn: ConnId) -> FileLoad {
         let Some(Piece::File { file, position, len, .. }) = self.pieces.front() else {
             unreachable!("only a file range can be locked")
@@ -397,7 +400,7 @@ impl Output {
     }
 }
 
-/// `None` if a read on the shard would wait in the file system.
+/// The file's descriptor; `None` if reading it on the shard's thread would block in the file system.
 fn readable_descriptor(file: &FileRef) -> Option<i32> {
     file.get_if_open().filter(|_| !disk::is_locked_for(file, Access::Write))?.raw_fd()
 }

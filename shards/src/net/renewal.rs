@@ -45,8 +45,8 @@ pub struct Renewal {
     published: Arc<Published>,
     /// `None` until the metadata log has been read.
     layers: Option<Arc<Layers>>,
-    /// The newest config whose providers were resolved; until there is one, the newest with its variables as
-    /// text.
+    /// The newest config whose config provider variables were resolved. Until a resolution succeeds, it is
+    /// the newest config with its variables unresolved.
     props: Arc<Props>,
     /// Whether `props` has ever been resolved from `layers`.
     is_dynamic: bool,
@@ -57,11 +57,12 @@ pub struct Renewal {
     listeners: Vec<Arc<SecuredListener>>,
 }
 
-/// The stores of one listener name.
+/// The key store and trust store of one listener name.
 struct Tracked {
     tls: Arc<ListenerTls>,
     usage: Usage,
-    /// `None` until the dynamic config has loaded: at the start it overrides every setting of the file.
+    /// The TLS settings that the listener was opened with. `None` until the dynamic config has loaded, since
+    /// at startup that may override any setting of `server.properties`.
     opened_with: Option<Settings>,
     tried: Version,
 }
@@ -78,7 +79,7 @@ struct Usage {
 #[derive(Clone, Copy, PartialEq)]
 enum Role {
     Listener,
-    /// The node only connects to this listener of other nodes.
+    /// This node does not open the listener, and uses its settings only to connect to other nodes.
     Link,
     /// An HTTPS listener, with its name.
     Https(&'static str),
@@ -110,7 +111,7 @@ pub fn run(renewal: &Mutex<Renewal>, configs: &Receiver<Arc<Layers>>) {
 }
 
 impl Renewal {
-    /// Loads the stores of `server.properties`.
+    /// Loads the key stores and trust stores configured in `server.properties`.
     pub(super) fn load(
         file: &StaticConfig,
         https: &[HttpsListener],
@@ -156,8 +157,8 @@ impl Renewal {
         Ok(this)
     }
 
-    /// Checks that the stores and added listeners of a change can be used. Stores that it names again are
-    /// reloaded.
+    /// Checks that the key stores, trust stores and added listeners of a config change can be used. A store
+    /// whose config is set to the same value again is reloaded.
     pub fn validate(&mut self, change: &SecurityChange) -> Result<(), String> {
         let props = self.resolved(&change.proposed)?;
         if let Err(cause) = self.check(change, &props) {
@@ -267,7 +268,8 @@ impl Renewal {
             }
             Err(cause) => {
                 if !self.is_dynamic {
-                    // The file alone may be weaker than the dynamic settings that need no provider.
+                    // Applies the dynamic settings that need no config provider, since `server.properties`
+                    // alone may be less strict.
                     self.props = Arc::new(layers.originals.clone());
                 }
                 if error_before != self.provider_error {
@@ -304,7 +306,8 @@ impl Renewal {
         }
     }
 
-    /// Listeners with the same settings share a mechanism, which then keeps running.
+    /// Stops the SASL mechanisms of a removed listener. A mechanism keeps running if another listener with
+    /// the same settings shares it.
     fn stop_mechanisms(&self, removed: &SecuredListener) {
         let Ok(provider) = self.file.mechanisms.provider() else { return };
         let specs = |listener: &SecuredListener| {
@@ -447,7 +450,8 @@ impl Tracked {
                 && !self.settings(props).is_ok_and(|wanted| wanted.trusts_public_clients()))
     }
 
-    /// Applies these settings, except for the stores that do not load.
+    /// Applies these TLS settings, but keeps the current key store or trust store where the new one fails to
+    /// load.
     fn keep_stores(&self, settings: &Settings) {
         if let Some(context) = self.tls.context().load_partly(settings)
             && self.usage.check(&context).is_ok()
@@ -472,7 +476,7 @@ impl Usage {
             return Settings::of_client(&get);
         }
         let settings = Settings::of_listener(&get, &self.listener, self.has_sasl)?;
-        // Health probes have no certificate.
+        // HTTPS listeners do not require a client certificate, since health probes have none.
         Ok(if matches!(self.role, Role::Https(_)) { settings.without_client_auth() } else { settings })
     }
 

@@ -58,7 +58,7 @@ pub struct Releases {
 }
 
 impl Releases {
-    /// A list whose reader polls `bell`.
+    /// Creates an empty list. `bell` wakes the acceptor, which reads the list.
     pub fn new(bell: Arc<Bell>) -> Arc<Self> {
         let this = Self::default();
         let _ = this.bell.set(bell);
@@ -145,7 +145,7 @@ const SENT_PER_TURN_MAX: usize = 256 << 10;
 /// Frames delivered per round over all readable connections.
 const FRAMES_PER_ROUND: usize = 1024;
 /// Reading from a connection pauses above this many unsent bytes. Kafka mutes a connection until its response
-/// is sent; Corelog keeps reading as long as the client does.
+/// is sent; Corelog keeps reading requests as long as the client keeps reading responses.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
 /// The lower limit while the send buffer is full, so that small unread responses do not add up over many
 /// connections.
@@ -478,7 +478,8 @@ impl Sockets {
         self.flush_some(&mut list, 0, now, backend, events);
         self.flush_some(&mut list, SENT_PER_TURN_MAX, now, backend, events);
         if std::mem::take(&mut self.pressure.has_more_unsent) && self.recount_unsent() {
-            // A client that reads its response must not be disconnected just to keep the turn short.
+            // Flushes without the per-turn byte limit first, so that a client is not disconnected for
+            // responses that it is ready to read.
             self.flush_some(&mut list, usize::MAX, now, backend, events);
             self.end_unread(backend, events);
         }

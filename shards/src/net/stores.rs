@@ -67,7 +67,8 @@ pub(super) struct Published {
     pub resolved: Mutex<Option<Arc<Props>>>,
     /// Configs that were sent to the thread and are not applied yet.
     pub pending_count: AtomicUsize,
-    /// A retry has added a listener, and no config will follow that makes the acceptor open it.
+    /// A listener's security settings have loaded on a retry. The acceptor must open the listener without
+    /// waiting for a config change.
     pub has_late_listener: AtomicBool,
     /// Wakes the acceptor.
     pub bell: OnceLock<Arc<Bell>>,
@@ -86,7 +87,8 @@ pub struct ListenerTls {
     pub name: String,
     /// Failed handshakes, inbound and outbound.
     pub failures: AtomicU64,
-    /// The context would admit clients that the dynamic config, which has not loaded, rejects.
+    /// All clients are rejected, because the dynamic TLS config has failed to load and the current TLS
+    /// context would admit clients that it rejects.
     pub(super) rejects_clients: AtomicBool,
     /// Nodes connect to each other on this listener.
     is_between_nodes: bool,
@@ -130,7 +132,7 @@ impl Stores {
         lock(&self.published.tls).clone()
     }
 
-    /// `None` if such a link has no TLS.
+    /// The TLS state for outbound connections of this kind; `None` if they do not use TLS.
     pub fn of_link(&self, kind: LinkKind) -> Option<Arc<ListenerTls>> {
         match kind {
             LinkKind::Broker => self.inter_broker.clone(),

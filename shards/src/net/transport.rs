@@ -72,7 +72,7 @@ impl Transport {
                 session.decrypt_deferred(take)?;
                 DEFERRED_COST
             };
-            // The socket may have become readable meanwhile.
+            // Reports pending input, since the socket was not read here and may have become readable.
             return Ok(Some(Arrived { size: bytes.len() - start, is_full: false, is_pending: true, cost }));
         }
         if session.is_closed_by_peer() {

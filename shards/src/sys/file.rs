@@ -46,7 +46,7 @@ pub fn open_direct(file: i32) -> io::Result<OwnedFd> {
 }
 
 /// Keeps reads of a file that was opened without status flags from updating its access time. With `relatime`
-/// the first read after each append would, and would wait for the file system's journal.
+/// the first read after each append would update it, and would wait for the file system's journal.
 pub fn keep_access_time(file: i32) {
     set_status_flags(file, libc::O_NOATIME);
 }
@@ -125,8 +125,8 @@ pub fn fdatasync(file: i32) -> io::Result<()> {
     check(unsafe { libc::fdatasync(file) as isize }).map(drop)
 }
 
-/// Starts writing the dirty pages of a range. With a flag that waits, the call would consume the error that
-/// the next sync must report.
+/// Starts writing the dirty pages of a range. No `SYNC_FILE_RANGE_WAIT_*` flag is set, since the call would
+/// then consume the write error that the next sync must report.
 pub fn start_write_back(file: i32, range: std::ops::Range<u64>) {
     let (from, len) = (range.start as libc::off64_t, (range.end - range.start) as libc::off64_t);
     // SAFETY: plain call without pointers.

@@ -155,7 +155,8 @@ impl TestMachine {
                 effects.send_since(conn, from);
                 effects.push(Effect::SendFile { conn, file: self.file.clone(), position, len, copy: None });
             }
-            // An echo in which every other byte is a range from the tail.
+            // Echoes the request. Every second byte is sent as a file range with an in-memory copy, like
+            // records served from the log tail.
             b'V' => {
                 let (rest, mut from) = (rest.freeze(), effects.bytes.len());
                 effects.bytes.extend_from_slice(&(rest.len() as u32).to_be_bytes());
@@ -521,7 +522,7 @@ pub fn frame(command: u8, rest: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// The argument of `R` and `F`.
+/// Encodes the file position and length for the commands `R` and `F`.
 pub fn at(position: u64, len: u32) -> Vec<u8> {
     let mut bytes = position.to_be_bytes().to_vec();
     bytes.extend_from_slice(&len.to_be_bytes());

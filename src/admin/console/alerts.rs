@@ -137,7 +137,7 @@ const WINDOW_MINUTES_DEFAULT: u32 = 5;
 /// Shorter bursts of load are not reported.
 const MEAN_SPAN_S_MIN: f64 = 60.0;
 const SAMPLE_SPACING_S: f64 = 30.0;
-/// Covers the longest window.
+/// Enough samples to cover the longest alert window.
 const SAMPLES_COUNT_MAX: usize = 32;
 
 /// The rows of the metrics table that the rules read, with their names.

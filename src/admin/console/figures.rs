@@ -20,7 +20,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 const HISTORY_MS: i64 = 600_000;
-/// Holds `HISTORY_MS` at the shortest interval, and bounds the history when the clock is set back.
+/// Enough samples to cover `HISTORY_MS` at the shortest sampling interval. The limit also bounds the history
+/// when the clock is set back.
 const SAMPLES_COUNT_MAX: usize = 700;
 const PARTITIONS_COUNT_DEFAULT: usize = 50;
 const PARTITIONS_COUNT_MAX: usize = 1000;
@@ -31,7 +32,8 @@ pub struct Figures {
     facts: Arc<Facts>,
     lifecycle: Lifecycle,
     readings: Mutex<Readings>,
-    /// Not released with the readings, so that the next visit does not report the same events again.
+    /// The alert state. It is kept when the readings are freed, so that the next console visit does not
+    /// report the same events again.
     problems: Mutex<Problems>,
 }
 
@@ -307,7 +309,7 @@ fn group_event(event: &GroupEvent, hides_topics: bool) -> Value {
     let mut reason = fields.remove("reason");
     if hides_topics {
         fields.remove("topics");
-        // The reason names the topics that are missing.
+        // This event's reason names the missing topics, so it is hidden too.
         reason.take_if(|_| event.message.starts_with("streams group is not ready"));
     }
     json!({"time": event.at.0, "kind": kind, "message": event.message, "reason": reason, "fields": fields})

@@ -213,7 +213,7 @@ pub fn image(observer: &Observer) -> Result<Arc<Image>, Failure> {
     }
 }
 
-/// Keeps the JSON short.
+/// Rounds a value, to keep the JSON response short.
 pub fn round(value: f64, decimals: i32) -> f64 {
     (value * 10_f64.powi(decimals)).round() / 10_f64.powi(decimals)
 }

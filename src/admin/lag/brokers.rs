@@ -24,7 +24,8 @@ use std::time::{Duration, Instant};
 const CLIENT_ID: &str = "corelog-group-lag";
 const TIMEOUT: Duration = Duration::from_secs(5);
 const THREADS_COUNT_MAX: usize = 8;
-/// Bounds the leader's event loop turn for one request.
+/// The maximum number of partitions per request, so that one request does not occupy the leader's event loop
+/// for long.
 const REQUEST_PARTITIONS_COUNT_MAX: usize = 500;
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -93,7 +94,7 @@ impl Brokers {
         for together in exchanges.chunks_mut(THREADS_COUNT_MAX) {
             thread::scope(|scope| {
                 for exchange in together {
-                    // Without a thread, the broker's partitions are reported as unavailable.
+                    // If the thread cannot be started, the broker's partitions are reported as unavailable.
                     let _ = thread::Builder::new()
                         .name("group-lag".into())
                         .spawn_scoped(scope, move || exchange.run(security));

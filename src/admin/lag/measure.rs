@@ -15,10 +15,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-/// Summed over all pairs of group and topic. It bounds the memory and the time of a measurement.
+/// The maximum number of partitions, summed over all pairs of group and topic. It bounds the memory and the
+/// duration of a measurement.
 const PARTITIONS_COUNT_MAX: usize = 500_000;
 const SHARE_GROUPS_COUNT_MAX: usize = 1000;
-/// The id is part of every line of its series.
+/// The maximum length of a reported group id, which is repeated as a label in each of the group's series.
 const GROUP_ID_SIZE_MAX: usize = 1000;
 const SHARD_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -40,7 +41,7 @@ struct Groups {
 
 struct Position {
     is_subscribed: bool,
-    /// By partition.
+    /// The committed offsets, by partition index.
     offsets: Vec<Option<i64>>,
 }
 
@@ -91,7 +92,8 @@ impl Measurer {
         Some(groups)
     }
 
-    /// Needs no connection, since a broker may be unable to reach its own advertised address.
+    /// Reads the log start offsets and high watermarks of local partitions from the shards. It uses no
+    /// connection, since a broker may be unable to reach its own advertised address.
     fn read_local_bounds(&self, image: &Image) -> Option<HashMap<PartitionId, Bounds>> {
         let mut bounds = HashMap::new();
         for (shard, request) in self.observer.partitions_of(image) {

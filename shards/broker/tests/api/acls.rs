@@ -71,7 +71,8 @@ pub fn restart_with(rig: &mut Rig, acls: &[Acl]) {
     rig.restart();
 }
 
-/// Replaces the ACLs of shards that have no quorum.
+/// Replaces the ACLs in the shards' metadata directly, for a test broker that runs without a controller
+/// quorum.
 pub fn publish(rig: &mut Rig, acls: &[Acl]) {
     let old = rig.applied().into_iter().flat_map(|image| image.acls.keys());
     let mut records: Vec<Record> =

@@ -16,7 +16,7 @@ const SHORT_READ_SIZE_MAX: u32 = (16 << 10) + 61;
 /// A shard's memory budget for cold reads on the simulated machine.
 const MEMORY: usize = 1 << 20;
 
-/// A mebibyte in batches of 50 KB, none of them cached.
+/// A broker whose log holds 1 MiB in batches of 50 KB, none of which is in the page cache.
 fn cold() -> Rig {
     let mut rig = with_topic(&[]);
     (0..21).for_each(|_| rig.produce_sized("t", 0, 50_000));
@@ -110,7 +110,8 @@ fn fetch_reads_evicted_records_before_it_sends_them() {
         rig.seen().reads.len()
     };
     assert_eq!(reads(&mut rig), 0, "it lies in the page cache");
-    // This exceeds the page cache's capacity for pages that were used once.
+    // These writes exceed the page cache's capacity for pages that were used only once, so they evict the
+    // records fetched above.
     (0..10).for_each(|_| rig.produce_sized("u", 0, 500_000));
     assert_eq!(reads(&mut rig), 1);
 }

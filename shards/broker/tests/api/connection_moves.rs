@@ -22,8 +22,8 @@ const SHARDS: u16 = 4;
 /// The number of requests to another shard that triggers a connection's first move.
 const WINDOW: usize = 16;
 
-/// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that
-/// lacks partition 0.
+/// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that does
+/// not own partition 0.
 fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
     let mut rig = Rig::shards_of(Shape { shards: SHARDS, ..Shape::with(settings) });
     rig.topic("t", 1, SHARDS.into());
@@ -113,7 +113,8 @@ fn a_move_is_cancelled_by_slow_requests_and_the_connection_is_unmuted() {
 #[test]
 fn a_connection_move_times_out_on_an_idle_shard() {
     let (mut rig, conn) = node(&[]);
-    // No periodic task falls on the deadline.
+    // Shifts the clock, so that no periodic task happens to wake the shard when the connection move times
+    // out.
     rig.pass(137);
     rig.hold().appends = true;
     (0..=WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));

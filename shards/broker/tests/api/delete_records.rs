@@ -115,8 +115,8 @@ fn delete_records_waits_for_a_checkpoint_that_cannot_be_written_yet() {
 
 #[test]
 fn the_log_start_offset_survives_a_corrupt_checkpoint() {
-    // Kafka writes this `leader-epoch-checkpoint` after it has lost the original. It does not imply a log
-    // start offset.
+    // The second case has the `leader-epoch-checkpoint` that Kafka writes after losing that file. The log
+    // start offset must not be derived from its first entry.
     for (epochs, start) in [(None, 7), (Some(b"0\n1\n6 10\n"), 0)] {
         let mut rig = ten();
         assert_eq!(delete(&mut rig, "t", &[(0, 7)]), [(0, 0, 7)]);

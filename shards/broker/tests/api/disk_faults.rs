@@ -210,7 +210,8 @@ fn a_recovery_sync_that_hits_a_full_disk_is_not_retried() {
     assert!(rig.seen().errors.iter().any(|line| line.ends_with("is offline until restart")));
 }
 
-/// Each sync fails in turn. A retry would succeed without writing the records.
+/// Each fsync of the replica move fails in turn. A retried fsync would report success although the records
+/// never reached the disk.
 #[test]
 fn a_future_replica_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
     let to = |dir: &'static str| {
@@ -293,7 +294,7 @@ fn corruption_at_the_log_end_is_truncated_as_a_torn_write() {
     assert_eq!(answer(&mut rig, sent), "0@2");
 }
 
-/// The gaps date from an earlier `cleanup.policy`.
+/// The offset gaps were left by compaction under an earlier `cleanup.policy`.
 #[test]
 fn compaction_gaps_are_not_corruption() {
     let mut rig = with_topic(&[]);
@@ -657,7 +658,8 @@ fn list_offsets_on_a_closing_log_returns_not_leader_or_follower() {
     rig.restart();
     rig.hold().jobs = true;
     rig.close();
-    // A debugging consumer may query any replica, and this request would need a lookup.
+    // Replica id -2 (a debugging consumer) may query any replica, and this request would need a timestamp
+    // lookup in the log.
     let request = ListOffsetsRequest {
         replica_id: -2,
         topics: vec![ListOffsetsTopic {
@@ -684,7 +686,8 @@ fn a_full_disk_does_not_block_shutdown() {
     assert!(rig.read(".kafka_cleanshutdown").is_some());
 }
 
-/// Both a full disk and a recreated topic may depend on this deletion.
+/// The deletion may be needed to free space on the full disk, and to free the directory name for a recreated
+/// topic.
 #[test]
 fn topic_deletion_is_retried_on_a_full_disk() {
     let mut rig = with_topic(&[]);

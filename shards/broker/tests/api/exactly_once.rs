@@ -44,7 +44,7 @@ struct Script {
     /// The next producer id that the controller allocates.
     next_id: i64,
     producer: (i64, i16),
-    /// The number of write rounds before the process is killed.
+    /// The number of rounds of disk writes that complete before the broker process is killed.
     kill_after: usize,
     rounds: usize,
 }
@@ -599,7 +599,7 @@ fn add_partitions_to_txn_serves_client_and_broker_versions() {
     assert!(nothing.results_by_transaction.is_empty());
 }
 
-/// KIP-939, which needs two configs in Kafka 4.4.
+/// Two-phase commit (KIP-939) needs two configs to be enabled in Kafka 4.4.
 #[test]
 fn a_two_phase_commit_transaction_has_no_timeout() {
     let request = InitProducerIdRequest {
@@ -720,8 +720,8 @@ fn a_stale_marker_does_not_fail_other_markers() {
         }],
         ..Default::default()
     };
-    // The log already shows that the first marker is stale. The third is rejected on append, because the
-    // second precedes it.
+    // The marker with epoch 0 is stale compared with the existing log. The marker with epoch 8 is rejected
+    // only on append, because the marker with epoch 9 precedes it.
     for epochs in [&[0][..], &[9, 8]] {
         let late = [0, 1].map(|index| script.rig.send(1, &markers(epochs, index)));
         let commit = script.rig.send(8, &commit);

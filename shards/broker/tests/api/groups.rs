@@ -523,7 +523,8 @@ fn many_groups_are_listed_over_several_turns() {
     let lists = [(); 2_502].map(|()| rig.send(5, &ListGroupsRequest::default()));
     let last = rig.answer(lists[2_501]).expect("it finds no room to wait");
     assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
-    // Each request makes four queries. Three queries complete and 10,000 are queued.
+    // Each ListGroups request makes four coordinator queries, 10,008 in all. Three complete, 10,000 are
+    // queued, and the other five are rejected.
     assert_eq!(crate::bounds::refused(&rig, 0).listings, 5);
 }
 

@@ -1,4 +1,5 @@
-//! The cost of idle clients and monitoring. It is counted in turns, so machine load does not matter.
+//! The cost of idle clients and monitoring. It is counted in event loop turns, so machine load does not
+//! matter.
 
 use broker::report::{Report, ReportRequest, SLICE_COUNT, partition_report_requests};
 use protocol::client::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;

@@ -138,7 +138,8 @@ fn a_consumer_of_1000_partitions_gets_a_record_with_turns_on_two_of_32_shards() 
     }
 }
 
-/// A Java consumer forgets a partition while it has buffered records of it.
+/// A Java consumer removes a partition from its fetch session while it has buffered records of that
+/// partition.
 #[test]
 fn forgetting_and_adding_idle_partitions_sends_no_message() {
     let mut rig = node(4, 8);
@@ -163,7 +164,7 @@ fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10()
         let (mut consumer, partition) = (Consumer::start(&mut rig, count, true), remote_partition(&rig));
         consumer.get_record(&mut rig, partition);
         start_counting();
-        // Too few for the connection to move.
+        // Three fetches are too few to make the connection move to the partition's shard.
         return (0..3).for_each(|_| consumer.get_record(&mut rig, partition));
     }
     if Command::new("valgrind").arg("--version").output().is_err() {

@@ -169,7 +169,8 @@ fn completing_a_move_does_not_queue_after_the_start_of_other_moves() {
     assert_eq!(places(&mut rig), [there]);
 }
 
-/// The node crashes after each number of jobs. After the restart it has every record and completes the move.
+/// For every n, the node crashes after n jobs of the replica move. After the restart it has every record and
+/// completes the move.
 #[test]
 fn a_move_survives_a_crash_at_every_step() {
     for steps in 0..16 {
@@ -248,7 +249,7 @@ fn records_that_are_deleted_while_their_log_moves_do_not_come_back() {
     }
 }
 
-/// The disk was too full for the segment's indexes before the move.
+/// A rolled segment's indexes could not be written before the replica move, because the disk was full.
 #[test]
 fn a_segment_is_finalized_in_its_current_log_dir() {
     for steps in 0..12 {
@@ -287,7 +288,7 @@ fn a_move_backs_off_while_the_controller_does_not_acknowledge_it() {
     });
 }
 
-/// The remains of a failed write cannot be truncated.
+/// The log cannot be paused, because truncating the partial data of a failed write keeps failing.
 #[test]
 fn a_move_polls_a_log_that_cannot_be_paused_yet() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::default() });

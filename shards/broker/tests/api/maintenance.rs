@@ -159,7 +159,7 @@ fn a_replica_that_falls_out_of_sync_is_no_longer_waited_for() {
     assert_eq!(code(&mut rig, sent), Some(0));
 }
 
-/// Otherwise the response would start with a file that no longer exists.
+/// Otherwise the Fetch response would refer to a segment file that retention has deleted.
 #[test]
 fn a_pending_fetch_notices_that_its_records_were_deleted() {
     let settings = [("log.retention.ms", "100000"), ("log.retention.check.interval.ms", "1000")];

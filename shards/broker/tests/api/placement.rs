@@ -73,7 +73,7 @@ fn keys(topic: Uuid, count: i32) -> impl Iterator<Item = PartitionKey> {
     (0..count).map(move |index| PartitionKey { topic, partition: PartitionIndex(index) })
 }
 
-/// The mean is 3.17 leaders and 9.5 replicas.
+/// The mean per shard is 3.17 leaders and 9.5 replicas.
 #[test]
 fn no_shard_has_over_1_3_times_the_mean_of_200_leaders_on_63_shards() {
     for seed in 0..10 {
@@ -140,8 +140,8 @@ fn new_partitions_prefer_emptied_shards_but_each_topic_is_still_spread() {
     assert_eq!(broker.fullest(&broker.owners, |_| true), 6);
 }
 
-/// One shard is the emptiest whenever a short-lived topic is created, and the slots of deleted topics keep
-/// their owners.
+/// Every short-lived topic is assigned to the same shard, the least loaded. The placement slots of deleted
+/// topics stay assigned to that shard.
 #[test]
 fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
     let mut broker = Broker::new(16, 1);
@@ -155,8 +155,8 @@ fn short_lived_topics_do_not_crowd_later_partitions_onto_one_shard() {
     assert!(fullest <= 115, "{fullest} replicas on one shard, and the mean is 101");
 }
 
-/// A shard with an older image may look up an owner before the replica is assigned here, or after its topic
-/// is deleted.
+/// A shard with an older metadata image may look up a partition's owning shard before the replica is assigned
+/// to this broker, or after its topic is deleted.
 #[test]
 fn the_owning_shard_of_a_partition_never_changes_after_its_first_lookup() {
     let mut broker = Broker::new(8, 1);

@@ -178,7 +178,8 @@ fn fetch_from_a_slow_store_completes_without_records_after_remote_fetch_max_wait
     produce(&mut rig, 1);
     rig.pass(20);
     assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("|6"));
-    // The late result is dropped, as is that of a disconnected client. Neither delays shutdown.
+    // The late result of the remote read is dropped, as is the result for a disconnected client. Neither read
+    // delays shutdown.
     let sent = rig.send(11, &fetch_from(0, 1 << 20));
     rig.hang_up(sent);
     rig.pass(6_000);
@@ -419,8 +420,8 @@ fn remote_fetches_do_not_shrink_while_others_wait_for_a_slow_store() {
     assert_eq!(Vec::from_iter(rig.bucket().reads.iter().map(|read| read.bytes_max >> 10)), [256; 6]);
 }
 
-/// The controller of this rig responds to no heartbeat. It might have undeleted the topic, or tiered it
-/// again.
+/// The controller in this test responds to no broker heartbeat. The broker therefore cannot rule out that the
+/// topic was undeleted, or that tiered storage was enabled again.
 #[test]
 fn deleting_a_topic_or_disabling_tiering_removes_no_remote_segment_without_the_controller() {
     let disable = [("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")];
@@ -582,7 +583,8 @@ fn a_segment_that_straddles_the_log_start_is_copied_only_if_it_is_intact_from_th
 fn a_corrupt_segment_is_copied_to_remote_storage_once_the_other_replica_lacks_the_batch_too() {
     let mut rig = replicated_with_corruption(1, 0);
     rig.apply(&[partition_in(8, 1, 0, &[1, 2], &[1, 2], 1)]);
-    // NOT_LEADER_OR_FOLLOWER proves nothing, and KAFKA_STORAGE_ERROR is a hole.
+    // NOT_LEADER_OR_FOLLOWER does not show whether the other replica has the batch. KAFKA_STORAGE_ERROR means
+    // that the other replica cannot read the batch either.
     for (error_code, wait_s, copies_count) in [(6, 6, 0), (56, 20, 3)] {
         for _ in 0..wait_s {
             rig.pass(1_000);
@@ -608,7 +610,8 @@ fn the_log_start_is_checkpointed_before_uncopied_segments_below_it_are_deleted()
     let mut rig = offloaded(1);
     rig.bucket().faults.outage = Some(StoreError::Unavailable);
     produce(&mut rig, 4);
-    // DeleteRecords itself writes the checkpoint only when this follower has caught up.
+    // Adds a lagging follower, so that DeleteRecords itself does not write the checkpoint: it does so only
+    // once the follower has caught up.
     rig.apply(&[broker(2, false), partition_in(6, 1, 0, &[1, 2], &[1], 1)]);
     rig.bucket().faults.delay_ms = 60_000;
     rig.send(2, &delete_records::request("t", &[(0, 10)]));

@@ -1,4 +1,4 @@
-//! The cost of requests on a node with many shards, counted in turns of all shards.
+//! The cost of requests on a node with many shards, counted in event loop turns of all shards.
 
 use ::metadata::records::{Record, Resource};
 use protocol::BrokerId;

@@ -82,7 +82,8 @@ fn read(rig: &mut Rig, leader_epoch: i32) -> String {
     })
 }
 
-/// The error, the state epoch, the leader epoch, the start offset and the complete count.
+/// The result of ReadShareGroupStateSummary: error code, state epoch, leader epoch, start offset and delivery
+/// complete count.
 fn summary(rig: &mut Rig, partition: i32) -> (i16, i32, i32, i64, i32) {
     let partitions = vec![summary::PartitionData { partition, leader_epoch: 0 }];
     let topics = vec![summary::ReadStateSummaryData { topic_id: uuid(TOPIC), partitions }];

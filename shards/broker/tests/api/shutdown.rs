@@ -95,7 +95,7 @@ fn shutdown_closes_a_log_under_continuous_writes() {
     assert!(rig.read(MARKER).is_some());
 }
 
-/// A node that has stopped cleanly and starts again, while its jobs are held.
+/// A node that restarts after a clean shutdown, while the test keeps its background jobs from running.
 fn restarting() -> Rig {
     let mut rig = Rig::node(Shape::default());
     rig.stop();

@@ -1,4 +1,5 @@
-//! Fetch responses from the tail. The simulator compares each of their ranges with the file.
+//! Fetch responses served from the tail, a shard's in-memory copy of its newest writes. The simulator
+//! compares each byte range served this way with the segment file.
 
 use metadata::records::{Record, Resource};
 use sim::assemble::Shape;

@@ -245,7 +245,8 @@ fn retention_ms_raises_the_log_start_offset_before_it_deletes_remote_segments() 
 #[test]
 fn retention_deletes_no_remote_segment_while_the_remote_log_metadata_is_incomplete() {
     let mut rig = tiered(&[("local.retention.bytes", "1")]);
-    // With another number of partitions, the records of `t` may be anywhere.
+    // If the configured partition count of `__remote_log_metadata` differs from the actual count, the broker
+    // cannot know which partition has the metadata of `t`.
     let count = rig.shape.props.iter().position(|(key, _)| key.ends_with("topic.num.partitions")).unwrap();
     rig.shape.props[count].1 = "2".to_owned();
     rig.restart();

@@ -15,9 +15,9 @@ use crate::maintenance::{Produced, code, produce};
 
 /// How a config is tested.
 enum Shown {
-    /// By this function, on a new topic without configs.
+    /// This function tests the config, on a new topic without config overrides.
     By(fn(&mut Rig)),
-    /// By the test with this name in this source file.
+    /// The named test in the named source file covers the config.
     In(&'static str, &'static str),
 }
 use Shown::{By, In};

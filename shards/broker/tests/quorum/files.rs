@@ -10,7 +10,7 @@ const DIR: &str = "__cluster_metadata-0";
 /// The first segment of the metadata log.
 pub const LOG: &str = "__cluster_metadata-0/00000000000000000000.log";
 
-/// The vote and the epoch.
+/// The file that stores the node's vote and leader epoch.
 pub const QUORUM_STATE: &str = "__cluster_metadata-0/quorum-state";
 
 /// The sorted file names.

@@ -120,8 +120,8 @@ fn the_metadata_log_is_preallocated_in_steps() {
     assert_eq!(kept(&rig), (0, 8 << 20), "the next step is kept once half is used");
 }
 
-/// The start and end of the contiguous preallocated range. Each step is small, so that a nearly full disk
-/// does not reject much space at once.
+/// The start and end position of the metadata log's contiguous preallocated range. Also checks that each
+/// preallocation is small, since a nearly full disk rejects a large one as a whole.
 fn kept(rig: &Rig) -> (u64, u64) {
     let allocated = &rig.running().seen.allocated;
     let first = allocated.first().expect("some is kept").0;

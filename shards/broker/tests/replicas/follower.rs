@@ -205,7 +205,7 @@ fn replication_throttles_apply_to_listed_out_of_sync_replicas() {
                 config(Resource::broker(BrokerId(id)), &format!("{side}.replication.throttled.rate"), rate)
             };
             let replicas = set(&format!("{side}.replication.throttled.replicas"), &format!("0:{named}"));
-            // Four batches a second.
+            // The replication throttle allows four batches per second.
             pair.apply(&[rate("280"), replicas, isr(members)]);
             write(&mut pair.one, &"a ".repeat(40));
             pair.pass(3_000);

@@ -90,7 +90,7 @@ fn a_rejected_or_diverging_fetch_acknowledges_nothing() {
 #[test]
 fn a_pending_follower_fetch_wakes_on_records_and_optionally_on_the_high_watermark() {
     let mut rig = leader();
-    // A new leader responds early for a second.
+    // Skips the first second of leadership, in which a leader responds to follower fetches early.
     rig.pass(1_000);
     let park = |rig: &mut Rig, offset, hw| {
         let mut request = FetchRequest { min_bytes: 1, max_wait_ms: 500, ..fetch_of(2, offset) };
@@ -138,7 +138,7 @@ fn a_new_high_watermark_reaches_a_follower_in_time_on_every_shard() {
         // The high watermark advances before the fetch arrives, or while it is pending.
         for (core, is_pending) in [(0, false), (0, true), (1, false), (1, true)] {
             let mut rig = broker_of(1, Shape { shards: 2, ..Shape::with(settings) }, &[1, 2, 3], 1);
-            // A new leader responds early for a second.
+            // Skips the first second of leadership, in which a leader responds to follower fetches early.
             rig.pass(1_000);
             write(&mut rig, "a");
             if !is_pending {

@@ -177,7 +177,8 @@ fn the_last_isr_member_keeps_leading_on_a_full_disk_until_another_replica_is_in_
     assert_eq!(reported(&mut rig, 30), Some(directory::LOST));
 }
 
-/// All replicas have resigned at once. Kafka's controller elects no leader in the request that ends `LOST`.
+/// All replicas have resigned at once, by reporting the log dir `LOST`. Kafka's controller elects no leader
+/// in the AssignReplicasToDirs request that restores the real log dir, so a second request is needed.
 #[test]
 fn a_replica_of_a_leaderless_partition_sends_assign_replicas_to_dirs_twice() {
     let mut rig = leader();
@@ -189,7 +190,8 @@ fn a_replica_of_a_leaderless_partition_sends_assign_replicas_to_dirs_twice() {
     assert_eq!(reported(&mut rig, 2_000), None);
 }
 
-/// One image may hold both a resignation and its withdrawal.
+/// One metadata update may contain both the replica's assignment to the log dir `LOST` and the assignment
+/// back to its real log dir.
 #[test]
 fn a_replica_that_misses_its_lost_dir_assignment_still_triggers_an_election() {
     let mut rig = leader();

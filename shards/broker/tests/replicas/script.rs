@@ -73,7 +73,7 @@ pub fn send(rig: &mut Rig, index: i32, acks: i16, mut batch: BatchBuilder, value
     )
 }
 
-/// The first batch of a producer.
+/// A builder for the first batch of this idempotent producer.
 pub fn of(producer: i64) -> BatchBuilder {
     BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0)
 }

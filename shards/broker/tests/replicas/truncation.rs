@@ -57,7 +57,7 @@ fn a_follower_converges_to_the_leaders_log_after_any_divergence() {
     }
 }
 
-/// A reader may still hold a range of the file.
+/// A fetch in flight may still refer to a byte range of the truncated segment file.
 #[test]
 fn a_truncated_file_is_not_appended_to() {
     let mut pair = diverge(Pair::new(&[]));
@@ -347,7 +347,8 @@ fn uncommitted_records_are_truncated_without_waiting_for_a_sync() {
     }
 }
 
-/// Kafka would serve both segments.
+/// If a power loss undid the truncation, Kafka would serve both the truncated records and those of the next
+/// segment.
 #[test]
 fn truncation_of_synced_records_is_durable_before_the_next_segment() {
     let mut pair = Pair::new(&[("log.flush.interval.messages", "1")]);
@@ -428,7 +429,7 @@ fn a_hole_found_by_a_fetch_is_repaired_after_a_restart() {
 fn a_leader_restores_its_leader_epochs_after_its_log_start_offset_regresses() {
     let mut pair = diverge(Pair::new(&[]));
     write(&mut pair.one, "c d");
-    // Records before 3 were deleted, and the checkpoint of log starts was not yet written.
+    // Records before offset 3 were deleted, and `log-start-offset-checkpoint` was not yet written.
     pair.one.write("t-0/leader-epoch-checkpoint", b"0\n1\n7 3\n");
     pair.one.write("log-start-offset-checkpoint", b"0\n0\n");
     pair.one.restart();

@@ -14,12 +14,13 @@ use crate::messages::{Client, RequestId, Response};
 /// The session timeout of a new member, which cannot heartbeat while its JoinGroup is pending.
 const NEW_MEMBER_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
-/// How many members may have an id and not have joined with it. Kafka has no bound but their session
-/// timeouts.
+/// The maximum number of members that were issued a member id (MEMBER_ID_REQUIRED) and have not rejoined with
+/// it. Kafka limits them only by their session timeouts.
 const PENDING_MEMBERS_COUNT_MAX: usize = 10_000;
 
 impl Group {
-    /// JoinGroup. `member_id` is the member's, or a new one where the request has none.
+    /// Handles JoinGroup. `member_id` is the id in the request, or a newly generated id if the request has
+    /// none.
     pub(super) fn join(
         &mut self,
         request_id: RequestId,

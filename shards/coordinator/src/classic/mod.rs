@@ -255,8 +255,8 @@ pub fn on_rollback(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut
     });
 }
 
-/// A static member's replacement could not be written: the old member is back, and the others go on. Returns
-/// false if the group has left that generation.
+/// Rolls back the replacement of a static member after its write has failed: the old member id is restored,
+/// and the group continues without a rebalance. Returns false if the group is no longer in that generation.
 pub fn revert(
     groups: &mut Groups,
     world: &World<'_>,
@@ -291,7 +291,7 @@ pub fn tick(groups: &mut Groups, world: &World<'_>, name: &str, out: &mut Vec<Ou
     }) {}
 }
 
-/// JoinGroup, to a classic group, to an empty one of KIP-848, or to none.
+/// Handles JoinGroup for a classic group, an empty KIP-848 group, or a group that does not exist yet.
 pub fn join(
     groups: &mut Groups,
     world: &World<'_>,
@@ -361,7 +361,7 @@ pub fn heartbeat(
     out.push(Output::Response(request_id, Response::Heartbeat(response)));
 }
 
-/// LeaveGroup. The request names its members as it does from version 3.
+/// Handles LeaveGroup. The request must list the leaving members in `members`, as v3 and later do.
 pub fn leave(
     groups: &mut Groups,
     world: &World<'_>,

@@ -220,7 +220,7 @@ impl Group {
             );
         }
         if self.state != State::CompletingRebalance {
-            // No other member waits in a stable group.
+            // In a stable group, no other member has a pending SyncGroup.
             self.respond_to_sync(&request.member_id, ErrorCode::None, step);
         } else if self.leader.as_deref() == Some(&*request.member_id) {
             for member in self.members.values_mut() {

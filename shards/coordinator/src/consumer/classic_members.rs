@@ -26,7 +26,7 @@ use crate::settings::Migration;
 use crate::work::Work;
 use crate::{checks, classic};
 
-/// JoinGroup, to a group that has members.
+/// Handles a classic JoinGroup for a non-empty KIP-848 group.
 pub fn join(
     groups: &mut Groups,
     world: &World<'_>,
@@ -134,7 +134,8 @@ fn try_join(
     let group = membership::group(groups, name);
     let lacks_target = downgrades && group.assignment_epoch() < group.epoch();
     if !downgrades && let Some(task) = membership::maybe_assign(groups, world, name) {
-        // A later Heartbeat makes the member rejoin.
+        // The JoinGroup does not wait for the assignment job. A later Heartbeat response makes the member
+        // rejoin for the result.
         out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
     }
     let generation = if lacks_target {
@@ -266,7 +267,8 @@ pub fn heartbeat(
     let name = &*request.group_id;
     let group = membership::group(groups, name);
     if group.classic_members_count() == group.members().len() {
-        // The policy may leave only classic members here. Then no other heartbeat leads to the next target.
+        // The migration policy may prevent the downgrade of a group that has only classic members. No
+        // ConsumerGroupHeartbeat arrives then, so this Heartbeat must trigger the next target assignment.
         membership::maybe_bump(groups, world, name, None);
         if let Some(task) = membership::maybe_assign(groups, world, name) {
             out.push(Output::Compute(Box::new(Work { group: name.to_owned(), task, waiting: None })));
@@ -313,7 +315,7 @@ fn waits_for_others(group: &Group, id: &str) -> bool {
     })
 }
 
-/// LeaveGroup, of members of either protocol: an administrator may name any.
+/// Handles LeaveGroup. An admin client may remove members of either protocol with it.
 pub fn leave(
     groups: &mut Groups,
     world: &World<'_>,

@@ -1,4 +1,5 @@
-//! Heartbeats that wait for a target assignment that a job computes, and what has happened to them meanwhile.
+//! ConsumerGroupHeartbeat requests that are pending while a worker thread computes the target assignment.
+//! Tracks whether they were rolled back or superseded meanwhile.
 //!
 //! Invariants:
 //! - a heartbeat whose records are rolled back is rejected: a member sends its subscription again only after
@@ -22,7 +23,8 @@ pub struct Waiting {
     pub has_new_topics: bool,
     /// The partitions that the heartbeat reported as owned.
     pub owned: Option<Vec<TopicPartitions>>,
-    /// The member's state before this heartbeat; none if the response has its assignment in any case.
+    /// The member's assignment before this heartbeat; `None` if the response must include the assignment even
+    /// if it is unchanged.
     pub before: Option<Arc<Current>>,
     /// The newest write when the heartbeat was handled.
     pub depends_on: WriteId,
@@ -33,7 +35,8 @@ pub struct Waiting {
 /// At most one heartbeat waits for each job.
 #[derive(Default, Debug)]
 pub struct Deferred {
-    /// A name has more than one if its group was deleted and created again while a job ran.
+    /// The pending heartbeats by group id. A group id has several only if the group was deleted and recreated
+    /// while an assignment job ran.
     by_group: BTreeMap<String, Vec<Waiting>>,
     jobs_count: u64,
 }
@@ -49,7 +52,7 @@ impl Deferred {
         self.by_group.entry(group.to_owned()).or_default().push(waiting);
     }
 
-    /// None if the heartbeat was rejected meanwhile.
+    /// Removes and returns a pending heartbeat; `None` if it was rejected meanwhile.
     pub fn remove(&mut self, group: &str, request_id: RequestId) -> Option<Waiting> {
         let all = self.by_group.get_mut(group)?;
         let waiting = all.remove(all.iter().position(|waiting| waiting.request_id == request_id)?);
@@ -59,7 +62,8 @@ impl Deferred {
         Some(waiting)
     }
 
-    /// A newer request of the member has changed the group.
+    /// Marks the member's pending heartbeats as superseded, because a newer request of that member has
+    /// changed the group.
     pub fn supersede(&mut self, group: &str, member_id: &str) {
         for waiting in self.by_group.get_mut(group).into_iter().flatten() {
             waiting.is_superseded |= waiting.member_id == member_id;

@@ -315,7 +315,7 @@ impl Translation<'_> {
             't' => 9,
             'v' => 11,
             '0'..='7' => {
-                // A digit alone would be a back reference, which is not linear.
+                // A single digit would be a backreference, which cannot be matched in linear time.
                 if next != '0' && !matches!(self.rest.peek(), Some('0'..='7')) {
                     return Err(INVALID);
                 }

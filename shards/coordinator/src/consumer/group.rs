@@ -164,13 +164,13 @@ impl Group {
     #[must_use]
     pub fn is_reconciled(&self) -> bool {
         let epoch = self.assignment_epoch();
-        // The count spares the walk while the group reconciles. It may include records that a compacted log
-        // has left of former members.
+        // Comparing the counts first avoids a scan of all members during reconciliation. The count alone is
+        // not enough, since it may include records of former members that compaction has left.
         self.stable_counts.get(&epoch).copied().unwrap_or(0) >= self.infos.len()
             && self.infos.keys().all(|id| self.current(id).is_reconciled_to(epoch))
     }
 
-    /// Whether a target is still to be computed or reached.
+    /// Whether the target assignment has yet to be computed, or a member has yet to reconcile to it.
     #[must_use]
     pub fn is_rebalancing(&self) -> bool {
         !matches!(self.state(), "Empty" | "Stable")
@@ -322,7 +322,7 @@ impl Group {
         }
     }
 
-    /// Whether no record is left.
+    /// Whether all of the group's records have been deleted.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.epoch.is_none()

@@ -256,7 +256,7 @@ fn join_or_update(
     let session_end = world.now.mono.after_ms(session_timeout_ms);
     membership::group_mut(groups, name).timers.set(Due::Session(id.clone()), session_end);
 
-    // A full request gets a full response, since the member may have missed one.
+    // A heartbeat with all fields set gets the full assignment, since the member may have missed a response.
     let has_topics = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
     let is_full = request.rebalance_timeout_ms != -1 && has_topics && request.topic_partitions.is_some();
     let waiting = Waiting {

@@ -44,7 +44,7 @@ pub enum State {
     UnrevokedPartitions,
     /// Other members still own partitions of the member's target.
     UnreleasedPartitions,
-    /// Written by a broker that knows more states.
+    /// An unknown state value, written by a newer broker version.
     Unknown,
 }
 
@@ -93,7 +93,7 @@ impl Current {
         let assigned = |topics: &[TopicPartitions]| {
             let mut assigned = Assigned::new();
             for topic in topics {
-                // Kafka before 4.4 wrote no epochs.
+                // Kafka before 4.4 did not store an assignment epoch per partition.
                 let epochs =
                     topic.assignment_epochs.as_ref().filter(|epochs| epochs.len() == topic.partitions.len());
                 let epoch = |index| epochs.map_or(value.member_epoch.max(0), |epochs| epochs[index]);

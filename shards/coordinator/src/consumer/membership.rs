@@ -295,7 +295,8 @@ pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, ids: &BTreeSet
     let hash = metadata_hash(groups, world, name);
     bump(groups, world, name, (epoch, hash), cause);
     if is_empty {
-        // The next member to join gets a target at once.
+        // Timestamp 0 lets the next member get a target assignment without waiting for the assignment
+        // interval.
         groups.put(member::assignment_record(name, Some((epoch, 0))));
         maybe_complete(groups, world, name);
     }
@@ -372,7 +373,8 @@ pub fn matched(groups: &mut Groups, world: &World<'_>, name: &str, found: Vec<(S
         if group.subscribers(&expression) > 0 {
             has_changed |= match group.resolved().get(&expression) {
                 Some(before) => before.topics != value.topics,
-                // A target that is being computed may still be for the subscriber's earlier subscription.
+                // Even a regex without matches needs an epoch bump while an assignment job runs, since the
+                // job may use the member's previous subscription.
                 None => {
                     !value.topics.is_empty()
                         || group.assigning.is_some()

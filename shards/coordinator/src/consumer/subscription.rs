@@ -101,7 +101,7 @@ mod tests {
         }
     }
 
-    /// The numbers are Kafka's.
+    /// The expected hashes are those that Kafka computes.
     #[test]
     fn topic_metadata_hash_matches_kafka() {
         let hash = |id: (i64, i64), name: &str, racks: Vec<Vec<&'static str>>| {

@@ -1,7 +1,7 @@
 //! The `simple` assignor of share groups.
 //!
-//! Topics with the same subscribers are assigned together. Each of their partitions gets members / partitions
-//! members, rounded up.
+//! Topics with the same subscribers are assigned together. Each of their partitions is shared by `ceil(member
+//! count / partition count)` members.
 //!
 //! Guarantees:
 //! - every partition has a member, and every subscriber of a topic with partitions has a partition;

@@ -42,17 +42,17 @@ pub type NamedPartitions = BTreeMap<Uuid, (String, BTreeSet<i32>)>;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Current {
     pub epoch: i32,
-    /// A member whose response was lost still sends this one.
+    /// A member whose heartbeat response was lost still sends this epoch.
     pub previous_epoch: i32,
     pub assigned: Partitions,
 }
 
-/// Which partitions have state in the share coordinator, or may have.
+/// The partitions for which the share coordinator has, or may have, state for this group.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct StatePartitions {
     /// InitializeShareGroupState may have been sent, and has not succeeded.
     pub initializing: NamedPartitions,
-    /// Only these are assigned.
+    /// InitializeShareGroupState has succeeded. Only these partitions are assigned to members.
     pub initialized: NamedPartitions,
     /// DeleteShareGroupState may have been sent, and has not succeeded.
     pub deleting: BTreeMap<Uuid, String>,
@@ -118,7 +118,7 @@ impl Group {
         self.partitions.as_ref().unwrap_or(&NONE)
     }
 
-    /// Sorted.
+    /// The names of the subscribed topics, sorted.
     pub(super) fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
         self.topics.0.keys().map(String::as_str)
     }

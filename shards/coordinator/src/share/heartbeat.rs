@@ -25,10 +25,11 @@ use crate::work::{Task, Work};
 type Request = ShareGroupHeartbeatRequest<'static>;
 type WireResponse = ShareGroupHeartbeatResponse<'static>;
 
-/// Topics in one member's subscription. A record of the default size holds about as many.
+/// The maximum number of topics in one member's subscription. About this many fit in a record under the
+/// default `max.message.bytes`.
 const TOPICS_COUNT_MAX: usize = 50_000;
 
-/// The error response for a request that is invalid whatever its group.
+/// The error response for a request that is invalid regardless of the group's state.
 pub fn validation_error(request: &Request) -> Option<WireResponse> {
     let (rack, topics) = (request.rack_id.as_deref(), request.subscribed_topic_names.as_ref());
     let wrong = if let Some(wrong) = modern::blank_id(Some(&request.member_id), &request.group_id, None, rack)
@@ -66,7 +67,7 @@ pub fn heartbeat(
     Response::ShareHeartbeat(reply.unwrap_or_else(error_response))
 }
 
-/// Puts the records that remove a member.
+/// Applies the records that remove a member, and adds them to the next write.
 pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, cause: &Cause) {
     let group = groups.known_mut::<Group>(name);
     group.cancel_timers(id);
@@ -80,7 +81,8 @@ pub fn remove(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, caus
     let group = groups.known_mut::<Group>(name);
     group.rebalance_began.get_or_insert(world.now.mono);
     if group.is_empty() {
-        // The next member gets a target at once.
+        // Timestamp 0 lets the next member get a target assignment without waiting for the assignment
+        // interval.
         put_targets(groups, world, name, (epoch, 0), Vec::new());
     }
 }
@@ -203,7 +205,7 @@ fn check_member(group: &Group, world: &World<'_>, request: &Request) -> Result<(
     }
 }
 
-/// The member's metadata: what the request has, and the earlier value of what it leaves out.
+/// The member's metadata. Fields that the request omits keep their previous values.
 fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let subscribed_topic_names = match &request.subscribed_topic_names {
         Some(names) => BTreeSet::from_iter(names).into_iter().cloned().collect(),
@@ -263,8 +265,8 @@ fn subscribed_ids(info: &MemberInfo, world: &World<'_>) -> BTreeSet<Uuid> {
     info.subscribed_topic_names.iter().filter_map(|name| Some(world.topics.named(name)?.id)).collect()
 }
 
-/// Computes a target if the group epoch has none, at most once in `share.assignment.interval.ms`; in a job if
-/// it is large.
+/// Computes a target assignment if the group epoch has none, at most once per `share.assignment.interval.ms`.
+/// A large assignment is computed on a worker thread.
 fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms: i32, out: &mut Vec<Output>) {
     let group = groups.known::<Group>(name);
     let epoch = group.epoch();
@@ -277,7 +279,7 @@ fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms:
     let mut spec = Spec { members: Vec::new(), partitions: assignable(group, world) };
     let mut last: Option<(&MemberInfo, Arc<BTreeSet<Uuid>>)> = None;
     for (id, info) in group.members() {
-        // Most members have the subscription of the one before.
+        // Most members have the same subscription as the previous member, so its topic lookup is reused.
         let same = last.filter(|(last, _)| last.subscribed_topic_names == info.subscribed_topic_names);
         let topics = same.map_or_else(|| Arc::new(subscribed_ids(info, world)), |(_, topics)| topics);
         last = Some((info, Arc::clone(&topics)));
@@ -298,8 +300,8 @@ fn maybe_assign(groups: &mut Groups, world: &World<'_>, name: &str, interval_ms:
     put_targets(groups, world, name, (epoch, world.now.wall.0), targets);
 }
 
-/// Puts a target assignment with its epoch and timestamp. That ends a rebalance: members have nothing to
-/// revoke.
+/// Applies the records of a target assignment, with its epoch and timestamp. This completes the rebalance,
+/// since share group members revoke no partitions.
 fn put_targets(
     groups: &mut Groups,
     world: &World<'_>,

@@ -1,9 +1,9 @@
 //! Share groups (KIP-932): the members, their assignments, and which partitions have state in the share
 //! coordinator.
 //!
-//! Knows no record of a topic and no offset: those belong to the partition's leader and to the share
-//! coordinator. Nothing is revoked, since members share partitions; a share group commits no offsets and
-//! never expires.
+//! This module handles neither topic records nor offsets: those belong to the partition's leader and to the
+//! share coordinator. Nothing is revoked, since members share partitions; a share group commits no offsets
+//! and never expires.
 //!
 //! | File | What it decides |
 //! |---|---|
@@ -101,8 +101,8 @@ fn describe_members(group: &Group, world: &World<'_>) -> Vec<Member<'static>> {
     members
 }
 
-/// The partitions that have state, as of the high watermark; the host adds their offsets. A group that does
-/// not exist has none.
+/// The partitions for which the group has share state, as of the high watermark; the host adds their offsets.
+/// The list is empty for an unknown group.
 pub(crate) fn list_partitions(groups: &Groups, world: &World<'_>, name: &str) -> Response {
     let mut topics = Vec::new();
     if let Some(Committed::Share(group)) = groups.committed_group(name) {

@@ -37,7 +37,7 @@ use crate::topics::Topic;
 
 /// Requests that may queue behind one operation; more are rejected with a retriable error.
 const QUEUED_COUNT_MAX: usize = 1_000;
-/// Partitions of one operation that are at the share coordinators at a time.
+/// The maximum number of share coordinator requests, one per partition, that one operation has in flight.
 const IN_FLIGHT_COUNT_MAX: usize = 1_000;
 /// The back-off after a failed initialization.
 const RETRY_MS: i64 = 1_000;
@@ -50,7 +50,8 @@ type Failure = (ErrorCode, Option<Cow<'static, str>>);
 /// The operations in flight.
 #[derive(Default)]
 pub struct Operations {
-    /// By the number of their first request; the others follow it.
+    /// Keyed by the number of the operation's first share coordinator request. Its other requests are
+    /// numbered consecutively.
     by_number: BTreeMap<u64, Operation>,
     by_group: BTreeMap<Arc<str>, u64>,
     next_number: u64,
@@ -63,7 +64,8 @@ struct Operation {
     sent_count: usize,
     answered_count: usize,
     failures: BTreeMap<Partition, Failure>,
-    /// The newest write when requests were last sent. They are dropped if it is rolled back.
+    /// The newest write when requests to the share coordinator were last emitted. Those requests are dropped
+    /// if that write is rolled back.
     depends_on: WriteId,
     queued: Vec<(RequestId, Client, Request)>,
 }
@@ -76,8 +78,8 @@ enum Purpose {
 }
 
 impl Operations {
-    /// Queues a request that has to wait for its group's operation, or returns it. `Err` returns one for
-    /// which the queue is full.
+    /// Queues a request that must wait for its group's operation in flight. Returns the request in `Ok` if it
+    /// can be handled now, and in `Err` if the queue is full.
     pub fn admit(
         &mut self,
         name: &str,
@@ -136,7 +138,8 @@ pub fn maybe_initialize(groups: &mut Groups, world: &World<'_>, name: &str, out:
     let mut partitions = group.partitions().clone();
     let (mut starts, mut is_retry) = (Vec::new(), false);
     for topic in group.subscribed_topics().filter_map(|topic| world.topics.named(topic)) {
-        // A partition that is added to a known topic has only records that are newer than the subscription.
+        // A partition added to an already initialized topic starts at offset 0, since all its records were
+        // produced after the group subscribed.
         let start = if partitions.initialized.contains_key(&topic.id) { 0 } else { START_UNSET };
         let is_deleting = partitions.deleting.contains_key(&topic.id);
         for index in 0..topic.partitions {
@@ -303,7 +306,8 @@ impl Groups {
         else {
             return;
         };
-        // The number may be of a later operation that was rolled back.
+        // The response may belong to a later operation that was rolled back. Its number is then out of this
+        // operation's range.
         let Some((partition, request)) = operation.requests.get((number - first) as usize) else { return };
         let is_gone = response.error == ErrorCode::UnknownTopicOrPartition
             && *request == share_state::Operation::Delete
@@ -329,7 +333,7 @@ fn empty_group<'a>(groups: &'a Groups, name: &str) -> Result<&'a Group, Rejectio
 fn message_of(error: ErrorCode) -> Option<Cow<'static, str>> {
     match error {
         ErrorCode::None => None,
-        // The tools print this text.
+        // Kafka's command-line tools print this error message.
         ErrorCode::UnknownTopicOrPartition => Some("This server does not host this topic-partition.".into()),
         _ => share_state::Response::error(error).message,
     }
@@ -347,7 +351,8 @@ fn mark_initializing(partitions: &mut StatePartitions, topic: &Topic, index: i32
     entry.1.extend(left.chain([index]));
 }
 
-/// A partition whose topic was deleted meanwhile is no longer initializing, and stays forgotten.
+/// Moves a partition from initializing to initialized. A partition whose topic was deleted meanwhile is no
+/// longer initializing, and is not added back.
 fn mark_initialized(partitions: &mut StatePartitions, (topic, index): Partition) {
     let Some((name, indexes)) = partitions.initializing.get_mut(&topic) else { return };
     if indexes.remove(&index) {
@@ -363,7 +368,7 @@ fn mark_initialized(partitions: &mut StatePartitions, (topic, index): Partition)
     }
 }
 
-/// Returns whether the topic may have state.
+/// Marks the topic as deleting. Returns whether the share coordinator may have state for it.
 fn mark_deleting(partitions: &mut StatePartitions, topic: Uuid) -> bool {
     let known = [partitions.initializing.remove(&topic), partitions.initialized.remove(&topic)];
     partitions.deleting.extend(known.into_iter().flatten().map(|(name, _)| (topic, name)));
@@ -384,7 +389,8 @@ fn initializations(
     starts.into_iter().map(|(partition, start)| (partition, request(start))).collect()
 }
 
-/// A deleting topic has no list of partitions, so all of them are deleted.
+/// The record does not list the partitions of a topic marked as deleting, so the state of all its partitions
+/// is deleted.
 fn deletions(
     world: &World<'_>,
     topics: impl IntoIterator<Item = Uuid>,
@@ -394,7 +400,7 @@ fn deletions(
     partitions.map(|partition| (partition, share_state::Operation::Delete)).collect()
 }
 
-/// Writes the records that were put, and sends the first requests after them.
+/// Starts an operation: writes the applied records, and then emits its first share coordinator requests.
 fn start(
     groups: &mut Groups,
     world: &World<'_>,
@@ -454,7 +460,8 @@ fn finish(groups: &mut Groups, world: &World<'_>, operation: Operation, out: &mu
     let mut partitions = groups.find::<Group>(&name).map(|it| it.partitions().clone()).unwrap_or_default();
     let response = match purpose {
         Purpose::Subscribe => {
-            // A topic succeeds as a whole: a partition that came later would count as added, and start at 0.
+            // A topic is marked as initialized only if all its partitions succeeded. A partition that was
+            // retried alone would be mistaken for a newly added partition, and would start at offset 0.
             for (partition, _) in requests.iter().filter(|((topic, _), _)| failure_of(*topic).is_none()) {
                 mark_initialized(&mut partitions, *partition);
             }

@@ -3,10 +3,10 @@
 //! A sweep visits all share-partitions, a slice per turn. It writes a tombstone for those of deleted topics,
 //! writes a new snapshot for those whose last one is old, and finds the oldest snapshot that is still needed.
 //! The log is pruned up to there one prune interval later: by then the snapshots that replace the pruned
-//! records are on disk, so a power loss does not take both.
+//! records are on disk, so a power loss cannot lose both the records and their snapshots.
 //!
-//! A topic that the metadata lacks is deleted, not new: its state was written before this broker became the
-//! leader, or after this broker saw the topic.
+//! A topic that has state but is missing from the metadata must have been deleted, and cannot be too new to
+//! be known: its state was written before this broker became the leader, or after this broker saw the topic.
 
 use std::ops::Bound;
 
@@ -24,7 +24,7 @@ pub(super) struct Maintenance {
     /// False once every state has a cold snapshot and no request has written since. An idle coordinator then
     /// writes nothing.
     needs_snapshots: bool,
-    /// The offset found by the last pruning sweep.
+    /// The offset up to which the log can be pruned, as found by the last pruning sweep.
     prunable: Option<Offset>,
     pruned: Offset,
 }
@@ -48,7 +48,8 @@ impl Maintenance {
         self.needs_snapshots = true;
     }
 
-    /// An older snapshot may be needed again.
+    /// Handles a rollback, which may have undone a snapshot. The older snapshot is then needed again and must
+    /// not be pruned.
     pub(super) fn on_rollback(&mut self) {
         (self.prunable, self.needs_snapshots) = (None, true);
         if let Some(sweep) = &mut self.sweep {
@@ -66,7 +67,7 @@ impl Maintenance {
 }
 
 impl ShareStates {
-    /// The metadata has lost topics.
+    /// Notes that topics were deleted, so that a sweep removes their state.
     pub fn on_topics_deleted(&mut self) {
         self.maintenance.has_deleted_topics = true;
     }

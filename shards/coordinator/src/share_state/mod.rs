@@ -28,8 +28,8 @@ pub use request::{Operation, PartitionState, Request, Response, SharePartitionKe
 
 pub type Output = crate::messages::Output<Record, Response>;
 
-/// The batches of one write, and of one state. A snapshot of so many fits in the default `max.message.bytes`;
-/// a leader's window has fewer offsets.
+/// The maximum number of state batches in one write, and in one share-partition's state. A snapshot with this
+/// many fits in the default `max.message.bytes`, and a partition leader has fewer offsets in flight.
 pub const BATCHES_COUNT_MAX: usize = 32_768;
 
 /// The `share.coordinator.*` settings.
@@ -64,9 +64,9 @@ pub struct ShareStates {
     deleted: Deleted,
 }
 
-/// The keys that no leader has read since they were deleted. A write to one is from the deleted group, whose
-/// state epoch may be higher than that of its successor. Keys may be forgotten: a leader verifies its state
-/// after a few seconds.
+/// The share-partitions whose state was deleted and has not been read by a partition leader since. A write to
+/// such a key comes from the deleted group, whose state epoch may be higher than that of a recreated group.
+/// Evicting keys is safe, because a leader verifies its state after a few seconds.
 #[derive(Default, Debug)]
 struct Deleted {
     keys: BTreeSet<SharePartitionKey>,
@@ -259,8 +259,8 @@ impl Entry {
         PartitionState { batches: Vec::new(), ..self.current.state }
     }
 
-    /// The change to store for a write. Writes may arrive out of order, so the complete count goes with the
-    /// highest start offset.
+    /// The update to store for a WriteShareGroupState. Writes may arrive out of order, so the delivery
+    /// complete count is taken from the write with the highest start offset.
     fn change(&self, write: &PartitionState) -> PartitionState {
         let state = &self.current.state;
         let (start_offset, delivery_complete_count) = (state.start_offset, state.delivery_complete_count)
@@ -269,7 +269,8 @@ impl Entry {
         PartitionState { start_offset, delivery_complete_count, batches, ..*state }
     }
 
-    /// An update, or a snapshot if enough updates were written.
+    /// Builds a ShareUpdate record, or a ShareSnapshot record if enough updates were written since the last
+    /// snapshot.
     fn record(&self, world: &World<'_>, key: SharePartitionKey, change: PartitionState) -> Record {
         if self.updates_count < world.settings.updates_per_snapshot {
             let change = PartitionState { state_epoch: 0, ..change };
@@ -288,7 +289,7 @@ fn applied(before: Option<&Entry>, record: &Record, offset: Offset) -> Option<En
             let current = Snapshot { state: updated(&before.current.state, change), ..before.current };
             (current, before.updates_count.saturating_add(1), before.snapshot_offset)
         }
-        // Its snapshot was pruned, so a later snapshot or a tombstone follows.
+        // The snapshot before this update was pruned, so a newer snapshot or a tombstone follows in the log.
         (Record::Update { snapshot_epoch, change, .. }, None) => {
             (Snapshot { epoch: *snapshot_epoch, state: change.clone(), ..Snapshot::default() }, 0, offset)
         }

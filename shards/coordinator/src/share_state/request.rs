@@ -26,14 +26,14 @@ impl SharePartitionKey {
     }
 }
 
-/// The text whose hash picks the coordinator.
+/// The coordinator key, whose hash selects the partition of `__share_group_state`.
 impl fmt::Display for SharePartitionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.group, self.topic, self.partition)
     }
 }
 
-/// A range of offsets in one state.
+/// A range of offsets with the same delivery state and delivery count.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StateBatch {
     pub first_offset: i64,
@@ -43,7 +43,8 @@ pub struct StateBatch {
     pub delivery_count: i16,
 }
 
-/// Maps a slice of state batches to a vector of another type with the same fields. Each schema has its own.
+/// Maps a slice of state batches to a vector of another type with the same fields. Each message schema
+/// generates its own state batch type.
 #[macro_export]
 macro_rules! state_batches {
     ($batches:expr => $($to:ident)::+) => {
@@ -64,7 +65,7 @@ macro_rules! state_batches {
 pub struct PartitionState {
     pub state_epoch: i32,
     pub leader_epoch: i32,
-    /// -1 until the leader has found where the group starts.
+    /// The share-partition start offset; -1 until the partition leader has determined it.
     pub start_offset: i64,
     /// How many offsets from `start_offset` on are acknowledged or archived; -1 if unknown.
     pub delivery_complete_count: i32,

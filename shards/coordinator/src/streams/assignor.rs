@@ -1,12 +1,12 @@
-//! The `sticky` assignor of streams groups. Its targets need not equal Kafka's: they are stored, and either
-//! broker starts from them.
+//! The `sticky` assignor of streams groups. Its target assignments need not equal Kafka's: they are stored in
+//! the log, and both Kafka and Corelog continue from the stored assignment.
 //!
 //! Guarantees:
 //! - every task is active on one member, and members differ by at most one in their active tasks;
-//! - no more active tasks move than that takes, and they go to a process that has their state if it has
-//!   capacity;
-//! - a stateful task has as many standbys as are configured and as there are other processes, each in another
-//!   process, and with other values of the rack-aware tags where such a member exists;
+//! - only as many active tasks move as this balance requires, and each goes to a process that has the task's
+//!   local state if that process has capacity;
+//! - a stateful task has the configured number of standbys, limited by the number of other processes. Each
+//!   standby is in a different process, with different rack-aware tag values where such a member exists;
 //! - the same spec gives the same targets.
 
 mod active;
@@ -35,30 +35,32 @@ pub struct Member {
     pub id: String,
     pub instance_id: Option<String>,
     pub process_id: String,
-    /// Its value for each of `streams.rack.aware.assignment.tags`.
+    /// The member's value for each tag in `streams.rack.aware.assignment.tags`.
     pub tags: Vec<Option<String>>,
-    /// The previous target.
+    /// The member's previous target assignment.
     pub target: Arc<Tasks>,
-    /// The tasks for which it has reported local state, with their offsets.
+    /// The tasks for which the member has reported local state, with their changelog offsets.
     pub stored: Vec<(TaskId, i64)>,
 }
 
-/// One task, and the members that it goes to: the active one first.
+/// One task and the members that it is assigned to: first the owner of the active task, then the standbys.
 struct Slot {
     task: TaskId,
     subtopology: usize,
     is_stateful: bool,
     previous_active: Option<usize>,
-    /// Members that have its state, the best first.
+    /// The members that have local state for the task, in order of preference.
     warm: Vec<usize>,
-    /// How many of `warm` have it in their previous target. The others have only reported an offset.
+    /// How many members of `warm` have the task in their previous target assignment. The others have only
+    /// reported a changelog offset for it.
     current_count: usize,
     /// The processes of `warm`, sorted.
     warm_processes: Vec<usize>,
     holders: Vec<usize>,
 }
 
-/// The steps that searches for a better placement may still take, which keeps them linear in the tasks.
+/// The remaining number of steps for searches for a better placement. The limit keeps their cost linear in
+/// the number of tasks.
 struct Budget(usize);
 
 /// The target of each member, in the order of `spec.members`.
@@ -141,7 +143,7 @@ impl Budget {
         Self(10_000 + 32 * tasks_count)
     }
 
-    /// `None` once it is used up.
+    /// Deducts search steps. Returns `None` once the budget is exhausted.
     fn spend(&mut self, steps: usize) -> Option<()> {
         self.0 = self.0.saturating_sub(steps);
         (self.0 > 0).then_some(())

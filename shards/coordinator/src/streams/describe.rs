@@ -26,7 +26,7 @@ use crate::uncommitted::Committed;
 /// The `TopologyDescriptionStatus` NOT_STORED.
 const DESCRIPTION_NOT_STORED: i8 = 1;
 
-/// One group, as of the high watermark.
+/// Describes one streams group, as of the high watermark.
 pub fn describe(groups: &Groups, world: &World<'_>, name: &str, wants_description: bool) -> Response {
     let group_id = owned(name);
     let described = match groups.committed_group(name) {

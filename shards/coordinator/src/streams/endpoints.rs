@@ -47,7 +47,8 @@ fn build(group: &Group, id: &str, configured: &Configured) -> Option<Entry> {
     let partitions = |entries: Vec<(Cow<'static, str>, Vec<i32>)>| {
         let mut topics = BTreeMap::<&str, BTreeSet<i32>>::new();
         for (id, partitions) in entries {
-            // The widest input comes first, so that an entry costs no more than its size.
+            // Input topics are visited by descending partition count, so that the cost of building an entry
+            // is proportional to its size.
             for (count, topic) in configured.inputs.get(&*id).into_iter().flatten().rev() {
                 // An input may have fewer partitions than its subtopology has tasks.
                 let read = &partitions[..partitions.partition_point(|index| index < count)];

@@ -35,22 +35,24 @@ pub struct Group {
     topology: Option<Arc<Topology>>,
     /// The members that may be running each task, and in which role.
     holders: BTreeMap<TaskId, Vec<(Role, Arc<str>)>>,
-    /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one, and Kafka
-    /// keeps only one.
+    /// The subtopology that reads each source or repartition topic. Kafka Streams allows only one subtopology
+    /// per topic, and Kafka's coordinator also keeps only one.
     pub(crate) readers: BTreeMap<String, Arc<str>>,
     changelogs: BTreeSet<String>,
 
-    /// The topology for the topics of `seen_topics`.
+    /// The topology, resolved against the topic metadata of version `seen_topics`.
     pub(super) configured: Option<Arc<Configured>>,
     pub(super) task_offsets: BTreeMap<String, Arc<TaskOffsets>>,
-    /// Members that reported other tasks than they were given, and have not been sent theirs again yet.
+    /// Members whose reported tasks differ from their assignment, and to which the assignment has not been
+    /// resent yet.
     pub(super) out_of_date: BTreeSet<String>,
     /// The first member that asked for the application to shut down, until the group is empty.
     pub(super) shutdown_by: Option<String>,
-    /// Changes with an endpoint, the tasks of its member, or the partitions of those. 0 until the first
-    /// endpoint; it is in no record.
+    /// The endpoint information epoch. It changes when an endpoint, its member's tasks or those tasks'
+    /// partitions change. It is 0 until a member has an endpoint, and is not stored in the log.
     pub(super) endpoints_epoch: i32,
-    /// The members that have an endpoint, with their entries unless those have to be rebuilt.
+    /// The members that have an endpoint, each with its cached response entry; `None` if the entry must be
+    /// rebuilt.
     pub(super) endpoints: BTreeMap<String, Option<endpoints::Entry>>,
 }
 
@@ -91,7 +93,7 @@ impl Group {
         }
     }
 
-    /// Whether a target is still to be computed or reached.
+    /// Whether the target assignment has yet to be computed, or a member has yet to reconcile to it.
     pub(super) fn is_rebalancing(&self) -> bool {
         self.members().keys().any(|id| !self.current(id).is_reconciled_to(self.epoch()))
     }
@@ -115,8 +117,8 @@ impl Group {
         self.currents.get(id).map_or(&JOINING, |current| current)
     }
 
-    /// Whether another member keeps this one from running the task in that role: a task is active once, and a
-    /// process has one copy of its state.
+    /// Whether another member prevents this member from running the task in that role. A task is active on at
+    /// most one member, and a process holds at most one copy of a task's state.
     pub(super) fn is_blocked(&self, id: &str, (role, task): &(Role, TaskId)) -> bool {
         let process = |id: &str| self.member(id).map(|info| &info.process_id);
         let mut others = self.holders.get(task).into_iter().flatten().filter(|(_, holder)| **holder != *id);

@@ -3,8 +3,8 @@
 //!
 //! - v1: the acceptable recovery lag as 64 bits; the status for missing client tags.
 //!
-//! Every check comes before the first record. A heartbeat does not wait for the assignor's job: a later one
-//! brings the result.
+//! Every check comes before the first record. A heartbeat does not wait for the assignor's job: a later
+//! heartbeat returns the result.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -31,21 +31,22 @@ use crate::settings::StreamsSettings;
 type Request = StreamsGroupHeartbeatRequest<'static>;
 type WireResponse = StreamsGroupHeartbeatResponse<'static>;
 
-/// How many more tasks than the member holds, and task offsets than the group has tasks, are read from a
-/// heartbeat. So its cost follows the size of the group, not that of the request.
+/// A heartbeat is read only up to this many tasks beyond those the member holds, and this many task offsets
+/// beyond the group's task count. Its cost is thus bounded by the size of the group, not of the request.
 const SURPLUS_TASKS_COUNT_MAX: usize = 1_000;
 
 /// The result of validating a heartbeat.
 struct Accepted {
-    /// The static member that it replaces.
+    /// The static member that the sender replaces.
     replaced: Option<String>,
     topology: Arc<Topology>,
     configured: Arc<Configured>,
-    /// The tasks that it reports; none if it may own anything.
+    /// The tasks that the member reports as owned; `None` without a usable report, in which case it may own
+    /// any task.
     owned: Option<Tasks>,
 }
 
-/// The error response for a request that is invalid whatever its group.
+/// The error response for a request that is invalid regardless of the group's state.
 pub fn validation_error(request: &Request) -> Option<Response> {
     validation::check(request)
         .err()
@@ -96,7 +97,8 @@ fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<He
     let is_away = request.member_epoch == AWAY;
     let cause = Cause::by(if is_away { events::AWAY } else { events::LEFT }, group.member_fields(id));
     let mut current = Current { epoch: AWAY, revoking: Assigned::new(), ..group.current(id).clone() };
-    // Its successor starts in epoch 0, and may commit for these tasks at once.
+    // Resets the assignment epochs: the static member rejoins with epoch 0, and may commit offsets for these
+    // tasks at once.
     current.assigned.values_mut().for_each(|epoch| *epoch = 0);
     note_shutdown(groups, request);
     groups.log(events::member_left(name, &cause));
@@ -114,7 +116,7 @@ fn leave(groups: &mut Groups, world: &World<'_>, request: &Request) -> Result<He
 fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accepted, Rejection> {
     let name = &*request.group_id;
     let (new, held) = (Group::default(), groups.held.get(name));
-    // A classic group without members, or a name that only has offsets, is converted.
+    // An empty classic group, or a simple group that only stores offsets, is converted to a streams group.
     let is_free = held
         .is_none_or(|held| held.is_idle() && matches!(held.group, None | Some(groups::Group::Classic(_))));
     let group = match groups.find::<Group>(name) {
@@ -136,7 +138,8 @@ fn check(groups: &Groups, world: &World<'_>, request: &Request) -> Result<Accept
     Ok(Accepted { replaced, topology, configured, owned })
 }
 
-/// A report of far more tasks than the member holds counts as no report, and so confirms no revocation.
+/// Reads the owned tasks from a heartbeat. A list with far more tasks than the member holds is ignored, and
+/// so acknowledges no revocation.
 fn read_owned(lists: [&Option<Vec<TaskIds<'static>>>; 3], current: &Current) -> Option<Tasks> {
     let mut capacity = current.assigned.len() + current.revoking.len() + SURPLUS_TASKS_COUNT_MAX;
     let mut owned = Vec::new();
@@ -177,8 +180,8 @@ fn check_member(
     }
     check_identity(group, request)?;
     let current = group.current(id);
-    // A member that has missed the last response is still in the previous epoch, and owns nothing that it
-    // should not.
+    // A member that missed the last response may send its previous epoch, if it owns only tasks that are
+    // assigned to it.
     let has_missed_response = || {
         epoch < current.epoch
             && epoch == current.previous_epoch
@@ -194,11 +197,12 @@ fn check_member(
     Ok(None)
 }
 
-/// The group's topology: the first member's, for as long as the group exists.
+/// The group's topology, which the first member sets for the lifetime of the group.
 fn choose_topology(group: &Group, request: &Request) -> Result<Arc<Topology>, Rejection> {
     match (group.topology(), request.topology.as_ref().map(topology::from_request)) {
         (None, Some(sent)) => Ok(Arc::new(sent)),
-        // The log has lost the topology. The member brings it when it rejoins.
+        // The topology record is missing from the log. UNKNOWN_MEMBER_ID makes the member rejoin and send the
+        // topology again.
         (None, None) => Err(Rejection::unknown_member(&request.group_id, &request.member_id)),
         (Some(own), Some(sent))
             if sent.epoch > own.epoch
@@ -278,11 +282,12 @@ fn join_or_update(
     HeartbeatResult { response, endpoints, missing_topics: Arc::clone(&accepted.configured.missing_topics) }
 }
 
-/// Whether the response has the member's tasks. `before` is its assignment when the heartbeat arrived.
+/// Whether the response must include the member's assigned tasks. `before` is its assignment when the
+/// heartbeat arrived.
 ///
 /// A member that reports other tasks than it was given may have missed the response that had them. The
-/// repetition waits while a target is pending, since the member could take it for that target; the member
-/// does not repeat its report.
+/// assignment is not resent while a new target assignment is pending, since the member could mistake it for
+/// the new one. The mismatch is remembered, because the member does not report its tasks again.
 fn needs_tasks(
     group: &mut Group,
     request: &Request,
@@ -306,8 +311,8 @@ fn needs_tasks(
     !is_unchanged || is_out_of_date
 }
 
-/// Puts the member's records, after the tombstone of a classic group of that name. Returns why the group
-/// needs a new epoch for it.
+/// Applies the member's records, preceded by a tombstone if a classic group has this group id. Returns the
+/// reason to bump the group epoch, if any.
 fn update_member(
     groups: &mut Groups,
     client: &Client,
@@ -325,14 +330,15 @@ fn update_member(
         groups.log(events::member_replaced(name, old, &Cause::by(events::REJOINED, sender(client, request))));
         membership::replace(groups, name, old, id);
     }
-    // Its own tasks are left without a member.
+    // If an existing member takes over another member's instance id, its previous tasks are left without an
+    // owner.
     let has_switched = was_member && accepted.replaced.as_deref().is_some_and(|old| old != id);
     let before = groups.find::<Group>(name).and_then(|group| group.member(id)).cloned();
     let info = info(before.as_deref(), client, request);
     let reason = match before.as_deref() {
         None => Some(events::JOINED),
         Some(before) if *before == info && !has_switched => return None,
-        // A static member keeps its tasks over a restart unless the assignor would see a difference.
+        // A restarted static member keeps its tasks, unless metadata that the assignor uses has changed.
         Some(before) => {
             let is_same = before.topology_epoch == info.topology_epoch
                 && (&before.rack_id, &before.process_id) == (&info.rack_id, &info.process_id)
@@ -345,7 +351,7 @@ fn update_member(
     reason
 }
 
-/// The member's metadata: what the request has, and the earlier value of what it leaves out.
+/// The member's metadata. Fields that the request omits keep their previous values.
 fn info(before: Option<&MemberInfo>, client: &Client, request: &Request) -> MemberInfo {
     let mut info = before.cloned().unwrap_or_else(|| MemberInfo {
         instance_id: None,
@@ -457,7 +463,8 @@ fn note_shutdown(groups: &mut Groups, request: &Request) {
     }
 }
 
-/// Everything that keeps the member from running normally, in Kafka's order.
+/// The `Status` entries of the heartbeat response, in Kafka's order: the conditions that keep the member from
+/// running normally.
 fn status(
     group: &Group,
     id: &str,

@@ -1,8 +1,8 @@
-//! The steps of a streams group's rebalance: a new group epoch, a target for it, each member's way there, and
-//! the removal of members.
+//! The steps of a streams group's rebalance: the group epoch bump, the target assignment, each member's
+//! reconciliation, and the removal of members.
 //!
-//! Each step puts its records ([`Groups::put`]), so that the next one sees them; a request's records are
-//! written as one batch.
+//! Each step applies its records at once ([`Groups::put`]), so that the next one sees them; a request's
+//! records are written as one batch.
 
 use std::sync::Arc;
 
@@ -23,8 +23,8 @@ use crate::work::{Task, Work};
 /// Starts the members' timers after a load or a rollback.
 pub fn resume(groups: &mut Groups, world: &World<'_>, name: &str) {
     let timeout_ms = (world.group_settings)(name).streams.timing.session_timeout_ms;
-    // Members may hold any epoch of the previous coordinator for other endpoints; a random one is unlikely to
-    // equal it.
+    // Members may have cached outdated endpoints under any endpoint information epoch of the previous
+    // coordinator. A random epoch is unlikely to match theirs.
     let endpoints_epoch = 1 + groups.rng.below(1 << 30) as i32;
     let group = groups.known_mut::<Group>(name);
     group.resume(world.now.mono, timeout_ms, |info, current| {
@@ -93,7 +93,7 @@ pub(super) fn remove(groups: &mut Groups, world: &World<'_>, name: &str, id: &st
     }
 }
 
-/// Gives everything that a static member has to its successor.
+/// Transfers a static member's metadata and assignments to its new member id.
 pub(super) fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     let group = groups.known_mut::<Group>(name);
     group.cancel_timers(old);
@@ -107,12 +107,13 @@ pub(super) fn replace(groups: &mut Groups, name: &str, old: &str, new: &str) {
     groups.put(records::info(name, new, info));
     groups.put(records::target(name, new, Some(&target)));
     groups.put(records::current(name, new, Some(&current)));
-    // The group was empty only between two of these records.
+    // Restores the shutdown request, which is cleared if the group is briefly empty between the records
+    // above.
     groups.known_mut::<Group>(name).shutdown_by = shutdown_by;
 }
 
-/// Computes a target if the group epoch has none; in a job if it is large. Returns the status for members if
-/// that is delayed.
+/// Computes a target assignment if the group epoch has none, on a worker thread if it is large. If the
+/// assignment is delayed, returns the status to report to members.
 pub(super) fn maybe_assign(
     groups: &mut Groups,
     world: &World<'_>,
@@ -142,7 +143,8 @@ pub(super) fn maybe_assign(
         standbys_count: usize::try_from(settings.standbys_count).unwrap_or(0),
     };
     let tasks_count = configured.tasks_count;
-    // A standby costs about four active tasks. With rack-aware tags it may be tried on every member.
+    // Placing a standby task costs about as much as placing four active tasks. With rack-aware tags, every
+    // member may have to be tried.
     let tries_count = if settings.rack_aware_tags.is_empty() { 4 } else { spec.members.len().max(4) };
     let members_size: usize = spec.members.iter().map(|member| 1 + member.stored.len()).sum();
     let size = tasks_count.saturating_mul(1 + spec.standbys_count * tries_count).saturating_add(members_size);
@@ -171,7 +173,7 @@ pub fn assigned(
     }
 }
 
-/// Takes the member's next step towards its target.
+/// Runs one reconciliation step towards the member's target assignment.
 pub(super) fn reconcile(groups: &mut Groups, world: &World<'_>, name: &str, id: &str, owned: Option<&Tasks>) {
     let group = groups.known::<Group>(name);
     let nothing = Tasks::new();

@@ -38,9 +38,9 @@ pub use group::Group;
 /// The result of a StreamsGroupHeartbeat.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct HeartbeatResult {
-    /// Without `endpoints`.
+    /// The response without its endpoint information, which is in `endpoints`.
     pub response: StreamsGroupHeartbeatResponse<'static>,
-    /// None if the member has the current ones.
+    /// The partitions of each endpoint; `None` if the member's endpoint information is up to date.
     pub endpoints: Option<Vec<endpoints::Entry>>,
     /// The internal topics that the host is to create, if the member is authorized.
     pub missing_topics: Arc<[CreatableTopic<'static>]>,
@@ -54,7 +54,7 @@ impl HeartbeatResult {
         StreamsGroupHeartbeatResponse { partitions_by_user_endpoint: endpoints, ..self.response.clone() }
     }
 
-    /// Whether the endpoints and their partitions are more than that many.
+    /// Whether the number of endpoints and their partitions exceeds `count`.
     #[must_use]
     pub fn has_more_entries_than(&self, count: usize) -> bool {
         let mut sizes = self.endpoints.iter().flatten().flat_map(|it| {

@@ -11,8 +11,8 @@
 use super::records::{Current, State};
 use super::tasks::{Assigned, Role, TaskId, Tasks};
 
-/// The member's next step; none if it has to wait. `owned` is what it reports, and a member that reports
-/// nothing may own anything.
+/// The member's assignment after one reconciliation step; `None` if the member has to wait. `owned` holds the
+/// tasks that the member reports. Without a report it may own any task.
 pub fn next(
     current: &Current,
     (epoch, target): (i32, &Tasks),

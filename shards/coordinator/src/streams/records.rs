@@ -25,16 +25,16 @@ pub type MemberInfo = StreamsGroupMemberMetadataValue<'static>;
 /// The group epoch, and what it was computed from.
 pub type Metadata = StreamsGroupMetadataValue<'static>;
 
-/// How far a member is on the way to its target. The values are Kafka's.
+/// A member's reconciliation state, with Kafka's numeric values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(i8)]
 pub enum State {
     Stable = 1,
-    /// It has to revoke tasks before it gets the next epoch.
+    /// The member must revoke tasks before it gets the next epoch.
     UnrevokedTasks = 2,
-    /// Other members still hold tasks of its target.
+    /// Other members still own tasks of this member's target assignment.
     UnreleasedTasks = 3,
-    /// Written by a broker that knows more states.
+    /// An unknown state value, written by a newer broker version.
     Unknown = 127,
 }
 
@@ -42,7 +42,7 @@ pub enum State {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Current {
     pub epoch: i32,
-    /// A member whose response was lost still sends this one.
+    /// A member whose heartbeat response was lost still sends this epoch.
     pub previous_epoch: i32,
     pub state: State,
     pub assigned: Assigned,
@@ -54,7 +54,7 @@ impl Current {
         self.state == State::Stable && self.epoch == epoch
     }
 
-    /// The tasks that the member may be running: those that it is revoking too.
+    /// The tasks that the member may be running: its assigned tasks and those pending revocation.
     pub fn held(&self) -> impl Iterator<Item = &(Role, tasks::TaskId)> {
         self.assigned.keys().chain(self.revoking.keys())
     }
@@ -64,7 +64,7 @@ impl Current {
             let mut assigned = Assigned::new();
             for (role, list) in ROLES.into_iter().zip(lists) {
                 for entry in list {
-                    // Kafka before 4.2 wrote no epochs.
+                    // Kafka before 4.2 did not store an assignment epoch per task.
                     let epochs =
                         entry.assignment_epochs.as_ref().filter(|all| all.len() == entry.partitions.len());
                     let otherwise = if role == Role::Active { value.member_epoch.max(0) } else { 0 };

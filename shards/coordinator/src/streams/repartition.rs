@@ -1,7 +1,9 @@
 //! The partition counts of repartition topics.
 //!
-//! A topic without a count of its own gets Kafka's: that of its first writer, unless a copartition group ties
-//! it to other topics. Release 7404ebe6 created it with the count of its widest writer, which stays valid.
+//! If the topology sets no partition count, the topic gets the task count of the first subtopology that
+//! writes to it, as in Kafka, unless a copartition group ties it to other topics. Release 7404ebe6 created
+//! such a topic with the highest task count among the subtopologies that write to it, and that partition
+//! count is still accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +13,8 @@ use super::topology::{Counts, Fault, badly_partitioned, inputs};
 use crate::order::sort_as_hash_map;
 use crate::topics::Topics;
 
-/// Adds the repartition topics to the counts of the source topics.
+/// Computes the partition counts of the repartition topics, and returns them together with those of the
+/// source topics.
 pub(super) fn count<'a>(
     all: &'a [Subtopology<'static>],
     mut given: Counts<'a>,
@@ -44,7 +47,8 @@ pub(super) fn count<'a>(
     for (subtopology, group) in all.iter().flat_map(groups) {
         copartition(subtopology, group, &fixed, |_| None, &mut widest)?;
     }
-    // A missing input gets the wider count too, so that it matches the state of its subtopology.
+    // These subtopologies have existing internal topics with other partition counts than Kafka's. Their
+    // missing input topics also get the counts of `by_widest_writer`, to match the existing state.
     let mut mixed = first.clone();
     for name in others.into_iter().flat_map(inputs) {
         mixed.extend(widest.get(name).filter(|it| !differs(name, Some(**it))).map(|count| (name, *count)));
@@ -63,7 +67,7 @@ fn groups<'a>(
     subtopology.copartition_groups.iter().map(move |group| (subtopology, group))
 }
 
-/// The largest count among the inputs that have one.
+/// The subtopology's *width*: the highest partition count among its input topics whose count is known.
 fn width(subtopology: &Subtopology<'static>, counts: &Counts<'_>) -> Option<i32> {
     inputs(subtopology).filter_map(|name| counts.get(name).copied()).max()
 }
@@ -77,8 +81,9 @@ fn readers<'a>(all: impl Iterator<Item = &'a Subtopology<'static>>) -> BTreeMap<
     readers
 }
 
-/// Kafka walks the subtopologies in rounds, and each passes on its width as soon as one input has a count.
-/// A queue by round and index gives the same order without the rounds' quadratic cost.
+/// Kafka iterates over the subtopologies in rounds. As soon as the partition count of one input topic is
+/// known, a subtopology passes its task count on to the repartition topics that it writes. A queue ordered by
+/// round and index gives the same order without the quadratic cost.
 fn by_first_writer<'a>(
     all: &[&'a Subtopology<'static>],
     mut counts: Counts<'a>,
@@ -114,8 +119,8 @@ fn by_widest_writer<'a>(all: &'a [Subtopology<'static>], mut counts: Counts<'a>)
     let readers = readers(all.iter());
     let mut pending: Vec<_> =
         all.iter().enumerate().filter_map(|(index, it)| Some((width(it, &counts)?, index))).collect();
-    // The widest is taken first and followed to its end, so the first count that reaches a subtopology is
-    // final.
+    // The highest partition count is propagated first, through all downstream subtopologies, so the first
+    // count that reaches a subtopology is final.
     pending.sort_unstable();
     let mut is_visited = vec![false; all.len()];
     while let Some((width, index)) = pending.pop() {
@@ -132,8 +137,8 @@ fn by_widest_writer<'a>(all: &'a [Subtopology<'static>], mut counts: Counts<'a>)
     counts
 }
 
-/// Gives the topics of a copartition group one count. Only repartition topics without a count of their own
-/// can follow.
+/// Gives all topics of a copartition group the same partition count. Only repartition topics whose count the
+/// topology does not set can be adjusted.
 fn copartition<'a>(
     subtopology: &'a Subtopology<'static>,
     group: &CopartitionGroup,

@@ -19,16 +19,16 @@ pub enum Role {
     Warmup,
 }
 
-/// The order of the three lists in every message.
+/// The order of the active, standby and warm-up task lists in every message.
 pub const ROLES: [Role; 3] = [Role::Active, Role::Standby, Role::Warmup];
 
 pub type Tasks = BTreeSet<(Role, TaskId)>;
 
-/// Tasks with the member epoch in which each was assigned. Only that of an active task is stored; the others
-/// have 0.
+/// Tasks with the member epoch in which each was assigned. The epoch is stored only for active tasks, and is
+/// 0 for standby and warm-up tasks.
 pub type Assigned = BTreeMap<(Role, TaskId), i32>;
 
-/// The tasks of one entry of a list.
+/// The tasks in one subtopology's entry of a task list.
 pub(super) fn of_entry<'a>(
     role: Role,
     subtopology: &str,
@@ -40,7 +40,7 @@ pub(super) fn of_entry<'a>(
         .map(move |&partition| (role, TaskId { subtopology: Arc::clone(&subtopology), partition }))
 }
 
-/// The three lists of sorted tasks, with one entry for each subtopology.
+/// Builds the sorted active, standby and warm-up task lists, each with one entry per subtopology.
 pub(super) fn lists<'a, T>(
     tasks: impl IntoIterator<Item = &'a (Role, TaskId)>,
     entry: impl Fn(Cow<'static, str>, Vec<i32>) -> T,

@@ -1,8 +1,8 @@
-//! A topology against the cluster's topics: the partition count of each internal topic, the tasks of each
-//! subtopology, and what is missing.
+//! Resolves a topology against the cluster's topics: the partition count of each internal topic, the tasks of
+//! each subtopology, and the missing topics.
 //!
-//! A subtopology has as many tasks as its widest input has partitions, and so have its changelogs. The work
-//! is linear in the size of the topology, apart from sorting.
+//! A subtopology's task count is the highest partition count of its input topics, and its changelog topics
+//! have that many partitions. The work is linear in the size of the topology, apart from sorting.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,18 +20,18 @@ use crate::topics::Topics;
 
 pub type Topology = StreamsGroupTopologyValue<'static>;
 
-/// Input partitions of all subtopologies together, which bounds the tasks too. One member's record could not
-/// hold more.
+/// The maximum total of input partitions over all subtopologies, which also bounds the task count. More tasks
+/// would not fit in one member's assignment record.
 pub const INPUT_PARTITIONS_COUNT_MAX: usize = 200_000;
-/// Topics that a status names; it counts the others.
+/// The maximum number of topics named in a status detail. The remaining topics are only counted.
 const NAMED_COUNT_MAX: usize = 3;
 
-/// A topology for one version of the cluster's topics.
+/// A topology, resolved against one version of the topic metadata.
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct Configured {
     /// Why the group is not ready; none if it is.
     pub problem: Option<Status<'static>>,
-    /// Empty unless the group is ready.
+    /// The tasks of each subtopology, by subtopology id; empty unless the group is ready.
     pub subtopologies: BTreeMap<Arc<str>, Shape>,
     /// The total over all subtopologies.
     pub tasks_count: usize,
@@ -46,12 +46,12 @@ pub struct Configured {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Shape {
     pub tasks_count: i32,
-    /// It has a changelog, so that a standby can follow its state.
+    /// The subtopology has a changelog topic, from which a standby task can replicate its state.
     pub is_stateful: bool,
 }
 
 pub(super) enum Fault {
-    /// No change of topics can help.
+    /// The topology itself is invalid, so creating or changing topics cannot fix it.
     Invalid(String),
     NotReady(StatusCode, String),
 }
@@ -193,7 +193,7 @@ fn try_configure(topology: &Topology, topics: &dyn Topics) -> Result<Configured,
 }
 
 pub(super) fn badly_partitioned(mut detail: String) -> Fault {
-    // A string of the protocol holds 32,767 bytes.
+    // A Kafka protocol string holds at most 32,767 bytes.
     detail.truncate(detail.floor_char_boundary(16_000));
     Fault::NotReady(StatusCode::IncorrectlyPartitionedTopics, detail)
 }

@@ -1,5 +1,5 @@
-//! Which StreamsGroupHeartbeat requests are invalid whatever their group: Kafka's rules in Kafka's order,
-//! then our bounds.
+//! The validation of StreamsGroupHeartbeat that needs no group state: Kafka's checks in Kafka's order, then
+//! Corelog's size limits.
 //!
 //! The host checks the names of topics.
 
@@ -12,10 +12,11 @@ use crate::modern::{self, AWAY, JOIN, Rejection};
 
 type Request = StreamsGroupHeartbeatRequest<'static>;
 
-/// Subtopologies, topics, topic configs and copartition indexes of one topology together. A record of the
-/// default size holds fewer.
+/// The maximum total of subtopologies, topics, topic configs and copartition indexes in one topology. Fewer
+/// than this fit in a record under the default `max.message.bytes`.
 const TOPOLOGY_ENTRIES_COUNT_MAX: usize = 100_000;
-/// Kafka Streams numbers its subtopologies. Every task is compared by this id.
+/// Every task comparison reads the subtopology id, so its length is limited. Kafka Streams uses short numbers
+/// as ids.
 const SUBTOPOLOGY_ID_LEN_MAX: usize = 255;
 const CLIENT_TAGS_COUNT_MAX: usize = 1_000;
 

@@ -93,8 +93,8 @@ impl Transaction {
         request: &EndTxnRequest<'_>,
     ) -> Result<Plan, ErrorCode> {
         let (id, epoch) = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
-        // The previous response may have preceded its markers, so this may already be the next transaction's
-        // EndTxn.
+        // The previous EndTxn response may have been sent before its markers were written, so this request
+        // may already belong to the next transaction.
         if self.state.is_prepared() {
             return Err(ErrorCode::ConcurrentTransactions);
         }
@@ -117,7 +117,8 @@ impl Transaction {
         match (self.state, request.committed) {
             (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_retry => Ok(Plan::Ended),
             (State::Ongoing, _) => self.plan_decision(world, request.committed),
-            // The producer cannot know that none of its writes started the transaction.
+            // Aborting an empty transaction is allowed, since the producer cannot know whether any of its
+            // Produce requests started the transaction.
             (State::Empty, false) => self.plan_decision(world, false),
             (State::CompleteCommit | State::CompleteAbort, false) if !is_retry => {
                 self.plan_decision(world, false)

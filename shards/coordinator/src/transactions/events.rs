@@ -52,7 +52,7 @@ fn transaction_event(message: &'static str, id: &str, transaction: &Transaction)
         .with("producer.epoch", transaction.producer_epoch.0)
 }
 
-/// A partition leader on this broker has no client of its own.
+/// Adds the client id and host to a log event. A request from a partition leader on this broker has neither.
 fn with_client(event: LogEvent, client: &Client) -> LogEvent {
     match client.host.is_empty() {
         true => event,

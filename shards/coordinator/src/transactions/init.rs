@@ -58,7 +58,8 @@ impl Transactions {
         let step = match self.held.get(id) {
             None => Transaction::new(world.take_producer_id()?).renewed(expected_epoch, timeout_ms, now)?,
             Some(held) => {
-                // A producer with an exhausted id may have missed the response with its new id.
+                // A producer whose epochs were exhausted may have missed the response with its new producer
+                // id.
                 let is_known = |(id, epoch): (ProducerId, ProducerEpoch)| {
                     id == held.producer_id
                         || id == held.previous_producer_id && is_last(epoch)

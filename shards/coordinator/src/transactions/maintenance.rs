@@ -13,8 +13,8 @@ use super::{Output, Transactions, World, events};
 const SLICE_ENDS_COUNT: usize = 50;
 /// The ids checked for expiration in one turn.
 const SLICE_IDS_COUNT: usize = 4_000;
-/// The bytes of expired ids per write. It is small because the topic's batch limit may be; the host combines
-/// writes into larger batches.
+/// The maximum bytes of expired transactional ids per write. It is small because the topic's
+/// `max.message.bytes` may be small; the host combines writes into larger batches.
 const WRITE_SIZE_MAX: usize = 10_000;
 /// The back-off before a rolled-back completion is retried.
 const RETRY_MS: i64 = 100;

@@ -75,7 +75,8 @@ pub fn validation_error(settings: &Settings, request: &Request) -> Option<ErrorC
 /// The broker state that a coordinator borrows while it handles an event.
 pub struct World<'a> {
     pub now: Now,
-    /// The time by which transactional ids expire: `now.wall`, or earlier during a retention hold.
+    /// The clock for transactional id expiration: `now.wall`, or an earlier time while a retention hold caps
+    /// the clock.
     pub retention_time: protocol::Timestamp,
     pub settings: &'a Settings,
     /// An unused producer id. The coordinator takes it, and the host refills the cell when it can.

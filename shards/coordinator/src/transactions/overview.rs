@@ -104,8 +104,8 @@ impl Transactions {
     }
 }
 
-/// A committed decision whose markers are all written is shown as complete. EndTxn has returned, and the
-/// record follows.
+/// A prepared transaction is reported as complete once its prepare record is committed and all its markers
+/// are written. EndTxn has returned by then, and the complete record follows.
 fn as_shown(committed: &Transaction) -> Cow<'_, Transaction> {
     match committed.state.is_prepared() && committed.partitions.is_empty() {
         true => Cow::Owned(committed.completed(committed.updated)),

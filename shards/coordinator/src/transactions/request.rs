@@ -12,7 +12,7 @@ use protocol::client::list_transactions::{ListTransactionsRequest, ListTransacti
 
 use crate::messages::{OpenTransaction, Resolution};
 
-/// A request about one transactional id, or about all of a partition.
+/// A request about one transactional id, or about all transactional ids of a `__transaction_state` partition.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Request {
     /// InitProducerId with a transactional id.

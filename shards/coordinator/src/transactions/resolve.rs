@@ -40,8 +40,8 @@ impl Transaction {
             State::PrepareCommit | State::CompleteCommit if is_before && self.version >= 2 => {
                 Resolution::Committed
             }
-            // The coordinator has lost the partition. Unless fenced, the producer would add it again and
-            // commit without its earlier records there.
+            // The coordinator has lost the record that added the partition to the transaction. Unless fenced,
+            // the producer would add it again and commit without its earlier records there.
             State::Ongoing | State::Empty if is_newest => Resolution::Fenced,
             _ if is_newest && self.version >= 2 => Resolution::Fenced,
             _ => Resolution::Aborted,

@@ -117,7 +117,7 @@ impl Transaction {
         }
     }
 
-    /// Whether its producer id has no epoch left.
+    /// Whether the epochs of the producer id are exhausted.
     #[must_use]
     pub fn is_exhausted(&self) -> bool {
         is_last(self.producer_epoch)

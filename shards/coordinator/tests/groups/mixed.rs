@@ -401,7 +401,8 @@ fn migration_policy_restricts_upgrade_and_downgrade() {
     "#]].assert_eq(&host.shown());
 }
 
-/// `a` still owns the partitions that it had when it joined the rebalance that `c` ended.
+/// The join of `c` interrupts a classic rebalance. `a` keeps the partitions that it owned when it joined that
+/// rebalance.
 #[test]
 fn a_cooperative_member_keeps_its_partitions_when_the_protocol_changes_in_a_rebalance() {
     check(

@@ -135,7 +135,7 @@ fn offsets_of_a_deleted_topic_are_not_fetched_after_their_removal_was_interrupte
             }
             host.run_all(interruption);
             host.run_all(&format!("a commit {GROUP} u:0=7\n wait 1"));
-            // The second time a write of the group is in flight.
+            // In the second iteration, the group has an uncommitted write in flight.
             for step in ["wait 1".to_owned(), format!("hold\n a commit {GROUP} u:1=8")] {
                 host.run_all(&step);
                 for response in fetch_all(&mut host) {

@@ -237,7 +237,7 @@ fn regex_resolution_backs_off_after_a_rejected_write() {
     );
 }
 
-/// Both groups are in the same epoch when the first one's target comes.
+/// When the deleted group's assignment job completes, the recreated group has reached the same group epoch.
 #[test]
 fn recreated_group_ignores_its_predecessors_target_assignment() {
     for (member, topic) in [("b", "t"), ("a", "u")] {

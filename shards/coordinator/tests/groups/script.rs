@@ -131,8 +131,8 @@ pub struct Host {
     pub logged: Vec<String>,
 }
 
-/// Topics with ids that follow from their names. Those that no script has made exist too, with four
-/// partitions.
+/// Test topics, whose ids are derived from their names. A topic that the script has not created exists too,
+/// with four partitions.
 #[derive(Default)]
 pub struct AllTopics {
     made: BTreeMap<String, i32>,
@@ -376,7 +376,8 @@ impl Host {
         records.collect()
     }
 
-    /// Restarts from the newest record under each key, in a random order and through its bytes.
+    /// Reloads the coordinator from a compacted log: the newest record of each key is encoded, decoded, and
+    /// replayed in random order.
     pub fn restart_compacted(&mut self, rng: &mut Rng) {
         let mut newest = BTreeMap::new();
         for record in self.log.iter().filter_map(Entry::record) {

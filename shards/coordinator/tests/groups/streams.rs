@@ -406,12 +406,14 @@ fn offset_commit_with_an_older_epoch_is_checked_against_the_last_subtopology_of_
     let join = |member| join_with(member, vec![subtopology("0", &["t"]), subtopology("1", &["t"])]);
     beat(&mut host, join("a"));
     beat(&mut host, join("b"));
-    // Member `a` keeps the task of subtopology 0, and `b` gets that of the last reader.
+    // Member `a` keeps the task of subtopology 0. `b` gets the task of subtopology 1, the last subtopology
+    // that reads `t`, against which commits are validated.
     assert_eq!(beat(&mut host, report("a", 2, &[0], &[])), "3 [0] []");
     assert!(host.last_line("x commit g id=a gen=2 t:0=1").contains("STALE_MEMBER_EPOCH"));
 }
 
-/// A foreign-key join of 2 with 4 partitions, then a count. Returns the status and the topics to create.
+/// Joins the group with a topology that has a foreign-key join of topics with 2 and 4 partitions, followed by
+/// a count aggregation. Returns the status codes and the internal topics to create.
 fn foreign_key_join(ids: [&'static str; 3], existing: &str) -> String {
     let mut host = Host::new(1);
     host.run_all("topic orders 2\ntopic response 2\ntopic grouped 0\ntopic counts 0");
@@ -445,7 +447,7 @@ fn foreign_key_join(ids: [&'static str; 3], existing: &str) -> String {
 fn a_repartition_topic_gets_the_partition_count_of_its_first_upstream_subtopology_as_in_kafka() {
     assert_eq!(foreign_key_join(["0", "1", "2"], ""), "status 3 counts=2 grouped=2");
     assert_eq!(foreign_key_join(["1", "0", "2"], ""), "status 3 counts=4 grouped=4");
-    // Java's hash map has "11" before "10".
+    // Java's `HashMap` iterates over subtopology id "11" before "10".
     assert_eq!(foreign_key_join(["11", "10", "2"], ""), "status 3 counts=2 grouped=2");
 }
 
@@ -473,7 +475,7 @@ fn a_topology_is_configured_again_only_after_a_change_of_its_own_topics() {
     let first = send(&mut host, join("a")).missing_topics;
     host.run("topic other 1");
     assert!(Arc::ptr_eq(&first, &send(&mut host, report("a", 2, &[], &[])).missing_topics));
-    // More changes follow than are remembered.
+    // The creation of `log` is followed by more topic changes than `TopicChanges` retains.
     host.run("topic log 4");
     (0..5_000).for_each(|_| host.run("topic other 1"));
     assert_eq!(beat(&mut host, report("a", 2, &[], &[])), "3 [0, 1, 2, 3] []");

@@ -152,7 +152,7 @@ fn rolled_back_init_producer_id_leaves_no_state() {
     );
 }
 
-/// The marker has waited for a write of another transaction.
+/// The marker is still unsent because it waits for another transaction's write, which is rolled back.
 #[test]
 fn unsent_marker_is_emitted_again_after_a_rollback() {
     let mut host = Host::new();
@@ -168,7 +168,7 @@ fn unsent_marker_is_emitted_again_after_a_rollback() {
          a init x
          a abort x",
     );
-    // The end of an empty transaction is decided, and its completion was lost.
+    // The log keeps the PrepareAbort record of an empty transaction, and loses its CompleteAbort record.
     host.log.pop();
     host.text.clear();
     run(

@@ -403,7 +403,7 @@ impl Simulation {
         }
     }
 
-    /// How each transaction has ended, by its own number.
+    /// Whether each transaction was committed, by its test-assigned number.
     fn outcomes(&self, seed: u64) -> BTreeMap<usize, bool> {
         let mut outcomes = BTreeMap::new();
         for partition in &self.partitions {

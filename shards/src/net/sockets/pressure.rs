@@ -30,16 +30,17 @@ const STARVED_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout of a connection that waits for memory. Its client may have stalled too, but only the overdraft
-/// reveals that, one connection at a time.
+/// The timeout of a connection that waits for memory. Its client may have stalled too, but that shows only
+/// when the connection may read beyond the budget, which one connection does at a time.
 pub(super) const STARVED_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout when the node itself is slow.
+/// How long a complete request may hold memory beyond the budget while it waits for the broker's disk.
 const DISK_TIMEOUT: Duration = Duration::from_secs(60);
 /// Receiving this much of a frame counts as progress.
 const PROGRESS_BYTES: usize = 1 << 20;
-/// Above this, the unsent responses of a connection are counted.
+/// A connection's unsent responses count against the memory limit once they exceed this size.
 const BULKY_SIZE: usize = 64 << 10;
-/// Frames of up to [`FRAME_ALLOCATION_MAX`] in the reserve.
+/// How many inter-broker requests, of up to [`FRAME_ALLOCATION_MAX`] each, a core may read beyond the memory
+/// budget.
 const RESERVED_COUNT_MAX: usize = 4;
 
 #[derive(Default)]
@@ -55,7 +56,8 @@ pub(super) struct Pressure {
     held_since: Mono,
     /// Connections with a frame in the reserve, until its memory is released.
     reserved: Vec<ConnId>,
-    /// The overdraft is free while connections are starved, so they are checked again at once.
+    /// No connection holds the overdraft although some wait for memory, so the waiting connections are
+    /// retried at once.
     pub look_again: bool,
     /// Connections with large unsent responses.
     bulky: Vec<ConnId>,
@@ -234,9 +236,9 @@ impl Sockets {
         }
     }
 
-    /// A connection is stuck if it stopped in mid-frame, or has frames queued after a delayed request. Frames
-    /// that wait for the disk do not count. Unless those fill the budget, a connection that has long been
-    /// starved is stuck too.
+    /// Closes stuck connections. A connection is stuck if its client stopped sending in mid-request, or if it
+    /// has requests queued after a delayed request. Requests that wait for the disk do not count. Unless such
+    /// requests fill the budget, a connection that has long waited for memory is stuck too.
     fn close_stuck<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         self.buffers.shrink();
         let waits_for_disk =

@@ -105,7 +105,7 @@ fn respond_as_coordinator(rig: &mut Rig) -> Vec<Vec<i32>> {
         }
         let add: AddPartitionsToTxnRequest<'_> = decode(&call.body, call.version);
         let partitions = add.transactions[0].topics[0].partitions.clone();
-        // Each batch gets the code of its own partition.
+        // Each batch gets the error code that the coordinator returned for its partition.
         let result = |&partition_index: &i32| AddPartitionsToTxnPartitionResult {
             partition_index,
             partition_error_code: if partition_index == 1 { 120 } else { 0 },

@@ -148,7 +148,8 @@ fn dead_letters_are_produced_to_a_remote_leader_with_retries() {
 
 #[test]
 fn a_transaction_marker_at_the_delivery_limit_is_not_dead_lettered() {
-    // The marker is at offset 3: alone, or between two records that reach the limit with it.
+    // The transaction marker is at offset 3. It reaches the delivery count limit either alone, or together
+    // with the records before and after it.
     let cases: [(&str, i8, &[&str]); 3] = [
         ("false", ACCEPT, &[]),
         ("false", RELEASE, &["- 0 t 0 2", "- 0 t 0 4"]),

@@ -16,7 +16,8 @@ fn spread(shards: u16) -> Rig {
     rig
 }
 
-/// A member of all partitions that has found them idle. It is neither on shard 0 nor with partition 0.
+/// A member that fetches all partitions and has found no records in them. Its connection is neither on shard
+/// 0 nor on the shard that owns partition 0.
 fn watching(rig: &mut Rig, id: &str) -> Member {
     let identity = &rig.running().identity;
     let all = Vec::from_iter(0..2 * i32::from(identity.shards));
@@ -48,7 +49,8 @@ fn waking_a_share_fetch_costs_three_inter_shard_messages_at_any_shard_count() {
                 produce(rig, 0, 1);
                 assert_eq!(poll(rig, sent), Some(format!("{offset}-{offset}")));
             });
-            // The wake-up, the visit and its response.
+            // The three messages between shards are the wake-up of the fetch, the query to the
+            // share-partition, and the query's result.
             assert_eq!((turns - produced.0, messages - produced.1), (4, 3), "{shards} shards");
         }
         for max_wait_ms in [0, 10] {
@@ -84,7 +86,8 @@ fn a_share_fetch_on_idle_partitions_wakes_whenever_records_become_available() {
         begin_transaction(&mut rig, 7);
         let mut other = Member::new(&mut rig, "b");
         assert_eq!(other.fetch(&mut rig), "0-9");
-        // The lock then expires between two renewals of the watch.
+        // After this delay, the acquisition lock expires between two renewals of the pending fetch's watch on
+        // the partition.
         rig.pass(2_000);
         let sent = watching(&mut rig, "a").send(&mut rig, &[]);
         assert_eq!(poll(&mut rig, sent), None);

@@ -141,7 +141,8 @@ fn an_unused_share_partition_is_unloaded_and_loses_nothing() {
     assert_eq!(rig.lines("loaded share-partition group=g partition=t-0"), 2);
 }
 
-/// A new group begins with a low state epoch, so the coordinator would not fence a write of the old state.
+/// A recreated group begins with a low state epoch, so the share coordinator would not fence a write of the
+/// deleted group's state.
 #[test]
 fn altered_or_recreated_share_state_applies_despite_an_idle_open_share_session() {
     for state_epoch in [8, 1] {

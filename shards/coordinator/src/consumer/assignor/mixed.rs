@@ -48,7 +48,7 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     assignment.targets
 }
 
-/// Java compares the halves of an id as signed numbers.
+/// The sort key of Java's `Uuid`, which compares the two 64-bit halves as signed numbers.
 fn as_java_orders(id: Uuid) -> (i64, i64) {
     let bits = u128::from_be_bytes(id.0);
     ((bits >> 64) as i64, bits as i64)

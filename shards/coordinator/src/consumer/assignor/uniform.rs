@@ -17,7 +17,7 @@ pub fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
 
     let count = targets.len();
     let least = total / count.max(1);
-    // How many members may still have one more than the others.
+    // How many more members may get one partition above the minimum quota.
     let mut larger = total % count.max(1);
     let mut capacities = Vec::with_capacity(count);
     for (index, target) in targets.iter_mut().enumerate() {

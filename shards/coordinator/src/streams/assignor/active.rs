@@ -15,19 +15,21 @@ struct Placement<'a> {
     loads: &'a mut Loads,
     share: usize,
     extras_count: usize,
-    /// The members with more than their share.
+    /// The members that have more than `share` active tasks.
     above: BTreeSet<usize>,
-    /// The slots that each member has newly got. To pass one on costs no further move.
+    /// The tasks newly assigned to each member, as slot indexes. They migrate anyway, so reassigning them
+    /// adds no task movement.
     received: Vec<BTreeSet<usize>>,
     budget: Budget,
 }
 
-/// A node of the search for a chain of moves: a slot that needs a member, or a member that needs capacity.
+/// A graph node in the search for a chain of task moves: a task that needs an owner, or a member that needs
+/// capacity for a task.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Node {
     Slot(usize),
     Member(usize),
-    /// A member needs the extra of another.
+    /// A member can accept one task above its share only if another member gives up its extra task.
     Extra,
 }
 
@@ -84,7 +86,8 @@ impl Placement<'_> {
     fn move_to_state(&mut self) {
         let mut order: Vec<usize> = (0..self.slots.len()).collect();
         order.sort_by_key(|at| (self.slots[*at].holders.len(), Reverse(self.slots[*at].task.partition)));
-        // A process that runs or follows a task is up to date, so it comes before one with old state on disk.
+        // A process that has the task as active or standby has up-to-date state, so it is preferred to a
+        // process that only has old state on disk.
         for is_direct in [true, false] {
             for &at in &order {
                 let slot = &self.slots[at];
@@ -107,7 +110,8 @@ impl Placement<'_> {
         }
     }
 
-    /// Gives the slot to a process with its state, which may have to pass on another (an augmenting path).
+    /// Assigns the task to a process that has its local state. That process may have to hand another task on
+    /// to make capacity (an augmenting path).
     fn move_by_chain(&mut self, at: usize) {
         if let Some(&member) = self.slots[at].warm.iter().find(|member| self.has_capacity(**member)) {
             return self.give(at, member);
@@ -117,7 +121,7 @@ impl Placement<'_> {
         }
     }
 
-    /// Passes tasks that move anyway on to less loaded processes that follow them too.
+    /// Reassigns tasks that must migrate anyway to less loaded processes that also have standbys of them.
     fn level_processes(&mut self) {
         self.budget = Budget::new(self.slots.len());
         let mut members = Vec::from_iter(self.above.iter().copied());
@@ -135,7 +139,8 @@ impl Placement<'_> {
             && self.loads.of_process_with(member, 1) < self.loads.of_process(from)
     }
 
-    /// From a slot to a member with capacity, or from a member with an extra to a less loaded process.
+    /// Searches breadth-first for a chain of task moves: from a task to a member with capacity, or from a
+    /// member with an extra task to a less loaded process.
     fn find_chain(&mut self, start: Node) -> Option<Vec<(usize, usize)>> {
         let is_leveling = matches!(start, Node::Member(_));
         let (mut parents, mut queue) = (BTreeMap::new(), VecDeque::from([start]));
@@ -176,14 +181,15 @@ impl Placement<'_> {
         Some(moves)
     }
 
-    /// Gives the extras to members that already have one, then to the least loaded processes. Returns the
-    /// loads as they were.
+    /// Sets each member's final task count. The extra tasks go to members that already exceed their share,
+    /// and then to the least loaded processes. Returns the previous task counts.
     fn set_final_loads(self) -> Vec<usize> {
         let members = 0..self.loads.process.len();
         let before: Vec<usize> = members.clone().map(|member| self.loads.of(member)).collect();
         members.for_each(|member| self.loads.set(member, self.share));
         let needs_move = |member: usize| before[member] <= self.share;
-        // If a process gets no extra in any case, only the highest load is left to improve.
+        // If some process cannot get an extra task, the lowest process load is fixed, so the ranking
+        // minimizes the highest load instead.
         let is_lowest_fixed = self.above.len() >= self.extras_count
             && self.loads.threads.iter().any(|threads| threads.iter().all(|it| needs_move(*it)));
         let mut ranked = Vec::new();
@@ -201,8 +207,9 @@ impl Placement<'_> {
     }
 }
 
-/// Takes the surplus of each member from the subtopologies of which it has too many tasks, and otherwise from
-/// each in proportion to its width, so that new members get a mix.
+/// Unassigns each member's surplus tasks. They are taken from the subtopologies of which the member has too
+/// many tasks, and otherwise from all subtopologies in proportion to their task counts, so that new members
+/// get a mix.
 fn release_surplus(slots: &mut [Slot], loads: &Loads, before: &[usize]) {
     let count = slots.last().map_or(0, |slot| slot.subtopology + 1);
     let (mut widths, mut released) = (vec![0usize; count], vec![0usize; count]);
@@ -234,7 +241,7 @@ fn release_surplus(slots: &mut [Slot], loads: &Loads, before: &[usize]) {
     }
 }
 
-/// Fills the members up to their final loads with the tasks that have no owner.
+/// Distributes the unassigned tasks until every member has its final task count.
 fn deal(slots: &mut [Slot], loads: &Loads, before: &[usize]) {
     let mut free: Vec<usize> = (0..before.len()).map(|it| loads.of(it).saturating_sub(before[it])).collect();
     // Sorted by a member's tasks of the current subtopology, then by its capacity.
@@ -242,7 +249,7 @@ fn deal(slots: &mut [Slot], loads: &Loads, before: &[usize]) {
         (0..free.len()).filter(|it| free[*it] > 0).map(|it| (0, Reverse(free[it]), it)).collect();
     let mut subtopologies: Vec<_> =
         slots.chunk_by_mut(|one, next| one.subtopology == next.subtopology).collect();
-    // Dealt in one run, the stateful tasks are even too.
+    // Assigning all stateful subtopologies first also balances the stateful tasks across members.
     subtopologies.sort_by_key(|slots| !slots[0].is_stateful);
     for slots in subtopologies {
         let mut counts = BTreeMap::<usize, usize>::new();

@@ -52,7 +52,8 @@ impl Loads {
         ((self.processes[process] + added) << 20) / self.threads[process].len()
     }
 
-    /// The members of its process, itself included. They share one state directory.
+    /// All members in the same process as this member, including the member itself. They share one state
+    /// directory.
     pub fn siblings(&self, member: usize) -> &[usize] {
         &self.threads[self.process[member]]
     }

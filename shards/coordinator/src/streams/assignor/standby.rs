@@ -1,15 +1,16 @@
-//! Places the standby tasks: where their state is, then on members with capacity, and then evens out the
-//! loads, which count active and standby tasks together.
+//! Places the standby tasks: first on members that have their local state, then on members with capacity. It
+//! then evens out the loads, which count active and standby tasks together.
 //!
-//! The standbys of one process are spread over the other members, because at a failover each of those has
-//! capacity for only its part of the tasks.
+//! The standbys for one process's active tasks are spread over the other members, because each member can
+//! take over only a fraction of those tasks if the process fails.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::loads::Loads;
 use super::{Budget, Member, Slot};
 
-/// How many members are compared for a standby, and how many standbys for a move.
+/// The maximum number of members considered when placing a standby task, and of standby tasks considered when
+/// choosing one to move.
 const CANDIDATES_COUNT_MAX: usize = 16;
 
 struct Placement<'a> {
@@ -20,9 +21,9 @@ struct Placement<'a> {
     share: usize,
     /// The slots of each member's standbys.
     held: Vec<BTreeSet<usize>>,
-    /// For each member, its standbys by the process of their active task.
+    /// For each member, the number of its standby tasks, keyed by the process that runs the active task.
     followed: Vec<BTreeMap<usize, isize>>,
-    /// For each process, its standbys by the process of their active task.
+    /// For each process, the number of its standby tasks, keyed by the process that runs the active task.
     followed_by_process: Vec<BTreeMap<usize, isize>>,
     /// 1 for a member with more active tasks than the others, which has less capacity at a failover.
     extras: Vec<isize>,
@@ -39,7 +40,8 @@ struct Move {
 }
 
 pub fn assign(members: &[&Member], slots: &mut [Slot], loads: &mut Loads, standbys_count: usize) {
-    // The processes take turns, so that the last one still has a choice.
+    // Tasks are ordered round-robin by the process of their active task, so that the last process's standbys
+    // still have several candidate members.
     let mut turns = vec![0; loads.threads.len()];
     let mut order = Vec::new();
     for (at, slot) in slots.iter().enumerate().filter(|(_, slot)| slot.is_stateful) {
@@ -63,7 +65,8 @@ pub fn assign(members: &[&Member], slots: &mut [Slot], loads: &mut Loads, standb
         loads,
     };
     for (needs_other_tags, is_sticky) in [(true, true), (true, false), (false, true), (false, false)] {
-        // One standby of every task comes first, so that those alone are spread well enough for a failover.
+        // Every task gets its first standby before any gets a second, so that the first standbys alone are
+        // spread well enough for a failover.
         for count in [standbys_count.min(1), standbys_count] {
             for &(.., at) in &order {
                 while placement.slots[at].holders.len() <= count {
@@ -103,7 +106,8 @@ impl Placement<'_> {
         best.map(|(_, member)| *member)
     }
 
-    /// Whether the member may hold the task beside its holders other than `replaced`.
+    /// Whether the member may host a standby of the task. Its process must differ from those of the task's
+    /// current members except `replaced`, and so must its rack-aware tags if `needs_other_tags` is set.
     fn fits(&self, at: usize, replaced: Option<usize>, member: usize, needs_other_tags: bool) -> bool {
         self.slots[at].holders.iter().filter(|holder| Some(**holder) != replaced).all(|&holder| {
             let mut tags = self.members[holder].tags.iter().zip(&self.members[member].tags);
@@ -130,13 +134,14 @@ impl Placement<'_> {
         self.loads.process[self.slots[at].holders[0]]
     }
 
-    /// How many standbys the member has for the process that runs this task, plus its extra.
+    /// The number of the member's standbys whose active task runs in the same process as this task, plus 1 if
+    /// the member has an extra active task.
     fn followed(&self, at: usize, member: usize) -> isize {
         self.followed[member].get(&self.active_process(at)).copied().unwrap_or(0) + self.extras[member]
     }
 
-    /// The active tasks per thread in the member's process if its standbys took over, as a fixed-point
-    /// number.
+    /// The active tasks per thread that the member's process would have if the process that runs this task
+    /// failed over to its standbys, as a fixed-point number.
     fn process_followed(&self, at: usize, member: usize) -> isize {
         let followed = self.followed_by_process[self.loads.process[member]].get(&self.active_process(at));
         (followed.copied().unwrap_or(0) << 20) / self.loads.siblings(member).len() as isize
@@ -196,8 +201,8 @@ impl Placement<'_> {
         warm.filter(is_lighter).filter_map(allowed).min_by_key(|step| self.loads.of(step.to))
     }
 
-    /// Levels loads through intermediate members, for a lighter member that can take none of the standbys
-    /// itself.
+    /// Balances loads by moving standbys through intermediate members, when an underloaded member is not
+    /// eligible for any standby of an overloaded member.
     fn level_by_chains(&mut self, may_lose_state: bool) {
         self.budget = Budget::new(self.slots.len());
         let mut pending = self.loads.sorted.clone();
@@ -236,7 +241,8 @@ impl Placement<'_> {
         }
     }
 
-    /// Swaps standbys that have no state yet where that spreads those of a process more evenly.
+    /// Swaps standbys that have no local state yet between members, if that spreads the standbys for a
+    /// process's active tasks more evenly.
     fn spread(&mut self) {
         self.budget = Budget::new(self.slots.len());
         let all =
