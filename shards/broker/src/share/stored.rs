@@ -9,6 +9,8 @@ use protocol::Mono;
 
 /// A write waits for a verification if the last one is older than this. A fetch starts one and does not wait.
 const VERIFY_INTERVAL_MS: i64 = 5_000;
+/// Verifications that are due within this time share one visit, which walks all of a session's partitions.
+const VISIT_INTERVAL_MS_MIN: i64 = 500;
 
 /// What the leader knows of the state in the share coordinator.
 pub struct StoredState {
@@ -52,8 +54,8 @@ impl StoredState {
 
     /// When a fetch must next call `admit`, given that it was last called at `now`.
     pub fn next_verification(&self, now: Mono) -> Mono {
-        let latest = now.after_ms(VERIFY_INTERVAL_MS);
-        if self.expires_at <= now { latest } else { self.expires_at.min(latest) }
+        let (earliest, latest) = (now.after_ms(VISIT_INTERVAL_MS_MIN), now.after_ms(VERIFY_INTERVAL_MS));
+        if self.expires_at <= now { latest } else { self.expires_at.clamp(earliest, latest) }
     }
 
     /// Whether a session waits for a verification.

@@ -7,12 +7,16 @@ use super::*;
 
 /// A node whose topic has two partitions per shard.
 fn spread(shards: u16) -> Rig {
+    spread_partitions(shards, 2 * i32::from(shards))
+}
+
+fn spread_partitions(shards: u16, count: i32) -> Rig {
     let mut rig = Rig::shards(&[UNVERIFIED]);
     rig.restart_with(shards);
     rig.apply(&[feature("share.version", 2), broker(2, false)]);
-    rig.topic("t", TOPIC, 2 * i32::from(shards));
+    rig.topic("t", TOPIC, count);
     rig.topic("__share_group_state", STATE, 1);
-    initialize_partitions(&mut rig, "g", (1, 0), 2 * i32::from(shards));
+    initialize_partitions(&mut rig, "g", (1, 0), count);
     rig
 }
 
@@ -58,6 +62,27 @@ fn waking_a_share_fetch_costs_three_inter_shard_messages_at_any_shard_count() {
             assert_eq!(cost(&mut rig, |rig| assert_eq!(member.fetch(rig), "")).1, 0);
         }
     }
+}
+
+#[test]
+fn verifications_that_are_due_at_different_times_share_a_visit() {
+    let [together, apart] = [0, 10].map(|gap_ms| {
+        let (mut rig, all) = (spread_partitions(2, 40), Vec::from_iter(0..40));
+        let mut member = Member::new(&mut rig, "a").of(&all);
+        assert_eq!(member.fetch(&mut rig), "");
+        // A partition is verified when a new session fetches it.
+        for partition in all {
+            let mut other = Member::new(&mut rig, &partition.to_string()).of(&[partition]);
+            other.send(&mut rig, &[]);
+            rig.pass(gap_ms);
+        }
+        // Those fetches complete before the messages are counted.
+        rig.pass(100);
+        member.request.max_wait_ms = 60_000;
+        member.send(&mut rig, &[]);
+        cost(&mut rig, |rig| rig.pass(7_000)).1
+    });
+    assert!(apart <= together + 4, "{apart} messages against {together}");
 }
 
 #[test]
