@@ -11,7 +11,7 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
     if bytes.len() < CRC_FAST_BYTES_MIN { ::crc32c::crc32c(bytes) } else { crc_fast::crc32_iscsi(bytes) }
 }
 
-/// The checksum of `bytes` after bytes whose checksum is `crc`; 0 for none.
+/// Extends the running checksum `crc`, which starts at 0, over `bytes`.
 #[must_use]
 pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
     if bytes.len() < CRC_FAST_BYTES_MIN {
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
     use crate::Rng;
 
-    /// The library chooses its code by length and alignment.
+    /// The CRC library selects different code paths by input length and alignment.
     #[test]
     fn checksum_equals_that_of_another_library_for_any_length_alignment_and_split() {
         assert_eq!(crc32c(b"123456789"), 0xe306_9283);

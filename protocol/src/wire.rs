@@ -450,7 +450,7 @@ pub fn put_length(out: &mut Vec<u8>, len: usize, flexible: bool) -> Result<(), E
     Ok(())
 }
 
-/// Appends the null of bytes and arrays.
+/// Appends the length that encodes null bytes or a null array.
 #[inline]
 pub fn put_null(out: &mut Vec<u8>, flexible: bool) {
     if flexible {
@@ -526,7 +526,8 @@ pub fn put_array_opt<T>(
     Ok(())
 }
 
-/// Writes a tag section. Its count is one byte that grows as tags are put: no struct of Kafka has 128 tags.
+/// Writes a section of tagged fields. The count is a single byte that is incremented for each field, which
+/// suffices because no Kafka struct has 128 tags.
 #[derive(Debug)]
 pub struct Tags {
     count_at: usize,

@@ -66,7 +66,7 @@ pub struct RaftConfig {
     pub fetch_bytes_max: i32,
     /// `controller.quorum.fetch.snapshot.max.bytes`.
     pub fetch_snapshot_bytes_max: i32,
-    /// `internal.metadata.max.batch.size.in.bytes`: one proposal, which is one batch, is not larger.
+    /// `internal.metadata.max.batch.size.in.bytes`. It also limits a proposal, which is written as one batch.
     pub batch_bytes_max: usize,
     /// Lowest `kraft.version` this node can run.
     pub kraft_version_min: i16,

@@ -249,7 +249,7 @@ impl Raft {
 
     fn position_of(&self, fetch: &Fetch) -> Position {
         match self.log.latest_snapshot() {
-            // An empty log is filled faster from a snapshot.
+            // A follower with an empty log catches up faster from a snapshot.
             Some(id) if fetch.position.end == Offset::ZERO && id != LogPosition::BOOTSTRAP => {
                 Position::Snapshot(id)
             }

@@ -103,8 +103,8 @@ impl Raft {
             fx.push(RaftEffect::ResetLog { snapshot });
         }
         let mut stored = election.unwrap_or(Election::NONE);
-        // The maximum epoch cannot be bumped. A sole voter has made no promise to any peer in it, so it can
-        // fall back to the last epoch of its log.
+        // The maximum epoch cannot be bumped. A sole voter can safely discard its stored election state and
+        // fall back to the last epoch of its log, because no other voter relies on its vote in that epoch.
         if stored.epoch.0 == i32::MAX && log.voters.last().is_only(config.key()) {
             fx.push(RaftEffect::Fault(Fault::LastEpoch));
             stored = Election::NONE;
@@ -499,8 +499,8 @@ impl Raft {
         self.written = None;
         self.announced = None;
         if matches!(self.role, Role::Leader(_)) {
-            // The proposer was given offsets that no longer exist. Only a new epoch invalidates them
-            // everywhere.
+            // Resign, because the controller was given offsets for records that were rolled back. Only a new
+            // epoch invalidates those offsets everywhere.
             self.resign(now, fx);
         } else {
             self.persist(fx);

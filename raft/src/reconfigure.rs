@@ -88,7 +88,8 @@ impl Raft {
                 timeout_ms: i32::try_from(self.config.request_timeout_ms).unwrap_or(i32::MAX),
                 voter: mine.key,
                 endpoints: mine.endpoints,
-                // The commit may need this node's next Fetch, which waits for the response.
+                // Waiting for the commit could deadlock: the commit may need this node's next Fetch, which is
+                // sent only after the AddRaftVoter response.
                 ack_when_committed: false,
             }),
         })

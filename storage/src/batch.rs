@@ -18,7 +18,7 @@ pub const FORMAT_BYTES: usize = MAGIC_AT + 1;
 pub const EXTENT_BYTES: usize = 27;
 /// The header of a format 2 batch.
 pub const HEADER_BYTES: usize = 61;
-/// The smallest set of format 0: prefix, checksum, magic, attributes, null key, null value.
+/// The smallest message of format 0: prefix, checksum, magic, attributes, null key, null value.
 pub const OLD_BYTES_MIN: usize = PREFIX_BYTES + 14;
 pub const NO_SEQUENCE: i32 = -1;
 
@@ -57,7 +57,7 @@ pub struct BatchInfo {
     pub producer_id: ProducerId,
     /// -1 unless idempotent or transactional.
     pub producer_epoch: ProducerEpoch,
-    /// -1 unless idempotent, and in control batches.
+    /// -1 if the producer is not idempotent, and always -1 in a control batch.
     pub base_sequence: i32,
     /// Part of a transaction, markers included.
     pub transactional: bool,
@@ -229,8 +229,9 @@ impl Header {
             && self.crc_append(0, &batch[self.checked_from()..]) == self.stored_crc(batch)
     }
 
-    /// Whether the base offset, which no CRC covers, is too high: the batch overlaps `next`, and would fit
-    /// between it and `expected`, the end of the previous batch. A real gap is not followed by an overlap.
+    /// Whether corruption has raised the base offset, which no CRC covers. That is the case if this batch
+    /// overlaps `next`, but its records would fit between `expected`, the previous batch's end offset, and
+    /// `next`. A real offset gap is never followed by an overlap.
     #[must_use]
     pub fn is_raised(&self, expected: Offset, next: &Self) -> bool {
         next.base <= self.last && expected.0.saturating_add(self.last.0 - self.base.0) < next.base.0

@@ -85,7 +85,7 @@ pub struct DiskSpace {
 /// A write, with its size in bytes, that may use a log dir's reserve.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReserveUse {
-    /// The write keeps the space.
+    /// The write occupies the space permanently.
     Append(u64),
     /// The write replaces a file, whose space becomes free.
     Replace(u64),

@@ -69,8 +69,8 @@ enum Target {
     Offset(Offset),
     /// The first batch that ends at or after the offset and has a timestamp not below this one.
     Time(Timestamp, Offset),
-    /// The first batch that ends after this position, and not below the offset of the index entry for it: no
-    /// checksum covers a batch's offsets.
+    /// The first batch that ends after this file position. Its last offset must not be below the given offset
+    /// from the index entry, which is checked because no checksum covers a batch's base offset.
     Position(u32, Offset),
 }
 
@@ -188,7 +188,7 @@ impl Lookup {
         }
     }
 
-    /// Whether it finds the end of a range (`Log::look_up_end`).
+    /// Whether this look-up searches by file position, for the end of a range (`Log::look_up_end`).
     #[must_use]
     pub fn is_by_position(&self) -> bool {
         matches!(self.target, Target::Position(..))
@@ -298,8 +298,8 @@ impl Lookup {
             let rest = bytes.get(at..).unwrap_or(&[]);
             let left = self.upto - self.position;
             match Header::parse(rest) {
-                // An index entry that points past the target batch would hide it. A compaction gap looks the
-                // same.
+                // A corrupt index entry that points past the target batch would make the scan miss that
+                // batch. `jumped_over` detects this, though it cannot distinguish it from a compaction gap.
                 Ok(header)
                     if header.size <= left && header.last >= self.next && !self.jumped_over(&header) =>
                 {

@@ -282,7 +282,7 @@ impl Producers {
         self.end
     }
 
-    /// Moves the covered end over offsets that no producer wrote.
+    /// Advances `end` over offsets that do not affect the producer state.
     pub fn set_end(&mut self, end: Offset) {
         self.end = end;
     }
@@ -411,8 +411,8 @@ impl Producers {
         let id = info.producer_id;
         let known = self.entries.get(&id).copied();
         let mut entry = known.unwrap_or(ProducerEntry::EMPTY);
-        // An unknown producer may start at any sequence. If its first batch is rolled back, it keeps an empty
-        // entry, so that its later batches are not accepted first.
+        // An unknown producer may start at any sequence. So if its first batch is rolled back, an empty entry
+        // is kept; otherwise its later batches would be accepted ahead of the retried first batch.
         let is_first = info.marker.is_none() && info.base_sequence == 0;
         let before = known.or(is_first.then_some(ProducerEntry {
             epoch: info.producer_epoch,
@@ -555,9 +555,9 @@ impl Producers {
         self.ongoing.remove(at)
     }
 
-    /// Evicts the quarter of the producers that have been idle the longest, sparing open transactions and
-    /// what could still be rolled back. Linear, but paid for by the quarter of new producers that fit in
-    /// afterwards.
+    /// Evicts the quarter of the producers that have been idle the longest, except those with an open
+    /// transaction or a batch that could still be rolled back. The cost is linear, and amortized over the new
+    /// producers that fit in afterwards.
     fn evict_idle_producers(&mut self) {
         let mut times: Vec<i64> = self.entries.values().map(|entry| entry.last_timestamp.0).collect();
         if times.is_empty() {

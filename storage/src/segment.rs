@@ -101,8 +101,8 @@ pub struct Segment {
     pub allocated: u64,
     /// The segment's start, counted in bytes appended since the log was opened. Negative for older data.
     pub origin: i64,
-    /// The batches from this position on were appended to this file in this run, and had their CRCs checked
-    /// before.
+    /// The batches from this position on were appended since startup, so their CRCs were checked before the
+    /// append.
     pub appended_from: u32,
     /// Positions of batches whose CRCs cold reads have checked in this run.
     pub checked: Range<u32>,

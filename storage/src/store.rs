@@ -55,9 +55,10 @@ pub enum StoreRequest {
 /// The Fetch or ListOffsets that waits for a read.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientWait {
-    /// The read then ends with `Throttled`. Its download continues into the cache.
+    /// After this time the read fails with `Throttled`. Its download continues into the cache.
     pub timeout: Duration,
-    /// Records of an earlier read, which the fetch drops if this one fails. The quota is then refunded.
+    /// The bytes that an earlier read returned for the same fetch. If this read fails, the fetch drops them
+    /// and they are refunded to the fetch quota.
     pub held_bytes: usize,
 }
 
@@ -113,12 +114,13 @@ pub struct SegmentRead {
 
 /// A reader lists following segments up to this count, or up to [`READ_AHEAD_BYTES_MAX`] in total.
 pub const FOLLOWING_COUNT_MAX: usize = 32;
-/// The store reads no further ahead of one reader.
+/// The most bytes that the store reads ahead for one reader.
 pub const READ_AHEAD_BYTES_MAX: u64 = 128 << 20;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StoreResponse {
-    /// Empty for none. The caller checks its size against `remote.log.metadata.custom.metadata.max.bytes`.
+    /// Holds the custom metadata, which may be empty. The caller checks its size against
+    /// `remote.log.metadata.custom.metadata.max.bytes`.
     Copied {
         custom_metadata: Bytes,
     },

@@ -145,7 +145,8 @@ fn the_last_five_batches_of_a_producer_are_restored_from_a_kafka_directory() {
                 let known = entry.batches().iter();
                 let known: Vec<_> =
                     known.map(|b| (entry.epoch.0, b.first_offset().0, b.first_sequence())).collect();
-                // If retention has deleted the batches, only the snapshot has the last one.
+                // If retention has deleted a producer's batches, its last batch is known only from the
+                // producer snapshot.
                 let by_snapshot = expected.is_empty() && known.len() == 1;
                 assert!(known == expected || by_snapshot, "{name} {partition} {id}: {known:?} {expected:?}");
                 found += usize::from(known.len() > 1);
@@ -175,8 +176,9 @@ fn rebuilt_indexes_match_kafka_byte_for_byte() {
         after[2].retain(|_, bytes| !bytes.is_empty());
         for (before, after) in before.iter().zip(&after) {
             for (path, bytes) in before {
-                // An active segment was opened at each of three starts; Kafka resets the byte count to the
-                // next entry at each, and adds a time entry at each stop.
+                // The active segment's indexes may differ, because Kafka was started three times on it. Each
+                // start resets the byte count for `index.interval.bytes`, and each shutdown adds a time index
+                // entry.
                 let active = before.keys().next_back().unwrap();
                 if path != active || path.extension().unwrap() == "log" {
                     assert_eq!(Some(bytes), after.get(path), "{}", path.display());
@@ -263,7 +265,8 @@ fn logs_of_a_killed_kafka_are_recovered_to_their_last_complete_batch() {
             for (path, bytes) in disk.files() {
                 assert!(!path.ends_with(".index") || bytes.len() < 100_000, "{}", path.display());
             }
-            // Opened again as after a clean shutdown, nothing is distrusted and the state is the same.
+            // When the log is reopened as after a clean shutdown, no segment needs recovery and the state is
+            // the same.
             let (again, report) = open(&archive, &disk, &partition, true, log.end());
             assert_eq!(report, OpenReport::default(), "{name} {partition}");
             assert_eq!(again.end(), log.end());

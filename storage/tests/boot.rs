@@ -22,7 +22,7 @@ fn stored(disk: &MemDisk) -> String {
 fn a_new_boot_id_is_recorded_only_after_recovery() {
     let disk = MemDisk::default();
     disk.create_dir(Path::new(DIR)).unwrap();
-    // Kafka leaves it empty.
+    // Kafka leaves `.lock` empty.
     disk.open(&Path::new(DIR).join(".lock"), OpenMode::Create).unwrap();
     assert!(restarted(&disk, note("a long one")).unwrap().is_none());
     assert_eq!(stored(&disk), "a long one");

@@ -32,9 +32,9 @@ struct World {
     clock: i64,
     /// Every batch that may be in the log, by base offset: later plans replace those that failed.
     batches: BTreeMap<i64, Vec<u8>>,
-    /// Everything below was written.
+    /// All offsets below this one were written.
     written: Offset,
-    /// Everything below was synced.
+    /// All offsets below this one were synced.
     synced: Offset,
     /// The simulated checkpoint values.
     recovery_point: Offset,

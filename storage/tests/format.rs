@@ -129,7 +129,7 @@ fn producer_snapshots_round_trip_byte_for_byte() {
             let entries = snapshot::decode(&bytes).unwrap_or_else(|| panic!("{node} {}", path.display()));
             let mut producers = Producers::new(Offset(0), usize::MAX);
             entries.iter().for_each(|(id, entry)| producers.load(*id, *entry));
-            // Kafka writes them in the order of a hash map.
+            // Kafka writes the entries in hash map order, so they are sorted for the comparison.
             let sorted = |bytes: &[u8]| {
                 let mut entries: Vec<Vec<u8>> = bytes[10..].chunks(46).map(<[u8]>::to_vec).collect();
                 entries.sort();

@@ -222,7 +222,7 @@ fn segments_roll_by_size_time_index_and_jitter_as_kafkas_do() {
         append(&mut log, &disk, 1, &mut batch(1, 2000, 1)),
         Err(storage::AppendError::LargerThanSegment)
     );
-    // Offset index: 16 bytes are two entries, and a time index of one slot is kept for the roll.
+    // 24 bytes hold two time index entries, and the last slot is reserved for the entry added at the roll.
     let config = LogConfig { segment_index_bytes: 24, index_interval_bytes: 0, ..LogConfig::default() };
     log.set_config(config);
     let before = log.segments_count();
@@ -346,7 +346,7 @@ fn a_segment_deletion_superseded_by_a_later_one_is_no_longer_pending() {
     let storage::work::Work::Delete(delete) = &second else { unreachable!("the work is a deletion") };
     storage::jobs::perform::rename_deleted(&disk, delete).unwrap();
     log.deleted(delete);
-    // Running it now would recreate the segment that was empty between the two deletions.
+    // Retrying the first deletion now would recreate the segment that was empty between the two deletions.
     assert!(!log.is_pending(&first));
 }
 

@@ -13,7 +13,8 @@ fn resident_bytes() -> i64 {
     1024 * line.trim().trim_end_matches(" kB").parse::<i64>().unwrap()
 }
 
-/// `REMOTE_SEGMENTS=1000000` in the long tier; the cost of a segment does not depend on their number.
+/// The long test tier sets `REMOTE_SEGMENTS=1000000`. The memory per segment does not depend on the number of
+/// segments.
 #[test]
 fn a_remote_segment_takes_at_most_300_bytes() {
     let count: i64 = std::env::var("REMOTE_SEGMENTS").map_or(100_000, |text| text.parse().unwrap());

@@ -120,7 +120,8 @@ fn last_stable_offset_stays_at_the_oldest_open_transaction_even_after_a_kill() {
     append(&mut log, &disk, coordinator, marker(2, 0, true)).unwrap();
     assert_eq!(log.last_stable_offset(), Offset(10));
     let limit = log.last_stable_offset();
-    // The range of a committed reader ends at the last stable offset, found in memory.
+    // The range of a read_committed fetch ends at the last stable offset, whose position is known without a
+    // look-up.
     match log.locate(Offset(9), 1 << 20, limit, true).unwrap() {
         storage::Located::Range(range) => assert!(range.len > 0),
         other => panic!("{other:?}"),
@@ -148,7 +149,8 @@ fn last_stable_offset_stays_at_the_oldest_open_transaction_even_after_a_kill() {
     }
 }
 
-/// Everything was synced, so the checkpoint may name an offset that the next segment then begins at.
+/// Everything was synced before the roll, so the checkpointed recovery point may equal the new segment's base
+/// offset.
 #[test]
 fn an_aborted_transaction_is_recovered_after_a_kill_during_a_segment_roll() {
     let disk = MemDisk::default();

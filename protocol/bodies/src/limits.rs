@@ -24,7 +24,8 @@ const ELEMENTS_COUNT: usize = 80_000;
 pub struct Known<'a> {
     /// Strings. A field without an entry gets a random string from the list.
     pub words: &'a [(&'a str, &'a str)],
-    /// The only numbers that these fields get, because they decide whether and when the broker responds.
+    /// The only values that these numeric fields may take, because they decide whether and when the broker
+    /// responds.
     pub numbers: &'a [(&'a str, i64)],
     /// Bytes and records.
     pub bytes: &'a [(&'a str, Vec<u8>)],
@@ -128,7 +129,7 @@ struct Limits<'a> {
     size_max: usize,
     known: Known<'a>,
     rng: &'a mut Rng,
-    /// How many values were numbered.
+    /// How many values have been given a sequence number to make them unique.
     number: usize,
 }
 

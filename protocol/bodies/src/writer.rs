@@ -42,7 +42,7 @@ pub trait Fill {
     fn bytes(&mut self, at: FieldPath<'_>) -> Vec<u8>;
     /// How many elements an array has.
     fn array_size(&mut self, at: FieldPath<'_>) -> ArraySize;
-    /// An integer, a bool or the bits of a float, of which the lowest `size` bytes count.
+    /// Chooses an integer, a bool or the bits of a float. Only its lowest `size` bytes are encoded.
     fn number(&mut self, at: FieldPath<'_>, size: usize) -> i64;
     fn id(&mut self, at: FieldPath<'_>) -> [u8; 16];
 }

@@ -354,7 +354,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Reads once towards `end`.
+    /// Performs one socket read, to fill the receive buffer towards position `end`.
     fn fill_some(&mut self, end: usize) -> Result<(), Error> {
         // The buffer grows with the received data, so a large size prefix alone allocates little.
         let have = self.input.len();

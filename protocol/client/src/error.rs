@@ -58,7 +58,7 @@ impl Error {
         }
     }
 
-    /// Whether TLS or SASL has failed, which a retry does not change.
+    /// Whether this is a TLS or SASL failure, which a retry cannot fix.
     #[must_use]
     pub fn is_authentication(&self) -> bool {
         use ErrorCode::{IllegalSaslState, SaslAuthenticationFailed, UnsupportedSaslMechanism};

@@ -61,7 +61,7 @@ impl Security {
         if has_sasl {
             let file = if get("sasl.jaas.config").is_some() { None } else { jaas_file()? };
             let method = Source { get: &get, file: file.as_ref() }.client_login()?;
-            // A token that cannot be refreshed is reported when it has expired.
+            // Refresh failures are not logged here. They surface as an error once the token has expired.
             let registry = Registry::new(Environment::of_process(), |_, _| ());
             if let Method::External(spec) = &method {
                 registry.check_client(spec).map_err(|cause| format!("{}: {cause}", spec.mechanism))?;
@@ -72,11 +72,12 @@ impl Security {
     }
 }
 
-/// The file that `-Djava.security.auth.login.config=` names in `KAFKA_OPTS`, if it does.
+/// Loads the JAAS file that `-Djava.security.auth.login.config=` names in `KAFKA_OPTS`; `None` if that option
+/// is not set.
 pub fn jaas_file() -> Result<Option<jaas::File>, String> {
     let properties = system_properties();
     let Some(location) = properties.get("java.security.auth.login.config") else { return Ok(None) };
-    // A second `=` makes it Java's only JAAS file.
+    // Java also accepts `==path`, which means that no other JAAS file is read.
     let location = location.trim_start_matches('=');
     let path = location.strip_prefix("file:").unwrap_or(location);
     let failed = |cause: &dyn std::fmt::Display| format!("JAAS file {path} (KAFKA_OPTS): {cause}");
@@ -86,7 +87,7 @@ pub fn jaas_file() -> Result<Option<jaas::File>, String> {
         .map_err(|error| failed(&error))
 }
 
-/// The `-D` options of `KAFKA_OPTS`, over the properties that every JVM has.
+/// The Java system properties: those that every JVM has, overridden by the `-D` options of `KAFKA_OPTS`.
 fn system_properties() -> BTreeMap<String, String> {
     let variable = std::env::var_os;
     let mut properties =

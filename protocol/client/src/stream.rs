@@ -43,7 +43,7 @@ impl Stream {
 }
 
 impl Write for Stream {
-    /// With TLS the bytes may stay here until the next call or [`Write::flush`].
+    /// With TLS the encrypted bytes may stay buffered until the next write or [`Write::flush`].
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let Some(session) = &mut self.tls else { return self.socket.write(bytes) };
         session.flush(&mut self.socket)?;

@@ -521,7 +521,7 @@ fn owned(context: &Context<'_>, ty: &Type, value: &str) -> String {
     }
 }
 
-/// The versions in which the field is not a tag.
+/// The versions in which the field is a regular field, not a tagged field.
 pub fn plain_versions(field: &Field) -> Versions {
     let Some((_, tagged)) = field.tag else { return field.versions };
     let tagged = tagged.and(field.versions);
@@ -533,7 +533,7 @@ pub fn plain_versions(field: &Field) -> Versions {
     }
 }
 
-/// The test for the versions of the struct that do not have the field.
+/// The generated condition that selects the struct's versions without this field.
 fn absent_test(field: &Field, within: Versions) -> Option<String> {
     let versions = field.versions.and(within);
     match (versions.first > within.first, versions.last < within.last) {

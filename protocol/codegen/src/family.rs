@@ -26,7 +26,7 @@ pub struct Family {
 }
 
 impl Table {
-    /// A table by its file name and content.
+    /// Builds a table from its file name and its parsed messages.
     pub fn new(file: &str, messages: Vec<Message>) -> Self {
         let stem = file.strip_suffix(".txt").expect("tables end in .txt");
         let module = stem.trim_start_matches(|c: char| c.is_ascii_digit() || c == '-');
@@ -222,7 +222,7 @@ fn path(module: &str, message: &Message, lifetime: &str) -> String {
     format!("{module}::{}{lifetime}", message.name)
 }
 
-/// The enum itself, the type of each variant, and `into_owned`.
+/// Emits the enum, the record type of each variant, and `into_owned`.
 fn enumeration(out: &mut String, name: &str, doc: &str, members: &[(&str, &Message)]) {
     w(out, &format!("/// {doc}"));
     w(out, "#[derive(Clone, Debug, PartialEq)]");

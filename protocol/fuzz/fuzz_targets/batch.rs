@@ -54,7 +54,8 @@ fuzz_target!(|bytes: &[u8]| {
         if verdict.rewrite == Rewrite::MaxTimestamp {
             set_max_timestamp(&mut stamped, rules.timestamp_type, verdict.max_timestamp);
             let again = validate(&stamped, &rules, &mut scratch);
-            // A batch that had the LogAppendTime bit has lost it, so its records' own timestamps count now.
+            // Rewriting clears a producer's LogAppendTime bit, after which the records' own timestamps are
+            // validated. So the result must be the same only if the timestamp type has not changed.
             if BatchView::parse(&batch).expect("the batch is valid").timestamp_type() == rules.timestamp_type
             {
                 assert_eq!(again, Ok(BatchSummary { rewrite: Rewrite::Nothing, ..verdict }));

@@ -1,4 +1,4 @@
-//! A JAAS entry or file.
+//! Fuzzes the parsers of JAAS entries and JAAS files.
 #![no_main]
 
 #[allow(dead_code, reason = "each target uses one check")]

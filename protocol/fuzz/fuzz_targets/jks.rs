@@ -1,4 +1,4 @@
-//! A JKS key store or trust store.
+//! Fuzzes the parser of JKS key stores and trust stores.
 #![no_main]
 
 mod tls_parsers;

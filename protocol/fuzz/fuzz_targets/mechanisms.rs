@@ -12,7 +12,7 @@ mod message;
 #[path = "../../security/mechanisms/src/kerberos/rules.rs"]
 mod rules;
 
-/// Every signature is wrong.
+/// Replaces the real signature module, and treats every signature as invalid.
 mod signature {
     pub fn verify(_: &crate::jwks::Material, _: &crate::jwt::Jwt<'_>) -> Option<bool> {
         Some(false)

@@ -1,4 +1,4 @@
-//! Any message in any version.
+//! Fuzzes the codec of every message in every version.
 #![no_main]
 
 mod entries;

@@ -1,4 +1,4 @@
-//! A peer's certificates, a trust anchor and CRLs.
+//! Fuzzes certification path validation with a peer's certificates, a trust anchor and CRLs.
 #![no_main]
 
 mod tls_parsers;

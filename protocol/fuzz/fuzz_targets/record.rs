@@ -1,4 +1,4 @@
-//! Records of logs, with the frames around them.
+//! Fuzzes the records of Kafka's internal logs, including their framing.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

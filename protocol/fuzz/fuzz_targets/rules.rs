@@ -1,4 +1,4 @@
-//! Principal mapping rules and a subject.
+//! Fuzzes `ssl.principal.mapping.rules` and the certificate subject that they are applied to.
 #![no_main]
 
 mod tls_parsers;

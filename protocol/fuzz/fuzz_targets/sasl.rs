@@ -1,4 +1,4 @@
-//! PLAIN and SCRAM messages, for both ends.
+//! Fuzzes the PLAIN and SCRAM messages that the client and the server receive.
 #![no_main]
 
 #[allow(dead_code, reason = "each target uses one check")]

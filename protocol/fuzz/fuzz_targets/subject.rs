@@ -1,4 +1,4 @@
-//! A certificate's subject in DER.
+//! Fuzzes the formatting of a certificate's DER-encoded subject.
 #![no_main]
 
 mod tls_parsers;

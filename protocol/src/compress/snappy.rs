@@ -55,7 +55,8 @@ impl SnappyState {
                     *input = &input[4..];
                     let compressed = take(input, size).ok_or(DecompressError::Corrupt)?;
                     block(compressed, budget, chunk)?;
-                    // An empty block is legal and would read as the end.
+                    // Skip an empty block. It is legal, but the caller would take an empty chunk for the end
+                    // of the stream.
                     if !chunk.is_empty() {
                         return Ok(());
                     }

@@ -25,8 +25,8 @@ pub enum ControlType {
 }
 
 impl ControlType {
-    /// The type in a control record's key: version, then type, then whatever later versions add. `None` when
-    /// the key is null, too short or of a negative version.
+    /// Parses the type from a control record's key, which holds a version, the type, and any fields of later
+    /// versions. `None` if the key is null, too short or has a negative version.
     #[must_use]
     pub fn of_key(key: Option<&[u8]>) -> Option<Self> {
         let &[v0, v1, t0, t1] = key?.first_chunk::<4>()?;

@@ -174,7 +174,8 @@ impl<'a> LegacyMessage<'a> {
         }
         let last_inner = last_inner.ok_or(LegacyError::Empty)?;
         let base = match (self.magic(), self.last_offset().0) {
-            // Some producers' wrappers had offset 0.
+            // Inner offsets are used unchanged in format 0, and if the wrapper has offset 0, as some
+            // producers wrote it.
             (0, _) | (_, 0) => 0,
             (_, last) if last < last_inner.0 => return Err(LegacyError::Offset),
             (_, last) => last.saturating_sub(last_inner.0),
@@ -187,7 +188,7 @@ impl<'a> LegacyMessage<'a> {
 /// The records of one message.
 #[derive(Clone, Debug)]
 pub struct LegacyRecords<'a> {
-    /// Whole messages, checked.
+    /// Complete messages that have already been validated.
     bytes: &'a [u8],
     /// Added to every offset.
     base: i64,

@@ -67,8 +67,8 @@ impl<'s, 'p> RecordStream<'s, 'p> {
     /// Returns `None` after the declared number of records. Trailing bytes are an error.
     #[inline]
     pub fn next_record(&mut self) -> Result<Option<PartialRecord>, StreamError> {
-        // Nearly every record is within one chunk. The strict parser accepts nothing that the lenient path
-        // rejects.
+        // Fast path: nearly every record is within one chunk. `Record::parse` is stricter than the streaming
+        // path below, so it accepts no record that the streaming path would reject.
         if self.left > 1
             && let Ok(record) = Record::parse(self.ahead())
             && record.body_size as i64 <= i64::from(self.body_size_max)

@@ -78,7 +78,7 @@ impl Default for ValidateRules {
 pub struct BatchSummary {
     /// The size of the batch. Any further bytes in the records field are dropped.
     pub batch_size: usize,
-    /// Also the number of offsets that the batch takes.
+    /// The number of records, which is also the number of offsets that the batch takes.
     pub record_count: i32,
     /// The batch's max timestamp after any rewrite.
     pub max_timestamp: Timestamp,
@@ -93,7 +93,7 @@ pub struct BatchSummary {
 pub enum Rewrite {
     /// The batch is appended as received.
     Nothing,
-    /// `set_max_timestamp` with the rules' timestamp type and the verdict's max timestamp.
+    /// The header needs `set_max_timestamp`, with the topic's timestamp type and the summary's max timestamp.
     MaxTimestamp,
     /// The topic's `compression.type` differs, so `rewrite` must recompress the batch.
     Recompress,
@@ -223,8 +223,8 @@ pub fn must_recompress(records: &[u8], rules: &ValidateRules) -> bool {
     codec.is_some_and(|codec| target_of(codec, rules) != codec)
 }
 
-/// Validates the batch, and returns it in the topic's compression and timestamp type. The verdict describes
-/// the new bytes, so its `rewrite` is `Nothing`.
+/// Validates the batch, and returns it in the topic's compression and timestamp type. The returned summary
+/// describes the new bytes, so its `rewrite` is `Nothing`.
 pub fn rewrite(
     records: &[u8],
     rules: &ValidateRules,
@@ -264,7 +264,7 @@ fn check_header<'a>(records: &'a [u8], rules: &ValidateRules) -> Result<(BatchVi
         return Err(Reject::Invalid(Invalid::OldFormat));
     }
     let early = rules.produce_version < 7;
-    // Even the shortest frame contains the codec bits.
+    // The index is in bounds: even the shortest batch that `frame` accepts contains the codec bits.
     if early && records[22] & 7 == Codec::Zstd as u8 {
         return Err(Reject::ZstdUnsupported);
     }

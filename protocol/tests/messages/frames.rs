@@ -67,7 +67,8 @@ fn captured_requests_and_responses_decode_and_encode_byte_for_byte() {
         again.extend(body.expect(&what));
         assert_eq!(hex(&again), hex(response), "{what}");
     }
-    // librdkafka writes a field of older versions at the end of these two; Kafka ignores what follows a body.
+    // librdkafka appends a field of older versions to these two requests. Kafka ignores trailing bytes after
+    // a request body.
     let client = "librdkafka (confluent-kafka python) 2.16.0";
     let expected =
         ["AlterUserScramCredentials v0", "Metadata v13"].map(|request| format!("{request} of {client}"));

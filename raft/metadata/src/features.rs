@@ -43,7 +43,8 @@ impl MetadataVersion {
         LEVELS.iter().find(|(level, ..)| *level == self.0)
     }
 
-    /// The level with this name, by its full name (`4.4-IV2`) or its release (`4.4`: the last level of it).
+    /// Parses a full name such as `4.4-IV2`, or a release such as `4.4`, which stands for that release's last
+    /// level.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         LEVELS

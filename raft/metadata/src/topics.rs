@@ -41,7 +41,7 @@ pub struct Partition {
     pub leader: BrokerId,
     /// Increases with every record that names a leader.
     pub leader_epoch: LeaderEpoch,
-    /// Increases with every record about this partition; never slower than `leader_epoch`.
+    /// Increases with every change of this partition, and so at least as often as `leader_epoch`.
     pub partition_epoch: i32,
     /// Whether the leader was elected uncleanly and has not yet reported that it recovered (KIP-704).
     pub recovery: LeaderRecovery,
@@ -242,7 +242,8 @@ pub fn name_error(name: &str) -> Option<String> {
 /// The longest name of a topic.
 pub const NAME_LENGTH_MAX: usize = 249;
 
-/// The form in which names that differ by `.` and `_` alone are equal, for names that hold either.
+/// Normalizes a topic name for collision checks, in which `.` and `_` are equal. `None` if the name has
+/// neither character.
 #[must_use]
 pub fn collision_form(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))

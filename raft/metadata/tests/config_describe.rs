@@ -265,7 +265,8 @@ fn invalid_stored_dynamic_configs_are_ignored() {
 fn unsupported_dynamic_configs_are_reported() {
     let rows = rows(include_str!("data/describe-configs-broker.tsv"));
     let file = load(&rows);
-    // A listener of the file keeps its protocol, and is closed rather than served with another one.
+    // A listener from `server.properties` keeps its security protocol. It is closed rather than served with a
+    // different protocol.
     let map = "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT".to_string();
     let broker = Props::from([("listener.security.protocol.map".to_string(), map)]);
     let layers = Layers::resolve(&file, &Props::new(), &broker);

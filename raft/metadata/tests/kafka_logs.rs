@@ -77,8 +77,8 @@ fn snapshots(node: &str) -> BTreeMap<i64, Image> {
     found
 }
 
-/// Kafka keeps the features of a node in a hash map and writes them into a snapshot in another order than
-/// they came.
+/// Normalizes the order of each node's features. Kafka keeps them in a hash map, so their order in a snapshot
+/// differs from that in the registration record.
 fn in_one_order(image: &Image) -> Image {
     let mut sorted = image.clone();
     for broker in image.brokers.values() {
@@ -230,7 +230,7 @@ fn deltas_rebuild_all_partitions_and_brokers() {
     }
 }
 
-/// The image the tables were taken from: just before the nodes shut down for the last time.
+/// The image at the time when the output of Kafka's tools was recorded, just before the nodes' last shutdown.
 fn described(node: &str) -> Image {
     let log = log(node);
     let stops = |values: &[Vec<u8>]| {

@@ -333,7 +333,7 @@ fn position(epoch: i32, end: i64) -> LogPosition {
 /// Returns `part`, which was decoded from `body`, as a slice of `body`.
 fn slice(body: &Bytes, part: &[u8]) -> Bytes {
     let range = body.as_ptr_range();
-    // Copied in the one case where the codec had to make a copy itself.
+    // `part` is outside `body` only if the decoder had to copy it, and is then copied again.
     if range.start <= part.as_ptr() && part.as_ptr_range().end <= range.end {
         body.slice_ref(part)
     } else {

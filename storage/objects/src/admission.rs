@@ -6,8 +6,8 @@
 //! - Downloads, leases and uploads take seven eighths of the capacity at most. The rest keeps manifests
 //!   cached.
 //! - One topic takes three quarters at most.
-//! - The downloads of slow segments take half at most. One that turns slow beyond that share runs until
-//!   another download waits for its room, and then starts again within the share.
+//! - The downloads of slow segments take half at most. A download that becomes slow while that share is full
+//!   runs until another download needs its memory. It is then preempted, and restarts within the share.
 
 use std::collections::HashMap;
 use std::pin::pin;
@@ -22,16 +22,17 @@ use tokio::time::timeout;
 use crate::cache::SegmentKey;
 use crate::lock;
 
-/// Each holds a connection or a thread.
+/// The most concurrent downloads. Each holds a connection or a thread.
 const DOWNLOADS_COUNT_MAX: usize = 128;
-/// A segment is slow from a download that takes this long until one that does not.
+/// A segment is marked as slow when one of its downloads takes this long, and stays marked until a download
+/// is faster.
 const SLOW: Duration = Duration::from_secs(2);
 const SLOW_EXPIRY: Duration = Duration::from_secs(600);
 const PREEMPTION_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Admission {
     capacity: usize,
-    /// A read of a file cannot be cancelled.
+    /// Whether slow downloads can be preempted. False for a folder, because a file read cannot be cancelled.
     can_preempt: bool,
     pub room: Allowance,
     connections: Arc<Semaphore>,
@@ -51,16 +52,16 @@ pub struct Request {
     demand: Option<Counted>,
 }
 
-/// An admitted attempt.
+/// The memory and the connection that an admitted download attempt holds.
 pub struct Grant {
     request: Request,
     slow_share: Option<OwnedSemaphorePermit>,
-    /// Of the topic's share and of the room.
+    /// Permits from the topic's share and from the overall memory budget.
     memory: [OwnedSemaphorePermit; 2],
     _connection: OwnedSemaphorePermit,
 }
 
-/// The memory of a finished download, for which no other is admitted.
+/// Keeps the memory of a finished download reserved, so that no other download is admitted in its place.
 pub struct Lease {
     _memory: [OwnedSemaphorePermit; 2],
 }
@@ -72,7 +73,7 @@ pub struct Allowance {
     total_kibibytes: usize,
 }
 
-/// An amount that is part of a sum until this is dropped.
+/// Adds an amount to a shared counter, and subtracts it again when dropped.
 struct Counted(Arc<AtomicUsize>, usize);
 
 impl Admission {
@@ -134,7 +135,8 @@ impl Admission {
         }
     }
 
-    /// Read-ahead leaves half of the memory and of the connections to readers that wait.
+    /// Whether a read-ahead download may start. Read-ahead leaves half of the memory and of the connections
+    /// for reads that clients are waiting for.
     pub fn has_room_ahead(&self, segment: SegmentKey, bytes: usize) -> bool {
         match self.is_slow(segment) {
             true => self.slow_share.try_take(self.weight(bytes)).is_some(),
@@ -157,7 +159,7 @@ impl Admission {
 }
 
 impl Grant {
-    /// Releases all but so many bytes.
+    /// Keeps `bytes` of the memory as a lease, and releases the rest of the grant.
     pub fn into_lease(self, bytes: usize) -> Lease {
         Lease { _memory: self.memory.map(|mut all| all.split(bytes.div_ceil(1024)).unwrap_or(all)) }
     }
@@ -169,7 +171,7 @@ impl Allowance {
         Self { kibibytes: Arc::new(Semaphore::new(total_kibibytes)), total_kibibytes }
     }
 
-    /// A request for more than the total waits for all of it.
+    /// Waits until `bytes` are available. A request above the total allowance takes the whole allowance.
     pub async fn take(&self, bytes: usize) -> OwnedSemaphorePermit {
         Arc::clone(&self.kibibytes).acquire_many_owned(self.permits(bytes)).await.expect("it is never closed")
     }

@@ -12,9 +12,9 @@ use crate::load::Loader;
 /// Which objects must exist, given a segment's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Expected {
-    /// Its copy has finished.
+    /// The segment's copy has finished, so all of its objects must exist.
     All,
-    /// It is being copied or deleted.
+    /// The segment is being copied or deleted, so any of its objects may be missing.
     Any,
 }
 
@@ -22,11 +22,13 @@ pub enum Expected {
 pub struct Audit {
     pub objects_count: usize,
     pub bytes: u64,
-    /// Keys that a finished segment lacks.
+    /// The keys of the missing objects of segments whose copy has finished.
     pub missing: Vec<String>,
-    /// Logs that are stored as they are, but not with the size in the metadata: key, size, expected size.
+    /// Uncompressed, unencrypted `.log` objects whose size differs from the metadata: key, size, expected
+    /// size.
     pub wrong_size: Vec<(String, u64, u64)>,
-    /// Objects in a partition's folder that have a segment's suffix and belong to none: key and size.
+    /// Objects in a partition's folder that have a segment file suffix but belong to no known segment: key
+    /// and size.
     pub orphaned: Vec<(String, u64)>,
 }
 
@@ -54,7 +56,8 @@ pub async fn compare(
             if listed.is_some_and(is_right) {
                 continue;
             }
-            // It may have been written since the listing, or under another prefix.
+            // Query the object directly, since it may have been written after the listing or under another
+            // prefix.
             match backend.size(&key).await? {
                 None => audit.missing.push(key.to_string()),
                 Some(size) if !is_right(size) => {

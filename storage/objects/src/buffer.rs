@@ -1,5 +1,5 @@
-//! Large buffers that are reused. A fresh one is an `mmap` and a page fault for every 4 KiB, which costs more
-//! than filling it.
+//! Large buffers that are reused. A new buffer needs an `mmap` and a page fault for every 4 KiB, which costs
+//! more than filling it.
 //!
 //! Invariant: the free buffers of the process hold at most [`FREE_BYTES_MAX`].
 
@@ -53,7 +53,8 @@ impl Drop for Buffer {
         if !(SIZE_STEP..=FREE_BYTES_MAX / 2).contains(&self.memory.len()) {
             return;
         }
-        // A shard drops the buffers of responses, and must not wait for a thread of low priority.
+        // Never wait for the lock: shards drop the buffers of responses, and must not block on a low-priority
+        // thread.
         let Ok(mut free) = FREE.try_lock() else { return };
         free.push_back(std::mem::take(&mut self.memory));
         let mut surplus = Vec::new();

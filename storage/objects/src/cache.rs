@@ -5,9 +5,9 @@
 //! It holds no memory between its attempts, and starts none once its readers have stopped retrying. A failure
 //! is passed to the waiting requests and is not cached.
 //!
-//! A loaded entry is *leased* until its reader has passed it, for a few times its download at most. Further
-//! loads wait for that memory, so more readers than the cache has room for take turns and do not evict each
-//! other.
+//! A loaded entry is *leased* until its reader has read past it, and at most for a few times the duration of
+//! its download. Further loads wait for leased memory. So if there are more readers than the cache can hold,
+//! they take turns instead of evicting each other's entries.
 //!
 //! Invariants:
 //! - Entries, loads in flight and the parts of uploads together stay within the capacity. A single load that
@@ -34,13 +34,14 @@ use crate::failure::{Failure, Outcome};
 use crate::lock;
 use crate::monitor::{Metrics, add};
 
-/// The bookkeeping of an entry.
+/// The memory overhead that is charged for each cache entry.
 const ENTRY_BYTES: usize = 1024;
-/// Queued, running or backing off.
+/// The most loads that may be queued, running or backing off.
 const LOADS_COUNT_MAX: usize = 32_768;
-/// A load that no request has needed for this long starts no attempt.
+/// A load starts no further attempt once no request has needed it for this long.
 const LOAD_IDLE: Duration = Duration::from_secs(5);
-/// A lease lasts so many times as long as its download, so what is cheap to load again delays no other load.
+/// A lease lasts this many times the duration of its download, so that an entry that is cheap to reload does
+/// not delay other loads.
 const LEASE_FACTOR: u32 = 4;
 const LEASE_MAX: Duration = Duration::from_secs(5);
 
@@ -50,15 +51,16 @@ pub enum Part {
     Index(IndexKind),
     Aborted,
     Block(u32),
-    /// The log between two positions, across a block boundary (`read`).
+    /// A byte range of the log that crosses a block boundary (see `read`).
     Span(u32, u32),
-    /// The spans that were requested last.
+    /// The list of the segment's most recently requested spans.
     Spans,
     /// Marks a segment that was evicted because of a corrupt batch.
     Reloaded,
 }
 
-/// More than the id, which faulty metadata may give to two segments.
+/// Identifies a segment in the cache. The segment id alone is not enough, because faulty metadata may give
+/// two segments the same id.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SegmentKey {
     id: Uuid,
@@ -112,7 +114,8 @@ pub struct Cache {
     state: Mutex<State>,
     pub admission: Admission,
     timeouts: Timeouts,
-    /// The sizes of the blocks of all [`PinnedSlice`]s. A shard drops those, so this is not under the lock.
+    /// The total size of the blocks that [`PinnedSlice`]s hold. It is an atomic outside the lock, because
+    /// shards drop those slices.
     pinned_bytes: Arc<AtomicUsize>,
     metrics: Arc<Metrics>,
 }
@@ -144,7 +147,7 @@ enum Class {
 struct Stored {
     value: Value,
     bytes: usize,
-    /// Its key in `orders`.
+    /// The entry's position in the LRU order: its key in `orders`.
     rank: u64,
     lease: Option<Lease>,
     loaded_at: Instant,
@@ -195,8 +198,9 @@ impl Cache {
         })
     }
 
-    /// `prepare` returns a function for one attempt of the load. That needs `bytes` while it runs, and
-    /// returns the value with the bytes that it keeps. It must not use the cache.
+    /// Looks an entry up, and starts to load it if necessary. `prepare` returns a function that performs one
+    /// load attempt. That function needs `bytes` of memory while it runs, returns the value and its retained
+    /// size, and must not use the cache.
     pub fn get<T, A, F>(self: &Arc<Self>, key: Key, bytes: usize, prepare: impl FnOnce() -> A) -> Entry<T>
     where
         T: Send + Sync + 'static,
@@ -224,18 +228,18 @@ impl Cache {
         Entry::Started(pending)
     }
 
-    /// Whether it is cached or being loaded.
+    /// Whether the entry is cached or being loaded.
     pub fn contains(&self, key: Key) -> bool {
         let state = lock(&self.state);
         state.ready.contains_key(&key) || state.pending.contains_key(&key)
     }
 
-    /// Starts no load.
+    /// Returns the entry if it is cached, without starting a load.
     pub fn find<T: Send + Sync + 'static>(&self, key: Key) -> Option<Arc<T>> {
         lock(&self.state).touch(key).map(typed)
     }
 
-    /// Caches a part that is never loaded.
+    /// Inserts a value that is computed locally instead of being loaded from the store.
     pub fn put<T: Send + Sync + 'static>(&self, key: Key, value: T, bytes: usize) {
         drop(self.change(|state| (state.remove(key), state.insert(key, Arc::new(value), bytes, None))));
     }
@@ -251,8 +255,8 @@ impl Cache {
         Reservation { cache: Arc::clone(self), bytes, _permit: permit }
     }
 
-    /// Counts the block of `slice` until the result is dropped. `None` if too many are pinned: the caller
-    /// copies the slice.
+    /// Pins the block of `slice`, which counts against the capacity until the result is dropped. Returns
+    /// `None` if too many blocks are pinned; the caller then copies the slice.
     pub fn pin(&self, slice: &Bytes, block_len: usize) -> Option<Bytes> {
         let before = self.pinned_bytes.fetch_add(block_len, Ordering::Relaxed);
         let pinned =
@@ -272,8 +276,8 @@ impl Cache {
         self.remove_all(|key, stored| key.0.id == id && stored.loaded_at.elapsed() >= age);
     }
 
-    /// Evicts a segment with a corrupt batch, so that a retry does not see the same download. Does nothing
-    /// until the mark of the previous call is evicted.
+    /// Evicts a segment with a corrupt batch, so that a retry downloads it again. Does nothing while the
+    /// `Part::Reloaded` marker of a previous call is still cached.
     pub fn maybe_reload(&self, segment: SegmentKey) {
         if !self.contains((segment, Part::Reloaded)) {
             self.remove_segment(segment.id, Duration::ZERO);
@@ -281,7 +285,7 @@ impl Cache {
         }
     }
 
-    /// Returns whether the cache is empty.
+    /// Evicts the entries that have been unused for `idle`. Returns whether the cache is now empty.
     pub fn remove_idle(&self, idle: Duration) -> bool {
         self.remove_all(|_, stored| stored.used_at.elapsed() >= idle);
         self.admission.remove_idle();
@@ -322,7 +326,8 @@ impl Cache {
         }
     }
 
-    /// `None` if the load has become idle, and is removed.
+    /// Waits until the download is admitted. If no request needs the load any more, removes it and returns
+    /// `None`.
     async fn admit(&self, key: Key, request: Request) -> Option<Grant> {
         let mut admitted = pin!(self.admission.admit(request));
         loop {
@@ -368,7 +373,8 @@ impl Cache {
         }));
     }
 
-    /// Restores the invariant after `change`. Values are freed outside the lock.
+    /// Applies `change`, then evicts entries to stay within the capacity. Evicted values are freed outside
+    /// the lock.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut evicted = Vec::new();
         let mut state = lock(&self.state);
@@ -434,12 +440,14 @@ impl State {
         self.class_bytes.iter().sum::<usize>() + self.reserved_bytes
     }
 
-    /// Small parts are evicted last while they fit into their share, since no block is read without them.
+    /// Manifests and indexes are evicted last while they fit into `small_share_bytes`, since no block can be
+    /// read without them.
     fn next_to_evict(&self, small_share_bytes: usize) -> Option<Key> {
         let oldest = |class: Class| self.orders[class as usize].first_key_value();
         let small = oldest(Class::Small);
         let excess = small.filter(|_| self.class_bytes[Class::Small as usize] > small_share_bytes);
-        // A single block stays, so that one larger than the capacity is not loaded again for every read.
+        // The last block is kept, so that a block larger than the capacity is not downloaded again for every
+        // read.
         if self.reserved_bytes == 0 && self.ready.len() - self.orders[Class::Small as usize].len() <= 1 {
             return excess.map(|(_, key)| *key);
         }

@@ -26,7 +26,7 @@ const PART_SIZE_DEFAULT: usize = 8 << 20;
 const CACHE_BYTES_MIN: u64 = 8 << 20;
 
 pub struct Config {
-    /// `None` for the class that stores nothing.
+    /// `None` for Kafka's no-op storage manager class, which stores nothing.
     pub(crate) place: Option<Place>,
     pub(crate) limits: Limits,
 }
@@ -36,7 +36,7 @@ pub(crate) struct Place {
     pub target: Target,
     pub timeouts: Timeouts,
     pub part_size: usize,
-    /// `None` takes a share of the node's memory.
+    /// The cache size. With `None` it is a fraction of the node's memory.
     pub cache_bytes: Option<u64>,
     pub upload_bytes_per_second: u64,
     pub masked_prefix: Option<String>,
@@ -87,7 +87,8 @@ impl Config {
 
 impl Place {
     fn new(layout: Layout, target: Target, options: &Options<'_>) -> Result<Self, String> {
-        // The size of the plugin's disk cache says nothing about memory, and -1 stands for no limit.
+        // Ignore the size if it is for the plugin's disk cache, since this cache is in memory, or if it is
+        // -1, which means no limit.
         let is_on_disk =
             options.text("fetch.chunk.cache.class").is_some_and(|it| it.ends_with("DiskChunkCache"));
         let size =
@@ -108,7 +109,8 @@ impl Place {
 fn local(options: &Options<'_>, log_dirs: &[String]) -> Result<Place, String> {
     let dir = match (options.text("dir"), log_dirs.first()) {
         (Some(dir), _) => PathBuf::from(dir),
-        // Kafka takes a temporary folder, and loses the segments at the next start.
+        // Default to a folder next to the log dir. Kafka uses a temporary folder instead, and loses the
+        // segments at the next start.
         (None, Some(log_dir)) => PathBuf::from(format!("{}-remote", log_dir.trim_end_matches('/'))),
         (None, None) => return Err(options.error("dir", "must be set")),
     };

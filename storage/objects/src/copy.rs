@@ -2,8 +2,8 @@
 //! manifest last.
 //!
 //! Invariants:
-//! - The parts and indexes of all copies together take a quarter of the cache at most. A single one that is
-//!   larger runs alone, and leaves the rest of the cache to reads.
+//! - The parts and indexes of all copies together take a quarter of the cache at most. A single part or index
+//!   that is larger runs alone, and leaves the rest of the cache to reads.
 //! - A copy ends only when none of its requests is in flight, so that a deletion after it leaves no object.
 
 use std::pin::pin;
@@ -44,9 +44,9 @@ pub struct Copier {
     pub disk: Arc<dyn Disk>,
     pub part_size: usize,
     pub parts: Allowance,
-    /// Kafka's quota, on the bytes of the log.
+    /// Kafka's copy quota, which counts the bytes of the local log.
     pub quota: Quota,
-    /// The plugin's, on the bytes that are uploaded.
+    /// The upload quota of Aiven's plugin, which counts the uploaded bytes.
     pub upload_quota: Quota,
     pub metrics: Arc<Metrics>,
 }
@@ -171,7 +171,7 @@ impl Copier {
             let (offsets, times) = (bytes(copy.offset_index)?, bytes(copy.time_index)?);
             let indexes =
                 [offsets, times, bytes(copy.producer_snapshot)?, copy.leader_epochs, copy.txn_index];
-            // A copy that cannot be read back must not be confirmed.
+            // Fail the copy if an index exceeds the size limit for reads, since it could never be read back.
             if indexes.iter().any(|index| (index.len() + ENCRYPTION_OVERHEAD) as u64 > INDEX_BYTES_MAX) {
                 return Err(Failure::new(StoreError::Abandoned, "an index of the segment is too large"));
             }
@@ -201,7 +201,8 @@ impl Copier {
         match self.upload_parts(&key, &upload, first, &mut log).await {
             Ok(()) => Ok(log.ends),
             Err(failure) => {
-                // If this fails too, the parts stay until a lifecycle rule of the bucket removes them.
+                // If the abort fails too, the uploaded parts stay until a lifecycle rule of the bucket
+                // removes them.
                 let _ = self.loader.backend.abort_upload(&key, &upload).await;
                 Err(failure)
             }
@@ -216,7 +217,8 @@ impl Copier {
         log: &mut LogParts<'_>,
     ) -> Outcome<()> {
         let backend = &self.loader.backend;
-        // A disk gains nothing from more, and the broker's logs may be on it.
+        // A folder gets only two parts in flight: more would not speed up a disk, which may also hold the
+        // broker's logs.
         let in_flight_max = if backend.is_folder() { 2 } else { PARTS_IN_FLIGHT_MAX };
         let (mut tasks, mut tags, mut failure) = (JoinSet::new(), Vec::new(), None);
         let mut next = Some(first);
@@ -257,10 +259,10 @@ struct Part {
     _memory: Memory,
 }
 
-/// A share of the copies' memory, and the same in the cache.
+/// A permit from the memory budget of copies, and a reservation of the same size in the cache.
 type Memory = (OwnedSemaphorePermit, Reservation);
 
-/// The stored form of a log, cut into parts of equal size.
+/// Produces the stored form of a log, split into upload parts of equal size.
 struct LogParts<'a> {
     copier: &'a Copier,
     copy: &'a SegmentCopy,
@@ -296,7 +298,7 @@ impl LogParts<'_> {
         Ok(Part { pieces, _memory: memory })
     }
 
-    /// A whole number of chunks, or the rest of the log.
+    /// The length of the next piece to read: a whole number of chunks, or the rest of the log.
     fn piece_len(&self) -> u32 {
         (self.chunk_size * (PIECE_BYTES / self.chunk_size).max(1))
             .min(self.copy.segment.size_bytes - self.position)
@@ -328,7 +330,8 @@ impl LogParts<'_> {
                 end += transform.encode(chunk, &mut out[end..])?;
                 ends.push(end as u64);
             }
-            // A part of many well compressed pieces must not keep their whole buffers.
+            // Copy the output unless it nearly fills the buffer. Otherwise an upload part made of many highly
+            // compressed pieces would keep all their buffers allocated.
             let is_full = end >= out.len() / 8 * 7;
             Ok((if is_full { out.freeze().slice(..end) } else { Bytes::copy_from_slice(&out[..end]) }, ends))
         })
@@ -343,7 +346,7 @@ impl LogParts<'_> {
     }
 }
 
-/// The indexes that are read from files, as far as their lengths are known.
+/// The total size of the indexes that are read from files. Files of unknown length count as 0.
 fn index_files_len(copy: &SegmentCopy) -> usize {
     let len = |source: &IndexSource| match source {
         IndexSource::File { len: Some(len), .. } => *len as usize,

@@ -16,12 +16,13 @@ pub const INDEXES: &str = ".indexes";
 pub const MANIFEST: &str = ".rsm-manifest";
 const LEADER_EPOCHS: &str = ".leader_epoch_checkpoint";
 
-/// The limit of all three clouds. `object_store` panics on a URL above 64 KiB.
+/// The maximum key length in S3, Google Cloud Storage and Azure. It also keeps URLs below 64 KiB, above which
+/// `object_store` panics.
 const KEY_LEN_MAX: usize = 1024;
 /// The rest of a key has up to 340 bytes.
 pub const PREFIX_LEN_MAX: usize = KEY_LEN_MAX - 340;
 
-/// In the order of `.indexes`.
+/// In the order in which the indexes are stored in the `.indexes` object.
 pub const INDEX_KINDS: [IndexKind; 5] = [
     IndexKind::Offset,
     IndexKind::Time,
@@ -36,7 +37,7 @@ pub enum Layout {
     Aiven(Aiven),
 }
 
-/// How segments are written. How one is read is in its manifest.
+/// The settings for writing segments in Aiven's layout. Reads use each segment's manifest instead.
 pub struct Aiven {
     pub prefix: String,
     pub chunk_size: u32,
@@ -49,11 +50,11 @@ pub struct Aiven {
 pub enum Compression {
     Never,
     Always,
-    /// Judged by the segment's first batch.
+    /// Compresses a segment unless its first batch is already compressed.
     UnlessCompressed,
 }
 
-/// The values are the tags.
+/// The fields of the plugin's custom metadata. Each discriminant is the field's tag.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum CustomField {
     RemoteSize = 0,
@@ -83,7 +84,7 @@ impl Layout {
                 format!("{}{key}{suffix}", prefix.as_ref().unwrap_or(&aiven.prefix))
             }
         };
-        // Among other things this keeps a key from leaving a folder.
+        // Among other things, parsing rejects `..`, so that a key cannot escape the root folder.
         let path = Path::parse(&key).ok().filter(|_| key.len() <= KEY_LEN_MAX);
         path.ok_or_else(|| Failure::corrupt("the segment's metadata gives an invalid object key"))
     }
@@ -97,7 +98,8 @@ impl Layout {
         }
     }
 
-    /// Whether this cluster could have written there. Other clusters and programs may share the store.
+    /// Whether `key` is in a partition folder of this layout, where this cluster could have written it. Other
+    /// clusters and programs may share the store.
     pub fn is_in_partition_folder(&self, key: &str) -> bool {
         let names = Vec::from_iter(key.strip_prefix(self.prefix()).unwrap_or_default().split('/'));
         let partition = match (self, &names[..]) {
@@ -148,13 +150,14 @@ pub fn local_suffix(kind: IndexKind) -> &'static str {
     }
 }
 
-/// What precedes `-ID`. The id has 22 characters, and may have hyphens too.
+/// Strips the trailing `-TOPIC_ID` from a folder name. The id has 22 characters, and may itself contain
+/// hyphens.
 fn without_topic_id(folder: &str) -> Option<&str> {
     let (rest, id) = folder.split_at_checked(folder.len().checked_sub(22)?)?;
     Uuid::parse(id).and(rest.strip_suffix('-'))
 }
 
-/// Without prefix and suffix.
+/// A segment's object key in Aiven's layout, without the key prefix and the file suffix.
 fn aiven_key(segment: &StoredSegment) -> String {
     let StoredSegment { topic, topic_id, partition, id, base, .. } = segment;
     format!("{topic}-{topic_id}/{partition}/{:020}-{id}", base.0)

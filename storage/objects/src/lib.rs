@@ -37,7 +37,7 @@ pub use store::{Host, Store};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// A panic aborts a node, so only a test can see a poisoned lock.
+/// Ignores lock poisoning: a panic aborts a node, so only a test can see a poisoned lock.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

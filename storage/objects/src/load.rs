@@ -19,7 +19,8 @@ use crate::layout::{INDEXES, Layout, MANIFEST, local_suffix};
 use crate::manifest::{MANIFEST_BYTES_MAX, Manifest};
 use crate::transform::{Cipher, Transform};
 
-/// Kafka's default is 10 MiB; a producer snapshot of five million producers fits.
+/// The maximum size of an index. Kafka's default is 10 MiB, and a producer snapshot of five million producers
+/// fits too.
 pub const INDEX_BYTES_MAX: u64 = 256 << 20;
 /// The reservation for an object of unknown size.
 const SMALL_OBJECT_BYTES: usize = 64 << 10;
@@ -51,7 +52,8 @@ impl Format {
         start..start + self.block_size.min(self.manifest.file_size - start)
     }
 
-    /// What can be loaded at once for these bytes: from their first chunk to the end of their last block.
+    /// Widens `bytes` to a range that one request can load: from the start of their first chunk to the end of
+    /// their last block.
     pub fn span(&self, bytes: Range<u32>) -> Range<u32> {
         let unit = if self.transform.is_identity() { 1 } else { self.manifest.chunk_size };
         bytes.start / unit * unit..self.block_range((bytes.end - 1) / self.block_size).end
@@ -66,7 +68,7 @@ impl Format {
         range.start / self.manifest.chunk_size..range.end.div_ceil(self.manifest.chunk_size)
     }
 
-    /// Those chunks in `.log`.
+    /// The byte range of the `.log` object that holds the chunks for `range`.
     fn stored_range(&self, range: &Range<u32>) -> Range<u64> {
         let chunks = self.chunks(range);
         self.manifest.stored_position(chunks.start)..self.manifest.stored_position(chunks.end)
@@ -217,7 +219,8 @@ impl Loader {
         Ok((bytes, len as usize))
     }
 
-    /// Whether the objects agree with the manifest's sizes and key. If not, a chunk that fails may be intact.
+    /// Whether the objects match the manifest's sizes and encryption key. If not, a chunk that fails to
+    /// decode may be intact, and the manifest wrong.
     async fn is_format_confirmed(&self, segment: &StoredSegment, format: &Format) -> Outcome<bool> {
         let manifest = &format.manifest;
         let size = manifest.stored_position(manifest.file_size.div_ceil(manifest.chunk_size));
@@ -228,7 +231,7 @@ impl Loader {
             || !self.load_index(segment, format, IndexKind::Time).await?.is_empty())
     }
 
-    /// An estimate, where no manifest gives the size.
+    /// The size of an index. It is an estimate in the `LocalTieredStorage` layout, which has no manifest.
     fn index_bytes(&self, segment: &StoredSegment, format: &Format, kind: IndexKind) -> usize {
         let range = &format.manifest.indexes[kind as usize];
         match self.layout {
@@ -241,7 +244,8 @@ impl Loader {
         if let Layout::Local = self.layout {
             let key = self.layout.key(segment, local_suffix(kind))?;
             return match self.backend.get(&key, Extent::Whole { len_max: INDEX_BYTES_MAX }).await {
-                // It is optional, but a deleted segment must not look like one without aborted transactions.
+                // The transaction index is optional. But check that the log still exists, so that a deleted
+                // segment is not mistaken for a segment without aborted transactions.
                 Err(failure) if failure.error == StoreError::NotFound && kind == IndexKind::Transactions => {
                     let log_size = self.backend.size(&self.layout.key(segment, names::LOG)?).await?;
                     log_size.map(|_| Bytes::new()).ok_or(failure)

@@ -14,11 +14,11 @@ use serde_json::{Value, json};
 use crate::failure::{Failure, Outcome};
 use crate::transform::{Transform, ZSTD_LEVEL};
 
-/// Sizes of a million chunks fit.
+/// The maximum size of a manifest, which is enough to list the sizes of a million chunks.
 pub const MANIFEST_BYTES_MAX: u64 = 4 << 20;
 pub const CHUNKS_COUNT_MAX: u32 = 1 << 20;
-/// A manifest has a few dozen JSON values, and one for each leader epoch. Each takes far more memory than
-/// text.
+/// The most JSON values in a manifest, since a parsed value takes far more memory than its text. A real
+/// manifest has a few dozen, plus one for each leader epoch.
 const VALUES_COUNT_MAX: usize = 50_000;
 
 /// In the order of `IndexKind`.
@@ -53,7 +53,7 @@ pub struct Encryption {
 }
 
 impl Manifest {
-    /// Describes a log that is stored as it is, and no indexes.
+    /// A manifest for a log that is neither compressed nor encrypted, without indexes.
     pub fn plain(file_size: u32) -> Self {
         Self {
             file_size,
@@ -103,7 +103,8 @@ impl Manifest {
         };
         let mut indexes: [Range<u64>; 5] = Default::default();
         for (range, name) in indexes.iter_mut().zip(INDEX_NAMES) {
-            // A missing member must not be read as "no aborted transactions".
+            // A missing JSON field is an error. For the transaction index it must not be read as "no aborted
+            // transactions".
             let index = root["segmentIndexes"].get(name).ok_or_else(|| invalid("segmentIndexes"))?;
             if name != "transaction" || !index.is_null() {
                 let position = u64::from(int(index, "position")?);
@@ -153,14 +154,15 @@ impl Manifest {
             root["encryption"] = json!({"dataKey": data_key, "aad": STANDARD.encode(aad)});
         }
         let text = root.to_string().into_bytes();
-        // A copy that cannot be read back must not be confirmed.
+        // Fail the copy if the manifest exceeds the size limit for reads, since it could never be read back.
         if text.len() as u64 > MANIFEST_BYTES_MAX {
             return Err(Failure::unavailable("the manifest is too large: raise chunk.size"));
         }
         Ok(text)
     }
 
-    /// Where a chunk starts in `.log`; for the number of chunks, where the last one ends.
+    /// The position of a chunk in the `.log` object. If `chunk` equals the chunk count, the end of the last
+    /// chunk.
     pub fn stored_position(&self, chunk: u32) -> u64 {
         match &self.stored {
             _ if chunk == 0 => 0,

@@ -36,7 +36,7 @@ impl Operation {
 
 #[derive(Default, Debug)]
 pub struct OperationMetrics {
-    /// Every attempt counts.
+    /// The number of attempts, including retries.
     pub requests: AtomicU64,
     /// Attempts that failed in a way that is retried.
     pub errors: AtomicU64,
@@ -79,7 +79,7 @@ pub struct Monitor {
     log: Log,
     /// `key.prefix`, if `key.prefix.mask` is set.
     masked_prefix: Option<String>,
-    /// The origin of the windows' clock.
+    /// The time from which the rate limit windows of log messages are measured.
     created_at: Instant,
     windows: Mutex<BTreeMap<&'static str, Window>>,
 }

@@ -24,7 +24,7 @@ impl<'a> Options<'a> {
         format!("{}{key}: {cause}", self.prefix)
     }
 
-    /// An empty value counts as none.
+    /// An empty value is treated as unset.
     pub fn text(&self, key: &str) -> Option<&'a str> {
         let value = self.props.get(&format!("{}{key}", self.prefix))?.trim();
         (!value.is_empty()).then_some(value)

@@ -10,7 +10,7 @@ pub struct Quota(Mutex<Balance>);
 
 struct Balance {
     bytes_per_second: f64,
-    /// Negative while the quota is exceeded, and one second's worth at most.
+    /// The balance. It is negative while the quota is exceeded, and at most one second's worth of bytes.
     bytes: f64,
     at: Instant,
 }

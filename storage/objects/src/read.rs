@@ -1,10 +1,10 @@
 //! Finds batches in a remote segment, by offset or by timestamp, and checks them.
 //!
-//! In a crowded cache, the retries of a read that crosses a block boundary might never find both blocks at
-//! once. Such a read loads all that it needs as one *span*.
+//! Under cache pressure, a read that crosses a block boundary might never find both blocks cached at the same
+//! time, however often it is retried. Such a read loads all that it needs as one *span*.
 //!
 //! Invariants:
-//! - An index entry is trusted only if the log agrees with it; otherwise the walk starts earlier.
+//! - An index entry is used only if it points to a matching batch header; otherwise the scan starts earlier.
 //! - No batch is returned unless its CRC matches, and none is skipped because of a corrupt header.
 
 use std::ops::Range;
@@ -24,9 +24,9 @@ use crate::failure::{Failure, Outcome, blocking};
 use crate::load::{Format, Loader};
 use crate::slices::slices;
 
-/// A read returns no more, unless one batch is larger.
+/// The most bytes that a read returns, unless its first batch alone is larger.
 pub const READ_BYTES_MAX: u32 = 16 << 20;
-/// Remembered for each segment.
+/// The maximum number of recently requested spans that are remembered per segment.
 const SPANS_COUNT_MAX: usize = 16;
 const SEARCH_STEP_BYTES: u32 = 256 << 10;
 
@@ -60,9 +60,10 @@ pub struct SegmentLog<'a> {
     pub format: Arc<Format>,
     /// The block or span that was used last.
     loaded: Option<Loaded>,
-    /// The lowest position that was used, which a retry needs again.
+    /// The lowest position that this request has read. A retry needs the data from there on again.
     first_position: u32,
-    /// A search waits long enough to need no spans.
+    /// Whether this is a search by timestamp. Its timeout is long enough to load block by block, so it uses
+    /// no spans.
     is_search: bool,
     /// Whether the request needed anything that was not cached.
     pub has_waited: bool,
@@ -83,7 +84,7 @@ impl<'a> SegmentLog<'a> {
         })
     }
 
-    /// A mark at or before the batch that holds `offset`.
+    /// Finds a batch boundary at or before the batch that contains `offset`.
     pub async fn seek(&mut self, offset: Offset) -> Outcome<Mark> {
         let start = Mark { position: 0, floor: self.segment.base };
         if offset <= self.segment.base || self.is_one_block() {
@@ -91,7 +92,8 @@ impl<'a> SegmentLog<'a> {
         }
         let index = self.loader.index(self.segment, IndexKind::Offset).await?;
         let count = count_below::<OffsetEntry>(&index, self.segment.base, offset);
-        // Doubling steps get out of a corrupt range without a walk of the whole segment.
+        // Go back through the index entries in doubling steps, to get out of a corrupt range without scanning
+        // the whole segment.
         for number in (0..usize::BITS).map_while(|power| count.checked_sub(1 << power)) {
             if let Some((position, _)) = self.indexed(&index, number).await? {
                 return Ok(Mark { position, ..start });
@@ -100,7 +102,8 @@ impl<'a> SegmentLog<'a> {
         Ok(start)
     }
 
-    /// The position and the header that an entry of the offset index points to, if the log agrees with it.
+    /// The position and batch header that an offset index entry points to; `None` if no matching batch is
+    /// there.
     async fn indexed(&mut self, index: &[u8], number: usize) -> Outcome<Option<(u32, Header)>> {
         let Some(bytes) = index.chunks_exact(OffsetEntry::BYTES).nth(number) else { return Ok(None) };
         let entry = OffsetEntry::decode(bytes, self.segment.base);
@@ -124,7 +127,7 @@ impl<'a> SegmentLog<'a> {
         Err(corrupt_batch(corrupt.position))
     }
 
-    /// Whole batches from the one that holds `offset`, which is at or after `from`.
+    /// Reads whole batches, starting with the batch that contains `offset`. That batch is at or after `from`.
     pub async fn batches(
         &mut self,
         from: Mark,
@@ -135,8 +138,8 @@ impl<'a> SegmentLog<'a> {
         let (start, first) = self.locate(from, offset).await?;
         let none = |next| Ok(Batches { bytes: Bytes::new(), start, end: start, next });
         let Some(first) = first else { return none(offset.max(self.segment.last.plus(1))) };
-        // A corrupt length must not cause a large allocation, nor a corrupt offset look like the end of what
-        // may be read.
+        // Verify the batch first in these cases: a corrupt length must not cause a large allocation, and a
+        // corrupt last offset must not be mistaken for having reached `end`.
         if first.size > READ_BYTES_MAX || first.last >= end {
             self.verify(start, &first).await?;
         }
@@ -206,14 +209,15 @@ impl<'a> SegmentLog<'a> {
         batches.start.position / self.format.block_size..batches.end.position.div_ceil(self.format.block_size)
     }
 
-    /// The reader continues at `position`: ends the lease of the last block or span if it has passed that.
+    /// Ends the lease of the last used block or span if it ends at or before `position`, where the reader
+    /// continues.
     pub fn release_below(&self, position: u32) {
         if let Some(passed) = self.loaded.as_ref().filter(|loaded| loaded.range.end <= position) {
             self.loader.cache.end_lease((self.segment.into(), passed.part));
         }
     }
 
-    /// Walking it is faster than another request for an index.
+    /// Whether the segment fits into one block. Scanning it is then faster than downloading an index.
     fn is_one_block(&self) -> bool {
         self.segment.size_bytes <= self.format.block_size
     }
@@ -236,7 +240,8 @@ impl<'a> SegmentLog<'a> {
             skipped = Some((at, header));
             at = Mark { position: at.position + header.size, floor: header.last.plus(1) };
         };
-        // Either compaction left the offset out, or the header of the batch before is corrupt.
+        // No batch contains the offset. Either compaction removed it, or the previous batch's header is
+        // corrupt, so verify that batch.
         if found.is_none_or(|header| header.base > offset)
             && let Some((mark, header)) = skipped
         {
@@ -245,7 +250,7 @@ impl<'a> SegmentLog<'a> {
         Ok((at, found))
     }
 
-    /// Checks one batch without holding all of it.
+    /// Checks one batch's CRC without holding the whole batch in memory.
     async fn verify(&mut self, at: Mark, header: &Header) -> Outcome<()> {
         let mut checker = self.checker(at);
         let (mut position, end) = (at.position, at.position + header.size);
@@ -261,13 +266,13 @@ impl<'a> SegmentLog<'a> {
         Checker::new(at.position.into(), at.floor, self.segment.last.plus(1))
     }
 
-    /// `None` unless a batch that fits into the segment starts there.
+    /// The batch header at `position`; `None` if it is invalid or the batch would extend beyond the segment.
     async fn header(&mut self, position: u32) -> Outcome<Option<Header>> {
         let header = Header::parse(&self.head(position).await?).ok();
         Ok(header.filter(|it| it.size <= self.segment.size_bytes - position && it.last <= self.segment.last))
     }
 
-    /// As much of a header as the segment has there.
+    /// The bytes of the batch header at `position`, or fewer if the segment ends first.
     async fn head(&mut self, position: u32) -> Outcome<Bytes> {
         match self.segment.size_bytes.saturating_sub(position).min(HEADER_BYTES as u32) {
             0 => Ok(Bytes::new()),
@@ -275,7 +280,8 @@ impl<'a> SegmentLog<'a> {
         }
     }
 
-    /// A range within the segment: `len_min` bytes, and up to `len_max` as far as their blocks are cached.
+    /// Reads at least `len_min` bytes at `position`, and continues up to `len_max` while the blocks are
+    /// cached. The range must be within the segment.
     async fn bytes(&mut self, position: u32, len_min: u32, len_max: u32) -> Outcome<Bytes> {
         let (mut pieces, mut len) = (Vec::new(), 0);
         while len < len_max {
@@ -303,7 +309,8 @@ impl<'a> SegmentLog<'a> {
         self.loader.cache.find::<Bytes>((self.segment.into(), block)).is_some()
     }
 
-    /// From `position` to `end` or to the end of its block. The caller cannot stop before `end_min`.
+    /// Reads from `position` to `end`, or to the end of the block if that comes first. The caller needs all
+    /// bytes up to `end_min`.
     async fn piece(&mut self, position: u32, end_min: u32, end: u32) -> Outcome<Bytes> {
         self.first_position = self.first_position.min(position);
         self.release_below(position);

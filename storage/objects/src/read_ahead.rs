@@ -1,8 +1,8 @@
 //! Serves reads, and recognises sequential readers by the offset at which their last read ended.
 //!
 //! Such a reader needs no index, and blocks are loaded ahead of it, into the following segments too. Its
-//! window grows whenever it has to wait for the store. Blocks that the only reader of a partition has passed
-//! are evicted at once, so that a catch-up reuses a few buffers and does not flush the cache.
+//! read-ahead window grows whenever it has to wait for the store. Blocks that the only reader of a partition
+//! has passed are evicted at once, so that a catch-up reuses a few buffers and does not flush the cache.
 //!
 //! Invariant: the windows of all readers together are at most half of the cache.
 
@@ -21,12 +21,12 @@ use crate::lock;
 use crate::read::{Batches, Mark, READ_BYTES_MAX, SegmentLog};
 
 const READERS_PER_PARTITION_MAX: usize = 8;
-/// Further readers are served without read-ahead.
+/// The most sequential readers that are tracked. Further readers are served without read-ahead.
 const READERS_COUNT_MAX: usize = 8192;
 const READER_IDLE: Duration = Duration::from_secs(10);
 const FIRST_WINDOW_BLOCKS: u64 = 4;
 const WINDOW_GROWTH: u64 = 4;
-/// A folder responds quickly, and the kernel reads ahead too.
+/// A folder needs only a small read-ahead window, because it responds quickly and the kernel reads ahead too.
 const FOLDER_WINDOW_BYTES_MAX: u64 = 4 << 20;
 
 #[derive(Default)]
@@ -47,7 +47,7 @@ struct Reader {
     start: Mark,
     end: Mark,
     blocks: Range<u32>,
-    /// 0 until its second sequential read.
+    /// The size of the read-ahead window; 0 until the reader's second sequential read.
     window_bytes: u64,
     at: Instant,
 }
@@ -70,11 +70,11 @@ impl Readers {
             Some(last) if *offset > last.offset => {
                 last.window_bytes.max(FIRST_WINDOW_BLOCKS * u64::from(loader.block_size)).min(window_max)
             }
-            // A retry, after the fetch's wait ended.
+            // The client retries its last read, because the fetch timed out.
             Some(last) => last.window_bytes.min(window_max),
             None => 0,
         };
-        // The blocks of this read are requested together too.
+        // The blocks that this read itself needs are downloaded concurrently too.
         let own_bytes = read.bytes_max.min(READ_BYTES_MAX);
         load_blocks(loader, segment, &log.format, mark.position, own_bytes.into());
         load_ahead(loader, read, &log.format, mark.position, window_bytes);
@@ -135,7 +135,7 @@ impl Readers {
             return false;
         }
         let readers = partitions.entry(key).or_default();
-        // The least recently active comes first.
+        // The readers are ordered from least to most recently active.
         let is_full = readers.len() >= READERS_PER_PARTITION_MAX || *count >= READERS_COUNT_MAX;
         match position(readers, read.offset).or(is_full.then_some(0)) {
             Some(at) => drop(readers.remove(at)),
@@ -155,7 +155,8 @@ impl Readers {
     }
 }
 
-/// A client may have received only a part of its last read, or none of it.
+/// Finds the reader whose last read ended at `offset`, or else contained it: a client may have received only
+/// part of its last read, or none of it.
 fn position(readers: &[Reader], offset: Offset) -> Option<usize> {
     let continued = readers.iter().position(|reader| reader.next == offset);
     continued.or_else(|| readers.iter().position(|reader| (reader.offset..reader.next).contains(&offset)))

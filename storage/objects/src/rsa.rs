@@ -15,7 +15,7 @@ use rustls::pki_types::{PrivatePkcs8KeyDer, SubjectPublicKeyInfoDer};
 use crate::failure::{Failure, Outcome};
 use crate::options::Options;
 
-/// One pair wraps, all unwrap.
+/// The RSA key pairs. The active pair wraps new data keys, and every listed pair can unwrap.
 pub struct KeyRing {
     /// `None` if encryption is off. Segments that were encrypted earlier stay readable while their pair is
     /// listed.
@@ -38,7 +38,8 @@ impl KeyRing {
                     }
                 }
                 Err(error) if is_enabled => return Err(error),
-                // With encryption off the plugin does not look at these files.
+                // The error is ignored, because the plugin does not read the key files while encryption is
+                // off.
                 Err(_) => {}
             }
         }
@@ -52,7 +53,7 @@ impl KeyRing {
         self.active.is_some()
     }
 
-    /// The manifest's `dataKey`.
+    /// Encrypts a data key with the active key pair, and returns the value for the manifest's `dataKey`.
     pub fn wrap(&self, data_key: &[u8]) -> Option<String> {
         let (id, public) = self.active.as_ref()?;
         Some(format!("{id}:{}", STANDARD.encode(public.apply(Direction::Encrypt, data_key)?)))
@@ -81,7 +82,8 @@ fn read_pair(options: &Options<'_>) -> Result<(Key, Key), String> {
         .ok()
         .and_then(|der| Key::parse(der.secret_pkcs8_der(), Direction::Decrypt))
         .ok_or_else(|| options.error("private.key.file", "must hold an RSA key as unencrypted PKCS#8 PEM"))?;
-    // With two halves that do not match, every segment would be written and none could be read.
+    // Test that the public and the private key match. Otherwise segments would be written that can never be
+    // decrypted.
     let probe = [7; 32];
     let back = public.apply(Direction::Encrypt, &probe).and_then(|it| private.apply(Direction::Decrypt, &it));
     if back.as_deref() != Some(&probe[..]) {

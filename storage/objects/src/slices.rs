@@ -1,4 +1,4 @@
-//! Cuts long copies and checksums into slices, between which the thread yields its CPU.
+//! Splits long memory copies and checksum computations into slices, between which the thread yields its CPU.
 //!
 //! A low priority is not enough. A shard that has used its share of a CPU does not preempt the store when it
 //! wakes, and waits for the next timer tick, up to 4 ms. A yield costs about a microsecond if nothing else is

@@ -2,9 +2,10 @@
 //! result.
 //!
 //! Invariants:
-//! - The number of pending requests is bounded, separately for reads and writes. The readers of a few
-//!   segments cannot reach the bound for the others.
-//! - A client's read ends with its wait. The fetch quota is charged only for records that arrive in time.
+//! - The number of pending requests is bounded, separately for reads and writes. Reads of a few segments
+//!   cannot use up that limit and lock out reads of other segments.
+//! - A read for a client ends when the client's request times out. The fetch quota is charged only for
+//!   records that arrive in time.
 
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
@@ -36,7 +37,8 @@ use crate::read::SegmentLog;
 use crate::read_ahead::Readers;
 
 const PENDING_READS_MAX: u64 = 16_384;
-/// Beyond so many pending reads, a segment gets only [`SEGMENT_READS_COUNT`].
+/// Once this many reads are pending in total, each segment is limited to [`SEGMENT_READS_COUNT`] pending
+/// reads.
 const SHARED_READS_MAX: u64 = 1024;
 const SEGMENT_READS_COUNT: u32 = 4;
 const PENDING_WRITES_MAX: u64 = 16_384;
@@ -59,7 +61,7 @@ pub struct Host {
 }
 
 pub struct Store {
-    /// `None` if nothing is stored.
+    /// `None` for the no-op storage manager, which stores nothing.
     running: Option<(Runtime, Arc<Shared>)>,
     metrics: Arc<Metrics>,
 }
@@ -128,7 +130,8 @@ impl Store {
             add(&self.metrics.rejected, 1);
             return done(Err(StoreError::Throttled));
         }
-        // Tasks start in any order, and a deletion that was submitted later must find the copy.
+        // Register a copy before its task is spawned. Tasks start in any order, and a later deletion must
+        // find the copy to cancel it.
         let cancel = match &request {
             StoreRequest::Copy(copy) => {
                 Some(Cancel(lock(&shared.copies).entry(copy.segment.id).or_default().subscribe()))
@@ -201,8 +204,8 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        // A stop does not wait for a store that is down. The metadata shows an interrupted copy as
-        // unfinished.
+        // Shutdown does not wait for pending requests, since the store may be down. The metadata shows an
+        // interrupted copy as unfinished.
         if let Some((runtime, _)) = self.running.take() {
             runtime.shutdown_background();
         }
@@ -230,7 +233,8 @@ impl Shared {
             copier: Copier {
                 loader: Arc::clone(&loader),
                 disk: host.disk,
-                // Two parts fit into the copies' share of the cache. The objects do not depend on their size.
+                // Two upload parts must fit into the share of the cache that copies may use. The part size
+                // does not affect the stored objects.
                 part_size: place.part_size.min(capacity / 8).max(PART_SIZE_MIN),
                 parts: Allowance::new(capacity / 4),
                 quota: Quota::new(limits.copy_bytes_per_second),
@@ -350,7 +354,8 @@ impl Shared {
             self.loader.cache.remove_segment(segment.id, CORRUPT_RELOAD_AGE);
         }
         if failure.error == StoreError::CorruptBatch {
-            // A share-partition skips the batch if its next read fails too.
+            // Make the next read download the segment again, because a share-partition skips the batch if
+            // that read fails too.
             self.loader.cache.maybe_reload(segment.into());
         }
         let fields = vec![
@@ -365,7 +370,7 @@ impl Shared {
     }
 
     async fn apply_limits(self: Arc<Self>, copies_before: u32, copies_now: u32) {
-        // The newest, in case two changes overtake each other.
+        // Read the latest limits, because the tasks of two config changes may run out of order.
         let limits = *lock(&self.limits);
         self.copier.quota.set_rate(limits.copy_bytes_per_second);
         self.fetch_quota.set_rate(limits.fetch_bytes_per_second);

@@ -1,4 +1,5 @@
-//! What Aiven's plugin does to each chunk: one zstd frame, then AES-256-GCM as nonce, cipher text and tag.
+//! The chunk encoding of Aiven's plugin: compression into one zstd frame, then AES-256-GCM, stored as nonce,
+//! ciphertext and tag.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::rand;
@@ -30,7 +31,7 @@ impl Transform {
         !self.is_compressed && self.cipher.is_none()
     }
 
-    /// The most that a chunk of `len` bytes takes in a store.
+    /// The maximum stored size of a chunk of `len` bytes.
     pub fn stored_len_max(len: usize) -> usize {
         zstd::zstd_safe::compress_bound(len) + ENCRYPTION_OVERHEAD
     }
@@ -51,7 +52,7 @@ impl Transform {
         Ok(len + ENCRYPTION_OVERHEAD)
     }
 
-    /// Fills all of `out` from a stored chunk, which is overwritten.
+    /// Decodes a stored chunk, which must fill `out` exactly. `stored` is overwritten in the process.
     pub fn decode(&self, stored: &mut [u8], out: &mut [u8]) -> Outcome<()> {
         let body = match &self.cipher {
             Some(cipher) => cipher.open(stored)?,

@@ -51,7 +51,7 @@ impl SegmentCheck {
         })
     }
 
-    /// Reads at most `bytes_max` more.
+    /// Checks up to `bytes_max` further bytes of the segment.
     pub fn run(mut self: Box<Self>, disk: &dyn Disk, bytes_max: u32) -> io::Result<CheckResult> {
         let ahead = self.holes.iter().filter(|hole| hole.position_end > self.position);
         let hole = ahead.min_by_key(|hole| hole.position).copied();

@@ -35,8 +35,8 @@ const LAST_BYTES: u64 = 1 << 20;
 const LAST_UNSYNCED_BYTES: u64 = 4 << 20;
 /// The most segments left for the final step. Each has up to four files, which are synced in sequence.
 const LAST_SEGMENTS: usize = 8;
-/// Attempts to get the unsynced bytes below that limit. If appends outpace every sync, they wait for a larger
-/// final one.
+/// The most syncs that try to get the unsynced bytes below [`LAST_BYTES`]. If appends outpace every sync,
+/// they are paused for a larger final sync.
 const LAST_SYNCS_MAX: u32 = 3;
 /// Free space to leave in the destination log dir.
 const SPARE_BYTES: u64 = 64 << 20;
@@ -204,7 +204,8 @@ impl FutureReplica {
                     }
                 }
             }
-            // The active segment gets more appends if the move is abandoned.
+            // The active segment's copy is not marked as complete, because that segment gets more appends if
+            // the move is abandoned.
             (copied.is_whole, copied.is_durable) = (part.is_finished, part.is_finished);
         }
         self.copy_snapshots(disk, from)?;

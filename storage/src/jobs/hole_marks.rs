@@ -1,4 +1,5 @@
-//! Empty files that record where a replica's log has holes, until these are filled.
+//! Hole marks: empty files that record where a replica's log has lost records to corruption, until those
+//! records are fetched again.
 //!
 //! Normally no client reads a follower's log, and startup checks only the ends of its segments. Without a
 //! mark, a replica that is restarted before it has fetched a hole again would forget it, and join the ISR

@@ -45,7 +45,8 @@ pub fn recover(disk: &dyn Disk, dir: &Path, found: &mut LogDir) -> io::Result<()
             continue;
         }
         let mut start = by_epochs(disk, &log.path)?;
-        // The copy has no checksum either: it counts only if no leader epoch begins below it.
+        // The copy of the checkpoint has no checksum either, so its log start offset is used only if no
+        // leader epoch starts below that offset.
         if let Some(&copied) = copy.get(&(topic, partition))
             && read_epochs(disk, &log.path)?
                 .is_some_and(|epochs| epochs.entries().first().is_none_or(|first| first.start >= copied))

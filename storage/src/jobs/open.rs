@@ -45,7 +45,8 @@ pub struct OpenRules {
     /// Whether valid batches after corruption above the recovery point may have been acknowledged. If so they
     /// are kept, and the corruption becomes a hole. Otherwise it is a torn tail of unacknowledged writes.
     pub holes_above_recovery_point: bool,
-    /// Other replicas can fill a hole, so it is remembered until they have.
+    /// Whether the log has other replicas. A hole is then marked on disk until its records have been fetched
+    /// from them.
     pub is_replicated: bool,
 }
 
@@ -249,7 +250,8 @@ fn open(
     let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
     let log_start = start.max(first);
     if log_start > end {
-        // All remaining records are below the log start offset, and the tail that reached it was lost.
+        // The log's tail was lost, and all remaining records are below the log start offset, so they are
+        // deleted.
         for base in std::mem::take(&mut files.bases) {
             remove_segment(disk, dir, base)?;
         }
@@ -357,13 +359,14 @@ fn checked_start(
     let is_tiered = options.config.tiering.is_some();
     let first = epochs.and_then(|epochs| epochs.entries().first()).zip(files.bases.first());
     let Some(start) = options.log_start else {
-        // The topic may have been tiered since the last checkpoint.
+        // The topic may have become tiered since the last checkpoint. Its first leader epoch then gives the
+        // log start offset.
         return first.filter(|_| is_tiered).map_or(Offset::ZERO, |(epoch, base)| epoch.start.min(*base));
     };
     let lower = first.map(|(epoch, base)| if is_tiered { epoch.start } else { epoch.start.max(*base) });
     let Some(lower) = lower.filter(|lower| *lower < start) else { return start };
-    // After a clean shutdown the recovery point is the log end, so two files contradict the log start
-    // checkpoint.
+    // After a clean shutdown the recovery point is the log end offset. So both it and the leader epochs
+    // contradict the checkpointed log start offset, which is ignored.
     if options.clean && lower < options.recovery_point && options.recovery_point < start {
         report.ignored_start = Some(start);
         return lower;
@@ -452,13 +455,14 @@ fn load_segments(
             && end < next
             && !segments.holes.iter().any(|hole| hole.segment == base && hole.end >= next)
         {
-            // A tail may be torn between two batches. A segment that was synced has left a snapshot at its
-            // end.
+            // A torn tail may end exactly at a batch boundary. A producer snapshot at the segment's end
+            // offset proves that the segment was synced.
             let was_synced = options.clean || end < options.recovery_point || files.snapshots.contains(&next);
             if options.config.has_gaps {
-                // The cleaner only touches synced segments. Without replicas to fill it, any gap is
-                // attributed to compaction. A crash during a segment swap can lose snapshots, but never the
-                // newest.
+                // Decide whether compaction explains the offset gap. The cleaner only touches synced
+                // segments, and a later producer snapshot proves a sync: a crash during a segment swap can
+                // lose snapshots, but never the newest. If no replica could fill the gap, it is always
+                // attributed to compaction.
                 let is_cleaners =
                     !options.is_replicated || was_synced || files.snapshots.last() > Some(&next);
                 if is_cleaners && !marks.contains(&end) {
@@ -480,8 +484,8 @@ fn load_segments(
             });
         }
     }
-    // Drops trailing segments whose creation reached the disk but whose records did not: no data follows the
-    // gap before them.
+    // Drop empty trailing segments that follow an offset gap. Their creation reached the disk but their
+    // records did not, so no data follows the gap.
     while let [.., before, last] = &segments.loaded[..]
         && !options.clean
         && last.segment.tip.size == 0

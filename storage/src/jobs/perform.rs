@@ -87,7 +87,8 @@ pub fn write_snapshot(disk: &dyn Disk, piece: &Piece) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Writes a snapshot that only saves the next startup a replay. Returns false if the disk is full.
+/// Writes an optional producer snapshot, which only spares the next startup a replay. Returns false if the
+/// disk is full.
 pub(super) fn write_snapshot_unless_full(disk: &dyn Disk, piece: &Piece) -> io::Result<bool> {
     match write_snapshot(disk, piece) {
         Err(error) if is_full(&error) => ignore_missing(disk.remove_file(&piece.path)).map(|()| false),
@@ -219,7 +220,8 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
             // The previous batch's offsets may be too high.
             expected = expected.min(header.base);
         }
-        // A wrong length leads into records, which easily look like headers of an older format.
+        // A corrupt length makes the scan land inside record data, which easily parses as a header of an
+        // older message format.
         if header.magic >= last_magic {
             (last_at, last_from, last_magic) = (at, expected, header.magic);
         }

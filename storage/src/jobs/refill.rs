@@ -8,9 +8,10 @@
 //! The startup cost is bounded: [`READ_BYTES_MAX`] for a partition, each header counted with the 4 KiB read
 //! for it. That reaches back over some 400 batches of any size, eighty producers with five in flight each, in
 //! some 500 reads however large the segments are: under a millisecond from the page cache, some tens from a
-//! cold disk. Most startups read one or two windows: the scan ends when no producer lacks a batch, and one
-//! whose first known sequence is 0 lacks none. Beyond [`NEAR_BYTES`] it ignores producers that have been idle
-//! for [`IN_FLIGHT_MS`]: a snapshot names every producer that wrote within a day.
+//! cold disk. Most startups read one or two windows: the scan ends when the recent batches of every producer
+//! are known. A producer whose oldest known batch has sequence 0 has no earlier batches. Beyond
+//! [`NEAR_BYTES`] it ignores producers that have been idle for [`IN_FLIGHT_MS`]: a snapshot names every
+//! producer that wrote within a day.
 //!
 //! If the scan stops early (the limit, corruption, a wrong index), a retry of a batch that was not found gets
 //! OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka. As in the replay, CRCs are not checked.
@@ -108,9 +109,10 @@ impl<'p> Search<'p> {
         Self { producers, lacking, newest, now, read: 0, window: WINDOW_BYTES }
     }
 
-    /// Whether no producer lacks a batch, or the read budget is used up.
+    /// Whether the recent batches of all producers have been found, or the read budget is used up.
     fn is_over(&self) -> bool {
-        // Sequence 0 is where a producer began, or where its sequence wrapped.
+        // A batch with sequence 0 is the producer's first, unless its offset is high enough for the sequence
+        // to have wrapped.
         let is_first =
             |batch: &BatchMetadata| batch.first_sequence() == 0 && batch.first_offset().0 < SEQUENCES - 1;
         self.read + OPEN_BYTES >= READ_BYTES_MAX || self.lacking.values().all(|one| is_first(&one.oldest))
@@ -155,7 +157,8 @@ impl<'p> Search<'p> {
         Ok(true)
     }
 
-    /// The window's batches from producers that lack some; `None` if the scan cannot complete the window.
+    /// Scans one window of the log, and returns the batches of the producers whose last five batches are not
+    /// all known yet. `None` if the scan cannot complete the window.
     fn window(
         &mut self,
         walk: &mut Walk<'_>,

@@ -149,7 +149,8 @@ fn replay(
             aborted.push(*txn);
         }
         for txn in &mut aborted {
-            // After a lost commit marker, the producer's next abort would also cover the committed records.
+            // If a commit marker was lost in a hole, the producer's next abort would also cover the committed
+            // records. So take the transaction's first offset from the old `.txnindex`.
             if let Ok(at) = old.binary_search_by_key(&txn.last, |old| old.last)
                 && holes.iter().any(|hole| txn.first < hole.from && hole.from < old[at].first)
             {

@@ -45,7 +45,8 @@ pub fn truncate_log(
     disk.sync_dir(dir)?;
     let options = OpenRules {
         clean: true,
-        // This log start offset comes from memory. Above the recovery point it would be treated as corrupt.
+        // Raise the recovery point to the log start offset, which comes from memory and is correct. The open
+        // job would treat a log start offset above the recovery point as corrupt.
         recovery_point: options.recovery_point.max(options.log_start.unwrap_or_default()).min(to),
         log_start: options.log_start.map(|start| start.min(to)),
         ..options.clone()
@@ -135,7 +136,8 @@ fn truncate_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io
     }
     disk.sync_dir(dir)?;
     if new_len == 0 {
-        // An empty segment is appended to, and a reader may still hold a range of this file.
+        // Replace the file instead of truncating it: the empty segment will get new appends, and a reader may
+        // still hold a range of the old file.
         return disk.write_whole(&names::segment_path(dir, base, names::LOG), &[]);
     }
     file.set_len(new_len)?;

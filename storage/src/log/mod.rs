@@ -149,8 +149,8 @@ struct Recent {
     last_delta: u32,
 }
 
-/// Where the current and the previous page cache age began, in bytes appended since the log was opened. See
-/// [`Log::enter_age`].
+/// Tracks which bytes are assumed to be in the page cache: where the current and the previous generation
+/// ("age") of the cache began, in bytes appended since the log was opened. See [`Log::enter_age`].
 #[derive(Clone, Copy, Default, Debug)]
 struct Resident {
     age: u64,
@@ -282,7 +282,7 @@ impl Log {
         self.maybe_drop_remote();
     }
 
-    /// A log that is not tiered, or no longer, starts with its local segments.
+    /// If tiered storage is disabled, advances the log start offset to the local log start offset.
     fn maybe_drop_remote(&mut self) {
         if self.config.tiering.is_none() {
             self.move_log_start(self.local_start());
@@ -339,8 +339,9 @@ impl Log {
         self.assert_order();
     }
 
-    /// Sets the high watermark of a log that was just opened. No snapshot records which aborted transactions
-    /// end above it, and the cleaner would treat them as committed.
+    /// Sets the high watermark of a log that was just opened, and marks the aborted transactions whose
+    /// markers are not below it as unstable. No producer snapshot records them, and the cleaner would
+    /// otherwise treat them as committed.
     pub fn restore_high_watermark(&mut self, hw: Offset) {
         self.on_high_watermark(hw.max(self.local_start()).min(self.end));
         for segment in &self.segments {

@@ -116,8 +116,8 @@ impl Log {
     }
 
     /// Everything a clean shutdown writes for this log: the active segment's last index entries, trimmed
-    /// files, the producer snapshot at the end. Nothing may be planned, and rolled segments must be finished
-    /// first. After it is performed the recovery point is the log end.
+    /// files, the producer snapshot at the end. No append may be in flight, and rolled segments must be
+    /// finished first. After it is performed the recovery point is the log end.
     pub fn close(&mut self) -> Finish {
         assert!(self.planned.is_empty(), "writes in flight would be truncated");
         let snapshot_due = self.producers.end() > self.snapshot_at || self.snapshot_at > self.end;
@@ -172,9 +172,9 @@ impl Log {
         self.assert_order();
     }
 
-    /// With `preallocate=true`, the rest of the active segment unless it has space already; at most
-    /// `bytes_max`, the log's share of free space. Other logs preallocate only their reserve: `fallocate`
-    /// holds the file's lock, so appends would wait for it.
+    /// Returns the range to preallocate. With `preallocate=true` that is the rest of the active segment,
+    /// unless space is already preallocated, and at most `bytes_max`, the log's share of free space. Other
+    /// logs preallocate only their reserve: `fallocate` holds the file's lock, so appends would wait for it.
     pub fn preallocation(&mut self, bytes_max: u64) -> Option<Preallocate> {
         if self.config.reserve_bytes > 0 {
             return self.extend_reserve();

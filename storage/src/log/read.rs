@@ -15,8 +15,8 @@ use crate::work::CorruptionScan;
 
 /// The most cached look-up results per log.
 const CACHED_LOCATIONS_MAX: usize = 32;
-/// The end of a range up to this size is found by a scan from its start, in no more reads than an index
-/// search takes.
+/// Up to this range size, the batch in which a range ends is found by scanning from the range's start, which
+/// takes no more reads than an index search.
 const WALK_BYTES_MAX: u32 = 16 << 10;
 
 /// A file range to send. It starts at a batch boundary, and the last batch may be partial.
@@ -33,8 +33,8 @@ pub struct ReadRange {
     pub segment_span: u32,
     /// Whether the whole range was appended recently enough to be in the page cache.
     pub resident: bool,
-    /// The range is not resident, but its CRCs were checked in this run: if it is still cached, it can be
-    /// sent without being read.
+    /// The range is not `resident`, but its CRCs were checked since startup. If it is still in the page
+    /// cache, it can be sent without reading it first.
     pub is_checked: bool,
     /// Whether the fetch limit is in a later segment. This segment will not grow, so the fetch need not wait.
     pub on_older_segment: bool,
@@ -188,8 +188,8 @@ impl Log {
         })
     }
 
-    /// The whole batches of a range that was just located, if it begins among the recent ones; otherwise
-    /// none.
+    /// The complete batches of a range that was just located, if it starts at a batch in `recent`. Otherwise
+    /// the result is empty.
     pub fn recent_batches(&self, range: &ReadRange) -> impl Iterator<Item = BatchLocation> {
         let (segment, end) = (range.segment, range.position + u64::from(range.len));
         let segment_end = Offset(segment.base.0.saturating_add(range.segment_span.into()));
@@ -220,7 +220,7 @@ impl Log {
                 BatchLocation { segment, from, last: target, position: DAMAGED, size: 0 }
             }
         };
-        // A read that stops at a hole has parsed the corrupt header there.
+        // A location inside a hole is not cached: a read that stopped there has parsed a corrupt header.
         let is_at = |hole: &Hole| {
             hole.segment == location.segment.base
                 && (hole.position..hole.position_end).contains(&location.position)
@@ -276,8 +276,9 @@ impl Log {
         })
     }
 
-    /// Call this before an append or a read. `age` increases as data passes through the page cache. Up to
-    /// `resident_bytes` appended in the current and the previous age count as resident.
+    /// Call this before an append or a read. `age` is a generation counter that increases as data passes
+    /// through the page cache. Up to `resident_bytes` appended in the current and the previous age count as
+    /// resident.
     pub fn enter_age(&mut self, age: u64) {
         let resident = &mut self.resident;
         if age != resident.age {
@@ -465,7 +466,7 @@ impl Log {
         for location in self.cached_locations.iter().rev() {
             if location.segment == segment.id() && location.from <= offset && offset <= location.last {
                 return match location.position {
-                    // The segment has grown since.
+                    // The segment has grown since the look-up, so the cached result is stale.
                     PAST if location.size != segment.written.size => continue,
                     PAST => Position::NextSegment,
                     DAMAGED => Position::Corrupt,

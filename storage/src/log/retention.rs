@@ -66,8 +66,9 @@ impl Log {
         }
     }
 
-    /// The log start offset after the closed local segments that breach `retention.ms` or `retention.bytes`,
-    /// copied or not. `remote` is the index if it is loaded.
+    /// The log start offset that results from dropping the closed local segments that breach `retention.ms`
+    /// or `retention.bytes`, whether or not they were copied to remote storage. `remote` is the index of
+    /// remote segments, if it is loaded.
     #[must_use]
     pub fn start_by_total_retention(&self, now: Now, remote: Option<&RemoteLog>) -> Option<Offset> {
         if !self.config.delete || !self.is_copying() {
@@ -99,8 +100,8 @@ impl Log {
         self.config.tiering.is_some_and(|tiering| tiering.is_copying)
     }
 
-    /// The first segment with records dated more than a day ahead, and its largest timestamp. Until then the
-    /// segment does not roll by time, and it blocks retention by time.
+    /// The base offset and largest timestamp of the first segment with a timestamp more than a day in the
+    /// future. Until that time the segment does not roll by time, and it blocks retention by time.
     #[must_use]
     pub fn dated_ahead(&self, now: Now) -> Option<(Offset, Timestamp)> {
         let latest = now.wall.0.saturating_add(AHEAD_MS);
@@ -134,8 +135,8 @@ impl Log {
         self.restore_high_watermark(hw);
     }
 
-    /// Replaces the whole log by an empty one that begins at `start`, as a follower does whose leader has
-    /// nothing before it. Nothing may be planned. The file work is in [`Log::next_work`].
+    /// Replaces the whole log by an empty log at `start`, as a follower does that has fallen behind its
+    /// leader's log start offset. No append may be in flight. The file work is in [`Log::next_work`].
     pub fn restart_at(&mut self, start: Offset, now: Now) {
         assert!(self.planned.is_empty(), "writes in flight would land in deleted files");
         assert!(!self.is_replacing, "the copy would restore deleted records");
@@ -186,7 +187,8 @@ impl Log {
             return 0;
         }
         self.delete_while(now, remote, |segment, next| {
-            // KAFKA-20609: a copied segment with a timestamp in the future ages by its last append.
+            // KAFKA-20609: if a copied segment has a timestamp in the future, local retention uses the time
+            // of its last append instead.
             let is_ahead = remote.is_some() && next.is_some() && segment.largest_timestamp() > now.wall;
             let timestamp = if is_ahead { segment.modified } else { segment.largest_timestamp() };
             now.wall.0.saturating_sub(timestamp.0) > keep
@@ -227,7 +229,8 @@ impl Log {
         if count == 0 {
             return 0;
         }
-        // A segment without records may have no file, and then nothing would record the log end offset.
+        // If only an empty segment remains, create its file. It may not have one yet, and then nothing on
+        // disk would record the log end offset.
         let begin = self.segments.get(count).is_none_or(|left| left.base == self.end).then(|| {
             self.roll(now);
             let snapshot = self.snapshot_piece(self.end, snapshot::encode(&self.producers));

@@ -18,7 +18,7 @@ use crate::segment::{SegmentId, Stage};
 use crate::store::IndexSource;
 use crate::txn_index::AbortedTxn;
 
-/// Remote segments whose leader epochs one call restores.
+/// The most remote segments from which one call restores leader epochs.
 const RESTORE_COUNT_MAX: usize = 512;
 
 /// A segment that can be copied. `jobs::copy::prepare` turns it into the store's request.
@@ -59,7 +59,7 @@ pub struct RemoteSpan<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RestoredEpochs {
     Unchanged,
-    /// The next call restores earlier ones.
+    /// Only some leader epochs were restored. The next call restores earlier epochs.
     Partly,
     Fully,
 }
@@ -170,10 +170,11 @@ impl Log {
         if restored_count == 0 { RestoredEpochs::Unchanged } else { RestoredEpochs::Fully }
     }
 
-    /// Remote segments are found by leader epoch, and message formats 0 and 1, or a gap that compaction has
-    /// left, have none. So a leader that copies assigns local offsets before its first epoch to that epoch;
-    /// followers restore it from the copies. It waits until the epoch has a committed record, so that every
-    /// replica has that epoch. Returns whether the epochs have changed.
+    /// Extends the first leader epoch back to the local log start offset, on a leader that copies to remote
+    /// storage. Remote segments are looked up by leader epoch, but message formats 0 and 1 and compaction
+    /// gaps have no epoch. Followers restore the extended epoch from the remote segments. The leader waits
+    /// until the epoch has a committed record, so that every replica has that epoch. Returns whether the
+    /// epochs have changed.
     pub fn maybe_extend_first_epoch(&mut self) -> bool {
         let (start, Some(&first)) = (self.local_start(), self.epochs.entries().first()) else { return false };
         let is_due = self.is_copying() && start < first.start && first.start < self.high_watermark;
@@ -183,9 +184,10 @@ impl Log {
         is_due
     }
 
-    /// The first offset that either tier may still have. It is above the log start if this replica has missed
-    /// a deletion by an earlier leader. A segment that the index merely lacks is no evidence of that: a
-    /// deletion leaves records, or has truncated the leader epochs.
+    /// The first offset that local or remote storage may still have. It is above the log start offset if this
+    /// replica has missed a deletion by an earlier leader. A segment that is merely absent from the index
+    /// does not prove a deletion: a real deletion leaves metadata records, or has truncated the leader
+    /// epochs.
     #[must_use]
     pub fn first_stored(&self, remote: &RemoteLog) -> Offset {
         let local_start = self.local_start();

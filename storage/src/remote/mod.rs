@@ -1,8 +1,8 @@
 //! The index of one partition's remote segments (KIP-405), built from the records of `__remote_log_metadata`.
 //!
-//! It holds the segments of every lineage and state, and is independent of the store and of leadership.
-//! Replicas roll at different offsets, so segments overlap after a change of leader: a segment is found by
-//! leader epoch and offset, and the later copy wins.
+//! It holds the segments of every leader epoch history (*lineage*) and state, and is independent of the store
+//! and of leadership. Replicas roll at different offsets, so segments overlap after a change of leader: a
+//! segment is found by leader epoch and offset, and the later copy wins.
 //!
 //! Invariants:
 //! - A segment's state never moves back, so a repeated or late record changes nothing.
@@ -23,7 +23,7 @@ pub use segment::{RemoteSegment, SegmentState};
 
 #[derive(Default, Debug)]
 pub struct RemoteLog {
-    /// Boxed, because a tree that grows at one end is only half full.
+    /// The entries are boxed, because the nodes of a B-tree that grows at one end stay half empty.
     entries: BTreeMap<Position, Box<Entry>>,
     bases: BTreeMap<Uuid, Offset>,
     /// The segments in `CopyStarted` or `DeleteStarted`.
@@ -36,7 +36,7 @@ pub struct RemoteLog {
     pending_deletions: Option<PendingDeletions>,
 }
 
-/// Why records that delete finished segments may still be in flight.
+/// Why `__remote_log_metadata` records that delete finished segments may still be in flight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum PendingDeletions {
     /// Tiering may have been disabled and enabled again just before the index was loaded.
@@ -54,8 +54,8 @@ type Position = (Offset, Uuid);
 #[derive(Debug)]
 struct Entry {
     segment: RemoteSegment,
-    /// The highest `last` of this and all earlier entries. A search for an offset goes back only while this
-    /// reaches it.
+    /// The highest last offset of this and all earlier entries. A backward search for an offset stops once
+    /// this is below that offset.
     reach: Offset,
     /// Higher for a copy that finished later, or, if unfinished, started later.
     copy_number: u64,
@@ -73,15 +73,15 @@ impl RemoteLog {
         self.is_loaded = true;
     }
 
-    /// Whether records that delete finished segments may still be in flight. Local retention then relies on
-    /// no segment.
+    /// Whether `__remote_log_metadata` records that delete finished segments may still be in flight. Local
+    /// retention then treats no segment as copied.
     #[must_use]
     pub fn may_lack_deletions(&self) -> bool {
         self.pending_deletions.is_some()
     }
 
-    /// Tiering was disabled or enabled. The deletions of a disabled tier precede the next finished copy in
-    /// the metadata topic.
+    /// Called when `remote.storage.enable` changes. In `__remote_log_metadata`, the deletions that disabling
+    /// causes precede the next finished copy.
     pub fn on_tiering_switched(&mut self) {
         let reason = if self.is_loaded { PendingDeletions::Switched } else { PendingDeletions::BeforeLoad };
         self.pending_deletions = Some(reason);
@@ -144,7 +144,8 @@ impl RemoteLog {
         self.unfinished.iter().map(|position| &self.entries[position].segment)
     }
 
-    /// The unfinished copies with offsets in `range` that no finished segment has, by ascending base offset.
+    /// The unfinished copies that contain offsets in `range` which are in no finished segment, by ascending
+    /// base offset.
     pub fn sole_copies(&self, range: Range<Offset>) -> impl Iterator<Item = &RemoteSegment> {
         let Range { start, end } = range;
         let unfinished = self.unfinished().take_while(move |it| it.base.max(start) < end);
@@ -177,7 +178,7 @@ impl RemoteLog {
         (self.entries.len() - self.unfinished.len(), self.finished_bytes)
     }
 
-    /// The last copied offset of the log with these epochs.
+    /// The highest offset in remote storage among the segments that match these leader epochs.
     #[must_use]
     pub fn highest_copied(&self, epochs: &Epochs) -> Option<Offset> {
         let known_from = epochs.entries().first()?.start;

@@ -23,7 +23,7 @@ pub struct Lineage<'a> {
     pub end: Offset,
 }
 
-/// A scan from the newest remote segment back to where `retention.bytes` are reached.
+/// A backward scan from the newest remote segment, until the sizes add up to `retention.bytes`.
 #[derive(Clone, Copy, Debug)]
 pub struct SizeWalk {
     pub retention_bytes: u64,
@@ -36,7 +36,7 @@ pub struct SizeWalk {
 
 #[derive(Clone, Copy, Debug)]
 pub enum Walked {
-    /// The log start that the size allows; it may be the present one.
+    /// The log start offset that `retention.bytes` requires. It may equal the current log start offset.
     Done(Offset),
     Paused(SizeWalk),
 }
@@ -46,7 +46,8 @@ impl Lineage<'_> {
         segment.is_finished() && segment.last < self.end && segment.belongs_to(self.epochs)
     }
 
-    /// The log start after the segments whose newest record is older than `limit`.
+    /// The log start offset that results from deleting the segments whose newest record is older than
+    /// `limit`.
     #[must_use]
     pub fn start_by_time(&self, remote: &RemoteLog, limit: Timestamp) -> Offset {
         let own = remote.finished_from(self.log_start).take(SLICE_COUNT).filter(|segment| self.has(segment));
@@ -54,8 +55,8 @@ impl Lineage<'_> {
         expired.fold(self.log_start, |start, segment| start.max(segment.last.plus(1)))
     }
 
-    /// Starts with the local segments, given as base offset and size, that start after the last copied
-    /// offset.
+    /// Starts the scan by counting the local segments that begin after the last copied offset. `local` has
+    /// each local segment's base offset and size.
     #[must_use]
     pub fn begin_size_walk(
         &self,
@@ -89,7 +90,7 @@ impl Lineage<'_> {
             }
             let end = segment.last.plus(1);
             if walk.counted_bytes >= walk.retention_bytes && end <= self.high_watermark {
-                // An overlapping segment stays as long as some of its records do.
+                // A segment that overlaps a newer one is kept as long as any of its records is retained.
                 return Walked::Done(end.min(walk.counted_from).max(self.log_start));
             }
             // Sizes of single records are not known, so an overlap counts in proportion to its offsets.
@@ -100,15 +101,17 @@ impl Lineage<'_> {
         Walked::Done(self.log_start)
     }
 
-    /// The finished segments to delete, oldest first: those below the log start, and those that are older
-    /// than `limit` and than the log's first epoch. Epochs alone decide nothing: a replica that has lost its
-    /// directory starts a new lineage too.
+    /// The finished segments to delete, oldest first: those below the log start offset, and those whose
+    /// records are older than `limit` and whose leader epochs all precede the log's first epoch. Old epochs
+    /// alone do not justify a deletion, because a replica that has lost its directory also starts a new epoch
+    /// history.
     pub fn expired<'r>(
         &self,
         remote: &'r RemoteLog,
         limit: Option<Timestamp>,
     ) -> impl Iterator<Item = &'r RemoteSegment> {
-        // Epochs that start above the log start are incomplete, and prove nothing.
+        // If the leader epoch cache starts above the log start offset, it is incomplete and cannot show that
+        // a segment is outdated.
         let first = self.epochs.entries().first().copied().filter(|first| first.start <= self.log_start);
         let log_start = self.log_start;
         let is_outdated = move |segment: &RemoteSegment| {

@@ -112,9 +112,9 @@ impl RemoteSegment {
         (run.first..=run.last).contains(&offset).then_some(run.last)
     }
 
-    /// Whether the log with these epochs has each offset of the segment in the same epoch. Offsets before the
-    /// log's first epoch are not compared, but the segment must have others. After an unclean election some
-    /// segments do not belong.
+    /// Whether every offset of the segment has the same leader epoch in `epochs`. Offsets before the log's
+    /// first epoch are not compared, but at least one offset must be. After an unclean leader election some
+    /// segments do not match.
     #[must_use]
     pub fn belongs_to(&self, epochs: &Epochs) -> bool {
         let Some(known_from) = epochs.entries().first().map(|entry| entry.start) else { return false };

@@ -5,7 +5,7 @@
 //! shard.
 //!
 //! Invariants:
-//! - a setting that could narrow who authenticates is honoured or is an error;
+//! - a setting that could restrict which clients authenticate is either applied or rejected, never ignored;
 //! - no error contains a token, a secret, or the value of a claim.
 
 pub mod kerberos;
@@ -27,7 +27,7 @@ pub type Warn = fn(&'static str, &str);
 pub struct Registry {
     environment: Environment,
     warn: Warn,
-    /// Specs come from the configuration, so there are few.
+    /// The acceptor of each spec. A list is enough, because specs come from the configuration and are few.
     acceptors: Mutex<Vec<(Spec, Acceptor)>>,
     initiators: Mutex<Vec<(Spec, Initiator)>>,
 }

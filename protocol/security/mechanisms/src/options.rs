@@ -10,7 +10,7 @@ use security::secret::Secret;
 const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
 const ALLOWED_FILES: &str = "org.apache.kafka.sasl.oauthbearer.allowed.files";
 
-/// What a JVM would know beside its config file.
+/// The system properties and environment variables that Kafka's JVM would see.
 #[derive(Clone, Default)]
 pub struct Environment {
     /// The `-D` options of `KAFKA_OPTS`.
@@ -77,7 +77,7 @@ impl<'a> Options<'a> {
         }
     }
 
-    /// The JAAS options with this prefix, without it.
+    /// The JAAS options that start with `prefix`, with the prefix removed from their names.
     pub fn with_prefix(self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.spec
             .options
@@ -85,12 +85,13 @@ impl<'a> Options<'a> {
             .filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, text(value)?)))
     }
 
-    /// A URL of Kafka's handlers, which a system property must allow.
+    /// Reads a URL setting of Kafka's handlers. The URL must be in the allow list of a system property.
     pub fn allowed_url(self, name: &str) -> Result<&'a str, String> {
         self.allowed(name, ALLOWED_URLS)
     }
 
-    /// A file of Kafka's handlers, which a system property must allow; `None` if the key is unset.
+    /// Reads a file setting of Kafka's handlers; `None` if it is unset. The file must be in the allow list of
+    /// a system property.
     pub fn allowed_file(self, name: &str) -> Result<Option<String>, String> {
         self.get(name).map(|_| self.allowed(name, ALLOWED_FILES).map(str::to_owned)).transpose()
     }

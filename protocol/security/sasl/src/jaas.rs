@@ -14,7 +14,7 @@ use std::str::Chars;
 
 use crate::secret::Secret;
 
-/// One login module with its options. Of two equal keys the last counts.
+/// One login module with its options. If an option is repeated, the last value wins.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Entry {
     pub module: String,
@@ -26,8 +26,8 @@ pub struct Entry {
 pub struct File {
     pub path: String,
     pub sections: BTreeMap<String, Vec<Entry>>,
-    /// The sections with a `${name}` that is not known here. A JVM may know it, so it is an error only on
-    /// use.
+    /// The sections that refer to an unknown system property as `${name}`. A JVM may define that property, so
+    /// the error is reported only if the section is used.
     pub unexpanded: BTreeMap<String, Error>,
 }
 
@@ -105,7 +105,7 @@ enum Token {
 struct Parser<'a> {
     chars: Peekable<Chars<'a>>,
     line: usize,
-    /// Only a file expands `${name}`.
+    /// The system properties for expanding `${name}`. Set only for a JAAS file, not for `sasl.jaas.config`.
     properties: Option<&'a BTreeMap<String, String>>,
     /// The first unknown property of the current section.
     unexpanded: Option<Error>,

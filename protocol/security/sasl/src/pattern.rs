@@ -1,9 +1,10 @@
 //! Translates Java's regular expressions, in mapping rules and tool options, to the syntax of `fancy-regex`.
 //!
-//! Java's classes and its `(?i)` know only ASCII unless `(?U)` or `(?u)` is set, and it has more line
-//! terminators. So flags are applied here, and literals are written by their code. Groups keep their numbers.
+//! Java's character classes and its `(?i)` know only ASCII unless `(?U)` or `(?u)` is set, and it has more
+//! line terminators. So flags are applied here, and literals are written as code point escapes. Groups keep
+//! their numbers.
 
-/// Java's name of a class, its members, and its members under `(?U)`.
+/// Each named character class: its Java name, its members, and its members under `(?U)`.
 const CLASSES: [(&str, &str, &str); 14] = [
     ("Lower", "a-z", r"\p{Lowercase}"),
     ("Upper", "A-Z", r"\p{Uppercase}"),
@@ -74,7 +75,7 @@ impl<'a> Translator<'a> {
         Some(out)
     }
 
-    /// After a `(`.
+    /// Translates the start of a group, whose `(` has been consumed.
     fn group(&mut self) -> Option<String> {
         self.outer_flags.push(self.flags.clone());
         if !self.eat("?") {
@@ -101,7 +102,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// After a `[`.
+    /// Translates a character class, whose `[` has been consumed.
     fn class(&mut self, depth: usize) -> Option<String> {
         let (start, mut members) = (if self.eat("^") { "[^" } else { "[" }, String::new());
         loop {
@@ -133,7 +134,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// After a `\`.
+    /// Parses an escape sequence, whose `\` has been consumed.
     fn escape(&mut self) -> Option<Escape> {
         let c = self.next()?;
         let members = match c.to_ascii_lowercase() {
@@ -218,7 +219,7 @@ impl<'a> Translator<'a> {
         if self.has('i') { self.folded(format!("[{}]", self.range(c, c))) } else { code(c) }
     }
 
-    /// Members of a class. Under `(?i)` they include the other case of ASCII letters.
+    /// Writes a range within a character class. Under `(?i)` it includes both cases of ASCII letters.
     fn range(&self, first: char, last: char) -> String {
         let letters = ('A'..='Z').chain('a'..='z').filter(|c| self.has('i') && (first..=last).contains(c));
         let other_cases: String = letters.map(|c| char::from(c as u8 ^ 0x20)).collect();
@@ -269,7 +270,7 @@ impl<'a> Translator<'a> {
     }
 }
 
-/// Writes the text between `\Q` and `\E`, or the end, by its codes.
+/// Replaces the quoted text from `\Q` to `\E`, or to the end of the pattern, with code point escapes.
 fn unquoted(pattern: &str) -> String {
     let (mut out, mut chars) = (String::new(), pattern.chars());
     while let Some(c) = chars.next() {

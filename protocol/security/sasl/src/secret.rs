@@ -1,4 +1,4 @@
-//! Text that must not be printed, and random bytes that must not be guessed.
+//! Secrets that must not be printed, and a generator of unpredictable bytes.
 
 use std::fmt;
 

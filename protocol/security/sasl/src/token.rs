@@ -20,7 +20,7 @@ impl TokenKey {
         Hash::Sha512.hmac(&self.0, id.as_bytes())
     }
 
-    /// A key under which a map can hold an HMAC without its lookup times revealing the HMAC.
+    /// Derives a map key from a token's HMAC, so that the timing of map lookups does not reveal the HMAC.
     #[must_use]
     pub fn fingerprint(&self, hmac: &[u8]) -> Vec<u8> {
         Hash::Sha256.hmac(&self.0, hmac).expose().to_vec()

@@ -1,5 +1,5 @@
-//! Loaded stores and rules, from which sessions start. New stores make a new context, so no session of the
-//! old one is resumed.
+//! A TLS context: the loaded key store, trust store and rules from which sessions are created. Reloading the
+//! stores creates a new context, so sessions of the old context cannot be resumed.
 
 use std::sync::Arc;
 
@@ -67,9 +67,9 @@ impl Context {
         Self::with_keys(settings, keys)
     }
 
-    /// For settings that do not load: all of them but the key store, or else all but the stores. So a broken
-    /// key store does not keep a CA or a revoked certificate trusted. `None` if that changes nothing or fails
-    /// too.
+    /// The fallback when `settings` fail to load: applies them with the old key store, or else with all the
+    /// old stores. So a broken key store does not keep a removed CA or a revoked certificate trusted. Returns
+    /// `None` if that changes nothing or fails too.
     #[must_use]
     pub fn load_partly(&self, settings: &Settings) -> Option<Self> {
         let Settings { key_store, key_password, .. } = self.settings.clone();
@@ -107,8 +107,8 @@ impl Context {
             .with_cert_resolver(keys.clone());
         server.ignore_client_order = true;
         if settings.client_auth != ClientAuth::None {
-            // A resumed handshake checks no certificate and can be resumed in turn, so an expired one would
-            // be accepted for ever.
+            // Disable session resumption. A resumed handshake checks no certificate and can be resumed again,
+            // so an expired client certificate would be accepted forever.
             server.session_storage = Arc::new(NoServerSessionStorage {});
             server.send_tls13_tickets = 0;
         }
@@ -128,7 +128,7 @@ impl Context {
         })
     }
 
-    /// Fails if, as a listener, it would admit clients that a JVM option makes Kafka reject.
+    /// Fails if a listener with this context would accept clients that Kafka rejects because of a JVM option.
     pub fn check_jvm_options(&self) -> Result<(), String> {
         let (provider, versions) = provider(&self.settings, &mut Vec::new())?;
         let suites = provider.cipher_suites.iter().filter(|suite| versions.contains(&suite.version()));
@@ -139,7 +139,8 @@ impl Context {
         })
     }
 
-    /// Why nodes with these same settings would reject this node's certificate for its usage, if they would.
+    /// Returns the reason if nodes with the same settings would reject this node's certificate because of its
+    /// key usage or extended key usage.
     #[must_use]
     pub fn missing_usage(&self) -> Option<&'static str> {
         let lacks = |usage| {
@@ -170,7 +171,7 @@ impl Context {
         connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
     }
 
-    /// The client's side of a connection whose server may have any name.
+    /// Starts the client side of a connection without host name verification.
     pub(crate) fn connect_to_any_host(&self) -> Result<Session, String> {
         let mut config = ClientConfig::clone(&self.client);
         config.dangerous().set_certificate_verifier(Arc::new(self.verifier.without_host_name_check()));
@@ -179,7 +180,7 @@ impl Context {
         connection.map(|it| Session::new(it.into())).map_err(|error| error.to_string())
     }
 
-    /// The settings that it was loaded from.
+    /// The settings that this context was loaded from.
     #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.settings
@@ -262,7 +263,8 @@ fn version_name(version: &SupportedProtocolVersion) -> String {
     if *version == TLS13 { "TLSv1.3" } else { "TLSv1.2" }.to_owned()
 }
 
-/// The supported ones among `wanted`, in that order; all supported ones if it is empty.
+/// Returns the supported entries of `wanted` in their order, or everything that is supported if `wanted` is
+/// empty.
 fn choose<T: Copy>(
     key: &str,
     wanted: &[String],
@@ -301,7 +303,8 @@ fn trust(settings: &Settings) -> Result<Trust, String> {
     for file in &settings.crl_files {
         trust.crls.extend(stores::crls(file)?);
     }
-    // The JVM's store has to load only where it authenticates clients. Elsewhere it may never be needed.
+    // A JVM trust store that fails to load is an immediate error only if it is needed to authenticate
+    // clients. Otherwise it may never be used.
     let jvm_store = settings.jvm_trust_store.as_ref().filter(|_| settings.client_auth != ClientAuth::None);
     let Some(store) = settings.trust_store.as_ref().or(jvm_store) else {
         return Ok(match jvm::Options::of_process().default_trusted() {

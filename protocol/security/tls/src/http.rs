@@ -21,7 +21,7 @@ use ureq_proto::http::{Method, Request, Uri};
 use crate::{Context, Session, Settings};
 
 const BUFFER_SIZE: usize = 16 << 10;
-/// The most that is received and not yet parsed: a response's head, or a chunk's.
+/// The maximum bytes that are received and not yet parsed, which bounds response headers and chunk headers.
 const UNPARSED_SIZE_MAX: usize = 64 << 10;
 const TRUNCATED: &str = "the connection was closed before the end of the response";
 
@@ -34,7 +34,7 @@ pub struct Client {
     pub body_size_max: usize,
 }
 
-/// Of any status.
+/// An HTTP response with any status code, including errors.
 pub struct Response {
     pub status: u16,
     pub body: Vec<u8>,
@@ -124,8 +124,8 @@ impl Client {
     }
 }
 
-/// `Uri` takes a port that is no 16-bit number for none, which would send the credentials to the default
-/// port.
+/// Returns the URL's port. `Uri` treats a port that is not a 16-bit number as absent, which would send the
+/// credentials to the default port.
 fn port(uri: &Uri, has_tls: bool) -> Result<u16, &'static str> {
     let authority = uri.authority().map_or("", |authority| authority.as_str());
     let after_host = authority.rsplit(['@', ']']).next().unwrap_or_default();
@@ -210,8 +210,8 @@ impl Stream {
     }
 }
 
-/// All its reads and writes share one timeout, so a server that sends a byte now and then cannot hold the
-/// thread.
+/// A socket whose reads and writes share one deadline, so that a server that trickles bytes cannot block the
+/// thread indefinitely.
 struct Socket {
     socket: TcpStream,
     began: Instant,

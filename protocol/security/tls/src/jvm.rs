@@ -1,7 +1,8 @@
-//! The JVM options that decide which peers Kafka trusts, from every variable that reaches its JVM.
+//! The JVM options that decide which peers Kafka trusts, read from every environment variable that passes
+//! options to Kafka's JVM.
 //!
-//! `javax.net.ssl.trustStore` is honoured. Another option is an error for a listener that would admit a
-//! client that Kafka rejects, and otherwise a warning.
+//! `javax.net.ssl.trustStore` is honoured. Any other such option is an error if ignoring it would let a
+//! listener accept a client that Kafka rejects, and a warning otherwise.
 //!
 //! Invariant: no message quotes a password.
 
@@ -15,7 +16,8 @@ use crate::settings::{CRL_LOCATION, ClientAuth, Source, Store};
 use crate::stores::{self, Certificate};
 use crate::verifier::CHAIN_COUNT_MAX;
 
-/// In the order of the JVM's command line, where the last value of an option counts.
+/// The environment variables with JVM options, in command-line order. If an option is repeated, the last
+/// value wins.
 const VARIABLES: [&str; 10] = [
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
@@ -47,11 +49,12 @@ const TRUST_PREFIXES: [&str; 10] = [
 
 pub struct Options {
     properties: BTreeMap<String, String>,
-    /// Those of the file that `java.security.properties` names. Java ignores them as `-D` options.
+    /// The security properties from the file that `java.security.properties` names. Java ignores these
+    /// properties if they are given as `-D` options.
     security: BTreeMap<String, String>,
 }
 
-/// What a listener lets its clients use.
+/// The TLS settings of a listener that are checked against the JVM options.
 pub(crate) struct Listener {
     pub client_auth: ClientAuth,
     pub has_crls: bool,
@@ -60,7 +63,7 @@ pub(crate) struct Listener {
 }
 
 impl Options {
-    /// Read once, as by a JVM.
+    /// The JVM options in this process's environment. They are read only once, as a JVM does.
     #[must_use]
     pub fn of_process() -> &'static Self {
         static OPTIONS: LazyLock<Options> = LazyLock::new(|| {
@@ -68,7 +71,7 @@ impl Options {
             let values = VARIABLES.into_iter().zip(values.iter().map(|value| value.to_string_lossy()));
             let properties: BTreeMap<_, _> =
                 values.flat_map(|(name, value)| properties(name, &value)).collect();
-            // Java also goes on without a file that it cannot read.
+            // As in Java, an unreadable security properties file is ignored.
             let path = properties
                 .get(SECURITY_FILE)
                 .map(|it| it.trim_start_matches('=').trim_start_matches("file:"));
@@ -89,7 +92,7 @@ impl Options {
         }
     }
 
-    /// The options that do not have their effect, each with the reason.
+    /// The JVM options that are set but not applied, each with the reason.
     #[must_use]
     pub fn warnings(&self) -> Vec<(String, String)> {
         let reason = |name: &str| match name.strip_prefix(TRUST_STORE) {
@@ -156,7 +159,8 @@ impl Options {
     }
 }
 
-/// The JVM takes quotes in its own variables. Kafka's scripts only split theirs at white space.
+/// Parses the `-D` options of an environment variable. Quotes are honoured in the variables that the JVM
+/// reads itself. Kafka's scripts only split their variables at white space.
 fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
     if !variable.contains("JAVA") {
         return system_properties(options);
@@ -174,7 +178,7 @@ fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Enough of the properties format for lists of algorithms, which have no escapes.
+/// Parses the subset of the properties format that algorithm lists need. They contain no escapes.
 fn security_properties(text: &str) -> BTreeMap<String, String> {
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', '!'])).collect();
     let (text, separators) = (lines.join("\n").replace("\\\n", ""), ['=', ':', ' ', '\t']);
@@ -192,7 +196,7 @@ fn disables(entry: &str, name: &str) -> bool {
     }
 }
 
-/// Whether such an entry rules out a client certificate that Corelog accepts.
+/// Whether an entry of a `disabledAlgorithms` list forbids a client certificate that Corelog accepts.
 fn disables_certificates(entry: &str) -> bool {
     const ACCEPTED: [&str; 13] = [
         "SHA2",
@@ -240,7 +244,8 @@ mod tests {
     fn a_jvm_tls_option_is_rejected_only_if_ignoring_it_would_admit_more_clients() {
         let defaults = "jdk.tls.disabledAlgorithms=SSLv3, TLSv1, TLSv1.1, RC4, DES, MD5withRSA, DH keySize < 1024, \
                         EC keySize < 224, 3DES_EDE_CBC, anon, NULL, ECDH, TLS_RSA_*,";
-        // Whether it fails without client certificates, with them, and with CRLs too.
+        // `expected` says whether the check fails for a listener without client authentication, with it, and
+        // with CRLs too.
         for (options, file, expected) in [
             ("'-Dcom.sun.net.ssl.checkRevocation=TRUE'", "", [false, true, false]),
             ("-Dcom.sun.net.ssl.checkRevocation=false -Dcom.sun.security.enableCRLDP=true", "", [false; 3]),

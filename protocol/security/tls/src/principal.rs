@@ -101,7 +101,7 @@ impl Rule {
         })
     }
 
-    /// A `$n` without such a group stays text.
+    /// Expands the rule's replacement. A `$n` that refers to no capture group is kept as literal text.
     fn expand(&self, captures: &Captures<'_, str>, name: &mut String) -> Option<()> {
         let mut rest = self.replacement.as_str();
         while let Some((before, after)) = rest.find(['$', '\\']).map(|at| rest.split_at(at)) {
@@ -142,7 +142,7 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// The last relative name comes first.
+/// Formats a distinguished name by RFC 2253, which lists the relative names in reverse order.
 pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
     let mut parts: Vec<String> =
         name.iter().map(|rdn| rdn.iter().map(attribute).collect::<Vec<_>>().join("+")).collect();

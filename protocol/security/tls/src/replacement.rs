@@ -10,7 +10,7 @@ use crate::{Context, Session, Settings};
 /// A TLS 1.2 handshake takes two round trips.
 const ROUNDS_COUNT_MAX: usize = 4;
 
-/// What the peers of a listener rely on in one entry of its key store.
+/// The certificate names of one key store entry, which a listener's peers rely on.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     subject: String,
@@ -51,7 +51,8 @@ impl Identity {
 }
 
 impl Context {
-    /// Fails if `new` has another identity or a store that this context has not.
+    /// Fails if `new` changes the identities in the key store, or adds a trust store to a listener that had
+    /// none.
     pub fn check_replacement(&self, new: &Self) -> Result<(), String> {
         if new.settings().trust_store.is_some() && self.settings().trust_store.is_none() {
             return Err("a trust store cannot be added to a listener that was opened without one".into());
@@ -60,7 +61,7 @@ impl Context {
         if before != after {
             return Err(format!("the number of keys in the key store changes from {before} to {after}"));
         }
-        // The order of a store's entries means nothing.
+        // The entries of a key store may be in any order.
         for old in &self.identities {
             let verdicts = new.identities.iter().map(|it| old.check_replacement(it, new.settings()));
             verdicts.reduce(Result::or).unwrap_or(Ok(()))?;

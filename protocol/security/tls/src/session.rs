@@ -1,28 +1,30 @@
 //! One TLS connection. This is the only file that drives rustls's connection API.
 //!
-//! Invariant: no plaintext stays inside rustls between calls. What the caller had no room for is in
-//! `plaintext`, and [`Session::has_plaintext`] says so, because no readiness of the socket will.
+//! Invariant: no plaintext stays inside rustls between calls. Bytes that the caller could not accept are
+//! buffered in `plaintext`. The caller must check [`Session::has_plaintext`], because the socket does not
+//! poll as readable for them.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, ErrorKind, Read, Write};
 
 use rustls::{AlertDescription, CertificateError, Connection, Error};
 
-/// How much ciphertext may yield no plaintext in one [`Session::decrypt_bounded`]: an incomplete record, and
-/// the headers of many whole ones. A KeyUpdate has 27 bytes and costs as much as kilobytes of data.
+/// The most ciphertext that one [`Session::decrypt_bounded`] call processes beyond the plaintext that it
+/// yields. It allows for an incomplete TLS record and many record headers. The limit exists because a 27-byte
+/// KeyUpdate costs as much CPU time as kilobytes of data.
 const OVERHEAD_SIZE_MAX: usize = 24 << 10;
 
 #[derive(Debug)]
 pub struct Session {
     connection: Connection,
-    /// Has no capacity while it is empty.
+    /// Decrypted bytes that the caller has not taken yet. No memory is allocated while it is empty.
     plaintext: VecDeque<u8>,
-    /// What `decrypt_bounded` has left for its next call.
+    /// The ciphertext that `decrypt_bounded` has left for a later call.
     deferred: Vec<u8>,
     is_closed_by_peer: bool,
 }
 
-/// A reader that has no bytes and has not ended.
+/// A reader that never has bytes available, but does not report the end of the stream.
 struct NoInput;
 
 impl Read for NoInput {
@@ -33,7 +35,7 @@ impl Read for NoInput {
 
 impl Session {
     pub(crate) fn new(mut connection: Connection) -> Self {
-        // Callers bound what they encrypt at once.
+        // rustls needs no buffer limit, because callers limit how much they encrypt at once.
         connection.set_buffer_limit(None);
         Self { connection, plaintext: VecDeque::new(), deferred: Vec::new(), is_closed_by_peer: false }
     }
@@ -53,7 +55,7 @@ impl Session {
                 Err(error) => return Err(error),
             }
             if let Err(error) = self.process(&mut |_| 0) {
-                // Clients show the alert to their users.
+                // Try to send the TLS alert, because clients show it to their users.
                 let _ = self.flush(socket);
                 return Err(error);
             }
@@ -102,7 +104,7 @@ impl Session {
         !self.deferred.is_empty()
     }
 
-    /// Offers the plaintext that was kept.
+    /// Passes the buffered plaintext to `take`, which returns how many bytes it has consumed.
     pub fn drain(&mut self, take: impl FnOnce(&[u8]) -> usize) {
         let taken = take(self.plaintext.make_contiguous());
         self.plaintext.drain(..taken);
@@ -122,7 +124,7 @@ impl Session {
         self.is_closed_by_peer
     }
 
-    /// Encrypts all of it, to be sent by [`Self::flush`].
+    /// Encrypts all of `plaintext` and buffers it until [`Self::flush`].
     pub fn encrypt(&mut self, plaintext: &[u8]) -> io::Result<()> {
         self.connection.writer().write_all(plaintext)
     }
@@ -132,7 +134,7 @@ impl Session {
         self.connection.wants_write()
     }
 
-    /// Sends what is encrypted, until the socket fails or would block.
+    /// Sends the buffered ciphertext, until the socket fails or would block.
     pub fn flush(&mut self, socket: &mut impl Write) -> io::Result<()> {
         while self.has_unsent() {
             match self.connection.write_tls(socket) {

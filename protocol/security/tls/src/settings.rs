@@ -18,22 +18,23 @@ pub enum ClientAuth {
     Required,
 }
 
-/// Checked against each other; no file has been read yet.
+/// TLS settings that have been validated against each other. No file has been read yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
     pub(crate) key_store: Option<Store>,
     pub(crate) key_password: Option<Secret>,
     pub(crate) trust_store: Option<Store>,
-    /// `javax.net.ssl.trustStore`, which counts without `trust_store`. Without both, the public roots are
-    /// trusted.
+    /// `javax.net.ssl.trustStore`, which applies if `trust_store` is unset. If both are unset, the public
+    /// root CAs are trusted.
     pub(crate) jvm_trust_store: Option<Store>,
     pub(crate) crl_files: Vec<Store>,
     pub(crate) client_auth: ClientAuth,
     pub(crate) checks_host_name: bool,
     pub(crate) protocols: Vec<String>,
-    /// Empty for all.
+    /// `ssl.cipher.suites`; empty enables all supported suites.
     pub(crate) cipher_suites: Vec<String>,
-    /// `DEFAULT` with SASL, which names the user itself.
+    /// `ssl.principal.mapping.rules`. Always `DEFAULT` with SASL, where the principal does not come from the
+    /// certificate.
     pub(crate) mapping_rules: String,
     pub(crate) allows_dn_changes: bool,
     pub(crate) allows_san_changes: bool,
@@ -41,7 +42,7 @@ pub struct Settings {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Store {
-    /// The config key that names it, for messages.
+    /// The config key that names this store, for error messages.
     pub key: String,
     pub source: Source,
     pub password: Option<Secret>,
@@ -61,8 +62,9 @@ impl Settings {
         Keys { get, prefix: String::new() }.read(ClientAuth::None)
     }
 
-    /// Also how the node connects to that listener of other nodes. A SASL_SSL listener asks for client
-    /// certificates only if its own `ssl.client.auth` says so.
+    /// Reads a listener's TLS settings, which the node also uses to connect to the same listener on other
+    /// nodes. A SASL_SSL listener requests client certificates only if `ssl.client.auth` is set with the
+    /// listener's prefix.
     pub fn of_listener(get: Get<'_>, listener: &str, has_sasl: bool) -> Result<Self, String> {
         let keys = Keys { get, prefix: format!("listener.name.{}.", listener.to_lowercase()) };
         let found =
@@ -80,14 +82,15 @@ impl Settings {
         Ok(if has_sasl { Self { mapping_rules: "DEFAULT".into(), ..settings } } else { settings })
     }
 
-    /// These settings with other stores, which are all that an open listener can change.
+    /// Returns these settings with the stores of `new`. Only the stores can change while a listener is open.
     #[must_use]
     pub fn with_stores_of(&self, new: Self) -> Self {
         let Self { key_store, key_password, trust_store, crl_files, .. } = new;
         Self { key_store, key_password, trust_store, crl_files, ..self.clone() }
     }
 
-    /// Whether these settings may reject a client, or name it differently, that `other` admits.
+    /// Whether a client that `other` accepts may be rejected under these settings, or get a different
+    /// principal.
     #[must_use]
     pub fn may_be_stricter_than(&self, other: &Self) -> bool {
         let sources = |it: &Self| {
@@ -130,7 +133,7 @@ struct Keys<'a> {
 }
 
 impl<'a> Keys<'a> {
-    /// The key that counts, and its value.
+    /// Returns the form of `key` that takes precedence (with or without the listener prefix), and its value.
     fn find(&self, key: &str) -> Option<(String, &'a str)> {
         let keys = [format!("{}{key}", self.prefix), key.to_owned()];
         keys.into_iter().find_map(|key| (self.get)(&key).map(|value| (key, value.trim())))
@@ -154,7 +157,8 @@ impl<'a> Keys<'a> {
     }
 
     fn read(&self, client_auth: ClientAuth) -> Result<Settings, String> {
-        // A custom engine or trust manager may reject peers that the stores accept.
+        // Only known implementations are accepted, because a custom SSL engine or trust manager may reject
+        // peers that the trust store alone accepts.
         let known: [(&str, &[&str]); 4] = [
             ("ssl.engine.factory.class", &["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"]),
             ("ssl.trustmanager.algorithm", &["PKIX", "SunPKIX", "SunX509", "X509", "X.509"]),

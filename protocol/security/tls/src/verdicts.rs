@@ -1,4 +1,5 @@
-//! Our verdicts on the client certificates of `tests/data/paths`, at a fixed time, against those of the JDK.
+//! Checks that the client certificates in `tests/data/paths` are accepted and rejected as by the JDK, at a
+//! fixed time.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::{CRL_LOCATION, Settings};
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/paths");
 
-/// Whether Java accepts it, and the names of a chain and of the trusted certificate.
+/// For each case: whether Java accepts the chain, and the names of the chain and of the trusted certificate.
 fn cases() -> impl Iterator<Item = (bool, &'static str)> {
     let lines = include_str!("../tests/data/paths/verdicts.txt").lines();
     lines.map(|line| line.split_once(' ').unwrap()).map(|(verdict, names)| (verdict == "accepted", names))

@@ -1,12 +1,12 @@
-//! Decides whether a peer's certificate is trusted, by Java's rules where those differ from the web's.
+//! Decides whether a peer's certificate is trusted, by Java's rules where those differ from the Web PKI's.
 //!
 //! 1. A certificate that is itself in the trust store passes, as in Java also after it has expired.
 //! 2. Otherwise webpki builds and verifies a path, and [`crate::path`] adds the rules that only Java has.
-//! 3. Where the web's profile allows no path, [`crate::path`] searches for one that Java accepts.
+//! 3. Where the Web PKI profile allows no path, [`crate::path`] searches for one that Java accepts.
 //!
-//! Then comes a server's host name. Chains signed with SHA-1 and RSA keys below 2048 bits are rejected. The
-//! handshake's signature is checked against the bare public key, since rustls would parse the certificate
-//! with webpki again.
+//! After that, a server's host name is verified. Chains signed with SHA-1 and RSA keys below 2048 bits are
+//! rejected. The handshake's signature is checked against the bare public key, since rustls would parse the
+//! certificate with webpki again.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ const SAME_SUBJECT_COUNT_MAX: usize = 2;
 pub struct Trust {
     pub certificates: Vec<Certificate>,
     pub crls: Vec<Crl>,
-    /// Why the JVM's trust store has not loaded. Every peer is rejected with it.
+    /// The error from loading the JVM's trust store. If set, every peer is rejected with this error.
     pub load_error: Option<String>,
 }
 
@@ -57,7 +57,7 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// Certificates that cannot be parsed trust nothing.
+    /// Trust store certificates that cannot be parsed are not used as trust anchors.
     pub fn new(trust: Trust, settings: &Settings, algorithms: WebPkiSupportedAlgorithms) -> Self {
         // As in Java, a trust anchor of version 1 may issue certificates: it has no extensions that could say
         // so.
@@ -189,8 +189,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         self.verify(der, chain, Usage::Server, now)?;
-        // Name constraints do not cover every common name (not one with `*`), so under them it must not
-        // count.
+        // Name constraints are not applied to every common name, such as one with `*`. So if any CA has name
+        // constraints, host name verification must not fall back to the common name.
         let is_constrained = || {
             self.anchors.iter().any(|anchor| anchor.name_constraints.is_some())
                 || chain.iter().any(|der| parse(der).map_or(true, |it| path::has_name_constraints(&it)))

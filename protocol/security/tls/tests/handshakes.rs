@@ -161,7 +161,7 @@ fn certificates_are_accepted_and_rejected_by_the_same_rules_on_both_paths() {
         ("KIND-below-middle.crt+ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt", "middle-no-ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt", "middle-no-signing.crt", "not issued by a CA", "not issued by a CA"),
-        // As in JDK 17: version 1 is a CA in the trust store, and nowhere else.
+        // As in JDK 17, an X.509 version 1 certificate can act as a CA only if it is in the trust store.
         ("KIND-below-middle.crt", "middle-v1.crt", "", ""),
         ("KIND-below-middle.crt+middle-v1.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
         ("KIND-below-middle.crt+middle-no-ca.crt", "ca.crt", "not issued by a CA", "not issued by a CA"),
@@ -224,7 +224,8 @@ fn our_own_path_check_tries_a_bounded_number_of_issuers() {
 
 #[test]
 fn no_signature_is_checked_with_a_key_that_is_not_trusted() {
-    // The signature of `odd-good.crt` is not by this `CN=ca`, and checking it would be reported.
+    // The forged `CN=ca` did not sign `odd-good.crt`, so checking that signature would give a different
+    // error.
     let peer =
         format!("keystore.key=<client.key keystore.certificate.chain=<odd-good.crt+forged-ca.crt {CLIENT}");
     check(
@@ -349,7 +350,7 @@ fn decrypted_bytes_arrive_in_order_with_any_fragmentation_and_read_size() {
     }
 }
 
-/// A certificate with a key, which need not be its own.
+/// Pairs a certificate with a private key, which need not match the certificate.
 fn certified(certificate: CertificateDer<'static>, key: &str) -> Arc<SingleCertAndKey> {
     let key = PrivateKeyDer::from_pem_file(format!("{DATA}/{key}")).unwrap();
     let key = aws_lc_rs::default_provider().key_provider.load_private_key(key).unwrap();
@@ -461,7 +462,7 @@ fn a_flood_of_key_updates_is_decrypted_in_bounded_steps_and_data_is_not() {
         (count, wire.len())
     };
     assert_eq!(steps(0, &[vec![7; 256 << 10]]).0, 1);
-    // rustls limits only the KeyUpdates in a row, so one byte of data renews the allowance.
+    // rustls limits only consecutive KeyUpdates, so one byte of application data resets its limit.
     let (count, size) = steps(30, &(0..200).map(|byte| vec![byte]).collect::<Vec<_>>());
     assert!(count > 1 && size / count <= 29 << 10, "{size} bytes in {count} steps");
 }

@@ -4,7 +4,7 @@
 //! An ACL is filed under its principal, pattern and host. Its *shape* says how to compute that key from a
 //! request: literal, wildcard or a prefix of some length, and any host or a mask of some length. A check
 //! makes one lookup for each distinct shape of the client's principal and of `User:*`, however many ACLs have
-//! that shape or belong to others.
+//! that shape or belong to other principals.
 //!
 //! Invariants:
 //! - every count is the number of ACLs that its entry stands for, and no count is zero;
@@ -22,9 +22,10 @@ use crate::access::Acl;
 use crate::shared::SharedMap;
 
 const ANY_USER: &str = "User:*";
-/// A change copies one bucket: about 400 entries with 100,000 ACLs.
+/// An ACL change copies one bucket, which has about 400 entries if there are 100,000 ACLs.
 const BUCKETS_COUNT: usize = 256;
-/// A client can send a name of 32 KiB for each of many partitions.
+/// Limits how many bytes of a name are hashed, because a client can send a name of 32 KiB that is authorized
+/// for each of many partitions.
 const HASHED_SIZE_MAX: usize = 256;
 
 /// ACLs by principal, pattern and host.
@@ -32,9 +33,11 @@ const HASHED_SIZE_MAX: usize = 256;
 pub struct AclIndex {
     /// By principal, pattern and host.
     rules: Buckets<Rule>,
-    /// By principal. Principals with equal hashes share a list, which only costs lookups.
+    /// The shapes of each principal's ACLs, with their counts. Principals with equal hashes share a list,
+    /// which only costs extra lookups.
     shapes: Buckets<(Shape, u32)>,
-    /// By pattern, for all principals and hosts; the ACL is any one with that pattern.
+    /// The number of ACLs for each resource pattern, across all principals and hosts. Any ACL with that
+    /// pattern represents it.
     patterns: Buckets<(Pattern, u32)>,
     /// The shapes of `patterns`.
     pattern_shapes: Arc<Vec<(Shape, u32)>>,
@@ -64,7 +67,7 @@ enum NameShape {
     Prefix(usize),
 }
 
-/// An ACL of which only the resource pattern counts.
+/// An ACL that is compared only by its resource pattern.
 #[derive(Clone)]
 struct Pattern(Arc<Acl>);
 
@@ -107,8 +110,8 @@ impl AclIndex {
         })
     }
 
-    /// An ACL that lets the action's client write to a topic and that no DENY covers in full. The action's
-    /// name is ignored.
+    /// Finds an ALLOW ACL that lets the action's client write to some topic, and that no DENY ACL overrides
+    /// completely. The action's resource name is ignored.
     pub(super) fn find_topic_write(&self, action: &Action<'_>) -> Option<&Arc<Acl>> {
         let candidates = [action.principal, ANY_USER].into_iter().flat_map(|principal| {
             let key = hash(0, principal.as_bytes());
@@ -119,7 +122,7 @@ impl AclIndex {
         candidates.map(|rule| &rule.acl).find(|acl| {
             let allowed = name_shape(acl);
             let name = if allowed == NameShape::Wildcard { "" } else { &acl.resource_name };
-            // A DENY of one name does not cover a prefix.
+            // A DENY for one literal name does not override a whole prefixed or wildcard ALLOW.
             let covering = |shape| shape != NameShape::Literal || allowed == NameShape::Literal;
             !matches!(self.find_among(&Action { name, ..*action }, covering), Some(Decision::Deny(_)))
         })
@@ -192,7 +195,8 @@ impl PartialEq for Pattern {
     }
 }
 
-/// Whether an ACL is about an operation. Only an ALLOW implies other operations than its own.
+/// Whether an ACL applies to an operation. Only an ALLOW ACL implies further operations, as WRITE implies
+/// DESCRIBE.
 fn applies(acl: &Acl, operation: AclOperation) -> bool {
     use AclOperation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
     let implying: &[AclOperation] = match operation {
@@ -247,7 +251,7 @@ fn hash_pattern(seed: u64, (resource, pattern, name): PatternKey<'_>) -> u64 {
     hash(mix(seed, u64::from(resource as u8) << 8 | u64::from(pattern as u8)), name)
 }
 
-/// Not keyed: only administrators choose what is stored.
+/// The hash needs no secret key, because only administrators can add the ACLs that are stored.
 fn hash(seed: u64, bytes: &[u8]) -> u64 {
     let mut words = bytes[..bytes.len().min(HASHED_SIZE_MAX)].chunks_exact(8);
     let state = words.by_ref().fold(mix(seed, bytes.len() as u64), |state, word| {

@@ -117,7 +117,8 @@ impl Authorizer {
         principal: &str,
         address: IpAddr,
     ) -> Decision<'a> {
-        // Kafka probes this name first, which covers super users and the default.
+        // Kafka first authorizes a write to the topic "hardcode", which covers super users and
+        // `allow.everyone.if.no.acl.found`.
         let (operation, resource, name) = (AclOperation::Write, ResourceType::Topic, "hardcode");
         let action = Action { principal, address, operation, resource, name };
         match (self.decide(acls, &action), acls) {

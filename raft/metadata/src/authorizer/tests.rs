@@ -1,4 +1,5 @@
-//! Decisions recorded from Kafka 4.4.0, and the index against a plain scan.
+//! Compares authorization decisions with those recorded from Kafka 4.4.0, and the ACL index with a linear
+//! scan.
 
 use super::*;
 use crate::image::Image;

@@ -163,8 +163,8 @@ pub fn alter_broker(
             check_broker_op(change)?;
         }
     }
-    // A stored value that is invalid on its own is not validated again. A value that only conflicts with
-    // other keys is, because this change could put it into effect.
+    // A stored value that is invalid on its own is left out of the validation. A stored value that only
+    // conflicts with other keys is validated again, because this change could put it into effect.
     let new = match changes {
         Changes::Incremental(_) => after(current, &writes(&keys::BROKER, current, changes)?),
         Changes::Replace(values) => values
@@ -234,7 +234,8 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
     )?;
     for (name, text) in new {
         let Some(key) = dynamic_key(name) else { continue };
-        // Static configs and topic configs drop duplicates instead.
+        // A dynamic broker config rejects duplicate list elements, whereas static configs and topic configs
+        // drop them.
         if matches!(key.rule, Rule::List { .. }) && has_duplicates(split_list(text)) {
             let why = format!("Configuration '{}' values must not be duplicated.", key.name);
             return Err(ConfigError::invalid_config(why));
@@ -280,7 +281,7 @@ fn reject_unsupported(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Resu
     }
 }
 
-/// The longest string that a record holds. A list may grow beyond it element by element.
+/// The longest value that a ConfigRecord can hold. Repeated APPEND operations could grow a list beyond it.
 const VALUE_SIZE_MAX: usize = i16::MAX as usize;
 
 /// Computes the writes for the keys that change.
@@ -333,7 +334,8 @@ fn new_value(
         Op::Append => "APPEND",
         Op::Subtract => "SUBTRACT",
     };
-    // Kafka's controller knows the types of topic and broker keys alone.
+    // Kafka's controller knows the types of only topic and broker configs, so only those can be treated as
+    // lists.
     let has_lists = [&keys::TOPIC, &keys::BROKER].into_iter().any(|known| std::ptr::eq(known, table));
     let Some(key) = table.get(change.key).filter(|key| has_lists && key.kind == Kind::List) else {
         return Err(ConfigError::invalid_config(format!(

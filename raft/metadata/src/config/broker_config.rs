@@ -30,7 +30,7 @@ typed_settings! {
 #[derive(Clone, PartialEq, Debug)]
 pub struct BrokerConfig {
     pub values: DynamicValues,
-    /// The limits of each listener, in the order of the file.
+    /// The connection limits of each listener, in the order of `server.properties`.
     pub listeners: Vec<ListenerLimits>,
     /// `max.connections.per.ip.overrides`.
     pub connections_per_ip_max: Vec<(String, i32)>,
@@ -76,8 +76,8 @@ impl BrokerConfig {
     }
 }
 
-/// A limit of one listener. The plain key limits the broker as a whole, and each listener that has no limit
-/// of its own.
+/// Reads a connection limit of one listener. The key without a listener prefix limits the whole broker, and
+/// is also the default for each listener.
 pub(super) fn listener_limit(originals: &Props, settings: &Settings, listener: &str, key: &str) -> i32 {
     let name = format!("listener.name.{}.{key}", listener.to_lowercase());
     let text = originals.get(&name);

@@ -155,7 +155,7 @@ pub fn describe_loggers<'a>(loggers: impl Iterator<Item = (&'a str, &'a str)>) -
     entries.collect()
 }
 
-/// The configs of a topic, resolved: its own where they are valid, the broker's otherwise.
+/// The effective configs of a topic: its valid overrides, and the broker's defaults for all other keys.
 pub fn topic_settings(layers: &Layers, topic: &Props) -> Settings {
     let broker = &layers.settings;
     let mut settings = Settings::presets(&keys::TOPIC);
@@ -174,13 +174,13 @@ pub fn topic_settings(layers: &Layers, topic: &Props) -> Settings {
     over(settings, &keys::TOPIC, topic)
 }
 
-/// The configs of a group, resolved: its own where they are valid, the broker's otherwise.
+/// The effective configs of a group: its valid overrides, and the broker's defaults for all other keys.
 pub fn group_settings(layers: &Layers, group: &Props) -> Settings {
     let mut settings = Settings::presets(&keys::GROUP);
     for key in keys::GROUP.keys() {
         let Some(broker_key) = keys::group_synonym(key.name) else { continue };
         let value = match (key.kind, layers.settings.get(broker_key)) {
-            // The first of the broker's assignors is the one a group gets.
+            // A group's default assignor is the first in the broker's list.
             (Kind::String, Some(Value::List(assignors))) => {
                 Some(Value::String(assignors.first().cloned().unwrap_or_default()))
             }

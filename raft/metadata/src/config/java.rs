@@ -113,12 +113,12 @@ pub fn buckets_copied_from(count: usize) -> usize {
 /// insertion order.
 pub fn sort_as_hash_map<T>(entries: &mut [T], buckets: usize, name: impl Fn(&T) -> &str) {
     let mask = u32::try_from(buckets.max(1) - 1).unwrap_or(u32::MAX);
-    // Names may be long, and a sort looks at each of them often.
+    // Cache the hashes, because names may be long and a sort compares each name many times.
     entries.sort_by_cached_key(|entry| hash(name(entry)) & mask);
 }
 
-/// Sorts into the order in which an immutable hash map of Scala is walked, whatever was put in first: a trie
-/// of the hashes' five bits at a time, where the entries of a node come before its branches.
+/// Sorts into the iteration order of a Scala immutable hash map, which does not depend on insertion order.
+/// That map is a trie over five bits of the hash per level, and a node's entries come before its child nodes.
 pub fn sort_as_scala_map<T>(entries: &mut Vec<T>, name: impl Fn(&T) -> &str) {
     let hashed = entries.drain(..).map(|entry| (improve(hash_code(name(&entry))), entry));
     let mut hashed: Vec<(u32, T)> = hashed.collect();

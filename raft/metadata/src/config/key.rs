@@ -65,8 +65,8 @@ pub enum Rule {
     NonEmpty,
     /// -1, or 1 to 9.
     GzipLevel,
-    /// A list without duplicates (they are dropped) and without empty elements; of `one_of` only, unless that
-    /// is empty.
+    /// A list whose duplicates are dropped and whose elements must not be empty. If `one_of` is not empty,
+    /// each element must be in it.
     List {
         one_of: &'static [&'static str],
         may_be_empty: bool,
@@ -84,7 +84,7 @@ pub enum Rule {
 /// When a broker key may change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Update {
-    /// Only in the file, with a restart.
+    /// Only in `server.properties`, with a restart.
     ReadOnly,
     /// At run time, for one broker.
     PerBroker,
@@ -96,14 +96,14 @@ pub enum Update {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Listener {
     No,
-    /// In the file only.
+    /// Only in `server.properties`.
     Static,
-    /// In the file, and at run time for one broker.
+    /// In `server.properties`, and as a dynamic per-broker config.
     Dynamic,
     /// At run time for one broker or for the cluster.
     Cluster,
-    /// In the file, also as `listener.name.NAME.MECHANISM.KEY`; at run time where the key's own `Update` says
-    /// so.
+    /// In `server.properties`, also as `listener.name.NAME.MECHANISM.KEY`; as a dynamic config only if the
+    /// key's `Update` mode allows it.
     Mechanism,
 }
 

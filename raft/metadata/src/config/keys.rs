@@ -56,13 +56,13 @@ pub static CLIENT_METRICS: Table = Table::new(&CLIENT_METRICS_KEYS, &sorted(&CLI
 pub static CLIENT_QUOTA: Table = Table::new(&CLIENT_QUOTA_KEYS, &sorted(&CLIENT_QUOTA_KEYS));
 /// The keys of Strimzi's quota plugin in `server.properties`.
 pub static STATIC_QUOTA: Table = Table::new(&STATIC_QUOTA_KEYS, &sorted(&STATIC_QUOTA_KEYS));
-/// Quotas of addresses.
+/// Quotas of IP addresses.
 pub static IP_QUOTA: Table = Table::new(&IP_QUOTA_KEYS, &sorted(&IP_QUOTA_KEYS));
 /// The keys of the remote log metadata manager, without their prefix.
 pub static REMOTE_LOG_METADATA: Table =
     Table::new(&REMOTE_LOG_METADATA_KEYS, &sorted(&REMOTE_LOG_METADATA_KEYS));
 
-/// Keys that the standard authorizer reads from the file and no table names.
+/// Keys that `StandardAuthorizer` reads from `server.properties`, and that are in none of the tables.
 pub const AUTHORIZER: [&str; 2] = [crate::authorizer::SUPER_USERS, crate::authorizer::ALLOW_EVERYONE];
 
 /// The broker key that holds the default of a topic key.
@@ -117,7 +117,7 @@ pub fn is_dynamic(name: &str) -> bool {
     BROKER.get(name).is_some_and(|key| key.update != Update::ReadOnly) || DYNAMIC_ONLY.get(name).is_some()
 }
 
-/// Whether Corelog knows the key, from the tables or as one that a part of Kafka reads by itself.
+/// Whether Corelog knows the key: it is in one of the tables, or a Kafka component reads it directly.
 pub fn is_known(name: &str) -> bool {
     broker_key(name).is_some()
         || ["rlmm.config.", "rsm.config."].iter().any(|prefix| name.starts_with(prefix))

@@ -59,7 +59,8 @@ pub struct Endpoint {
     /// In upper case.
     pub name: String,
     pub protocol: SecurityProtocol,
-    /// Absent where the text has none: all addresses when listening, the machine's own name when advertised.
+    /// `None` if the host is empty, which means all interfaces in `listeners` and the machine's host name in
+    /// `advertised.listeners`.
     pub host: Option<String>,
     pub port: u16,
 }

@@ -154,7 +154,7 @@ impl TopicPolicies {
             ("min.insync.replicas", number("min.insync.replicas"), &policy.min_isr),
             ("retention.ms", number("retention.ms"), &policy.retention_ms),
         ] {
-            // -1 is the broker's default, or without a limit.
+            // -1 means the broker's default or no limit, and is not checked against the range.
             if let Some(value) = value.filter(|value| *value != -1 && !allowed.contains(value)) {
                 return Err(format!(
                     "The {what} of topic {topic} is {value}, and policy {} allows {} to {}",

@@ -19,7 +19,7 @@ pub struct NodeConfig {
     pub id: i32,
     pub is_broker: bool,
     pub is_controller: bool,
-    /// Every listener to open, the controllers' among them, in the order of the file.
+    /// Every listener to open, including controller listeners, in the order of `server.properties`.
     pub listeners: Vec<Endpoint>,
     /// The broker's advertised listeners, without controller listeners.
     pub advertised_broker: Vec<Endpoint>,
@@ -45,7 +45,7 @@ impl NodeConfig {
     }
 
     /// Whether a node that was started with this config can open a listener at run time. A listener name
-    /// keeps the security protocol that it has in the file.
+    /// keeps the security protocol that it has in `server.properties`.
     pub fn can_open(&self, listener: &Endpoint) -> bool {
         let of_file = self.listeners.iter().find(|known| known.name == listener.name);
         of_file.is_none_or(|known| known.protocol == listener.protocol)
@@ -338,7 +338,8 @@ fn advertised_controller(
         let mut endpoint = listeners.iter().find(same)?.clone();
         if is_anywhere(&endpoint) {
             endpoint.host = None;
-            // A static quorum has an address for its first listener.
+            // With a static quorum, `controller.quorum.voters` supplies the address of the first controller
+            // listener.
             if let Some(voter) = own_voter.filter(|_| at == 0) {
                 endpoint.host = Some(voter.host.clone());
                 endpoint.port = voter.port;

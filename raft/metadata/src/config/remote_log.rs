@@ -1,8 +1,9 @@
 //! The settings of tiered storage's metadata manager: the topic `__remote_log_metadata`, and how a broker
-//! connects to the brokers that lead its partitions. Those of the storage manager are read by the store.
+//! connects to the brokers that lead its partitions. The storage manager's settings are read by the crate
+//! `objects`.
 //!
-//! Kafka has a producer, a consumer and an admin client for the topic. Here one identity does all three, and
-//! the most specific of their settings applies.
+//! Kafka has a producer, a consumer and an admin client for the topic. Corelog uses one set of client
+//! settings for all three roles, and the most specific prefix takes precedence.
 
 use super::Props;
 use super::error::ConfigError;
@@ -29,8 +30,8 @@ const CLIENT_PREFIXES: [&str; 4] = [
 #[derive(Clone, PartialEq, Debug)]
 pub struct RemoteLogConfig {
     pub topic: MetadataTopicConfig,
-    /// The listener of other brokers that this one connects to: the one whose port `bootstrap.servers` has,
-    /// else the configured one, else the inter-broker listener.
+    /// The listener on which this broker connects to other brokers. In order of precedence: the listener
+    /// whose port is in `bootstrap.servers`, the configured listener, the inter-broker listener.
     pub listener: String,
     pub protocol: SecurityProtocol,
     /// The client settings, without their prefixes.
@@ -79,8 +80,8 @@ impl RemoteLogConfig {
         // Kafka's clients accept a scheme before the host.
         let servers = servers.filter_map(|it| it.rsplit("://").next()).filter(|it| !it.is_empty());
         let mut other_servers: Vec<String> = servers.map(str::to_owned).collect();
-        // Kafka connects to the listener that those servers name, and the client settings are made for that
-        // one.
+        // Kafka connects to the listener that `bootstrap.servers` points to, so the client's security
+        // settings are meant for that listener.
         let wanted = client.get("security.protocol").map_or(protocol.name(), |name| name.trim());
         let named = broker_endpoints(node).find(|it| {
             it.protocol.name().eq_ignore_ascii_case(wanted)
@@ -111,8 +112,8 @@ pub fn is_enabled(settings: &Settings) -> bool {
     settings.read("remote.log.storage.system.enable")
 }
 
-/// Whether `name` configures the storage manager or the metadata manager, and if so, whether it has an
-/// effect.
+/// Whether the config `name` has an effect; `None` if it belongs to neither the remote storage manager nor
+/// the remote log metadata manager.
 pub(super) fn has_effect(settings: &Settings, name: &str) -> Option<bool> {
     let is_used = if let Some(key) = name.strip_prefix(&metadata_prefix(settings)) {
         let of_client = CLIENT_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix));

@@ -14,12 +14,13 @@ use super::listener::{Endpoint, SecurityProtocol, protocol_of};
 use super::relations::NodeConfig;
 use super::static_config::StaticConfig;
 
-/// The default accepts no client and has no credentials.
+/// A node's SASL settings. The default value rejects every client and has no credentials.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct SaslConfig {
     /// By listener name.
     pub listeners: Vec<(String, Arc<Listener>)>,
-    /// `None` if that listener has no SASL, or its JAAS entry no credentials.
+    /// The login for the inter-broker listener; `None` if that listener does not use SASL, or its JAAS entry
+    /// has no credentials.
     pub inter_broker: Option<Method>,
     /// The login for the first of `controller.listener.names`, which a broker needs although it does not
     /// listen there.
@@ -112,8 +113,8 @@ impl SaslConfig {
         Ok(())
     }
 
-    /// Adds the listeners of one role, and returns the login for a listener and the key that names its
-    /// mechanism.
+    /// Adds the SASL listeners of the controller or of the broker. If `login` gives a listener and the config
+    /// key of its mechanism, returns this node's login for that listener.
     fn add(
         &mut self,
         (props, file): (&Props, Option<&jaas::File>),
@@ -138,8 +139,8 @@ impl NodeConfig {
     }
 }
 
-/// Fails if a dynamic JAAS entry under this prefix still has a provider's variable, whose text must not
-/// become a password.
+/// Fails if a dynamic `sasl.jaas.config` under `prefix` has an unresolved config provider variable. The
+/// literal `${...}` text must not be accepted as a password.
 pub fn check_resolved(props: &Props, file: &Props, prefix: &str) -> Result<(), String> {
     let is_variable = |rest: &str| rest.split_once('}').is_some_and(|(name, _)| name.contains(':'));
     for (key, value) in props.iter().filter(|(key, _)| key.starts_with(prefix)) {

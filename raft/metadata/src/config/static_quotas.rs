@@ -23,7 +23,7 @@ pub struct StaticQuotas {
     /// Bytes per second. `f64::MAX` means unlimited for all three quotas.
     pub produce: f64,
     pub fetch: f64,
-    /// Percents of a thread's time.
+    /// The request quota, as a percentage of one thread's time.
     pub request: f64,
     /// Users without any quota.
     pub excluded: Vec<String>,

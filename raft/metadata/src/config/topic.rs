@@ -68,18 +68,20 @@ impl TopicConfig {
     pub fn effective(layers: &Layers, name: &str, topic: &Props) -> TopicConfig {
         let mut config = TopicConfig::resolve(layers, topic);
         let is_metadata = name == crate::topics::REMOTE_LOG_METADATA_TOPIC;
-        // The metadata records have no keys, so compaction would remove all of them.
+        // The records of `__remote_log_metadata` have no keys, so compaction would remove all of them.
         if is_metadata || (config.remote_storage_enable && !topic.contains_key("cleanup.policy")) {
             config.cleanup_policy.retain(|policy| policy != "compact");
         }
         if is_metadata {
-            // A replica deletes its local segment as soon as it has read COPY_SEGMENT_FINISHED.
+            // Flush every record, because a replica deletes its local segment as soon as it has read
+            // COPY_SEGMENT_FINISHED.
             config.flush_messages = 1;
             let own_or = |key: &str, own, other| if topic.contains_key(key) { own } else { other };
             config.retention_ms = own_or("retention.ms", config.retention_ms, -1);
             config.retention_bytes = own_or("retention.bytes", config.retention_bytes, -1);
             if config.retention_ms < 0 {
-                // A roll gives up the space that is reserved for a full disk.
+                // Avoid rolling by time, because a roll frees the preallocated space that lets appends
+                // succeed on a full disk.
                 config.segment_ms = own_or("segment.ms", config.segment_ms, i64::MAX);
             }
         }
@@ -105,8 +107,8 @@ impl TopicConfig {
         self.internal_segment_bytes.unwrap_or(self.segment_bytes_configured)
     }
 
-    /// The age at which a segment is rolled: a compacted topic must not hold records back from the cleaner
-    /// for longer than its lag allows.
+    /// The age at which a segment is rolled. For a compacted topic `max.compaction.lag.ms` caps it, because
+    /// the cleaner skips the active segment.
     pub fn segment_ms_max(&self) -> i64 {
         if self.is_compacted() && self.max_compaction_lag_ms > 0 {
             self.max_compaction_lag_ms.min(self.segment_ms)

@@ -1,8 +1,8 @@
 //! DeleteAcls, versions 1 to 3. Every filter is compared with every ACL, so a request is matched in slices,
 //! one a turn, and heartbeats are served in between.
 //!
-//! Invariant: a request matches the ACLs of one moment, and removes those that still exist with one batch, or
-//! none.
+//! Invariant: a request is matched against one snapshot of the ACLs. The matches that still exist are removed
+//! atomically, in one batch.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use crate::image::Image;
 use crate::records::Record;
 use crate::shared::SharedMap;
 
-/// Comparisons of a filter with an ACL in one turn.
+/// The most comparisons of a filter with an ACL in one turn.
 const SLICE_COUNT_MAX: usize = 4_096;
-/// Requests whose matching has not ended; further ones are rejected with a retriable error.
+/// The most DeleteAcls requests that may be pending. Further requests are rejected with a retriable error.
 const PENDING_COUNT_MAX: usize = 64;
-/// The response lists an ACL once for each filter that matches it.
+/// The most matches in one response, which lists an ACL once for each filter that matches it.
 const MATCHES_COUNT_MAX: usize = 10 * RECORDS_PER_REQUEST_MAX;
 
 /// A request whose matching has begun.

@@ -34,7 +34,8 @@ impl Controller {
             epoch,
             layers: Arc::new(configs::layers(settings, &state)),
             next: end,
-            // The log's end is committed once the leader's own control record is; until then responses wait.
+            // The existing log counts as committed only once the new leader's control record is committed.
+            // Responses wait until then.
             committed: Offset::ZERO,
             // A fenced broker gets no session, so it can register again immediately.
             sessions: (state.brokers.values().filter(|b| !b.fenced))

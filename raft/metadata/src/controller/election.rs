@@ -17,11 +17,11 @@ use std::collections::BTreeMap;
 /// The election type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Election {
-    /// The first replica if it may lead, else as `Online`.
+    /// Elects the preferred replica if it is eligible, and otherwise behaves like `Online`.
     Preferred,
-    /// The leader stays if it may lead; else the first replica that may.
+    /// Keeps the current leader if it is eligible, and otherwise elects the first eligible replica.
     Online,
-    /// As `Online`; when none may, the first replica that is alive, in sync or not.
+    /// Like `Online`, but if no replica is eligible, elects the first live replica even if it is out of sync.
     Unclean,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Target<'a> {
     /// The smaller of the topic's `min.insync.replicas` and its replication factor.
     min_isr: usize,
     elr_enabled: bool,
-    /// Whether a replica is alive here and its log dir online.
+    /// Whether a replica's broker is alive and its log dir is online.
     acceptable: &'a dyn Fn(BrokerId) -> bool,
     /// Chooses the log dir for a replica that has none yet.
     default_dir: &'a dyn Fn(BrokerId) -> Uuid,
@@ -167,7 +167,7 @@ impl<'a> Target<'a> {
             return;
         }
         self.elr.extend(&self.partition.isr);
-        // A reassignment takes replicas away; those cannot stay eligible.
+        // Replicas that a reassignment removes must leave the ELR too.
         let stays = |r: &BrokerId| {
             !self.isr.contains(r) && Some(*r) != self.unclean_shutdown && self.replicas.contains(r)
         };

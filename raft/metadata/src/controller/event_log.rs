@@ -24,8 +24,8 @@ use crate::records::{Record, Resource, ResourceKind};
 use crate::topics::{Partition, PartitionChange};
 
 const MESSAGES_PER_WINDOW_MAX: u64 = 500;
-/// Any client of the controller listener can make up broker ids. A real broker is also logged when it is
-/// unfenced.
+/// Limits the log messages about new brokers, because any client of the controller listener can register
+/// made-up broker ids. A real broker is also logged when it is unfenced.
 const NEW_BROKERS_PER_WINDOW_MAX: u64 = 6;
 const NEW_BROKER: &str = "registered new broker";
 const WINDOW_MS: i64 = 60_000;
@@ -119,7 +119,8 @@ impl EventLog {
         }
     }
 
-    /// The next controller commits or truncates the pending records, and logs neither.
+    /// Emits the pending messages with `committed=unknown`. The next controller commits or truncates their
+    /// records, and logs neither outcome.
     pub(super) fn on_resigned(mut self, effects: &mut Vec<Effect>) {
         for (_, mut event) in self.pending.drain(..) {
             event.fields.push(("committed", "unknown".to_owned()));
@@ -248,7 +249,8 @@ impl Describer<'_> {
     }
 
     fn describe_partition(&mut self, at: usize, change: &PartitionChange, state: &Image) {
-        // The only broker loses and regains every partition at each restart; its own message has the count.
+        // In a single-broker cluster every partition loses and regains its leader at each restart. The log
+        // message about the broker has the partition count, so the partitions are not logged individually.
         if state.brokers.len() == 1 && self.cause.broker.is_some() {
             return;
         }
@@ -295,7 +297,7 @@ impl Describer<'_> {
     }
 }
 
-/// The count and replication factor of the next run of one topic's partition records.
+/// The partition count and replication factor from the next consecutive PartitionRecords of one topic.
 fn new_partitions(records: &[Record]) -> [(&'static str, String); 2] {
     let partitions = records.iter().skip_while(|record| !matches!(record, Record::Partition { .. }));
     let mut first = None;
@@ -358,7 +360,8 @@ fn election_fields(before: &Partition, after: &Partition) -> Fields {
         BrokerId::NONE => "none",
         leader if before.elr.contains(&leader) => "elr",
         leader if before.isr.contains(&leader) => "clean",
-        // The AlterPartition that completes a reassignment adds the new leader to the ISR.
+        // This election is clean too: the AlterPartition that completes a reassignment adds the new leader to
+        // the ISR.
         leader
             if before.has_leader()
                 && before.adding.contains(&leader)

@@ -520,7 +520,8 @@ impl Active {
                 describer.describe(at, &self.state);
             }
             match record {
-                // The controller's own state never shows less than what it has proposed.
+                // Transaction markers are skipped, because the controller's own image includes every proposed
+                // record, even within an open metadata transaction.
                 Record::BeginTransaction { .. }
                 | Record::EndTransaction
                 | Record::AbortTransaction { .. } => {}

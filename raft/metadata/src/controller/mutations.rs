@@ -2,8 +2,8 @@
 //! `controller_mutation_rate`.
 //!
 //! Clients that share a quota share a token bucket. It holds `controller.quota.window.num` samples of
-//! `controller.quota.window.size.seconds`, and may be overdrawn by one change. While it is, clients of newer
-//! versions are rejected, and older ones are throttled.
+//! `controller.quota.window.size.seconds`, and may be overdrawn by one change. While it is overdrawn,
+//! requests of newer versions are rejected, and requests of older versions are throttled.
 
 use super::api::Caller;
 use super::{ApiError, Turn};

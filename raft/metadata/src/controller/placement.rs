@@ -2,8 +2,8 @@
 //! start.
 //!
 //! The first replica of a partition always goes to an unfenced broker; fenced ones are used only when a rack
-//! has no other left. Within a partition no broker comes twice, and no rack before all racks have had one.
-//! The only input about brokers is [`Usable`].
+//! has no other left. A partition never has two replicas on one broker, and no rack gets a second replica
+//! before every rack has one. The only input about brokers is [`Usable`].
 
 use protocol::{BrokerId, Rng};
 use std::collections::BTreeMap;
@@ -107,7 +107,8 @@ pub fn place(
     let mut round = 0;
     let mut placed = Vec::with_capacity(partitions);
     for _ in 0..partitions {
-        // After as many partitions as there are brokers the same assignments would come again.
+        // Reshuffle after as many partitions as there are unfenced brokers, or the same assignments would
+        // repeat.
         if round == unfenced && unfenced > 1 {
             shuffle(&mut order, rng);
             for rack in &mut racks {
@@ -138,7 +139,7 @@ fn place_one(
 ) -> Vec<BrokerId> {
     let mut brokers = Vec::with_capacity(replicas);
     let mut first = Some(offset);
-    // One of the racks has an unfenced broker left in this round: rings restart with every round.
+    // This loop ends: every ring restarts in each round, so some rack has an unfenced broker left.
     while let Some(at) = first {
         if let Some(leader) = racks[order[at]].unfenced.next(round) {
             brokers.push(leader);
@@ -149,7 +150,8 @@ fn place_one(
     }
     let mut at = offset;
     while brokers.len() < replicas {
-        // The rack of the first replica waits until every other one has had its turn.
+        // Skip the rack of the first replica once, so that every other rack gets a replica before it gets a
+        // second.
         if first == Some(at) {
             first = None;
         } else if let Some(replica) = racks[order[at]].next(round) {

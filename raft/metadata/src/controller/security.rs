@@ -61,7 +61,7 @@ impl Turn<'_> {
                 if records.len() == RECORDS_PER_REQUEST_MAX {
                     return Err(too_large());
                 }
-                // A record with a used id would replace that ACL.
+                // The id must be unused, because a record with an existing id would replace that ACL.
                 let mut id = Uuid::random(self.rng);
                 while self.state().acls.contains_key(&id) {
                     id = Uuid::random(self.rng);

@@ -12,11 +12,12 @@ pub enum LogSpace {
     Enough,
     /// Some voter lacks space: no NoOp records are written.
     Low,
-    /// Every commit uses up a reserve: new partitions and configs that free no space are rejected too.
+    /// Every commit consumes reserved disk space. New partitions, and config changes that cannot free space,
+    /// are rejected too.
     Reserve,
 }
 
-/// Parts of the names of the topic and broker configs that decide how much is stored.
+/// Substrings of the names of the topic and broker configs that control disk usage, and so can free space.
 const FREEING_CONFIGS: [&str; 7] =
     ["retention", "clean", "compaction", "segment", "roll.", "delete", "remote"];
 

@@ -28,7 +28,7 @@ const SWEEP_COUNT_MAX: usize = 1_000;
 
 /// The active controller's token index and expiry sweep state.
 pub(super) struct Tokens {
-    /// By the fingerprint of the HMAC, which is how requests name a token.
+    /// Token ids by the fingerprint of the token's HMAC, since requests identify a token by its HMAC.
     ids: BTreeMap<Vec<u8>, String>,
     pub(super) sweep_at: Mono,
     /// The id at which the sweep continues.

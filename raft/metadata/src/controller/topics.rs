@@ -539,7 +539,7 @@ impl Turn<'_> {
     }
 }
 
-/// Keys, and whether each came more than once.
+/// A set of keys, each with a flag for whether it occurred more than once.
 struct Counted<K>(BTreeMap<K, bool>);
 
 impl<K> Default for Counted<K> {

@@ -46,8 +46,8 @@ pub fn window_request(id: Uuid) -> CreateTopicsRequest<'static> {
     CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: true }
 }
 
-/// Whether the response to [`window_request`] makes the deletion final. A rejection of the query does:
-/// Kafka's controller undeletes nothing.
+/// Whether the response to [`window_request`] means that the topic can no longer be undeleted. That includes
+/// a rejection of the query itself, because Kafka's controller does not support undeletion.
 #[must_use]
 pub fn is_window_closed(response: &CreateTopicsResponse<'_>) -> bool {
     let rejections =
@@ -83,7 +83,8 @@ impl Turn<'_> {
         let delay_ms: i64 = self.active.layers.settings.read("log.segment.delete.delay.ms");
         let (deleted, now) = (&mut self.active.deleted, self.now.mono);
         deleted.partitions_count += topic.partitions.len();
-        // An unfenced broker replays the change within one session timeout.
+        // Close the undelete window early, so that brokers replay an undeletion before they remove the
+        // directories. An unfenced broker does so within one session timeout.
         let margin_ms = self.settings.session_timeout_ms.min(delay_ms / 2);
         deleted.topics.push_back((topic, configs, self.active.next, now.after_ms(delay_ms - margin_ms)));
         while let Some((oldest, .., until)) = deleted.topics.front()
@@ -131,7 +132,8 @@ impl Turn<'_> {
         for (index, was) in topic.partitions.iter() {
             let mut isr = was.isr.clone();
             isr.retain(|replica| self.active.is_active(*replica) && self.has_online_replica(was, *replica));
-            // A restarted broker may have lost the end of its log, or set the whole log aside.
+            // Exclude brokers that have restarted since the deletion. They may have lost the end of the log,
+            // or set the whole partition directory aside.
             isr.retain(|replica| {
                 self.active.broker(*replica).is_some_and(|broker| broker.epoch.offset() < *deleted_at)
             });

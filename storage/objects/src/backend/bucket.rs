@@ -16,7 +16,7 @@ use crate::failure::{Failure, Outcome};
 use crate::slices::yield_between;
 
 const LIST_PAGE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The id goes into URLs, and `object_store` panics on one above 64 KiB.
+/// The multipart upload id goes into URLs, and `object_store` panics on a URL above 64 KiB.
 const UPLOAD_ID_LEN_MAX: usize = 8 << 10;
 
 trait Client: ObjectStore + MultipartStore {}
@@ -30,7 +30,8 @@ pub struct Bucket {
     checksum_client: Option<Box<dyn Client>>,
     needs_checksums: AtomicBool,
     attributes: Attributes,
-    /// Azure deletes in batches, and `object_store` drops the error codes of their parts.
+    /// True for Azure, where deletions are sent as batch requests and `object_store` drops the error codes of
+    /// the subrequests.
     deletes_in_batches: bool,
 }
 
@@ -85,7 +86,8 @@ impl Bucket {
         put.map(drop).map_err(|error| self.on_upload_error(key, has_checksum, &error))
     }
 
-    /// All parts must agree on checksums, so the returned id starts with that choice.
+    /// Starts a multipart upload. Either all of its parts have checksums or none, so that choice is encoded
+    /// at the start of the returned id.
     pub(super) async fn begin_upload(&self, key: &Path) -> Outcome<String> {
         let has_checksum = self.needs_checksums.load(Ordering::Relaxed);
         let upload =
@@ -121,7 +123,7 @@ impl Bucket {
 
     pub(super) async fn delete(&self, key: &Path) -> Outcome<()> {
         match self.client.delete(key).await {
-            // A read tells a missing blob from a missing container.
+            // Read the object to distinguish a missing blob from a missing container.
             Err(Error::NotFound { .. }) if self.deletes_in_batches => {
                 self.get(key, &Extent::Range(0..1)).await?;
                 Err(Failure::unavailable("the deletion did not find an object that exists"))
@@ -146,7 +148,8 @@ impl Bucket {
         self.checksum_client.as_ref().filter(|_| has_checksum).unwrap_or(&self.client).as_ref()
     }
 
-    /// If the store rejects an upload as invalid, the next ones are sent the other way.
+    /// If the store rejects an upload as invalid, later uploads toggle the checksum header: they omit it if
+    /// this upload had it, and add it otherwise.
     fn on_upload_error(&self, key: &Path, has_checksum: bool, error: &Error) -> Failure {
         const CODES: [&str; 4] = ["InvalidRequest", "InvalidArgument", "MissingContentMD5", "NotImplemented"];
         let failure = failure(key, error);
@@ -180,7 +183,7 @@ fn failure(key: &Path, error: &Error) -> Failure {
     }
 }
 
-/// The innermost cause. The outer ones have the URL, which may hold a signature.
+/// The innermost cause of an error. The outer errors contain the URL, which may include a signature.
 pub(super) fn cause(error: &Error) -> String {
     let mut innermost: &dyn std::error::Error = error;
     while let Some(source) = innermost.source() {

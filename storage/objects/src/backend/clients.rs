@@ -1,9 +1,9 @@
 //! Builds the clients of Google and Azure from the keys under `rsm.config.storage.`, as Aiven's plugin reads
 //! them.
 //!
-//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header
-//! is checked here. The environment and the cloud's instance metadata are used only where no credentials are
-//! configured.
+//! `object_store` panics on an HTTP request that cannot be encoded, so every value that goes into a URL or a
+//! header is checked here. The environment and the cloud's instance metadata are used only where no
+//! credentials are configured.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub fn google(storage: &Options<'_>) -> Result<Bucket, String> {
         }
         (None, Some(path), None) => match CredentialsFile::open(path, credentials::read_access_token) {
             Ok(file) => builder.with_credentials(Arc::new(file)),
-            // This accepts the files of service accounts and of users.
+            // `with_application_credentials` accepts the credential files of both service accounts and users.
             Err(_) => builder.with_application_credentials(path),
         },
         (None, None, Some(true)) => GoogleCloudStorageBuilder::from_env(),
@@ -49,7 +49,7 @@ pub fn google(storage: &Options<'_>) -> Result<Bucket, String> {
         builder = builder.with_base_url(&endpoint);
     }
     let builder = builder.with_bucket_name(gcs.name("bucket.name")?).with_retry(no_retries());
-    // The parser's own message may quote the credentials.
+    // The parser's error is dropped, because it may quote the credentials.
     let invalid = |_| gcs.error("credentials.*", "the credentials cannot be read, or are not Google's JSON");
     Ok(Bucket::new(builder.with_http_connector(Http::new(true)?).build().map_err(invalid)?, None))
 }
@@ -143,7 +143,8 @@ pub(super) fn endpoint(options: &Options<'_>, key: &str) -> Result<Option<String
     }
 }
 
-/// The backend retries, so that it can count and log every attempt.
+/// Disables the retries of `object_store`. The backend retries instead, so that it can count and log every
+/// attempt.
 pub(super) fn no_retries() -> RetryConfig {
     RetryConfig { max_retries: 0, ..RetryConfig::default() }
 }

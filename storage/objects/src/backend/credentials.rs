@@ -16,7 +16,7 @@ use crate::options::{Options, is_token};
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
-/// `options` are those under `aws.`. `None` if neither key is set.
+/// Reads the static access key id and secret key from the `aws.*` options; `None` if neither is set.
 pub fn keys(options: &Options<'_>) -> Result<Option<AwsCredential>, String> {
     match (options.token("access.key.id")?, options.text("secret.access.key")) {
         (Some(id), Some(secret)) => {
@@ -28,7 +28,8 @@ pub fn keys(options: &Options<'_>) -> Result<Option<AwsCredential>, String> {
     }
 }
 
-/// `None` unless `json` is the plugin's own form, which has an `access_token` and no `type`.
+/// Parses Google credentials in the format of Aiven's plugin, which has an `access_token` and no `type`.
+/// `None` for any other format.
 pub fn access_token(json: &[u8]) -> Result<Option<GcpCredential>, String> {
     let root: Value = serde_json::from_slice(json).unwrap_or_default();
     match root["access_token"].as_str().filter(|_| root.get("type").is_none()) {
@@ -75,7 +76,7 @@ impl<T: Send + Sync> CredentialProvider for CredentialsFile<T> {
     async fn get_credential(&self) -> object_store::Result<Arc<T>> {
         let mut current = lock(&self.current);
         if current.1.elapsed() >= RELOAD_INTERVAL {
-            // The file may be half written.
+            // Keep the previous credentials on an error, since the file may be partly written.
             *current =
                 ((self.read)(&self.path).map_or_else(|_| Arc::clone(&current.0), Arc::new), Instant::now());
         }

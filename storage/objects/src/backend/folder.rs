@@ -24,8 +24,8 @@ use crate::slices::slices;
 #[derive(Clone)]
 pub struct Folder {
     root: PathBuf,
-    /// As `LocalTieredStorage` does, the start creates the root and empty folders stay. Aiven's plugin does
-    /// the opposite.
+    /// If set, startup creates the root and empty folders are kept, as in `LocalTieredStorage`. Aiven's
+    /// plugin does neither.
     keeps_folders: bool,
 }
 
@@ -70,7 +70,8 @@ impl Folder {
     pub(super) async fn put(&self, key: &Path, pieces: &[Bytes]) -> Outcome<()> {
         let pieces = pieces.to_vec();
         self.run(key, move |folder, path| {
-            // Not `NotFound`, which is not retried: a deletion may have removed the empty folder just now.
+            // A concurrent deletion may have just removed the empty parent folder. That error must be
+            // retried, so it is not reported as `NotFound`.
             let create = || {
                 fs::metadata(&folder.root)?;
                 make_folder(parent(path))?;
@@ -106,7 +107,7 @@ impl Folder {
             File::open(parent(path))?.sync_all()?;
             let mut above =
                 path.ancestors().skip(1).take_while(|it| !folder.keeps_folders && *it != folder.root);
-            // Stops at the first that is not empty.
+            // Removes the parent folders, up to the first that is not empty.
             let _ = above.try_for_each(fs::remove_dir);
             Ok(())
         })
@@ -143,8 +144,8 @@ impl Folder {
         let (folder, key) = (self.clone(), key.clone());
         blocking(move || {
             work(&folder, &folder.root.join(key.as_ref())).map_err(|error| match error.kind() {
-                // No object has a name that is too long, so the deletion of a copy that failed for that
-                // reason succeeds.
+                // A file name that is too long counts as a missing object, so that a copy that failed for
+                // that reason can still be deleted.
                 ErrorKind::NotFound | ErrorKind::InvalidFilename if folder.root.is_dir() => not_found(&key),
                 _ => Failure::unavailable(format_args!("{}: {error}", folder.root.display())),
             })

@@ -1,7 +1,7 @@
 //! The HTTP client under `object_store`: HTTP/1.1 with pooled connections, trusting the system's roots.
 //!
-//! Invariant: of an error response only the status and the error code get through. Stores repeat key ids,
-//! session tokens and signatures in the rest.
+//! Invariant: only the status and the error code of an error response are passed on, because stores echo key
+//! ids, session tokens and signatures in the rest.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// S3 closes a connection after 20 idle seconds.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 const ERROR_BODY_BYTES_MAX: usize = 64 << 10;
-/// For each connection, outside the cache.
+/// The buffer size of each connection. It does not count towards the cache's capacity.
 const SOCKET_BUFFER_BYTES: usize = 128 << 10;
 
 #[derive(Clone, Debug)]
@@ -41,7 +41,8 @@ impl Http {
         let builder = builder.map_err(|error| error.to_string())?;
         let builder = if checks_certificates {
             let mut roots = RootCertStore::empty();
-            // A JVM trust store that does not load trusts nothing, and the node warns of it at the start.
+            // If the JVM trust store fails to load, no CA is trusted. The node logs a warning about that at
+            // startup.
             roots.add_parsable_certificates(
                 tls::jvm::Options::of_process().default_trusted().unwrap_or_default(),
             );
@@ -88,7 +89,8 @@ impl HttpService for Http {
     }
 }
 
-/// All three stores put it into the element `Code`. Azure also has a header, which a response to HEAD keeps.
+/// Extracts the error code, which S3, Google and Azure all put into the XML element `Code`. Azure also sends
+/// it in a header, which is present even in a response to HEAD.
 fn error_code<'a>(headers: &'a HeaderMap, body: &'a str) -> Option<&'a str> {
     let code = match headers.get("x-ms-error-code") {
         Some(code) => code.to_str().ok()?,

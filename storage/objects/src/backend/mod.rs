@@ -35,7 +35,7 @@ pub use folder::Folder;
 const RETRY_TIME_DEFAULT: Duration = Duration::from_secs(30);
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
-/// An attempt may take this long, and the time that its bytes need at the lowest rate.
+/// The base timeout of an attempt. The time to transfer its bytes at the minimum rate is added.
 const ATTEMPT_TIME_DEFAULT: Duration = Duration::from_secs(15);
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 const SLOW: Duration = Duration::from_secs(5);
@@ -47,14 +47,14 @@ pub enum Target {
 
 #[derive(Clone, Copy, Default)]
 pub struct Timeouts {
-    /// For a request with all its retries.
+    /// The timeout of a request, including all its retries.
     pub call: Option<Duration>,
     pub attempt: Option<Duration>,
 }
 
 impl Timeouts {
-    /// One attempt of a large request can outlast the default retry time, and one stalled connection must not
-    /// fail a whole copy.
+    /// Without a configured timeout, the first retry is always allowed. One attempt of a large request can
+    /// outlast the default retry time, and one stalled connection must not fail a whole copy.
     fn allows_retry(&self, attempts_count: u32, elapsed: Duration) -> bool {
         self.call.map_or(attempts_count < 2 || elapsed < RETRY_TIME_DEFAULT, |call| elapsed < call)
     }
@@ -92,7 +92,7 @@ pub enum Extent {
 }
 
 impl Extent {
-    /// The bytes to be read of an object of this size.
+    /// The byte range to read from an object of `size` bytes.
     fn within(&self, key: &Path, size: u64) -> Outcome<Range<u64>> {
         match self {
             Self::Range(range) if range.end <= size => Ok(range.clone()),
@@ -119,7 +119,7 @@ pub struct Backend {
     is_failing: [AtomicBool; 3],
 }
 
-/// Calls the method of that name on either target.
+/// Calls the named method on the target, whether that is a bucket or a folder.
 macro_rules! on_target {
     ($backend:expr, $method:ident($($argument:expr),*)) => {
         async move {
@@ -140,7 +140,8 @@ impl Backend {
         matches!(self.target, Target::Folder(_))
     }
 
-    /// One attempt. The cache retries, so that a load holds no memory while it backs off.
+    /// Reads an object without retrying. The cache retries instead, so that a load holds no memory while it
+    /// backs off.
     pub async fn get(&self, key: &Path, extent: Extent) -> Outcome<Buffer> {
         let len = match &extent {
             Extent::Range(range) if range.is_empty() => return Ok(Buffer::new(0)),
@@ -192,12 +193,12 @@ impl Backend {
 
     pub async fn complete_upload(&self, key: &Path, upload: &str, tags: &[String]) -> Outcome<()> {
         let Target::Bucket(bucket) = &self.target else { return Ok(()) };
-        // A store may take long to join the parts, so the attempt gets the time of one more.
+        // A store may take long to assemble the parts, so this attempt gets the timeout of a 16 MiB transfer.
         let joined =
             self.call(Operation::Put, key, 16 << 20, || bucket.complete_upload(key, upload, tags)).await;
         match joined {
-            // The upload is gone if an attempt succeeded and its response was lost. No other upload has this
-            // key.
+            // The upload no longer exists if an earlier attempt completed it and the response was lost. No
+            // other upload uses this key, so an existing object proves success.
             Err(failure) if failure.error == StoreError::NotFound && self.size(key).await?.is_some() => {
                 Ok(())
             }
@@ -205,7 +206,7 @@ impl Backend {
         }
     }
 
-    /// Makes the names of the objects that were written beside `key` durable.
+    /// Syncs the directory entries of the objects in the same folder as `key`.
     pub async fn sync_names(&self, key: &Path) -> Outcome<()> {
         let Target::Folder(folder) = &self.target else { return Ok(()) };
         // Not retried: a second fsync can succeed although the first one lost data.
@@ -229,7 +230,7 @@ impl Backend {
         }
     }
 
-    /// Not retried: only a tool lists.
+    /// Lists the objects under `prefix`. It is not retried, because only a command-line tool uses it.
     pub async fn list(&self, prefix: &str) -> Outcome<Listing> {
         let folder = prefix.rsplit_once('/').map_or("", |(folder, _)| folder);
         let folder = &Path::parse(folder).map_err(|_| Failure::unavailable("the prefix is invalid"))?;
@@ -309,7 +310,8 @@ impl Backend {
     }
 
     fn attempt_time(&self, began: Instant, len: u64) -> Duration {
-        // A file operation cannot be cancelled, and a second one would only block another thread.
+        // Folders get no timeout: a file operation cannot be cancelled, and a retry would only block another
+        // thread.
         if self.is_folder() {
             return Duration::MAX;
         }

@@ -1,8 +1,8 @@
 //! Builds the S3 client from the keys under `rsm.config.storage.` and from the environment, as Amazon's Java
 //! SDK would.
 //!
-//! `object_store` panics on a request that cannot be written, so every value that goes into a URL or a header
-//! is checked here. Instance metadata is used only if no other credentials are configured.
+//! `object_store` panics on an HTTP request that cannot be encoded, so every value that goes into a URL or a
+//! header is checked here. Instance metadata is used only if no other credentials are configured.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ struct Provider {
     optional: &'static [&'static str],
 }
 
-/// In the order of the default chain.
+/// In the order of the AWS SDK's default credentials provider chain.
 const PROVIDERS: [Provider; 5] = [
     Provider {
         class: "EnvironmentVariableCredentialsProvider",
@@ -63,7 +63,7 @@ pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, Stri
     let plain = builder(&s3, &aws, &Options::new(environment, "AWS_"))?
         .with_http_connector(Http::new(aws.flag("certificate.check.enabled")? != Some(false))?);
     let build = |builder: AmazonS3Builder| builder.build().map_err(|error| s3.error("*", error));
-    // The signature needs this digest anyway.
+    // SHA-256 is used as the checksum, because request signing computes it anyway.
     let with_checksums = build(plain.clone().with_checksum_algorithm(Checksum::SHA256))?;
     let storage_class = s3.token("storage.class")?;
     Ok(match aws.flag("checksum.check.enabled")? {
@@ -82,7 +82,8 @@ fn builder(s3: &Options<'_>, aws: &Options<'_>, variables: &Options<'_>) -> Resu
         .with_config(AmazonS3ConfigKey::StsEndpoint, sts)
         .with_bucket_name(bucket)
         .with_region(region)
-        // `object_store` creates its sessions at that host, whatever the endpoint is.
+        // Enable S3 Express only with the zonal endpoint, because `object_store` creates its sessions at that
+        // host regardless of the configured endpoint.
         .with_s3_express(express_endpoint(bucket, region).is_some_and(|zonal| zonal == endpoint))
         .with_endpoint(endpoint)
         .with_virtual_hosted_style_request(is_bucket_in_host)
@@ -164,8 +165,8 @@ fn with_credentials(aws: &Options<'_>, variables: &Options<'_>) -> Result<Amazon
     }
 }
 
-/// The first provider of this class, or of any, whose variables are set. A named one never falls back to
-/// another identity.
+/// Returns the first credentials provider whose environment variables are set. If `class` is given, only
+/// providers of that class are considered, so there is no fallback to another identity.
 fn provider(
     aws: &Options<'_>,
     class: Option<&str>,
@@ -193,7 +194,8 @@ fn provider(
 }
 
 impl Provider {
-    /// Fails if Amazon's default chain would stop earlier, at a source that is not supported.
+    /// Fails if the AWS SDK's default chain would prefer an unsupported credentials source, such as a
+    /// profile, to this provider.
     fn check_not_overruled(&self, variables: &Options<'_>) -> Result<(), String> {
         let is_instance = self.required.is_empty();
         let follows_profiles = is_instance || self.class == "ContainerCredentialsProvider";

@@ -106,7 +106,7 @@ fn azure_deletion_in_a_missing_container_is_retried() {
         aiven("azure.AzureBlobStorage"),
         mock.port
     ));
-    // The batch itself succeeds, with a 404 inside.
+    // Azure's batch request succeeds, but its subrequest returns 404.
     mock.state().faults = [None, Some(Fault::Status(404, "ContainerNotFound"))].into();
     rig.call(StoreRequest::Delete(segment.stored.clone())).unwrap();
     assert!(rig.log().contains("ContainerNotFound"), "{}", rig.log());

@@ -1,4 +1,4 @@
-//! Settings that stop the start. No request is sent.
+//! Invalid settings that fail startup. No request is sent.
 
 use storage::store::{StoreError, StoreRequest, StoreResponse};
 

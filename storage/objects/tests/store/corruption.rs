@@ -1,4 +1,4 @@
-//! A damaged object gives an error or the right records, and never other records.
+//! Reading a corrupt object returns an error or the correct records, never wrong records.
 
 use std::fs;
 
@@ -52,7 +52,7 @@ fn no_flipped_bit_of_a_plain_log_changes_or_skips_a_record() {
     assert_eq!(segment.stored.last, Offset(105));
     let rig = Rig::new(&local(&folder));
     rig.copy(&segment);
-    // Nothing covers a batch's leader epoch, in Kafka either.
+    // No checksum covers a batch's leader epoch, as in Kafka.
     let is_epoch = |at: usize| segment.positions.iter().any(|start| (start + 12..start + 16).contains(&at));
     for at in (0..segment.log.len()).filter(|at| !is_epoch(*at)) {
         for bit in [1, 2, 0x80] {
@@ -214,7 +214,8 @@ fn an_undecodable_chunk_fails_only_reads_of_its_own_batches() {
             };
             assert_eq!(rig.consume(&stored, offset, MIB), expected, "from {offset}");
         }
-        // The manifest does not describe this object, so its chunks may be intact.
+        // The object's size no longer matches the manifest. Its chunks may be intact, so the error is for the
+        // whole object instead of a batch.
         log.insert(0, 0);
         fs::write(folder.file(".log"), &log).unwrap();
         assert_eq!(Rig::new(&settings).consume(&stored, Offset(0), MIB).1, Some(StoreError::Corrupt));

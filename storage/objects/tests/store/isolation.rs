@@ -1,4 +1,4 @@
-//! Slow and denied objects cost their own readers time, and other readers nothing.
+//! Objects that are slow or whose access is denied delay only their own readers.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use storage::store::{ClientWait, StoreError, StoreRequest, StoreResponse, StoreR
 use crate::mock::{Fault, Mock};
 use crate::rig::{DEADLINE, MIB, Rig, Segment, encrypted, new_id, read, s3, wait_until};
 
-/// Neither an attempt nor its retries end within a test.
+/// The timeouts are so long that neither an attempt nor its retries time out during a test.
 const SETTINGS: &str = ".fetch.chunk.cache.size=8388608\n.storage.s3.api.call.timeout=1000000\n\
                         .storage.s3.api.call.attempt.timeout=1000000\n";
 
@@ -38,7 +38,7 @@ fn fetch_that_times_out_is_neither_pending_nor_charged_to_the_quota() {
     mock.state().is_paused = false;
     let (records, _) = rig.records(all()).unwrap();
 
-    // A `read_committed` fetch drops its records if the aborted transactions are late.
+    // A `read_committed` fetch drops its records if the transaction index does not load in time.
     mock.state().lasting_fault = Some((".indexes", Fault::Hang));
     let aborted = call_briefly(&rig, StoreRequest::Aborted(stored.clone()), records.len());
     assert_eq!(aborted, Err(StoreError::Throttled));

@@ -18,7 +18,7 @@ const PLUGIN_FOLDER: &str = "pre/golden-fvi3NBWuS4iUaThMKBJn6w/0";
 const PLUGIN_SETTINGS: &str = ".key.prefix=pre/\n.compression.enabled=true\n.compression.heuristic.enabled=true\n\
     .custom.metadata.fields.include=OBJECT_KEY,REMOTE_SIZE,OBJECT_PREFIX\n";
 
-/// As Kafka recorded them in `__remote_log_metadata`.
+/// The plugin's segments, as Kafka recorded them in `__remote_log_metadata`.
 fn plugin_segments() -> [StoredSegment; 2] {
     [
         ("yStg29EkS_2_t__CRH7OjQ", 0, 113, 1_043_080, [0xc4, 0xcd, 0x06]),
@@ -201,7 +201,7 @@ fn audit_lists_missing_and_orphaned_objects() {
     assert!(audit.orphaned.iter().all(|(key, _)| key.contains(&orphan.id.to_string())));
 }
 
-/// Compaction before a topic was tiered can leave one, and it still covers offsets.
+/// Compaction before a topic was tiered can leave an empty segment, which still covers a range of offsets.
 #[test]
 fn empty_segment_round_trips() {
     let (whole, mock, folders) = (Segment::new(100, 1, 1), Mock::start(), [(); 4].map(|()| Scratch::new()));

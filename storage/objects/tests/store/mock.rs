@@ -18,7 +18,7 @@ const DATE: &str = "Mon, 01 Jan 2001 00:00:00 GMT";
 
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
-    /// A status and an error code, in a body that repeats a secret.
+    /// Responds with this status and error code, in a body that also echoes a secret.
     Status(u16, &'static str),
     /// Performs the request and closes the connection without a response.
     LoseResponse,
@@ -39,9 +39,9 @@ pub struct State {
     pub uploads: BTreeMap<String, BTreeMap<String, Vec<u8>>>,
     /// The head of every request.
     pub requests: Vec<String>,
-    /// One for each of the next requests.
+    /// The faults to inject into the next requests, one entry per request.
     pub faults: VecDeque<Option<Fault>>,
-    /// For every request whose head contains the text.
+    /// A fault to inject into every request whose request line or headers contain the text.
     pub lasting_fault: Option<(&'static str, Fault)>,
     /// Requests wait while this is set.
     pub is_paused: bool,

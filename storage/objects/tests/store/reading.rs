@@ -16,7 +16,7 @@ fn concurrent_remote_reads_share_one_get_that_fills_the_cache_even_after_they_ti
     let rig = Rig::new(&s3(mock.port));
     let stored = rig.copy(&segment);
     mock.state().is_paused = true;
-    // The fetches of these have timed out.
+    // Drop these reads, as if their fetches had timed out.
     for offset in 0..20 {
         drop(rig.submit(StoreRequest::Read(read(&stored, Offset(offset), 1))));
     }
@@ -94,7 +94,7 @@ fn many_readers_stay_within_the_cache() {
 fn read_stops_at_its_end_offset_and_crosses_gaps() {
     let (folder, whole) = (Scratch::new(), Segment::new(100, 400, 8));
     let rig = Rig::new(&local(&folder));
-    // Compaction has left 102-103 and 106-107 of 100-109.
+    // Of the offsets 100-109, compaction has kept only 102-103 and 106-107.
     let kept = [102, 106].map(|offset| whole.batch_of(Offset(offset)).0);
     let mut stored = whole.stored.clone();
     stored.size_bytes = kept.concat().len() as u32;

@@ -85,8 +85,8 @@ impl Drop for Scratch {
     }
 }
 
-// Settings are `key=value` lines. A key that starts with a dot is under `rsm.config`, and the last of a key
-// wins.
+// Settings are `key=value` lines. A key that starts with a dot is under `rsm.config`, and if a key is
+// repeated, the last value wins.
 
 pub fn local(folder: &Scratch) -> String {
     format!("remote.log.storage.manager.class.name={LOCAL_CLASS}\n.dir={}\n", folder.0.display())
@@ -144,7 +144,7 @@ impl Rig {
         Self::start(settings).unwrap()
     }
 
-    /// With the smallest default cache, whose blocks have 1 MiB.
+    /// Starts a store with the smallest default cache, whose blocks have 1 MiB.
     pub fn start(settings: &str) -> Result<Self, String> {
         let log = Arc::new(Mutex::new(String::new()));
         let lines = Arc::clone(&log);
@@ -293,7 +293,7 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// Of at least `size` bytes. A quarter of each value compresses.
+    /// Builds a segment of at least `size` bytes. A quarter of each record value is compressible.
     pub fn new(base: i64, size: usize, value_size: usize) -> Self {
         let (base, mut rng) = (Offset(base), Rng::new(base as u64));
         let (mut log, mut positions, mut offsets, mut times) = (Vec::new(), vec![0], Vec::new(), Vec::new());

@@ -10,7 +10,8 @@ const CHECKSUMS: &str = ".storage.aws.checksum.check.enabled=true\n";
 #[test]
 fn plain_compressed_and_encrypted_segments_round_trip_with_multipart_uploads() {
     let Some(server) = SeaweedFs::start(SECRET) else { return };
-    // Two parts of 5 MiB and a rest, or one and a rest if it is compressed.
+    // The large segment takes two 5 MiB upload parts and a shorter last part, or one part fewer if it is
+    // compressed.
     let (small, large) = (Segment::new(0, 1000, 100), Segment::new(500, 11 * MIB, 50_000));
     for transform in [String::new(), COMPRESSED.to_owned(), encrypted() + CHECKSUMS, encrypted() + COMPRESSED]
     {

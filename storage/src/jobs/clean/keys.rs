@@ -16,7 +16,8 @@ type Slot = [u64; 3];
 
 const SLOT_BYTES: u64 = size_of::<Slot>() as u64;
 const FIRST_SLOTS_COUNT_MAX: usize = 4096;
-/// The table grows by this factor, so the old one exceeds the budget by a quarter for a moment.
+/// The table grows by this factor. During a resize the old table also exists, so memory use briefly exceeds
+/// the budget by up to a quarter.
 const GROWTH: usize = 4;
 /// The [`Superseded`] bitmap takes at most the budget divided by this.
 const BITS_PART: u64 = 32;

@@ -298,7 +298,8 @@ impl Cleaning {
         let frees_space = needed_bytes < sources.iter().map(|source| u64::from(source.size)).sum();
         if fits || frees_space {
             let copy = Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?;
-            // Producers must not take the space meanwhile. Not every file system can allocate.
+            // Preallocate the copy, so that producers cannot use up the space meanwhile. Not every filesystem
+            // supports preallocation.
             let allocate = || copy.allocate(measured.size());
             if (fits && !allocate().is_err_and(|error| is_full(&error)))
                 || (frees_space
@@ -310,7 +311,8 @@ impl Cleaning {
             remove_copy(disk, &self.plan.dir, base)?;
         }
         if group.len() == 1 {
-            // Skipping the segment would keep records whose tombstones a later segment loses.
+            // The segment cannot be skipped: its old records would survive while their tombstones are removed
+            // from a later segment.
             return Err(CleanError::NoSpace { needed_bytes, free_bytes });
         }
         let groups = self.groups.as_mut().expect("a group is being copied");
@@ -422,7 +424,7 @@ fn batch_retention(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: 
         let horizon = BatchView::parse(bytes).ok().and_then(|batch| batch.delete_horizon());
         horizon.is_some_and(|horizon| horizon <= plan.now)
     };
-    // The producer's next batch is validated against its last one.
+    // A producer's last batch is retained, because its next batch is validated against it.
     let is_last_of_producer = match plan.producers.get(&header.producer_id) {
         Some(LastRecord::Batch(last)) => header.last == *last,
         Some(LastRecord::Marker(epoch)) => header.control() && header.producer_epoch == *epoch,
@@ -430,7 +432,8 @@ fn batch_retention(plan: &CleanPlan, header: &Header, bytes: &[u8], txn_status: 
     };
     BatchRetention {
         drops_records: txn_status == TxnStatus::Aborted || (is_idle_marker && is_past_horizon()),
-        // The last batch preserves the log end offset in case all later ones are lost.
+        // The last batch of the cleaned range is retained too. It preserves the log end offset if all later
+        // batches are lost.
         keeps_batch: is_last_of_producer || header.last.plus(1) == plan.end,
         is_idle_marker,
     }

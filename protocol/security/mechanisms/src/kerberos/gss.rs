@@ -92,7 +92,7 @@ pub enum Usage {
     Accept = 2,
 }
 
-/// A security context, with what it was made from.
+/// A GSS security context, with the credential and the target name that it was created from.
 struct Established {
     handle: Handle,
     credential: Credential,
@@ -102,7 +102,7 @@ struct Established {
 // SAFETY: MIT Kerberos lets a handle move between threads, as long as one uses it at a time.
 unsafe impl Send for Established {}
 
-/// `None` only while it is dropped.
+/// A GSS security context. The inner value is `None` only during `drop`.
 pub struct Context(&'static Library, Option<Established>);
 
 pub fn library() -> Result<&'static Library, String> {
@@ -135,7 +135,7 @@ pub fn library() -> Result<&'static Library, String> {
 }
 
 impl Library {
-    /// The realm of a name without one.
+    /// The default realm, which applies to a principal name that has no realm.
     pub fn default_realm(&self) -> Option<String> {
         let (name, mut full) =
             (self.name("x", PRINCIPAL_NAME).ok()?, Owned(null_mut(), self.gss_release_name));
@@ -145,8 +145,8 @@ impl Library {
         Some(self.display(&full).ok()?.strip_prefix("x@")?.to_owned())
     }
 
-    /// `store` has MIT's keys `keytab`, `client_keytab` and `ccache`. Without a principal, any of the store
-    /// will do.
+    /// Acquires a credential from `store`, which has MIT's keys `keytab`, `client_keytab` and `ccache`. If no
+    /// principal is given, any principal in the store is accepted.
     pub fn credential(
         &self,
         principal: Option<&str>,
@@ -249,7 +249,7 @@ impl Library {
             unsafe { (self.gss_display_status)(&mut 0, status, kind, null(), &mut 0, &mut text) };
             format!("{:.300}", String::from_utf8_lossy(&self.take(text)))
         };
-        // GSS_S_FAILURE only refers to the minor status.
+        // GSS_S_FAILURE has no meaning of its own: the minor status has the cause.
         Err(match (major >> 16, minor) {
             (_, 0) => describe(major, 1),
             (13, _) => describe(minor, 2),

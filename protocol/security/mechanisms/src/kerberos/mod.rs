@@ -1,9 +1,9 @@
 //! GSSAPI (RFC 4752) with Kerberos and without a security layer, from the options of Java's
 //! `Krb5LoginModule`.
 //!
-//! The client sends its ticket, the server its reply, the client an empty token, the server its wrapped
-//! offer, and the client its wrapped choice. Without mutual authentication the offer follows the ticket.
-//! Keytabs are read for each exchange.
+//! The client sends its ticket, the server its reply, the client an empty token, the server a wrapped offer
+//! of security layers, and the client its wrapped choice of layer. Without mutual authentication the offer
+//! follows the ticket. Keytabs are read for each exchange.
 
 mod gss;
 pub mod rules;
@@ -19,7 +19,7 @@ use crate::{Environment, lock};
 use gss::{Context, Credential, Library, Usage};
 use rules::Rules;
 
-/// The bit of the first byte of an offer or a choice.
+/// The "no security layer" bit in the first byte of the server's offer and of the client's choice (RFC 4752).
 const NO_SECURITY_LAYER: u8 = 1;
 
 /// Makes the library read the file that `-Djava.security.krb5.conf` names in `KAFKA_OPTS`.
@@ -43,7 +43,7 @@ pub(crate) struct Acceptor {
 
 struct ServerExchange {
     acceptor: Arc<Acceptor>,
-    /// The context, the user, and whether the offer was sent.
+    /// The accepted GSS context, the user name, and whether the security layer offer was sent.
     accepted: Option<(Context, String, bool)>,
 }
 
@@ -53,7 +53,7 @@ pub(crate) struct Initiator {
     principal: Option<String>,
     /// With `useTicketCache`: the cache, or `None` for the default one.
     ticket_cache: Option<Option<String>>,
-    /// With `useKeyTab`.
+    /// The keytab, if the JAAS option `useKeyTab` is set.
     keytab: Option<String>,
     /// The cache for the keytab's tickets, which the library renews. One thread fills it at a time.
     memory_cache: Mutex<String>,
@@ -112,7 +112,7 @@ impl ServerExchange {
                 (context, user)
             }
             Some((context, user, false)) => (context, user),
-            // Like Kafka, it ignores the authorization id behind the first four bytes.
+            // As in Kafka, the authorization id after the first four bytes is ignored.
             Some((mut context, user, true)) => {
                 return match context.unwrap(token)?[..] {
                     [NO_SECURITY_LAYER, _, _, _, ..] => {
@@ -204,7 +204,8 @@ impl Client for ClientExchange {
     }
 }
 
-/// The library's messages do not say that a keytab is missing or unreadable.
+/// Returns the keytab's path. The file is checked here, because the library's errors do not say that a keytab
+/// is missing or unreadable.
 fn keytab(options: Options<'_>) -> Result<Option<String>, String> {
     let Some(location) = options.get("keyTab") else { return Ok(None) };
     let path = location.strip_prefix("file:").or(location.strip_prefix("FILE:")).unwrap_or(location);

@@ -1,13 +1,13 @@
 //! `sasl.kerberos.principal.to.local.rules`: from a Kerberos principal to a user name.
 //!
-//! A rule is `DEFAULT` or `RULE:[n:format](match)s/from/to/g/L`, where all behind the brackets is optional.
-//! The first that fits counts.
+//! A rule is `DEFAULT` or `RULE:[n:format](match)s/from/to/g/L`, where everything after the square brackets
+//! is optional. The first matching rule applies.
 
 use fancy_regex::Regex;
 use security::pattern::from_java;
 
 pub struct Rules {
-    /// `None` is `DEFAULT`.
+    /// `None` stands for the rule `DEFAULT`.
     rules: Vec<Option<Rule>>,
     default_realm: Option<String>,
 }
@@ -36,7 +36,8 @@ impl Rules {
         let failure = |cause: &str| format!("{cause} {principal:.200}");
         let (name, realm) = principal.split_once('@').unwrap_or((principal, ""));
         let parts: Vec<&str> = [realm].into_iter().chain(name.split('/')).collect();
-        // A backslash escapes a separator, and Kafka's rules cannot tell such a name from another.
+        // Principals with a backslash are rejected too: it escapes a separator, and Kafka's rules cannot
+        // distinguish an escaped separator from a real one.
         if parts.len() > 3 || realm.is_empty() || realm.contains(['@', '/']) || principal.contains('\\') {
             return Err(failure("malformed Kerberos principal"));
         }

@@ -1,5 +1,5 @@
-//! The JWT that a client signs to prove itself to the token endpoint (RFC 7523, KIP-1139). Its files are read
-//! for each one.
+//! The JWT assertion that a client signs to authenticate to the token endpoint (RFC 7523, KIP-1139). The
+//! configured files are read again for each assertion.
 
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{self, EcdsaKeyPair, RsaKeyPair};

@@ -4,31 +4,31 @@ use serde_json::Value;
 
 use super::jwt::time_ms;
 
-/// `exp` is always required.
+/// The rules for validating a token's claims. The `exp` claim is always required.
 #[derive(Default)]
 pub struct Rules {
-    /// Tolerated at `exp`.
+    /// The clock skew that is tolerated when the `exp` claim is checked.
     pub expiry_skew_ms: i64,
-    /// Tolerated at `nbf`.
+    /// The clock skew that is tolerated when the `nbf` claim is checked.
     pub start_skew_ms: i64,
     pub requires_issued_at: bool,
     pub issuer: Option<String>,
-    /// The token must have one of them, unless this is empty.
+    /// The token's `aud` claim must contain one of these audiences. An empty list disables the check.
     pub audiences: Vec<String>,
     /// The value that `typ`, or else `token_type`, must have.
     pub token_type: Option<String>,
-    /// The first of them that the token has is the user.
+    /// The claims that may hold the user name. The first that is present in the token is used.
     pub users: Vec<UserClaim>,
     /// Whether a number can be a user name.
     pub has_numeric_users: bool,
 }
 
 pub struct UserClaim {
-    /// Names of nested objects.
+    /// The path to the claim, as the keys of nested JSON objects.
     pub path: Vec<String>,
     pub prefix: String,
-    /// As by Java's `trim`, which leaves Unicode's spaces. Trimming more than Kafka or Strimzi would merge
-    /// two users.
+    /// Whether the user name is trimmed as by Java's `trim`, which keeps Unicode spaces. Trimming more than
+    /// Kafka or Strimzi would map two different users to the same name.
     pub is_trimmed: bool,
 }
 

@@ -22,12 +22,13 @@ pub struct Endpoint {
     has_accept_header: bool,
 }
 
-/// Retries of a request that got no response, or one that says to try again.
+/// The retry policy for a request that got no response or a retriable error response.
 #[derive(Clone, Copy, Default)]
 pub struct Retries {
     pub count_max: u32,
     pub backoff: Duration,
-    /// The backoff doubles, and no retry starts after this time. Without it the backoff is constant.
+    /// If set, the backoff doubles with each retry, and no retry starts after this time. Otherwise the
+    /// backoff is constant.
     pub time_max: Option<Duration>,
 }
 
@@ -40,7 +41,7 @@ pub struct Request<'a> {
 }
 
 impl Endpoint {
-    /// The trust store is in the JAAS options `ssl.*`.
+    /// Reads the endpoint as Kafka's handlers do. The trust store comes from the JAAS options `ssl.*`.
     pub fn of_kafka(options: Options<'_>, key: &'static str) -> Result<Self, String> {
         let millis = |key| options.number(key, 10_000).map(Duration::from_millis);
         let timeouts = (millis("sasl.login.connect.timeout.ms")?, millis("sasl.login.read.timeout.ms")?);
@@ -172,7 +173,7 @@ pub fn escape(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
-/// RFC 6749's error code. The rest of the response may repeat a secret.
+/// Extracts only the RFC 6749 error code, because the rest of an error response may echo a secret.
 fn error_code(body: &[u8]) -> String {
     const CODES: [&str; 6] = [
         "invalid_request",

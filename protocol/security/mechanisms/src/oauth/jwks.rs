@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::jwt::{self, Jwt};
 use super::signature;
 
-/// Signatures that one token may cost. Only a token without `kid` has several candidates.
+/// The most signature checks for one token. Only a token without `kid` has several candidate keys.
 const CANDIDATES_COUNT_MAX: usize = 16;
 
 #[derive(Default)]
@@ -59,7 +59,7 @@ impl KeySet {
 impl Key {
     fn parse(key: &Value) -> Option<Self> {
         let text = |name: &str| key[name].as_str();
-        // Some providers write the standard alphabet.
+        // Some identity providers use the standard base64 alphabet instead of the URL-safe one.
         let bytes = |name: &str| jwt::decode(&text(name)?.replace('+', "-").replace('/', "_"));
         let integer =
             |name| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
@@ -83,7 +83,7 @@ impl Key {
         Some(Self { id: text("kid").map(str::to_owned), algorithm: text("alg").map(str::to_owned), material })
     }
 
-    /// `None` if the key is not for the token's algorithm.
+    /// Checks the token's signature; `None` if this key does not support the token's algorithm.
     fn verify(&self, token: &Jwt<'_>) -> Option<bool> {
         if self.algorithm.as_ref().is_some_and(|own| own != token.algorithm()) {
             return None;

@@ -44,7 +44,7 @@ impl<'a> Jwt<'a> {
     }
 }
 
-/// A token up to the dot before its signature.
+/// Encodes a token's header and claims, without the final dot and the signature.
 pub(super) fn unsigned(header: &Value, claims: &Value) -> String {
     format!("{}.{}", encode(header.to_string()), encode(claims.to_string()))
 }

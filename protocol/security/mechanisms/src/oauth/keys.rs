@@ -1,11 +1,11 @@
-//! A listener's signing keys. A thread of their own fetches them: every `refresh`, and when a token has an
-//! unknown `kid`. A file is read by the authentication itself.
+//! A listener's signing keys. A dedicated thread fetches them from the JWKS endpoint: every `refresh`, and
+//! when a token has an unknown `kid`. A JWKS file is instead read during each authentication.
 //!
 //! Invariants:
-//! - a token causes a fetch `pause` after the end of the last one at the earliest;
+//! - an unknown `kid` triggers a fetch no sooner than `pause` after the previous fetch ended;
 //! - a failed fetch keeps the old keys, until `expiry`;
-//! - a token with a known key never waits for a fetch. Others wait briefly, and not for a slow or failing
-//!   provider.
+//! - a token with a known key never waits for a fetch. A token with an unknown key waits briefly, and not at
+//!   all if the provider is slow or failing.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -19,13 +19,14 @@ use crate::{Warn, lock};
 /// The least time between periodic fetches, and the first backoff after a failed one.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
-/// How long after the request for a fetch tokens wait for it. They hold threads that all logins share.
+/// How long authentications wait for a JWKS fetch, counted from when the fetch was requested. The wait is
+/// short because it blocks threads that all authentications share.
 const WAIT_MAX: Duration = Duration::from_millis(500);
-/// How long tokens wait for the first fetch of a listener that was added at run time.
+/// How long authentications wait for the first JWKS fetch of a listener that was added at run time.
 const FIRST_WAIT_MAX: Duration = Duration::from_secs(5);
 const FAILED: &str = "failed to fetch the JWKS; retrying";
 
-/// Dropping it ends the thread.
+/// A listener's signing keys. Dropping this handle stops the refresh thread.
 pub struct Keys(Arc<Shared>);
 
 struct Shared {
@@ -54,7 +55,7 @@ struct State {
     set: Arc<KeySet>,
     fetched_at: Option<Instant>,
     last: Option<Attempt>,
-    /// When a token first lacked its key since the last fetch.
+    /// When the first token with an unknown key arrived since the last JWKS fetch.
     requested_at: Option<Instant>,
     /// The thread runs for as long as this is set.
     has_thread: bool,
@@ -65,12 +66,12 @@ struct State {
 struct Attempt {
     ended_at: Instant,
     duration: Duration,
-    /// Set if it failed.
+    /// The retry backoff, if the fetch failed.
     backoff: Option<Duration>,
 }
 
 impl Keys {
-    /// Reads a file at once.
+    /// If the source is a JWKS file, it is read immediately.
     pub fn new(source: Source, warn: Warn) -> Result<Self, String> {
         let keys = Self(Arc::new(Shared { source, warn, state: Mutex::default(), changed: Condvar::new() }));
         if keys.0.source.endpoint.is_file() {
@@ -148,7 +149,7 @@ impl Shared {
         }
     }
 
-    /// Releases the lock for the time of one fetch.
+    /// Fetches the JWKS once. The lock is released while the fetch is in flight.
     fn refresh(&self, state: MutexGuard<'_, State>) -> MutexGuard<'_, State> {
         drop(state);
         if let Err(cause) = self.fetch(Retries::default()) {
@@ -197,7 +198,7 @@ impl State {
         interval.saturating_sub(last.ended_at.elapsed())
     }
 
-    /// How much longer a token may wait for the requested fetch.
+    /// How much longer an authentication may wait for the requested JWKS fetch.
     fn wait_max(&self, source: &Source) -> Duration {
         let limit = match self.last {
             None => FIRST_WAIT_MAX,

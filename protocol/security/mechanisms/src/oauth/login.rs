@@ -1,8 +1,8 @@
 //! The client's side of OAUTHBEARER: where the token comes from, with Kafka's login handlers or Strimzi's.
 //!
 //! A token from an endpoint serves all connections until `sasl.login.refresh.window.factor` of its lifetime
-//! has passed. If the next cannot be fetched, it serves until it expires. A refresh has a thread of its own,
-//! so a slow provider holds up no login for long while there is a valid token.
+//! has passed. If a new token cannot be fetched, the old token is used until it expires. A refresh has a
+//! thread of its own, so a slow provider holds up no login for long while there is a valid token.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex};
@@ -21,10 +21,10 @@ use crate::options::Options;
 use crate::{Warn, lock, now_ms};
 
 const JWT_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-/// How long the result of a failed fetch answers further connections.
+/// After a failed token fetch, new connections reuse its result for this long instead of fetching again.
 const FAILURE_PAUSE_MS: i64 = 1_000;
-/// How long after its start logins wait for a refresh that they can do without. A link between nodes carries
-/// nothing meanwhile, so it is well below the quorum's timeouts.
+/// How long logins wait for a token refresh, counted from its start, while the previous token is still valid.
+/// A connection between nodes sends no requests meanwhile, so this is well below the quorum's timeouts.
 const REFRESH_WAIT: Duration = Duration::from_millis(500);
 
 pub struct Initiator {
@@ -52,10 +52,10 @@ struct Grant {
     lifetime_ms_max: i64,
 }
 
-/// A value that may be new each time it is needed.
+/// A credential that is read or generated again on each use, since it may change.
 pub(super) enum Credential {
     Text(String),
-    /// The setting, and its path.
+    /// The name of the setting, and the path of the file.
     File(&'static str, String),
     Assertion(Assertion),
 }
@@ -70,18 +70,18 @@ struct Cached {
 /// A token, and its `expires_in`.
 type Fetched = Result<(String, Option<i64>), String>;
 
-/// A fetch whose result no login has taken yet.
+/// A token fetch whose result has not been consumed by a login yet.
 struct Refresh {
     began: Instant,
     began_at_ms: i64,
-    /// With the time that it took.
+    /// Receives the result of the fetch and its duration.
     result: Receiver<(Fetched, Duration)>,
 }
 
 enum Exchange {
     Start(Vec<u8>),
     Sent,
-    /// The server's error, which was acknowledged.
+    /// The server has sent this error, and the client has acknowledged it.
     Rejected(String),
 }
 
@@ -132,7 +132,8 @@ impl Initiator {
     pub(super) fn token(&self, now_ms: impl Fn() -> i64) -> Result<String, String> {
         let grant = match &self.source {
             Source::Unsecured { claims, lifetime_s } => {
-                // Whole seconds for `iat` keep it behind the clock of a server that allows no skew.
+                // `iat` is rounded down to whole seconds, so that a server that allows no clock skew does not
+                // see it as being in the future.
                 let (mut claims, now_ms) = (claims.clone(), now_ms());
                 (claims["iat"], claims["exp"]) =
                     (json!(now_ms / 1000), json!((now_ms + lifetime_s * 1000) as f64 / 1000.0));
@@ -166,7 +167,8 @@ impl Initiator {
             };
         let (fetched, took) = result
             .unwrap_or_else(|_| (Err("failed to start a thread to fetch the token".into()), Duration::ZERO));
-        // The result may have waited for this login for a long time.
+        // The fetch may have completed long before this login consumes its result, so use its actual end
+        // time.
         let ended_at_ms = now_ms().min(refresh.began_at_ms + took.as_millis() as i64);
         cached.refresh_at_ms = ended_at_ms + FAILURE_PAUSE_MS;
         match fetched {
@@ -193,7 +195,7 @@ impl Refresh {
     fn start(grant: Arc<Grant>, began_at_ms: i64) -> Self {
         let (began, (sender, result)) = (Instant::now(), channel());
         let fetch = move || _ = sender.send((grant.fetch(), began.elapsed()));
-        // A failure drops the sender, which the receiver sees.
+        // If the thread cannot be started, the sender is dropped, and the receiver gets an error.
         let _ = std::thread::Builder::new().name("oauth-refresh".into()).spawn(fetch);
         Self { began, began_at_ms, result }
     }
@@ -226,7 +228,8 @@ impl Grant {
 }
 
 impl Credential {
-    /// The file counts if both are set.
+    /// Reads a credential from the option `key`, or from the file that `file_key` names. The file takes
+    /// precedence if both are set.
     pub fn of_strimzi(options: Options<'_>, key: &str, file_key: &'static str) -> Option<Self> {
         options.owned(file_key).map(|path| Self::File(file_key, path)).or(options.owned(key).map(Self::Text))
     }

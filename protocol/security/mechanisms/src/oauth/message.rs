@@ -6,7 +6,7 @@ const SEPARATOR: char = '\u{1}';
 pub struct Initial<'a> {
     pub authorization_id: Option<String>,
     pub token: &'a str,
-    /// KIP-342. No handler that Corelog has looks at them.
+    /// The SASL extensions (KIP-342). None of Corelog's callback handlers uses them.
     pub extensions: Vec<(&'a str, &'a str)>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Initial<'a> {
     }
 }
 
-/// RFC 6750's `b64token`, so a token is safe in an HTTP header.
+/// Whether `text` is a `b64token` of RFC 6750, and so is safe in an HTTP header.
 pub(super) fn is_token(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte))
 }

@@ -27,7 +27,8 @@ pub struct Acceptor {
     rules: Rules,
     over_plain: Option<OverPlain>,
     warn: Warn,
-    /// A listener that is configured at run time is not started, so its first client causes the warning.
+    /// Logs the warning about unchecked signatures only once. A listener that is configured at run time skips
+    /// the startup step, so its first client triggers the warning.
     warning: Once,
 }
 
@@ -55,7 +56,8 @@ impl Acceptor {
             Some(KAFKA_VALIDATOR) => kafka(options, warn)?,
             Some(STRIMZI_VALIDATOR | STRIMZI_PLAIN_VALIDATOR) => strimzi::validator(options, warn)?,
             None | Some(classes::UNSECURED_VALIDATOR) => unsecured(options)?,
-            // A template's unset variable must not turn the signature check off.
+            // An empty value, as left by an unset variable in a config template, must not disable the
+            // signature check.
             Some("") => return Err("sasl.server.callback.handler.class is empty".into()),
             Some(class) => return Err(format!("{class} is a Java class that Corelog cannot run")),
         };
@@ -87,7 +89,7 @@ impl Acceptor {
         Box::new(Exchange { acceptor: self, rejection: None })
     }
 
-    /// The user, and when the token expires.
+    /// Validates the token, and returns the user name and the token's expiry time.
     pub(super) fn validate(&self, token: &str, now_ms: i64) -> Result<(String, i64), String> {
         let claims = match &self.proof {
             Proof::Introspection(introspection) => introspection.claims(token)?,

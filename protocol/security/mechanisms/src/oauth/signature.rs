@@ -7,7 +7,7 @@ use aws_lc_rs::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, Veri
 use super::jwks::Material;
 use super::jwt::Jwt;
 
-/// `None` if the key is not for the token's algorithm.
+/// Checks the token's signature; `None` if the key does not support the token's algorithm.
 pub fn verify(key: &Material, token: &Jwt<'_>) -> Option<bool> {
     let signed = token.signed.as_bytes();
     let result = match key {

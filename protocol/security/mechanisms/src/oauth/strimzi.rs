@@ -20,9 +20,9 @@ const INTROSPECTION: &str = "oauth.introspection.endpoint.uri";
 const USER_INFO: &str = "oauth.userinfo.endpoint.uri";
 const FORCE_JSON_PATH: &str = "oauth.force.jsonpath.username.extraction";
 const TOKEN_ENDPOINT: &str = "oauth.token.endpoint.uri";
-/// The options behind `oauth.` that are implemented, that concern the login handler in the same entry, or
-/// that cannot change who authenticates. A final dot makes a prefix. Any other might reject tokens in
-/// Strimzi, so it stops the start.
+/// The accepted `oauth.*` options, without that prefix: those that are implemented, that belong to the login
+/// handler in the same JAAS entry, or that cannot change which clients authenticate. An entry that ends with
+/// a dot is a prefix. Any other option might make Strimzi reject tokens, so it fails startup.
 const KNOWN: &str = "access.token access.token.is.jwt access.token.location audience check.access.token.type \
     check.audience check.issuer client.assertion client.assertion.location client.assertion.type \
     client.credentials.grant.type client.id client.secret config.id connect.timeout.seconds crypto.provider. \
@@ -49,12 +49,13 @@ pub struct Introspection {
     retries: Retries,
 }
 
-/// PLAIN's password is a client secret or an access token.
+/// The settings of OAuth over PLAIN, where the SASL/PLAIN password is a client secret or an access token.
 pub struct OverPlain {
     endpoint: Option<Endpoint>,
     form: Vec<(&'static str, String)>,
     retries: Retries,
-    /// Without Strimzi's principal builder the user is PLAIN's.
+    /// Whether Strimzi's principal builder is configured. Without it, the principal is the SASL/PLAIN user
+    /// name.
     has_principal_builder: bool,
 }
 
@@ -161,7 +162,8 @@ fn users(options: Options<'_>) -> Result<Vec<UserClaim>, String> {
     Ok(if users.is_empty() { vec![UserClaim { is_trimmed: false, ..UserClaim::new("sub") }] } else { users })
 }
 
-/// A plain name, or the part of JSONPath that only names nested objects: `['a']`, `.['a']` and `.a`.
+/// Parses a claim name, or the subset of JSONPath that only selects nested objects: `['a']`, `.['a']` and
+/// `.a`.
 fn claim_path(mut text: &str) -> Option<Vec<String>> {
     if !text.starts_with('[') {
         return Some(vec![text.to_owned()]);
@@ -211,7 +213,7 @@ impl Introspection {
         Ok(claims)
     }
 
-    /// `None` without such an endpoint.
+    /// Queries the identity provider's userinfo endpoint; `None` if none is configured.
     pub fn user_info(&self, token: &str) -> Option<Result<Value, String>> {
         let request = Request {
             authorization: Some(format!("Bearer {token}")),
@@ -232,7 +234,7 @@ impl OverPlain {
         })
     }
 
-    /// The user, and when the token expires.
+    /// Returns the authenticated user name and the token's expiry time.
     pub fn authenticate(
         &self,
         name: &str,
@@ -243,7 +245,8 @@ impl OverPlain {
             if is_token(token) { validate(token) } else { Err("the token is malformed".into()) }
         };
         let token = match (&self.endpoint, password.strip_prefix("$accessToken:")) {
-            // The provider would read `a:b` with the secret `c` as the client `a`.
+            // HTTP Basic authentication splits at the first colon, so the provider would treat the client id
+            // `a:b` as the client `a`.
             (Some(_), None) if name.contains(':') => return Err("the client id contains a colon".into()),
             (Some(endpoint), None) => {
                 let form = self.form.iter().map(|(name, value)| (*name, value.as_str())).collect();

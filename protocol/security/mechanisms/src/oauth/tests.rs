@@ -32,7 +32,7 @@ const TLS_DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/tests/data")
 const NOW_MS: i64 = 2_000_000;
 const EXPIRY_MS: i64 = 7_258_118_400_000;
 
-/// Answers every request with its current response, and keeps the requests.
+/// A mock identity provider that records every request and returns the currently configured response.
 struct Provider {
     url: String,
     state: Arc<Mutex<(u16, String, Vec<String>)>>,
@@ -76,8 +76,8 @@ impl Provider {
     }
 }
 
-/// `settings` are `name=value` between spaces, and of two equal names the later counts. Every value is an
-/// allowed URL and file, unless it contains `forbidden`.
+/// `settings` are `name=value` pairs separated by spaces; if a name is repeated, the last value wins. Every
+/// value is an allowed URL and file, unless it contains `forbidden`.
 fn with<T>(settings: &str, build: impl FnOnce(Options<'_>) -> T) -> T {
     let trust =
         format!("ssl.truststore.location={TLS_DATA}/ca.crt oauth.ssl.truststore.location={TLS_DATA}/ca.crt");
@@ -138,7 +138,7 @@ fn token(changes: Value) -> String {
     signed(json!({"alg": "ES256", "kid": "ec"}), changes)
 }
 
-/// The user or the cause.
+/// Returns the authenticated user name, or the cause of the rejection.
 fn verdict(acceptor: &Acceptor, token: &str) -> String {
     acceptor.validate(token, NOW_MS).map_or_else(|cause| cause, |(user, _)| user)
 }
@@ -259,7 +259,7 @@ fn a_refresh_drops_a_revoked_key_and_a_failed_one_keeps_the_old_keys() {
     let acceptor = acceptor(&settings).unwrap();
     provider.respond(500, "");
     provider.requests();
-    // No login causes these fetches. The second shows that the first has ended.
+    // Wait for two JWKS fetches that no login has triggered. The second proves that the first has completed.
     (0..2).for_each(|_| eventually(|| !provider.requests().is_empty()));
     assert_eq!(verdict(&acceptor, EC_TOKEN), "alice");
     provider.respond(200, r#"{"keys":[]}"#);
@@ -277,7 +277,8 @@ fn authentication_does_not_wait_for_a_jwks_fetch_in_flight() {
     assert_eq!(verdict(&acceptor, EC_TOKEN), "alice");
     stalled.1 = RSA_KEYS.to_owned();
     drop(stalled);
-    // This token requests no fetch, so the one in flight has brought the new keys.
+    // This token has a known key and triggers no fetch. So once it is rejected, the fetch that was in flight
+    // has delivered the new keys.
     eventually(|| verdict(&acceptor, EC_TOKEN) != "alice");
     assert_eq!(verdict(&acceptor, RSA_TOKEN), "alice");
 }

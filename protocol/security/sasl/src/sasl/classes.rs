@@ -1,4 +1,4 @@
-//! The Java classes that SASL settings may name, because Corelog does what they do.
+//! The Java classes that SASL settings may name, because Corelog has built-in equivalents of them.
 
 use super::Mechanism;
 
@@ -18,7 +18,7 @@ pub(super) const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
 pub(super) const CLIENT_HANDLER: &str = "sasl.client.callback.handler.class";
 pub(super) const LOGIN: &str = "sasl.login.class";
 
-/// Whether a key whose default is a class may name this other one.
+/// Whether Corelog has a built-in equivalent of `class` as a non-default value of the config `key`.
 #[must_use]
 pub fn is_built_in(key: &str, class: &str) -> bool {
     match (key, class.strip_prefix(OAUTH_PACKAGE)) {
@@ -32,7 +32,7 @@ pub fn is_built_in(key: &str, class: &str) -> bool {
     }
 }
 
-/// The classes that one of these keys may name with this mechanism.
+/// The class names that are accepted for the config `key` with this mechanism.
 pub(super) fn known(key: &str, mechanism: Mechanism) -> &'static [&'static str] {
     use Mechanism::{Gssapi, OAuthBearer, Plain, Scram};
     const PLAIN_HANDLER: &str = "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler";

@@ -1,7 +1,7 @@
 //! The client's side of a SASL exchange, for tools and for a node's connections to other nodes.
 //!
-//! It does not derive SCRAM's salted password itself: the caller does, on a thread that may take the time,
-//! and may cache it.
+//! It does not derive SCRAM's salted password itself: the caller does, on a thread that may block, and may
+//! cache it.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub enum Method {
     External(Arc<Spec>),
 }
 
-/// Who a client authenticates as, with one of [`Mechanism::WITH_PASSWORD`].
+/// A client's credentials for one of the mechanisms in [`Mechanism::WITH_PASSWORD`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Login {
     pub mechanism: Mechanism,
@@ -50,7 +50,7 @@ pub struct Challenge {
     transcript: String,
 }
 
-/// What the salted password depends on, beside the password.
+/// The inputs for deriving SCRAM's salted password, other than the password itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Salting {
     hash: Hash,
@@ -82,7 +82,7 @@ impl Exchange {
         }
     }
 
-    /// Takes the server's token.
+    /// Processes the server's next SASL token.
     pub fn step(self, token: &[u8]) -> Result<Step, &'static str> {
         const MALFORMED: &str = "the server's SASL message is malformed";
         let text = str::from_utf8(token).map_err(|_| MALFORMED)?;
@@ -113,7 +113,7 @@ impl Exchange {
 }
 
 impl Salting {
-    /// Takes milliseconds.
+    /// Derives the salted password with PBKDF2, which takes milliseconds of CPU time.
     #[must_use]
     pub fn derive(&self, password: &Secret) -> Secret {
         self.hash.salted_password(password, &self.salt, self.iterations)

@@ -30,9 +30,9 @@ pub enum Progress {
 
 #[derive(PartialEq, Eq, Debug)]
 pub struct Rejection {
-    /// For the client.
+    /// The error message that is sent to the client.
     pub message: String,
-    /// For the log.
+    /// The detailed cause, which is only logged.
     pub cause: String,
 }
 
@@ -48,7 +48,7 @@ pub trait Client: Send {
     fn step(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>, String>;
 }
 
-/// Starts exchanges. Those of equal specs share keys and tokens.
+/// Starts SASL exchanges. Exchanges with equal [`Spec`]s share cached signing keys and tokens.
 pub trait Provider: Send + Sync {
     fn server(&self, spec: &Spec) -> Result<Box<dyn Server>, String>;
     /// Ends the background work for a removed listener. It does not block on the network.
@@ -56,7 +56,7 @@ pub trait Provider: Send + Sync {
     fn client(&self, spec: &Spec, host: &str) -> Result<Box<dyn Client>, String>;
 }
 
-/// A node's provider. The default starts no exchange.
+/// A node's [`Provider`]. The default value has none, so it cannot start an exchange.
 #[derive(Clone, Default)]
 pub struct Mechanisms(pub Option<Arc<dyn Provider>>);
 
@@ -80,7 +80,7 @@ impl fmt::Debug for Mechanisms {
 }
 
 impl Rejection {
-    /// With Kafka's message for a failure that the client is not told more about.
+    /// Builds a rejection with Kafka's generic "invalid credentials" message. `cause` is only logged.
     pub fn new(mechanism: Mechanism, cause: impl Into<String>) -> Self {
         let message = format!(
             "Authentication failed during authentication due to invalid credentials with SASL mechanism {mechanism}"

@@ -23,7 +23,7 @@ pub enum Mechanism {
 impl Mechanism {
     pub const ALL: [Self; 5] =
         [Self::Plain, Self::Scram(Hash::Sha256), Self::Scram(Hash::Sha512), Self::OAuthBearer, Self::Gssapi];
-    /// Those that [`client`] and [`server`] implement. The others are [`external`].
+    /// The mechanisms that [`client`] and [`server`] implement. The others are [`external`].
     pub const WITH_PASSWORD: [Self; 3] = [Self::Plain, Self::Scram(Hash::Sha256), Self::Scram(Hash::Sha512)];
 
     /// Names are case-sensitive, as in Kafka.

@@ -11,8 +11,8 @@ use sha2::{Digest, Sha256, Sha512};
 
 use crate::secret::Secret;
 
-/// What Kafka allows for a credential. The upper bound also limits the work that a server can ask of a
-/// client.
+/// The iteration counts that Kafka allows for a SCRAM credential. The upper bound also limits the work that a
+/// server can demand of a client.
 pub const ITERATIONS: RangeInclusive<i32> = 4_096..=16_384;
 
 /// The discriminant is `ScramMechanism` on the wire and in metadata records.
@@ -22,7 +22,7 @@ pub enum Hash {
     Sha512 = 2,
 }
 
-/// What a server stores of a password.
+/// The SCRAM credential that a server stores instead of the password.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Credential {
     pub salt: Vec<u8>,

@@ -1,14 +1,15 @@
 //! The server's side of a SASL exchange: tokens in, challenges and a verdict out.
 //!
-//! The messages for clients are Kafka's, and do not say whether a user exists. The cause for the log does.
+//! Clients get Kafka's error messages, which do not reveal whether a user exists. Only the logged cause has
+//! that detail.
 
 use super::Mechanism;
 use super::scram::{self, Credential, Hash};
 use super::settings::Enabled;
 use crate::secret::{Secret, SecretRng};
 
-/// The longest SCRAM message. Kafka has no bound but the frame's; a client's first message is kept until its
-/// second.
+/// The maximum size of a SCRAM message. Kafka limits only the frame size. This bounds memory, since the
+/// client-first message is kept until the client-final message arrives.
 const SCRAM_MESSAGE_SIZE_MAX: usize = 16 << 10;
 
 /// An exchange in progress.
@@ -35,17 +36,17 @@ pub struct Challenge {
 pub enum Step {
     /// Send the token and wait for the next.
     Continue(Vec<u8>),
-    /// Send the token; the client is this user.
+    /// Send the token; the client is now authenticated as `user`.
     Authenticated { token: Vec<u8>, user: String },
 }
 
 #[derive(PartialEq, Eq, Debug)]
 pub struct Failure {
-    /// For the client.
+    /// The error message that is sent to the client.
     pub message: String,
-    /// For the log.
+    /// The detailed cause, which is only logged.
     pub cause: &'static str,
-    /// The name that the client claimed, if it got that far.
+    /// The user name that the client claimed, if it was parsed before the failure.
     pub user: Option<String>,
 }
 
@@ -64,7 +65,7 @@ impl Exchange {
         ClientFirst::parse(text).filter(|first| first.is_token).map(|first| first.user)
     }
 
-    /// Takes the client's next token. After a verdict the exchange is at its start again.
+    /// Processes the client's next token. After success or failure the exchange returns to its initial state.
     pub fn step(
         &mut self,
         enabled: &Enabled,
@@ -110,7 +111,8 @@ impl Exchange {
                 }));
                 Ok(Step::Continue(reply.into_bytes()))
             }
-            // The credential is looked up again: one that was deleted or changed meanwhile no longer counts.
+            // Look the credential up again, so that authentication fails if it was deleted or changed since
+            // the challenge.
             Self::Challenged(challenge) => {
                 match challenge.verify(hash, credentials(hash, &challenge.user, challenge.is_token), text) {
                     Ok(token) => Ok(Step::Authenticated { token, user: challenge.user }),
@@ -139,7 +141,7 @@ fn plain(enabled: &Enabled, token: &[u8]) -> Result<Step, Failure> {
         return fail("Authentication failed: password not specified", "no password", Some(user));
     }
     let known = enabled.passwords.get(&user).filter(|_| user.as_bytes() == name);
-    // An unknown user costs the same comparison as a known one.
+    // The password is compared even for an unknown user, so that timing does not reveal which users exist.
     let is_equal = *known.unwrap_or(&Secret::default()) == Secret::new(password);
     if !is_equal {
         let cause = if known.is_some() { WRONG_PASSWORD } else { "unknown user" };
@@ -204,7 +206,7 @@ impl Challenge {
         let nonce =
             without_proof.strip_prefix("c=").and_then(|rest| rest.split(',').nth(1)?.strip_prefix("r="));
         let nonce = nonce.ok_or(MALFORMED)?;
-        // librdkafka before 2.6.1 repeats its own nonce in front.
+        // librdkafka before 2.6.1 prepends its client nonce a second time.
         let is_repeated = nonce.strip_prefix(&self.nonce[..self.client_nonce_len]) == Some(&self.nonce);
         if nonce != self.nonce && !is_repeated {
             return Err("the nonce is not the server's");

@@ -2,8 +2,8 @@
 //!
 //! `listener.name.NAME.KEY` overrides `KEY`, and `listener.name.NAME.MECHANISM.KEY` overrides both.
 //!
-//! Invariant: a setting that could decide who authenticates is honoured or is an error. Errors name keys,
-//! never values of JAAS options.
+//! Invariant: a setting that could affect which clients authenticate is either applied or rejected, never
+//! ignored. Errors name keys, never values of JAAS options.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,14 +69,14 @@ pub struct Source<'a> {
     pub file: Option<&'a File>,
 }
 
-/// What a SASL listener accepts. The default accepts no client.
+/// The SASL settings of a listener. The default value rejects every client.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Listener {
     /// In the order of `sasl.enabled.mechanisms`.
     pub enabled: Vec<Enabled>,
     /// `sasl.server.max.receive.size`: the largest frame of a client that has not authenticated.
     pub receive_size_max: usize,
-    /// Those of `enabled` that a provider implements.
+    /// The specs of the enabled mechanisms that an external provider implements.
     pub external: Vec<Arc<Spec>>,
 }
 
@@ -84,9 +84,9 @@ pub struct Listener {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Enabled {
     pub mechanism: Mechanism,
-    /// The users of PLAIN.
+    /// The SASL/PLAIN passwords by user name.
     pub passwords: BTreeMap<String, Secret>,
-    /// `connections.max.reauth.ms` (KIP-368); 0 for sessions without an end.
+    /// `connections.max.reauth.ms` (KIP-368); 0 if sessions never expire.
     pub session_ms_max: i64,
 }
 
@@ -105,7 +105,7 @@ impl<'a> Source<'a> {
             {
                 external.push(self.spec(Some(listener), mechanism, &entries)?);
             }
-            // The first entry that has a user decides.
+            // Iterate in reverse, so that the first JAAS entry that defines a user takes precedence.
             for entry in entries.iter().rev().filter(|entry| entry.module == PLAIN_MODULE) {
                 let users = entry.options.iter().filter(|_| mechanism == Mechanism::Plain);
                 let users = users
@@ -165,7 +165,7 @@ impl<'a> Source<'a> {
             .ok_or_else(|| "the JAAS entry needs the options username and password".to_owned())
     }
 
-    /// Of a listener, or of a client.
+    /// Builds a mechanism's settings for `listener`, or for a client if `listener` is `None`.
     fn spec(
         self,
         listener: Option<&str>,
@@ -190,7 +190,8 @@ impl<'a> Source<'a> {
         (self.get)(key).map(str::trim)
     }
 
-    /// The key that counts, and its value.
+    /// Returns the form of `key` that takes precedence (mechanism prefix, listener prefix, or no prefix), and
+    /// its value.
     fn most_specific(
         self,
         listener: &str,
@@ -215,7 +216,8 @@ impl<'a> Source<'a> {
         self.entries(&prefixed(listener, Some(mechanism), JAAS), &[&section, "KafkaServer"])
     }
 
-    /// The entry in `key`, or else those of the first of these sections that the file has.
+    /// Returns the JAAS entry in the config `key`. If that is unset, returns the entries of the first of
+    /// `sections` that exists in the JAAS file.
     fn entries(self, key: &str, sections: &[&str]) -> Result<Vec<Entry>, String> {
         let names = sections.join(" or ");
         let (origin, entries) = match (self.value(key), self.file) {
@@ -278,7 +280,8 @@ fn check_class(key: &str, class: Option<&str>, defaults: &[&str]) -> Result<(), 
     }
 }
 
-/// From the mechanism's own module if that has a user, and otherwise from the first that has.
+/// Takes the user name and password from the mechanism's own login module, or else from the first JAAS entry
+/// that has them.
 fn login(mechanism: Mechanism, entries: &[Entry]) -> Option<Method> {
     let module = module(mechanism);
     let mut entries = entries.iter().filter(|entry| entry.module == module).chain(entries);

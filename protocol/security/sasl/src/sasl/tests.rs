@@ -1,4 +1,5 @@
-//! Both ends against each other, against the example of RFC 7677, and against bad tokens and settings.
+//! Tests the SASL client and server against each other, against the example of RFC 7677, and with invalid
+//! tokens and settings.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ fn rng() -> SecretRng {
     SecretRng::new(&Secret::default(), 0)
 }
 
-/// A server that knows `USER`, whose salted password stands in for PBKDF2.
+/// Runs one step of a server that knows `USER`. A stand-in for the salted password avoids running PBKDF2.
 fn serve(exchange: &mut Exchange, mechanism: Mechanism, token: &[u8]) -> Result<Step, Failure> {
     let passwords = BTreeMap::from([(USER.to_owned(), Secret::new("pässword"))]);
     let credentials = |hash: Hash, user: &str, is_token: bool| -> Option<Credential> {

@@ -11,7 +11,7 @@ use security::sasl::server::{Exchange, Step};
 use security::sasl::settings::Enabled;
 use security::secret::{Secret, SecretRng};
 
-/// An error names a line of the text, and any text can be an option's value.
+/// Checks that a parse error has a valid line number, and that any text can be quoted as an option's value.
 pub fn jaas(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let lines_count = 1 + text.matches(['\n', '\r']).count();
@@ -30,9 +30,9 @@ pub fn sasl(bytes: &[u8]) {
     let password = Secret::new(SecretRng::new(&Secret::default(), 1).nonce());
     let user = String::from_utf8_lossy(bytes).into_owned();
     let rng = &mut SecretRng::new(&Secret::default(), 0);
-    // The password stands in for the salted one, which saves PBKDF2.
+    // The plain password is used as the salted password, which avoids running PBKDF2.
     let credentials = |hash: Hash, _: &str, _: bool| Some(hash.credential(&password, b"salt", 4_096));
-    // SCRAM comes first: its seed has the first nonce of the generator.
+    // SCRAM runs first, because its input in the seed corpus contains the generator's first nonce.
     for mechanism in [Mechanism::Scram(Hash::Sha256), Mechanism::Plain] {
         let passwords = ["alice", &user].map(|user| (user.to_owned(), password.clone())).into();
         let enabled = Enabled { mechanism, passwords, session_ms_max: 0 };

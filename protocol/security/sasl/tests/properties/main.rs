@@ -1,4 +1,4 @@
-//! The properties of the fuzz targets `jaas` and `sasl`, on seeded changes of their corpus.
+//! Checks the properties of the fuzz targets `jaas` and `sasl` on seeded mutations of their corpus.
 
 mod checks;
 mod mutations;

@@ -1,4 +1,4 @@
-//! Seeded changes of valid inputs. The tests of `tls` include this file too.
+//! Seeded mutations of valid inputs. The tests of `tls` include this file too.
 
 use security::secret::{Secret, SecretRng};
 

@@ -39,7 +39,8 @@ struct Constraints {
     excluded: Vec<Form>,
 }
 
-/// Holds the certificates below a CA, the peer's own first, to its constraints.
+/// Checks the certificates below a CA against the CA's name constraints. The peer's own certificate comes
+/// first.
 pub fn check(
     ca: &X509Certificate<'_>,
     below: &[&X509Certificate<'_>],
@@ -62,7 +63,8 @@ pub fn check(
 }
 
 impl Constraints {
-    /// x509-parser would drop a list that it cannot read, and the distances of a subtree.
+    /// Parses the extension by hand, because x509-parser would silently drop a malformed list of subtrees,
+    /// and a subtree's `minimum` and `maximum` fields.
     fn parse(der: &[u8]) -> Option<Self> {
         const MINIMUM_ZERO: &[u8] = &[0x80, 1, 0];
         let mut constraints = Self::default();
@@ -104,7 +106,7 @@ impl Form {
         })
     }
 
-    /// `None` if the two cannot be compared.
+    /// Whether this name is within the subtree `base`; `None` if the two cannot be compared.
     fn is_within(&self, base: &Self) -> Option<bool> {
         let is_on =
             |host: &str, base: &str| if base.starts_with('.') { host.ends_with(base) } else { host == base };
@@ -130,7 +132,7 @@ impl Form {
     }
 }
 
-/// `None` if one of them is malformed.
+/// The certificate's names that constraints apply to; `None` if any is malformed.
 fn names(certificate: &X509Certificate<'_>, covers_common_name: bool) -> Option<Vec<Form>> {
     let subject = certificate.subject();
     let mut names: Vec<Form> = match certificate.subject_alternative_name().ok()? {
@@ -160,7 +162,8 @@ fn host_or_address(text: String) -> Option<Form> {
     }
 }
 
-/// Exact for ASCII, which is all that host names and e-mail addresses have.
+/// Converts a value to lower-case text. This is exact for ASCII, to which host names and e-mail addresses are
+/// limited.
 fn lower_case_text(value: &Any<'_>) -> String {
     let is_wide = matches!(value.tag(), Tag::BmpString | Tag::UniversalString);
     let bytes = value.data.iter().filter(|byte| !is_wide || **byte != 0);

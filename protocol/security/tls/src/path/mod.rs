@@ -46,7 +46,7 @@ pub enum Usage {
 
 #[derive(Debug)]
 pub enum Rejection {
-    /// A cause with a TLS alert of its own.
+    /// A certificate error that maps to a specific TLS alert.
     Standard(CertificateError),
     Rule(&'static str),
 }
@@ -100,8 +100,8 @@ impl Validator<'_> {
         Err(search.rejection.unwrap_or(CertificateError::UnknownIssuer.into()))
     }
 
-    /// Checks all but the signatures of a path, which starts with the peer's certificate and lacks the
-    /// anchor.
+    /// Checks everything but the signatures of a certification path. The path starts with the peer's
+    /// certificate and excludes the trust anchor.
     pub fn check(
         &self,
         path: &[&X509Certificate<'_>],
@@ -112,8 +112,8 @@ impl Validator<'_> {
                 "the authority key identifier is not that of the CA in the trust store",
             ));
         }
-        // Trust stores often hold the intermediate CAs too, and the path then ends below the CA that revokes
-        // them.
+        // Check the trust anchor for revocation too. Trust stores often contain intermediate CAs, and the
+        // path then does not include the root CA that revokes them.
         if self.crls.iter().any(|crl| crl.lists(anchor)) && !is_self_issued(anchor) {
             return Err(CertificateError::Revoked.into());
         }
@@ -128,7 +128,8 @@ impl Validator<'_> {
             }
             revocation::check(self, certificate, path.get(depth + 1).copied(), anchor)?;
         }
-        // Java ignores an anchor's name constraints. Servers are held to them, as public roots expect.
+        // Java ignores a trust anchor's name constraints. They are enforced here for server certificates,
+        // because public root CAs rely on that.
         if self.usage == Usage::Server {
             constraints::check(anchor, path, false)?;
         }
@@ -165,7 +166,8 @@ impl Validator<'_> {
 }
 
 impl<'a> Search<'a> {
-    /// Whether the path so far can be completed with this certificate as its next. `wanted` is its issuer.
+    /// Appends `certificate` to the path, and returns whether a valid path can be completed from there.
+    /// `wanted` is the name of its issuer.
     fn extend(&mut self, certificate: &'a X509Certificate<'a>, wanted: &Name) -> bool {
         self.path.push(certificate);
         for &(issuer, ref subject, ref next, is_anchor) in self.issuers {
@@ -218,7 +220,8 @@ pub fn fits_authority_key_id(certificate: &X509Certificate<'_>, issuer: &X509Cer
     })
 }
 
-/// Only the peer's own certificate has to allow the usage.
+/// Checks that the key usage allows acting as a TLS client or server. This applies only to the peer's own
+/// certificate, not to its issuers.
 pub fn check_usage(own: &X509Certificate<'_>, usage: Usage) -> Result<(), Rejection> {
     let allows = |server, client| if usage == Usage::Server { server } else { client };
     parsed_extensions(own).try_for_each(|extension| match extension {

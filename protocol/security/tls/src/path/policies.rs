@@ -46,7 +46,7 @@ pub fn check(path: &[&X509Certificate<'_>]) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Those of the expected policies that the certificate has.
+/// Returns the policies in `expected` that the certificate asserts.
 fn asserted<'a>(
     certificate: &'a X509Certificate<'_>,
     expected: &Policies<'a>,

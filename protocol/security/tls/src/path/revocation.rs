@@ -1,8 +1,8 @@
 //! Certificate revocation lists (RFC 5280, 5) from `corelog.ssl.crl.location`. Nothing is fetched.
 //!
 //! Invariants:
-//! - a CRL counts only if the certificate's issuer has signed it, except against the trust store's own
-//!   entries;
+//! - a CRL applies only if the certificate's issuer has signed it; that signature is not checked for
+//!   certificates that are in the trust store;
 //! - a listed certificate is rejected, also after the CRL has expired;
 //! - every certificate in a client's path needs a CRL that covers it and has not expired, as in Java.
 
@@ -20,9 +20,9 @@ use x509_parser::x509::AlgorithmIdentifier;
 use super::name::Name;
 use super::{IsSigned, Rejection, Usage, Validator, is_ca, parsed_extensions};
 
-/// Java's allowance for the CA's clock.
+/// The clock skew that Java tolerates when it checks a CRL's dates.
 const CLOCK_SKEW_S: i64 = 15 * 60;
-/// For how many keys a CRL remembers whether they have signed it.
+/// The most public keys for which a CRL caches the result of its signature check.
 const SIGNERS_COUNT_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -35,8 +35,8 @@ pub struct Crl {
     expires_at_s: i64,
     scope: Scope,
     authority_key_id: Option<Vec<u8>>,
-    /// Whether a key has signed it, since a check hashes the whole CRL. Only a handshake brings an
-    /// intermediate's key.
+    /// Caches the result of the signature check by public key, since each check hashes the whole CRL. The
+    /// check cannot be done at load time, because an intermediate CA's key arrives only in a handshake.
     signers: Mutex<BTreeMap<Vec<u8>, bool>>,
 }
 
@@ -86,7 +86,8 @@ impl Crl {
         })
     }
 
-    /// Whether it has the certificate's issuer name and serial number. The signature is not checked.
+    /// Whether this CRL lists the certificate's issuer name and serial number. The CRL's signature is not
+    /// checked.
     pub fn lists(&self, certificate: &X509Certificate<'_>) -> bool {
         self.serials.contains(&certificate.serial) && self.issuer == Name::of(certificate.issuer())
     }
@@ -129,7 +130,7 @@ impl Scope {
     }
 }
 
-/// When the first CRL expires that no other one replaces, in seconds since 1970.
+/// The earliest expiry among the CRLs that are not superseded by a newer CRL, in seconds since 1970.
 pub fn first_expiry_s(crls: &[Crl]) -> Option<i64> {
     let replaces = |new: &Crl, old: &Crl| {
         new.expires_at_s > old.expires_at_s
@@ -139,7 +140,7 @@ pub fn first_expiry_s(crls: &[Crl]) -> Option<i64> {
     crls.iter().filter(|old| !crls.iter().any(|new| replaces(new, old))).map(|crl| crl.expires_at_s).min()
 }
 
-/// The certificate's issuer is `intermediate`, or else `anchor`.
+/// Checks a certificate for revocation. Its issuer is `intermediate` if given, and otherwise `anchor`.
 pub(super) fn check(
     validator: &Validator<'_>,
     certificate: &X509Certificate<'_>,

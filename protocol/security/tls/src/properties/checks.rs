@@ -10,7 +10,7 @@ use super::path::revocation::Crl;
 use super::path::{IsSigned, Usage, Validator};
 use super::principal::{MappingRules, rfc2253};
 
-/// No more comes out than went in, and a wrong password opens nothing.
+/// Checks that the parsed entries are no larger than the input, and that a wrong password is rejected.
 pub fn jks(bytes: &[u8]) {
     assert!(Store::read(bytes, Some("wrong")).is_err());
     let Ok(store) = Store::read(bytes, None) else { return };
@@ -23,7 +23,8 @@ pub fn jks(bytes: &[u8]) {
     assert!(sizes.sum::<usize>() <= bytes.len());
 }
 
-/// The input is a name in DER. No value can pass for a further attribute in the printed name.
+/// The input is a distinguished name in DER. Checks that values are escaped, so that none can be mistaken for
+/// another attribute in the printed name.
 pub fn subject(bytes: &[u8]) {
     let Ok((_, name)) = X509Name::from_der(bytes) else { return };
     let text = rfc2253(&name);

@@ -1,5 +1,5 @@
-//! The properties of the fuzz targets `jks`, `subject`, `path` and `rules`, on seeded changes of their
-//! corpus.
+//! Checks the properties of the fuzz targets `jks`, `subject`, `path` and `rules` on seeded mutations of
+//! their corpus.
 
 mod checks;
 #[path = "../../../sasl/tests/properties/mutations.rs"]

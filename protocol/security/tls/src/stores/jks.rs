@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
         Some(self.take(size)?.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
     }
 
-    /// Bytes that follow their length.
+    /// Reads a length-prefixed byte string whose length field has `length_size` bytes.
     fn sized(&mut self, length_size: usize) -> Option<&'a [u8]> {
         let size = self.number(length_size)?;
         self.take(size)
@@ -130,7 +130,8 @@ mod tests {
             let mut changed = bytes.to_vec();
             changed[at] ^= 0x81;
             assert!(load(&bytes[..at]).is_err() && load(&changed).is_err(), "{at}");
-            // Without the digest, the key's own check has to hold.
+            // Without the store password the store's digest is not checked, so the key's own digest must
+            // detect the corruption.
             let keys = Store::read(&changed, None).and_then(|store| store.keys("key-secret"));
             assert!(keys.iter().flatten().all(|entry| entry.key == load(bytes).unwrap()[0].key), "{at}");
         }

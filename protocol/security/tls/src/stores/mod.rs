@@ -15,7 +15,7 @@ use security::secret::Secret;
 use crate::path::revocation::Crl;
 use crate::settings::{Source, Store};
 
-/// Far above any real store; it stops a location such as `/dev/zero`.
+/// Far above the size of any real store. It bounds the read of a location such as `/dev/zero`.
 const FILE_SIZE_MAX: u64 = 16 << 20;
 
 pub type Certificate = CertificateDer<'static>;

@@ -30,7 +30,7 @@ pub fn keys(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<
     Ok(entries.collect())
 }
 
-/// As in Java, a certificate without a key counts only if it has keytool's "trusted" attribute.
+/// As in Java, a certificate without a key is trusted only if it has keytool's "trusted" attribute.
 pub fn trusted(bytes: &[u8], password: Option<&str>) -> Result<Vec<Certificate>, String> {
     let store = read(bytes, password.unwrap_or_default());
     let store =

@@ -116,7 +116,7 @@ pub(super) const STATIC_QUOTA: &[Key] = &[
         .between(0.0, 1.0),
 ];
 
-/// Quotas of an address.
+/// Quotas of an IP address.
 pub(super) const IP_QUOTA: &[Key] = &[int("connection_creation_rate", "2147483647").at_least(0)];
 
 /// The broker key whose value is the default of a topic key.

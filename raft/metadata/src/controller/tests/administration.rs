@@ -620,7 +620,8 @@ fn alter_user_scram_credentials_writes_only_valid_changes() {
     "#]]);
 }
 
-/// `t` has replicas on two brokers: 1 is in sync and fenced, 2 is neither.
+/// Topic `t` has replicas on two brokers: broker 1 is in sync but fenced, and broker 2 is unfenced but out of
+/// sync.
 fn without_replica_in_sync() -> Script {
     let mut s = Script::with_brokers(2);
     s.create(&[topic("t", 1, 2)]).committed();

@@ -4,7 +4,7 @@ use super::administration::changes;
 use super::*;
 
 impl Script {
-    /// Commits, and takes the messages. Topic ids are random.
+    /// Commits the pending records and returns the log messages. Topic ids are random.
     fn logged(&mut self) -> String {
         self.committed();
         let line = |event: LogEvent| {

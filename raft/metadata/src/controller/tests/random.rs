@@ -13,7 +13,7 @@ const BROKERS: i32 = 4;
 struct BrokerProcess {
     incarnation: u8,
     alive: bool,
-    /// The epoch its clean stop left on disk.
+    /// The broker epoch in its clean shutdown marker.
     previous_epoch: i64,
 }
 
