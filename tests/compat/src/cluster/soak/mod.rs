@@ -44,7 +44,15 @@ offsets.topic.segment.bytes=1048576
 transaction.state.log.segment.bytes=1048576
 ";
 const TIERED: &str = "remote.storage.enable=true,segment.ms=20000,local.retention.ms=5000";
-const TIERED_TOPICS: [&str; 4] = ["history", "history-librdkafka", "jobs", "telemetry.aggregated"];
+/// All topics of the clients. Each truncation rolls a segment, so one without local retention gains files.
+const TIERED_TOPICS: [&str; 6] = [
+    "history",
+    "history-librdkafka",
+    "jobs",
+    "telemetry.raw",
+    "telemetry.aggregated",
+    "telemetry.poison-pills",
+];
 /// The last program reports no progress, and checks its output at the end.
 const PROGRAMS: [&str; 4] =
     ["history endless", "history-librdkafka endless", "queue", "pipeline consumer endless"];
