@@ -143,7 +143,8 @@ impl Admin {
             if cx.rng.one_in(6) {
                 configs[0].1 = None;
             }
-            // ListOffsets identifies a topic by name, which a recreated topic shares.
+            // Retention is not changed on a topic whose name was used before. ListOffsets identifies topics
+            // by name, so a log start offset could belong to either topic.
             let goes = |(key, _): &(&str, _)| key.starts_with("retention");
             if cx.model.topics[topic].has_namesake && configs.iter().any(goes) {
                 return;

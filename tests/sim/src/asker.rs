@@ -113,7 +113,8 @@ impl Asker {
     fn answered(cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
         let mut reader = Reader::new(body);
         let entry = &cx.model.topics[tag.topic];
-        // No guarantee covers records that were lost or deleted meanwhile.
+        // The response is checked only if the topic still exists and no power loss has dropped records since
+        // the request.
         let holds = entry.state == TopicState::Live && entry.parts[tag.part as usize].losses == tag.losses;
         match tag.question {
             Question::Epoch(epoch) => {
@@ -158,8 +159,8 @@ impl Asker {
                 cx.model.log_starts(tag.topic, tag.part, offset, wall);
             }
             _ if stamps => {}
-            // The record with the maximum timestamp awaits its sync. Kafka likewise hides an unreplicated
-            // record.
+            // The record with the maximum timestamp is not synced yet, so no offset is returned. Kafka does
+            // the same for a record that is not replicated yet.
             LARGEST_TIME if entry.limits.durable && offset < 0 => {}
             LARGEST_TIME => {
                 assert!(

@@ -50,7 +50,8 @@ pub struct Shape {
     pub memory_bytes: u64,
     /// Overrides the metadata log's segment size, with a value below the config's minimum.
     pub metadata_segment_bytes: Option<u32>,
-    /// Coordinators leave nearly all work to a later turn or to a job.
+    /// Gives coordinators a tiny work budget per turn, so that they defer nearly all work to a later turn or
+    /// a job.
     pub has_small_slices: bool,
 }
 
@@ -117,7 +118,8 @@ impl Shape {
         }
     }
 
-    /// A variant whose configuration misses the metadata log, if such a variant exists.
+    /// Returns a misconfigured variant that looks for the metadata log in the wrong log dir, if such a
+    /// variant exists.
     #[must_use]
     pub fn misled(&self) -> Option<Self> {
         let first = self.dirs.iter().position(|dir| self.own_metadata_dir || *dir != 0)?;

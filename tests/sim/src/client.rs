@@ -80,9 +80,9 @@ pub trait Client {
 /// The target of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Door {
-    /// Any shard.
+    /// The broker listener, on any shard.
     Broker,
-    /// The quorum's core.
+    /// The controller listener, on the quorum's core.
     Quorum,
     /// The core of the test coordinators.
     Coordinators,

@@ -81,8 +81,8 @@ pub fn log_of(files: &Files, topic: &Topic, part: i32) -> LogSeen {
     seen
 }
 
-/// After corruption a batch counts only if the next batch agrees with it, since either base offset may be
-/// torn.
+/// Whether the next valid batch, if any, starts at this batch's next offset. The CRC does not cover base
+/// offsets, so after a corrupt range this is how a batch's base offset is verified.
 fn is_followed(batch: &BatchView<'_>, bytes: &[u8]) -> bool {
     let next = whole_batch(&bytes[batch.total_len()..]);
     next.is_none_or(|next| next.base_offset() == batch.next_offset())

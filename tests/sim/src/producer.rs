@@ -346,8 +346,8 @@ impl Producer {
             if code == ErrorCode::None {
                 let place = place.expect("a batch in flight is not forgotten");
                 if self.settings.idempotent && place > 0 {
-                    // An earlier batch failed after it was written. Both are retried, and must already be in
-                    // the log.
+                    // An earlier batch was appended but got an error response. This batch stays
+                    // unacknowledged, and both are retried as duplicates.
                     assert!(target.failed, "a batch is acknowledged before those in front of it");
                     continue;
                 }

@@ -150,7 +150,8 @@ impl Bucket {
                 self.objects.remove(&segment.id);
                 Ok(StoreResponse::Deleted)
             }
-            // A leader's first request to find out whether an unfinished copy is complete.
+            // A leader requests the leader epoch index first, to find out whether a segment copy that was
+            // never marked finished is complete.
             StoreRequest::Index(segment, IndexKind::LeaderEpochs)
                 if self.objects.get(&segment.id).is_some_and(|object| object.indexes.is_none()) =>
             {

@@ -355,8 +355,8 @@ impl World {
         self.take_trace();
         if crash == Crash::Machine {
             let durable = self.model.durable(&self.stage.disk.durable_files());
-            // After two power losses without an audit in between, the first applies: no records were added
-            // since.
+            // After two power losses without an audit in between, the records that were durable at the first
+            // must survive. No records were added since.
             self.durable.get_or_insert(durable);
         }
         self.was_clean = false;

@@ -51,8 +51,9 @@ pub struct Book {
 }
 
 impl Book {
-    /// Records that a new member got an assignment in `epoch`. A join starts an epoch, so earlier assignments
-    /// in the same epoch mean that the group was empty and its epoch was reset.
+    /// Records that a new member got an assignment in `epoch`. A join bumps the group epoch, so if this epoch
+    /// or a later epoch already has owners, the group was empty and its epoch was reset. Those owners are
+    /// then forgotten.
     pub fn begins(&mut self, epoch: i32) {
         if self.owners.keys().any(|(_, earlier)| *earlier >= epoch) {
             self.owners.clear();

@@ -69,7 +69,8 @@ pub fn assign(joined: &JoinGroupResponse<'_>) -> Vec<SyncGroupRequestAssignment<
         said.topics.iter().for_each(|topic| subscribers[part(topic, 0).0].push(member));
         for owned in &said.owned_partitions {
             for partition in &owned.partitions {
-                // The most recent claim wins.
+                // If several members claim to own a partition, the member with the latest generation keeps
+                // it.
                 let owner =
                     owners.entry(part(&owned.topic, *partition)).or_insert((said.generation_id, member));
                 *owner = (*owner).max((said.generation_id, member));

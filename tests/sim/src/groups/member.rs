@@ -492,7 +492,8 @@ impl Member {
         let code = |code: i16| ErrorCode::try_from(code).expect("a known error");
         const SOUND: &str = "a sound answer";
         if self.phase == Phase::Leaving && !matches!(what, What::Commit(_) | What::Fetch | What::Leave) {
-            // The member leaves regardless of the response, but may need its member id (seed 1701).
+            // A leaving member ignores the response, except for the member id from JoinGroup, which it needs
+            // in order to leave (seed 1701).
             if let What::Join = what {
                 let answer = JoinGroupResponse::decode(&mut reader, version).expect(SOUND);
                 if matches!(code(answer.error_code), ErrorCode::None | ErrorCode::MemberIdRequired) {

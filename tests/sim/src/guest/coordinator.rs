@@ -1,4 +1,4 @@
-//! A minimal coordinator that stores numbers in the log of one partition.
+//! A minimal test coordinator. Its state is a set of integers, each stored as a record in one partition.
 //!
 //! It knows no partition, core or connection. Like every coordinator, it needs its host to append batches,
 //! report their outcome, and load it from the log before the first request.
@@ -25,7 +25,7 @@ pub enum Fate {
     Kept(Offset),
     /// The records are not in the log, and never will be.
     Refused,
-    /// The outcome depends on the next leader.
+    /// Leadership was lost, so the next leader decides whether the records are committed.
     Unknown,
 }
 

@@ -86,8 +86,8 @@ impl Files {
 }
 
 impl RunningNode {
-    /// Panics unless bytes from the tail equal the file's. A truncation after the read was planned may have
-    /// shortened the file.
+    /// Panics unless bytes served from the in-memory log tail equal those in the segment file. Only bytes
+    /// that the file still has are compared, since it may have been truncated after the read was planned.
     pub(super) fn check_tail(&self, file: &FileRef, position: u64, copy: &[u8]) {
         let mut stored = vec![0; copy.len()];
         let size = file.get(&self.disk).and_then(|file| read_full(file, &mut stored, position)).unwrap_or(0);

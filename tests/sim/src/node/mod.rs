@@ -45,7 +45,7 @@ const LOAD_ONE_IN: u64 = 100;
 /// The cores that run real state machines. The test acts for the others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Cast {
-    /// All of them.
+    /// All shards and the quorum's core.
     Whole,
     /// The shards.
     Shards,
@@ -136,7 +136,7 @@ pub struct Seen {
     pub active_cores: std::collections::BTreeSet<u16>,
     /// The number of connection moves between shards.
     pub moves_count: u64,
-    /// How many ranges were sent from the tail.
+    /// The number of byte ranges that were served from the in-memory log tail.
     pub tail_ranges_count: u64,
 }
 
@@ -597,7 +597,8 @@ impl RunningNode {
     /// Checks that a query to another core gets one result before it is repeated.
     fn note_question(&mut self, message: &Mesh) {
         let (asker, is_asked) = match message {
-            // The core that owns the checkpoint responds, so the query or its result may not cross cores.
+            // DeleteRecords is not tracked. The core that owns the log start offset checkpoint responds to
+            // it, so either the query or its result may stay within one core.
             Mesh::PartitionRequest { request: PartitionRequest::DeleteRecords { .. }, .. }
             | Mesh::Response { response: ShardResponse::DeleteRecords { .. }, .. } => return,
             Mesh::PartitionRequest { requester: asker, request: ask, .. }

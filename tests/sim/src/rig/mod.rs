@@ -148,7 +148,8 @@ impl Rig {
         let Stage { disk, run, system_run, .. } = &self.stage;
         let (identity, _) = self.shape.identity(disk, u64::from(*run), *system_run)?;
         if self.cast == Cast::Shards {
-            // In a complete node, the quorum's core removes the markers before the first image.
+            // Removes the clean shutdown markers. In a complete node, the quorum's core does so before it
+            // publishes the first metadata image.
             for dir in identity.dirs.iter().filter(|dir| dir.clean && !dir.is_lost()) {
                 remove_clean_shutdown(disk, &dir.path).expect("a sound disk");
             }

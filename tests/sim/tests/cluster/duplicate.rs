@@ -74,7 +74,8 @@ impl Cluster {
         let host = self.hosts.pop().expect("it lives");
         host.disk.stop();
         host.node.expect("it lives").abandon();
-        // The machine is removed, so map the incarnation to another, where it also counts as ended.
+        // The duplicate's machine is removed, so its incarnation is mapped to the real broker's machine,
+        // where it also counts as ended.
         self.runs[run as usize - 1] = original;
         self.duplicate = None;
     }

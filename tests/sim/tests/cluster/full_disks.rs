@@ -20,7 +20,9 @@ use crate::cluster::Cluster;
 use crate::life::Life;
 use crate::plan::{Work, pick};
 
-/// Below the largest `replica.lag.time.max.ms`, so that waiting for a full follower is a violation.
+/// The time within which a partition must accept writes again. It is below the largest
+/// `replica.lag.time.max.ms`, so a leader that waits for a follower with a full disk to time out of the ISR
+/// fails the check.
 const WRITABLE_MS_MAX: u64 = 25_000;
 const STEP_MS: u64 = 250;
 /// The minimum time for which the disks stay full.

@@ -185,7 +185,8 @@ impl Plan {
         Self::with_layouts(seed, weather, &layouts)
     }
 
-    /// A layout is the number of controllers, which come first, the first broker, and the number of nodes.
+    /// Each layout has the number of controllers, the index of the first broker, and the number of nodes.
+    /// Controllers have the lowest indexes.
     pub fn with_layouts(seed: u64, weather: Weather, layouts: &[(i32, i32, i32)]) -> Self {
         let rng = &mut Rng::new(seed);
         let (controllers, first_broker, count) = pick(rng, layouts);
@@ -255,8 +256,8 @@ impl Plan {
         self.clients.len() + self.faults.len()
     }
 
-    /// The plan without the given clients and faults; clients are numbered first. A nonzero `timing` reseeds
-    /// the remaining choices and ends the run soon after its last fault.
+    /// The plan without the given clients and faults; clients are numbered first. A nonzero `timing` picks a
+    /// new seed for latencies and other run-time choices, and ends the run soon after its last fault.
     pub fn without(&self, parts: &[usize], timing: u64) -> Self {
         let (mut plan, mut numbers) = (self.clone(), 0..);
         let mut stays = || numbers.next().is_some_and(|number| !parts.contains(&number));

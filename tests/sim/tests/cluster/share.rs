@@ -30,7 +30,7 @@ pub struct ShareGroup {
 #[derive(Default)]
 pub struct ShareHistory {
     pub events: Vec<Event>,
-    /// Each share session is a member of the history.
+    /// The number of share sessions opened. The history treats each session as a separate member.
     pub sessions_count: u32,
     /// By partition, the highest start offset that was described.
     pub starts: BTreeMap<i32, i64>,
@@ -117,7 +117,8 @@ fn check(world: &mut World, group: ShareGroup) {
         let first = first_acquired.entry(record.0).or_insert(record.1);
         *first = record.1.min(*first);
     }
-    // A group that starts at the log end must get every record from its first delivery on.
+    // Even a group with `share.auto.offset.reset=latest` must get every record after the first record that it
+    // was delivered.
     let is_pending = |record: &Record| {
         !group.starts_at_latest || first_acquired.get(&record.0).is_some_and(|first| *first <= record.1)
     };

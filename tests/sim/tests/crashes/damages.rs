@@ -192,7 +192,8 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
         owed = newest.into_values().collect();
     }
     if path.ends_with(Checkpoint::LogStart.file_name()) && topic.goes == Goes::Deleted {
-        // The file has no checksum. A lower start loses nothing, and a higher one must not be silent.
+        // The log start offset checkpoint has no checksum. A corrupt value that is too low loses nothing, and
+        // a value that is too high must be logged.
         let is_logged = rig.lines("raised log start offset to its checkpoint") > 0;
         let highest = topic.starts_at(moment).pop_last();
         assert!(Some(seen.start) <= highest || is_logged, "{shown}: {name} starts at {}", seen.start);

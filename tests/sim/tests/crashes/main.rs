@@ -84,7 +84,8 @@ fn crash(life: &Life, moment: &Moment, rng: &mut Rng) {
     let mut again = start(disk, (2, system_run + u32::from(second == Crash::Machine)));
     let others = promises::check(life, moment, worst, &mut again);
     if first == worst {
-        // Either the first recovery found only durable data, or the crash was a kill, which loses nothing.
+        // Both recoveries must give the same data: either the first found only durable data, or the second
+        // crash was a process kill, which loses nothing.
         promises::compare(life, &all, &others);
     }
 

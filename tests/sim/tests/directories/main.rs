@@ -162,7 +162,7 @@ const HOLES: [(&str, &[&str]); 4] = [
     ("damaged-logs-unmarked-recovery-point-kept", &["t.plain-1"]),
 ];
 
-/// Kafka does not start on these directories, so little is known of them.
+/// Kafka does not start on these directories, so their expected tables are incomplete.
 const SHORT: [&str; 3] =
     ["damaged-dir-future", "damaged-partition-metadata-garbage", "damaged-quorum-state-garbage"];
 

@@ -220,7 +220,7 @@ fn read(
         let row = fetch(peer, topic, index, at.0, committed);
         if row.error_code == KAFKA_STORAGE_ERROR {
             assert!(holes.contains(&&*format!("{topic}-{index}")), "{topic}-{index} has a hole at {at}");
-            // A hole, which shows in the digest.
+            // Skips an unreadable offset. The missing record changes the partition's digest.
             assert!(at.0 < list_offset(peer, topic, index, -1, false).0, "{topic}-{index} cannot be read");
             at.0 += 1;
             continue;

@@ -77,7 +77,7 @@ impl sim::operator::Life for Life {
         let mut cx = operator.cx(client);
         match producers.len() {
             count if client < count => producers[client].hears(&mut cx, notes, heard),
-            // A reader that has drained no longer exists.
+            // Events for a consumer that has finished and was removed are ignored.
             count => {
                 if let Some(reader) = readers.get_mut(client - count) {
                     reader.hears(&mut cx, notes, heard);

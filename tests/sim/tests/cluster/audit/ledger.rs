@@ -12,7 +12,7 @@ pub struct Entry {
     pub base: i64,
     pub end: i64,
     pub epoch: i32,
-    /// Covers the rest of the batch.
+    /// The batch's CRC, which stands for the rest of its content in comparisons.
     pub crc: u32,
     pub size: u32,
     /// The producer id and epoch.

@@ -83,7 +83,8 @@ impl Known {
 
     pub fn unrest(&self) -> Option<String> {
         let leaders = self.replicas.iter().flatten().filter(|replica| replica.role == RoleName::Leader);
-        // The controller appends twice a second, and followers learn of a commit with the next record.
+        // A replica may lag slightly, because the controller appends a NoOp record twice a second and
+        // followers learn the new high watermark only with the next record.
         let has_all =
             |replica: &Option<Replica>| replica.is_some_and(|it| it.published + 2 >= self.ledger.end());
         let is_at_rest = leaders.count() == 1 && self.replicas.iter().all(has_all);

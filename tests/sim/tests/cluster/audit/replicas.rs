@@ -61,7 +61,8 @@ pub struct Known {
     leaders_epochs: BTreeMap<i32, Epochs>,
     /// The offset ranges of all holes seen.
     holes: BTreeSet<(i64, i64)>,
-    /// A replica has led with a hole, so holes may remain.
+    /// A replica was leader while its log had a hole (a corrupt offset range), so holes may never be
+    /// repaired.
     has_led_with_hole: bool,
     /// The epoch and next sequence of each producer in the ledger.
     producers: BTreeMap<i64, (i16, i32)>,
@@ -208,7 +209,8 @@ impl Audit {
         while let Some(key) = self.bequeathed.pop() {
             self.check_candidates(hosts, key);
         }
-        // On one node a decision and its markers are committed in the same turn.
+        // `__transaction_state` is checked first, because on a single node a PrepareCommit or PrepareAbort
+        // record and its transaction markers are committed in the same turn.
         let of = |is_state| {
             shard.partitions().open().filter(move |it| (&*it.topic == TRANSACTION_TOPIC) == is_state)
         };

@@ -13,7 +13,8 @@ use super::{Audit, Entry, replica_on};
 use crate::clients::LOOSE;
 use crate::cluster::Host;
 
-/// A leader also counts the batches that it has not committed yet, and estimates the overlap of two segments.
+/// The tolerance of the `retention.bytes` check. A leader's log size includes uncommitted batches, and only
+/// estimates the overlap of two segments.
 const RETENTION_SLACK_BYTES: i64 = 3_000;
 
 impl Audit {

@@ -1,6 +1,7 @@
 //! An admin client that changes broker defaults under tiered topics, for the cluster or for one broker.
 //!
-//! None of these changes is a decision to delete records, so the audit allows no loss. Any may be rejected.
+//! None of these config changes asks for records to be deleted, so the audit allows no data loss. The cluster
+//! may reject any of them.
 
 use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,

@@ -49,7 +49,8 @@ impl Client {
             while self.goes_on() && !self.rng.one_in(100) {
                 let partition = self.rng.below(partitions_of(topic) as u64) as i32;
                 if let Err(code) = self.write(&mut writer, partition).await {
-                    // A replica that started after deleted records lacks their producer state.
+                    // A permanent error is allowed only on topics that delete records: a replica created
+                    // after a deletion lacks the producer state of the deleted records.
                     assert!(
                         topic != KEPT,
                         "T1 a producer is refused for good: {code:?} in {topic}-{partition}"

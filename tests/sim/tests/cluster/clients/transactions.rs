@@ -158,7 +158,8 @@ impl Client {
             let logged = |client: &Self| client.world().cluster.audit.transactions.states[&id];
             let request = DescribeTransactionsRequest { transactional_ids: vec![id.as_str().into()] };
             self.coordinators = [None; 2];
-            // An empty transaction may time out just now.
+            // Retries if the state changes during DescribeTransactions, as when an empty transaction times
+            // out.
             loop {
                 let before = logged(self);
                 let told = self.insist((1, &id), 0, &request, true, |answer| {
