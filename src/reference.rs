@@ -73,7 +73,7 @@ fn section(title: &str, table: &Table, extra: Option<Column>) -> String {
     let mut sorted: Vec<&Key> = table.keys().iter().collect();
     sorted.sort_by_key(|key| key.name);
     for key in sorted {
-        let default = match key.preset {
+        let default = match key.default {
             DefaultValue::Required => "required".to_owned(),
             DefaultValue::Null => String::new(),
             DefaultValue::Text("") => "empty".to_owned(),

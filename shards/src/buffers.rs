@@ -209,7 +209,7 @@ impl Buffers {
     }
 
     /// Whether `size` more bytes fit within the budget.
-    pub fn has_room(&self, size: usize) -> bool {
+    pub fn has_capacity(&self, size: usize) -> bool {
         self.budget.used() + size as u64 <= self.budget.limit.load(Ordering::Relaxed)
     }
 

@@ -692,7 +692,7 @@ pub static TABLE: &[Metric] = table! {
         out(&["connection", "short-file"], sum(v, |core| core.loop_.closed_short_file).into());
         out(&["connection", "stalled"], sum(v, |core| core.loop_.closed_stalled).into());
         out(&["connection", "no-answer"], sum(v, |core| core.report.closed_without_response).into());
-        out(&["write", "no-room"], sum(v, |core| core.report.faults.without_room).into());
+        out(&["write", "no-room"], sum(v, |core| core.report.faults.resource_shortages).into());
         out(&["peer-request", "queue-full"], sum(v, |core| core.report.rejected.peer_requests).into());
         out(&["peer-connection", "no-room"], sum(v, |core| core.report.rejected.peer_connections).into());
         out(&["controller-request", "queue-full"], sum(v, |core| core.report.rejected.controller_requests).into());

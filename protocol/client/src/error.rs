@@ -45,7 +45,7 @@ pub enum Error {
     /// A fetched record is corrupt.
     Record(RecordError),
     /// A fetched batch cannot be decompressed.
-    Unpack,
+    Decompress,
 }
 
 impl Error {
@@ -107,7 +107,7 @@ impl fmt::Display for Error {
             Self::Missing(what) => write!(f, "the answer has no {what}"),
             Self::Batch(error) => write!(f, "a batch is broken: {error:?}"),
             Self::Record(error) => write!(f, "a record is broken: {error:?}"),
-            Self::Unpack => f.write_str("a batch cannot be unpacked"),
+            Self::Decompress => f.write_str("a batch cannot be unpacked"),
         }
     }
 }

@@ -207,12 +207,12 @@ pub fn decode_committed(
             MixedBatch::V2(batch)
                 if aborted.has(&batch) || batch.is_control() || batch.record_count() == 0 => {}
             MixedBatch::V2(batch) => {
-                let codec = batch.codec().map_err(|_| Error::Unpack)?;
+                let codec = batch.codec().map_err(|_| Error::Decompress)?;
                 let payload = if codec == Codec::None {
                     batch.payload()
                 } else {
                     decompress(codec, 2, batch.payload(), DECOMPRESSED_SIZE_MAX, &mut scratch, &mut plain)
-                        .map_err(|_| Error::Unpack)?;
+                        .map_err(|_| Error::Decompress)?;
                     &plain
                 };
                 for record in Records::new(payload, batch.record_count()) {
@@ -272,6 +272,6 @@ impl Aborted {
 fn old_error(error: LegacyError) -> Error {
     match error {
         LegacyError::Batch(error) => Error::Batch(error),
-        _ => Error::Unpack,
+        _ => Error::Decompress,
     }
 }

@@ -4,7 +4,7 @@
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 
 use crate::compress::DecompressError;
-use crate::compress::unpack::{CHUNK_SIZE, Chunk, take};
+use crate::compress::decompressor::{CHUNK_SIZE, Chunk, take};
 
 /// Ten bytes of header and eight of trailer.
 const MEMBER_SIZE_MIN: usize = 18;

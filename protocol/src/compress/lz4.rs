@@ -4,7 +4,7 @@
 //! - all bytes after the end mark are ignored, even another frame;
 //! - the header checksum is ignored in message format 0, where old clients computed it over the wrong bytes.
 
-use crate::compress::unpack::{Chunk, take};
+use crate::compress::decompressor::{Chunk, take};
 use crate::compress::{DecompressError, lz4_hc};
 
 const MAGIC: [u8; 4] = 0x184d_2204u32.to_le_bytes();

@@ -4,14 +4,14 @@
 //! size. A decompression bomb costs only the codec's window and one chunk. Each codec accepts the same
 //! streams as Kafka, and its file lists the quirks. This module does not parse records.
 
+mod decompressor;
 mod gzip;
 mod lz4;
 mod lz4_hc;
 mod snappy;
-mod unpack;
 mod zstandard;
 
-pub use unpack::{DecompressError, Decompressor, Scratch};
+pub use decompressor::{DecompressError, Decompressor, Scratch};
 
 use std::ops::RangeInclusive;
 

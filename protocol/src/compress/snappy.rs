@@ -5,7 +5,7 @@
 //! as in xerial's reader. Input without the magic is one raw block, as librdkafka writes it.
 
 use crate::compress::DecompressError;
-use crate::compress::unpack::{Chunk, take};
+use crate::compress::decompressor::{Chunk, take};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const HEADER_SIZE: usize = 16;

@@ -7,7 +7,7 @@
 use zstd::zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, compress_bound};
 
 use crate::compress::DecompressError;
-use crate::compress::unpack::{CHUNK_SIZE, Chunk};
+use crate::compress::decompressor::{CHUNK_SIZE, Chunk};
 
 /// A reusable decompression context.
 pub struct Context(DCtx<'static>);

@@ -6,7 +6,7 @@
 mod batch;
 mod builder;
 mod control;
-mod old;
+mod legacy;
 mod record;
 mod stream;
 mod validate;
@@ -17,7 +17,7 @@ pub use batch::{
 };
 pub use builder::BatchBuilder;
 pub use control::{ControlType, EndTxnMarker};
-pub use old::{LegacyError, LegacyMessage, LegacyRecord, LegacyRecords, MixedBatch, MixedBatches};
+pub use legacy::{LegacyError, LegacyMessage, LegacyRecord, LegacyRecords, MixedBatch, MixedBatches};
 pub use record::{Header, Headers, Record, RecordError, Records};
 pub use stream::{PartialRecord, RecordStream, StreamError};
 pub use validate::{

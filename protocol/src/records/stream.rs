@@ -12,14 +12,14 @@ use crate::varint::{VARINT_SIZE_MAX, VARLONG_SIZE_MAX, read_varint, read_varlong
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StreamError {
     /// The compressed data is corrupt or exceeds the budget.
-    Unpack(DecompressError),
+    Decompress(DecompressError),
     /// A decompressed record is malformed.
     Record(RecordError),
 }
 
 impl From<DecompressError> for StreamError {
     fn from(error: DecompressError) -> Self {
-        Self::Unpack(error)
+        Self::Decompress(error)
     }
 }
 

@@ -340,8 +340,8 @@ fn invalid_record(error: RecordError) -> Reject {
 impl From<StreamError> for Reject {
     fn from(error: StreamError) -> Self {
         match error {
-            StreamError::Unpack(DecompressError::Corrupt) => Self::Unknown(Unknown::Undecodable),
-            StreamError::Unpack(DecompressError::Budget) => Self::DecompressedTooLarge,
+            StreamError::Decompress(DecompressError::Corrupt) => Self::Unknown(Unknown::Undecodable),
+            StreamError::Decompress(DecompressError::Budget) => Self::DecompressedTooLarge,
             StreamError::Record(error) => invalid_record(error),
         }
     }
@@ -391,7 +391,7 @@ fn validate_buffered<'a>(
     scratch.whole = whole;
     scratch.trim();
     result?;
-    unpacked.map_err(|error| StreamError::Unpack(error).into())
+    unpacked.map_err(|error| StreamError::Decompress(error).into())
 }
 
 /// Checks a batch's records one by one, and collects the results.

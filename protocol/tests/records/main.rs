@@ -3,7 +3,7 @@
 mod batches;
 mod compress;
 mod golden;
-mod old;
+mod legacy;
 mod validate;
 mod verdicts;
 mod walk;

@@ -137,7 +137,7 @@ pub struct FaultCounts {
     /// Logs with corruption that a killed process does not explain.
     pub repairs: u64,
     /// File operations that lacked space, descriptors or memory.
-    pub without_room: u64,
+    pub resource_shortages: u64,
     /// Leaders that were neither in sync nor eligible.
     pub unclean_elections: u64,
     /// Leaders from the eligible leader replicas (KIP-966).

@@ -331,8 +331,8 @@ impl Sockets {
             if !conn.input.is_mid_frame() {
                 conn.progress_at = now;
             }
-            let has_room = !over && self.buffers.has_room(conn.input.memory_wanted());
-            if !has_room && !self.pressure.allows_read(conn, &self.buffers, now) {
+            let has_capacity = !over && self.buffers.has_capacity(conn.input.memory_wanted());
+            if !has_capacity && !self.pressure.allows_read(conn, &self.buffers, now) {
                 continue;
             }
             reads += 1;

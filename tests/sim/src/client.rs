@@ -12,7 +12,7 @@ use protocol::{ApiKey, Reader, Request, Rng, Timestamp};
 use crate::assemble::{BROKER_LISTENER, CONTROLLER_LISTENER};
 use crate::model::Model;
 use crate::net::Net;
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 
 /// The time that a request may take beyond its own wait time.
 const ANSWER_WITHIN: u64 = 20_000 * MS;
@@ -48,7 +48,7 @@ impl Cx<'_> {
     /// Schedules the client's timer to fire within `most` nanoseconds.
     pub fn timer(&mut self, most: u64) {
         let at = self.queue.now() + 1 + self.rng.below(most);
-        self.queue.push(at, Thing::Timer(self.me));
+        self.queue.push(at, SimEvent::Timer(self.me));
     }
 
     /// The wall clock.
@@ -79,7 +79,7 @@ pub trait Client {
 
 /// The target of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Door {
+pub enum Destination {
     /// The broker listener, on any shard.
     Broker,
     /// The controller listener, on the quorum's core.
@@ -116,23 +116,23 @@ impl<T> Link<T> {
         self.connect_to(
             cx,
             match kind {
-                ListenerKind::Broker => Door::Broker,
-                ListenerKind::Controller => Door::Quorum,
+                ListenerKind::Broker => Destination::Broker,
+                ListenerKind::Controller => Destination::Quorum,
             },
         )
     }
 
     /// Like `connect`, but can also reach the test coordinators.
-    pub fn connect_to(&mut self, cx: &mut Cx<'_>, door: Door) -> bool {
+    pub fn connect_to(&mut self, cx: &mut Cx<'_>, door: Destination) -> bool {
         if self.conn.is_some() {
             return true;
         }
         let Some(up) = cx.up else { return false };
         let (core, listener) = match door {
-            Door::Broker | Door::Coordinators if !up.ready => return false,
-            Door::Broker => (cx.rng.below(u64::from(up.shards)) as u16, BROKER_LISTENER),
-            Door::Quorum => (up.shards, CONTROLLER_LISTENER),
-            Door::Coordinators => (up.shards + 1, BROKER_LISTENER),
+            Destination::Broker | Destination::Coordinators if !up.ready => return false,
+            Destination::Broker => (cx.rng.below(u64::from(up.shards)) as u16, BROKER_LISTENER),
+            Destination::Quorum => (up.shards, CONTROLLER_LISTENER),
+            Destination::Coordinators => (up.shards + 1, BROKER_LISTENER),
         };
         self.conn = Some(cx.net.open(cx.queue, cx.me, up.run, core, listener));
         self.buffer.clear();

@@ -17,7 +17,7 @@ use storage::file::read_full;
 use crate::dice::Dice;
 use crate::disk::SimDisk;
 use crate::inode::resize;
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 
 /// Accepted connections have slots below this, and outgoing connections use the others.
 pub const SLOTS_COUNT: u64 = 64;
@@ -97,7 +97,7 @@ impl Net {
         self.by_id.insert((run, core, id), number);
         let address = std::net::SocketAddr::from(([127, 0, 0, 9], 1024 + (number % 60_000) as u16));
         let event = Event::Accepted { conn: id, listener: ListenerId(listener), address };
-        queue.push_of(run, up_at, Thing::Opened(number, event));
+        queue.push_of(run, up_at, SimEvent::Opened(number, event));
         number
     }
 
@@ -123,7 +123,7 @@ impl Net {
         let at = self.later(queue.now());
         let conn = &mut self.conns[number];
         conn.up_at = conn.up_at.max(at);
-        queue.push_of(conn.run, conn.up_at, Thing::Frame(number, BytesMut::from(frame)));
+        queue.push_of(conn.run, conn.up_at, SimEvent::Frame(number, BytesMut::from(frame)));
     }
 
     /// Closes the client's end.
@@ -131,7 +131,7 @@ impl Net {
         let at = self.later(queue.now());
         let conn = &mut self.conns[number];
         conn.client_open = false;
-        queue.push_of(conn.run, conn.up_at.max(at), Thing::Hangup(number));
+        queue.push_of(conn.run, conn.up_at.max(at), SimEvent::Hangup(number));
     }
 
     /// Breaks the connection at both ends.
@@ -139,9 +139,9 @@ impl Net {
         let at = self.later(queue.now());
         let conn = &self.conns[number];
         if conn.client_open {
-            queue.push_of(conn.run, conn.up_at.max(at), Thing::Hangup(number));
+            queue.push_of(conn.run, conn.up_at.max(at), SimEvent::Hangup(number));
             let at = self.later(queue.now());
-            queue.push(at, Thing::Gone(number));
+            queue.push(at, SimEvent::Gone(number));
         }
     }
 
@@ -230,7 +230,7 @@ impl Net {
         }
         conn.out.push_back(piece);
         if !std::mem::replace(&mut conn.is_flushing, true) {
-            queue.push_of(conn.run, at, Thing::Flush(number));
+            queue.push_of(conn.run, at, SimEvent::Flush(number));
         }
     }
 
@@ -240,7 +240,7 @@ impl Net {
         let conn = &mut self.conns[number];
         conn.closing = true;
         if !std::mem::replace(&mut conn.is_flushing, true) {
-            queue.push_of(conn.run, at, Thing::Flush(number));
+            queue.push_of(conn.run, at, SimEvent::Flush(number));
         }
     }
 
@@ -276,18 +276,18 @@ impl Net {
         }
         conn.down_at = conn.down_at.max(at);
         if !bytes.is_empty() {
-            queue.push(conn.down_at, Thing::Bytes(number, bytes));
+            queue.push(conn.down_at, SimEvent::Bytes(number, bytes));
         }
         let is_done = conn.out.is_empty();
         if is_broken || (conn.closing && is_done) {
             conn.server_open = false;
-            queue.push(conn.down_at, Thing::Gone(number));
+            queue.push(conn.down_at, SimEvent::Gone(number));
             return (!conn.is_moving).then_some((conn.core, Event::Closed { conn: conn.id }));
         }
         if !is_done {
             conn.is_flushing = true;
             let again = queue.now() + MS / 20;
-            queue.push_of(conn.run, again, Thing::Flush(number));
+            queue.push_of(conn.run, again, SimEvent::Flush(number));
         }
         None
     }
@@ -310,7 +310,7 @@ impl Net {
             if conn.run == run && conn.client_open {
                 conn.server_open = false;
                 let at = queue.now() + self.dice.below(5 * MS);
-                queue.push(at, Thing::Gone(number));
+                queue.push(at, SimEvent::Gone(number));
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The operator of a simulated node, which starts, stops and kills it and sends admin requests.
 //!
-//! Each kind of simulation adds its clients and invariants by implementing [`Life`].
+//! Each kind of simulation adds its clients and invariants by implementing [`Simulation`].
 
 use std::path::PathBuf;
 
@@ -11,14 +11,14 @@ use protocol::client::create_topics::{
 use protocol::{Message, Reader, Request, Rng};
 
 use crate::assemble::Shape;
-use crate::client::{Cx, Door, Link, Up};
+use crate::client::{Cx, Destination, Link, Up};
 use crate::dice::Dice;
 use crate::disk::{Crash, SimDisk};
 use crate::faults::{Kind, Reason};
 use crate::model::Model;
 use crate::net::Net;
 use crate::node::{Cast, RunningNode};
-use crate::queue::{MS, Thing};
+use crate::queue::{MS, SimEvent};
 use crate::stage::Stage;
 
 /// The timeout for startup and for responses.
@@ -68,7 +68,7 @@ impl Operator {
         let disk = SimDisk::new(rng.next_u64());
         let net = Net::new(Dice::new(Rng::new(rng.next_u64())));
         let mut stage = Stage::new(disk, net);
-        stage.queue.push(0, Thing::Boot);
+        stage.queue.push(0, SimEvent::Boot);
         Self {
             rng,
             shape,
@@ -114,16 +114,16 @@ impl Operator {
                 return None;
             };
             match thing {
-                Thing::Boot => self.boot(),
-                Thing::Timer(client) => return Some((client, Heard::Timer)),
-                Thing::Bytes(conn, bytes) if self.stage.net.takes_bytes(conn) => {
+                SimEvent::Boot => self.boot(),
+                SimEvent::Timer(client) => return Some((client, Heard::Timer)),
+                SimEvent::Bytes(conn, bytes) if self.stage.net.takes_bytes(conn) => {
                     match self.stage.net.get(conn).client {
                         OPERATOR => self.link.feed(conn, &bytes),
                         client => return Some((client, Heard::Bytes(conn, bytes))),
                     }
                 }
-                Thing::Bytes(..) => {}
-                Thing::Gone(conn) => {
+                SimEvent::Bytes(..) => {}
+                SimEvent::Gone(conn) => {
                     let client = self.stage.net.get(conn).client;
                     if self.stage.net.gone(conn) && client != OPERATOR {
                         return Some((client, Heard::Gone(conn)));
@@ -181,7 +181,7 @@ impl Operator {
         }
         self.stage.end(crash);
         let at = self.stage.queue.now() + (10 + self.rng.below(300)) * MS;
-        self.stage.queue.push(at, Thing::Boot);
+        self.stage.queue.push(at, SimEvent::Boot);
     }
 
     /// Starts a clean shutdown if the node runs.
@@ -221,7 +221,7 @@ impl Operator {
 }
 
 /// A single-node simulation with its own clients and invariants.
-pub trait Life {
+pub trait Simulation {
     fn operator(&mut self) -> &mut Operator;
 
     /// Delivers an event to a client.
@@ -249,7 +249,7 @@ pub trait Life {
     /// Sends an admin request and waits for the response.
     fn ask<'m, Q: Request<'m>, T>(
         &mut self,
-        door: Door,
+        door: Destination,
         version: i16,
         request: &Q,
         read: impl for<'a> Fn(Q::Response<'a>) -> T,
@@ -293,7 +293,7 @@ pub trait Life {
         });
         let request =
             CreateTopicsRequest { topics: topics.collect(), timeout_ms: 10_000, ..Default::default() };
-        self.ask(Door::Quorum, 7, &request, |answer| {
+        self.ask(Destination::Quorum, 7, &request, |answer| {
             assert!(answer.topics.iter().all(|topic| topic.error_code == 0), "{answer:?}");
             read(&answer)
         })

@@ -13,7 +13,7 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceRes
 use protocol::compress::Codec;
 use protocol::{ApiKey, ErrorCode, ProducerEpoch, ProducerId, Reader, Timestamp, Uuid};
 
-use crate::client::{Client, Cx, Door, Link};
+use crate::client::{Client, Cx, Destination, Link};
 use crate::guest::PRODUCE_VERSION;
 use crate::model::TopicState;
 use crate::payload::{damage, pack};
@@ -175,7 +175,7 @@ impl Producer {
 
     /// Sends the batches that are ready.
     fn send(&mut self, cx: &mut Cx<'_>) {
-        let door = if self.settings.coordinated { Door::Coordinators } else { Door::Broker };
+        let door = if self.settings.coordinated { Destination::Coordinators } else { Destination::Broker };
         if !self.link.connect_to(cx, door) {
             self.again(cx, 30 * MS);
             return;

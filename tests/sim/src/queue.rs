@@ -21,7 +21,7 @@ const MONO_BEGIN: u64 = 1_000_000_000;
 pub const MS: u64 = 1_000_000;
 
 /// A scheduled event.
-pub enum Thing {
+pub enum SimEvent {
     /// A core runs a turn.
     Turn(u16),
     /// A core gets an event.
@@ -69,7 +69,7 @@ pub struct Queue {
     soon: BinaryHeap<Item>,
     later: BinaryHeap<Item>,
     /// Each event with the node incarnation that it belongs to.
-    slots: Vec<Option<(u32, Thing)>>,
+    slots: Vec<Option<(u32, SimEvent)>>,
     free: Vec<usize>,
     sequence: u64,
     now: u64,
@@ -98,12 +98,12 @@ impl Queue {
     }
 
     /// Schedules an event that survives restarts.
-    pub fn push(&mut self, at: u64, thing: Thing) {
+    pub fn push(&mut self, at: u64, thing: SimEvent) {
         self.push_of(0, at, thing);
     }
 
     /// Schedules an event that is dropped when incarnation `run` ends.
-    pub fn push_of(&mut self, run: u32, at: u64, thing: Thing) {
+    pub fn push_of(&mut self, run: u32, at: u64, thing: SimEvent) {
         self.sequence += 1;
         let at = at.max(self.now);
         let slot = self.free.pop().unwrap_or_else(|| {
@@ -117,17 +117,17 @@ impl Queue {
     }
 
     /// The next event. Events of incarnations other than `run` are dropped.
-    pub fn pop(&mut self, run: u32) -> Option<Thing> {
+    pub fn pop(&mut self, run: u32) -> Option<SimEvent> {
         self.pop_until(run, u64::MAX)
     }
 
     /// Like `pop`, but only for events due by `limit`.
-    pub fn pop_until(&mut self, run: u32, limit: u64) -> Option<Thing> {
+    pub fn pop_until(&mut self, run: u32, limit: u64) -> Option<SimEvent> {
         self.pop_of(|of| of == run, limit).map(|(_, thing)| thing)
     }
 
     /// The next event due by `limit` and its incarnation, for simulations of several nodes.
-    pub fn pop_of(&mut self, is_running: impl Fn(u32) -> bool, limit: u64) -> Option<(u32, Thing)> {
+    pub fn pop_of(&mut self, is_running: impl Fn(u32) -> bool, limit: u64) -> Option<(u32, SimEvent)> {
         loop {
             let heap = if self.soon.peek() > self.later.peek() { &mut self.soon } else { &mut self.later };
             let Reverse(item) = *heap.peek()?;

@@ -9,7 +9,7 @@ use crate::dice::Dice;
 use crate::disk::{Crash, SimDisk};
 use crate::net::Net;
 use crate::node::{Cast, RunningNode};
-use crate::queue::{Queue, Thing};
+use crate::queue::{Queue, SimEvent};
 use crate::store::SimStore;
 
 pub struct Stage {
@@ -50,7 +50,7 @@ impl Stage {
     }
 
     /// Handles an event of the node or of one of its connections.
-    pub fn happens(&mut self, thing: Thing) {
+    pub fn happens(&mut self, thing: SimEvent) {
         if let Some(node) = &mut self.node {
             node.happens(&mut self.queue, &mut self.net, thing);
         }

@@ -22,7 +22,7 @@ use storage::{FileRef, txn_index};
 
 use crate::dice::Dice;
 use crate::disk::SimDisk;
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 
 #[derive(Clone, Default)]
 pub struct SimStore(Arc<Mutex<Bucket>>);
@@ -87,7 +87,7 @@ impl StoreClient {
         }
         let faults = self.store.bucket().faults;
         let at = queue.now() + faults.delay_ms * MS + faults.jitter(dice);
-        queue.push_of(run, at, Thing::Store(core, token, request));
+        queue.push_of(run, at, SimEvent::Store(core, token, request));
     }
 
     /// Executes a request that has reached the store, and schedules its response.
@@ -122,7 +122,7 @@ impl StoreClient {
             None => bucket.perform(request, disk),
         };
         let at = queue.now() + faults.jitter(dice);
-        queue.push_of(run, at, Thing::Deliver(core, Event::Store { token, result }));
+        queue.push_of(run, at, SimEvent::Deliver(core, Event::Store { token, result }));
     }
 }
 

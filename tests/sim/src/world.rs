@@ -22,7 +22,7 @@ use crate::net::Net;
 use crate::node::{Cast, RunningNode};
 use crate::plan::{Fault, Plan};
 use crate::producer::Producer;
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 use crate::stage::Stage;
 use crate::trace::Trace;
 
@@ -129,17 +129,17 @@ impl World {
 
     fn add_client(&mut self, client: Box<dyn Client>) {
         let at = self.stage.queue.now() + self.rng.below(20 * MS);
-        self.stage.queue.push(at, Thing::Timer(self.clients.len()));
+        self.stage.queue.push(at, SimEvent::Timer(self.clients.len()));
         self.clients.push(Some(client));
     }
 
     /// The workload with its faults.
     fn work(&mut self) {
         let begin = self.stage.queue.now();
-        self.stage.queue.push(begin, Thing::Boot);
-        self.stage.queue.push(begin + self.plan.length, Thing::Drain);
+        self.stage.queue.push(begin, SimEvent::Boot);
+        self.stage.queue.push(begin + self.plan.length, SimEvent::Drain);
         for (number, (at, _)) in self.plan.faults.iter().enumerate() {
-            self.stage.queue.push(begin + at, Thing::Fault(number));
+            self.stage.queue.push(begin + at, SimEvent::Fault(number));
         }
         self.add_client(Box::new(Admin::new(
             self.plan.topics_max,
@@ -235,18 +235,18 @@ impl World {
     fn step(&mut self) {
         let thing = self.stage.queue.pop(self.stage.run).expect("something is always to happen");
         match thing {
-            Thing::Boot => self.boot(),
-            Thing::Fault(number) => self.fault(number),
-            Thing::Over(_) => self.stage.disk.set_full(None),
-            Thing::Drain => self.draining = true,
-            Thing::Timer(client) => self.with_client(client, |client, cx| client.wakes(cx)),
-            Thing::Bytes(conn, bytes) if self.stage.net.takes_bytes(conn) => {
+            SimEvent::Boot => self.boot(),
+            SimEvent::Fault(number) => self.fault(number),
+            SimEvent::Over(_) => self.stage.disk.set_full(None),
+            SimEvent::Drain => self.draining = true,
+            SimEvent::Timer(client) => self.with_client(client, |client, cx| client.wakes(cx)),
+            SimEvent::Bytes(conn, bytes) if self.stage.net.takes_bytes(conn) => {
                 self.trace.add_bytes(&bytes);
                 let client = self.stage.net.get(conn).client;
                 self.with_client(client, |client, cx| client.bytes(cx, conn, &bytes));
             }
-            Thing::Bytes(..) => {}
-            Thing::Gone(conn) => {
+            SimEvent::Bytes(..) => {}
+            SimEvent::Gone(conn) => {
                 if self.stage.net.gone(conn) {
                     let client = self.stage.net.get(conn).client;
                     self.with_client(client, |client, cx| client.gone(cx, conn));
@@ -385,7 +385,7 @@ impl World {
         self.stopping = false;
         self.stage.end(crash);
         let at = self.stage.queue.now() + (10 + self.rng.below(300)) * MS;
-        self.stage.queue.push(at, Thing::Boot);
+        self.stage.queue.push(at, SimEvent::Boot);
     }
 
     fn stop(&mut self) {
@@ -409,7 +409,7 @@ impl World {
             Fault::Full { dir, ms } => {
                 self.stage.disk.set_full(Some(dirs[usize::from(dir)].clone()));
                 let at = self.stage.queue.now() + ms * MS;
-                self.stage.queue.push(at, Thing::Over(number));
+                self.stage.queue.push(at, SimEvent::Over(number));
             }
             Fault::Fail { kind, dir, count, reason } => {
                 self.stage.disk.fail(kind, dirs[usize::from(dir)].clone(), count, reason)

@@ -365,7 +365,7 @@ fn new_value(
 
 /// Returns the list's current elements, or the key's default if it is not set.
 fn elements<'a>(key: &Key, current: Option<&'a str>) -> Vec<&'a str> {
-    let preset = match key.preset {
+    let preset = match key.default {
         DefaultValue::Text(text) => text,
         DefaultValue::Null | DefaultValue::Required => "",
     };

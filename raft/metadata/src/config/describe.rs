@@ -123,7 +123,7 @@ pub fn describe_group(file: &StaticConfig, layers: &Layers, group: &Props) -> Ve
     let settings = group_settings(layers, group);
     describe_resource(&keys::GROUP, &settings, group, |name, own, value| {
         let mut synonyms = own.map_or_else(Vec::new, |_| vec![synonym(name, value.clone(), Source::Group)]);
-        match (keys::group_synonym(name), keys::GROUP.get(name).map(|key| key.preset)) {
+        match (keys::group_synonym(name), keys::GROUP.get(name).map(|key| key.default)) {
             (Some(broker_key), _) => synonyms.extend(broker_synonyms(file, layers, broker_key, false)),
             (None, Some(DefaultValue::Text(preset))) => {
                 synonyms.push(synonym(name, Some(preset.to_string()), Source::Default));
@@ -295,7 +295,7 @@ fn broker_synonyms(file: &StaticConfig, layers: &Layers, name: &str, is_sensitiv
         }
     }
     for name in &names {
-        if let Some(DefaultValue::Text(preset)) = keys::BROKER.get(name).map(|key| key.preset) {
+        if let Some(DefaultValue::Text(preset)) = keys::BROKER.get(name).map(|key| key.default) {
             synonyms.push(synonym(name, Some(preset.to_string()), Source::Default));
         }
     }

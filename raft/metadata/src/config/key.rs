@@ -123,7 +123,7 @@ pub enum Class {
 pub struct Key {
     pub name: &'static str,
     pub kind: Kind,
-    pub preset: DefaultValue,
+    pub default: DefaultValue,
     pub rule: Rule,
     /// Only meaningful for broker keys; topic, group and client metrics keys may always change.
     pub update: Update,
@@ -134,11 +134,11 @@ pub struct Key {
 }
 
 impl Key {
-    const fn new(name: &'static str, kind: Kind, preset: DefaultValue) -> Key {
+    const fn new(name: &'static str, kind: Kind, default: DefaultValue) -> Key {
         Key {
             name,
             kind,
-            preset,
+            default,
             rule: Rule::Any,
             update: Update::ReadOnly,
             listener: Listener::No,
@@ -153,12 +153,12 @@ impl Key {
     }
 
     pub const fn required(mut self) -> Key {
-        self.preset = DefaultValue::Required;
+        self.default = DefaultValue::Required;
         self
     }
 
     pub const fn or_null(mut self) -> Key {
-        self.preset = DefaultValue::Null;
+        self.default = DefaultValue::Null;
         self
     }
 
@@ -223,36 +223,36 @@ pub const LIST: Rule = Rule::List { one_of: &[], may_be_empty: true };
 /// A list with at least one element.
 pub const FILLED_LIST: Rule = Rule::List { one_of: &[], may_be_empty: false };
 
-pub const fn boolean(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Boolean, DefaultValue::Text(preset))
+pub const fn boolean(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::Boolean, DefaultValue::Text(default))
 }
 
-pub const fn string(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::String, DefaultValue::Text(preset))
+pub const fn string(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::String, DefaultValue::Text(default))
 }
 
-pub const fn short(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Short, DefaultValue::Text(preset))
+pub const fn short(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::Short, DefaultValue::Text(default))
 }
 
-pub const fn int(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Int, DefaultValue::Text(preset))
+pub const fn int(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::Int, DefaultValue::Text(default))
 }
 
-pub const fn long(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Long, DefaultValue::Text(preset))
+pub const fn long(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::Long, DefaultValue::Text(default))
 }
 
-pub const fn double(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Double, DefaultValue::Text(preset))
+pub const fn double(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::Double, DefaultValue::Text(default))
 }
 
-pub const fn list(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::List, DefaultValue::Text(preset)).rule(LIST)
+pub const fn list(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::List, DefaultValue::Text(default)).rule(LIST)
 }
 
-pub const fn class(name: &'static str, preset: &'static str) -> Key {
-    Key::new(name, Kind::Class, DefaultValue::Text(preset))
+pub const fn class(name: &'static str, default: &'static str) -> Key {
+    Key::new(name, Kind::Class, DefaultValue::Text(default))
 }
 
 pub const fn password(name: &'static str) -> Key {

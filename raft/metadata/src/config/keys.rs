@@ -135,7 +135,7 @@ pub fn unsupported_reason(key: &Key, text: &str) -> Option<&'static str> {
         Class::Unsupported { unless, why } => (unless, why),
         _ => return None,
     };
-    let is_preset = match key.preset {
+    let is_preset = match key.default {
         crate::config::key::DefaultValue::Text(preset) => preset == text,
         _ => false,
     };
@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn every_default_parses_to_itself_and_is_valid() {
         for key in TABLES.iter().flat_map(|table| table.keys()) {
-            let DefaultValue::Text(text) = key.preset else { continue };
+            let DefaultValue::Text(text) = key.default else { continue };
             let value = Value::parse(key, text).unwrap_or_else(|e| panic!("{}: {}", key.name, e.message));
             assert_eq!(value.to_text(), text, "{}", key.name);
         }

@@ -32,7 +32,7 @@ impl Settings {
     pub fn parse(table: &'static Table, originals: &Props) -> Result<Settings, ConfigError> {
         let values = table.keys().iter().map(|key| match originals.get(key.name) {
             Some(text) => Value::parse(key, text).map(Some),
-            None if key.preset == DefaultValue::Required => Err(ConfigError::invalid_config(format!(
+            None if key.default == DefaultValue::Required => Err(ConfigError::invalid_config(format!(
                 "Missing required configuration \"{}\" which has no default value.",
                 key.name
             ))),

@@ -151,7 +151,7 @@ fn notices(originals: &Props, settings: &Settings) -> Notices {
             Ok(value) => value.to_text(),
             Err(_) => text.clone(),
         };
-        let is_preset = matches!(key.preset, DefaultValue::Text(preset) if preset == text);
+        let is_preset = matches!(key.default, DefaultValue::Text(preset) if preset == text);
         match key.class {
             Class::Tuning if !is_preset => notices.tuning.push(name.clone()),
             Class::Unsupported { .. } => {

@@ -59,10 +59,10 @@ impl Value {
             }
             // Java classes cannot be loaded. Kafka's default class is recognized, and others count as not
             // found.
-            Kind::Class if key.preset == DefaultValue::Text("") || key.preset == DefaultValue::Null => {
+            Kind::Class if key.default == DefaultValue::Text("") || key.default == DefaultValue::Null => {
                 Value::Class(trimmed.to_string())
             }
-            Kind::Class if matches!(key.preset, DefaultValue::Text(known) if known == trimmed) => {
+            Kind::Class if matches!(key.default, DefaultValue::Text(known) if known == trimmed) => {
                 Value::Class(trimmed.to_string())
             }
             Kind::Class if security::sasl::classes::is_built_in(key.name, trimmed) => {
@@ -77,7 +77,7 @@ impl Value {
 
     /// The default of a key, if it has one.
     pub fn preset(key: &Key) -> Option<Value> {
-        let DefaultValue::Text(text) = key.preset else { return None };
+        let DefaultValue::Text(text) = key.default else { return None };
         Some(Value::parse(key, text).expect("a test parses the default of every key"))
     }
 

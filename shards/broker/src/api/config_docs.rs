@@ -26,7 +26,7 @@ pub fn of(kind: ResourceKind, name: &str) -> Option<String> {
 
 fn text(kind: ResourceKind, key: &Key) -> String {
     let mut text = format!("Type: {}.", key.kind.name().to_lowercase());
-    match key.preset {
+    match key.default {
         DefaultValue::Required => text.push_str(" There is no default."),
         DefaultValue::Null => text.push_str(" Default: none."),
         DefaultValue::Text("") => text.push_str(" Default: empty."),

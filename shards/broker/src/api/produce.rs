@@ -227,7 +227,7 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
             true => None,
             false => validate_inline(&mut records, &rules, &mut cx.scratch.codec),
         };
-        cx.node.metrics.topics.of(topic.place).produces += 1;
+        cx.node.metrics.topics.of(topic.metrics_slot).produces += 1;
         let Some(verdict) = verdict else {
             let request = cx.request;
             cx.validating += 1;
@@ -376,7 +376,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 fn count(node: &mut Node, gather: &Gather) {
     for (name, id, rows) in gather.topics() {
         let entry = node.topic_named(name).or_else(|| node.topic(id));
-        let place = entry.map_or_else(TopicSlot::default, |entry| entry.place);
+        let place = entry.map_or_else(TopicSlot::default, |entry| entry.metrics_slot);
         for row in rows {
             match row.result {
                 Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,

@@ -108,7 +108,7 @@ impl Chunk {
         // The next batch header is read too, to validate the last batch's offsets.
         let mut bytes = vec![0; range.len as usize + HEADER_BYTES];
         let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
-        let mut read = DecodedChunk { entries: Vec::new(), next: from, unread: 0, damage: None, decode };
+        let mut read = DecodedChunk { entries: Vec::new(), next: from, unread: 0, corrupt_at: None, decode };
         let mut position = range.position;
         let header_at = |at: usize| Header::parse(bytes.get(at..len)?).ok();
         for batch in MixedBatches::new(&bytes[..len.min(range.len as usize)]) {
@@ -118,7 +118,8 @@ impl Chunk {
             });
             let Some(batch) = batch.ok().filter(|batch| !is_raised && batch.check_crc().is_ok()) else {
                 // A later batch may just be incomplete in this chunk; the next chunk starts with it.
-                read.damage = (position == range.position).then_some((range.segment, range.position as u32));
+                read.corrupt_at =
+                    (position == range.position).then_some((range.segment, range.position as u32));
                 break;
             };
             position += batch.total_len() as u64;

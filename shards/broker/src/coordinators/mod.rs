@@ -575,9 +575,9 @@ impl Coordinators {
         let Ok(read) = result else {
             return self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS));
         };
-        let damage = read.damage;
+        let corrupt_at = read.corrupt_at;
         load.read(read);
-        match damage {
+        match corrupt_at {
             Some((segment, position)) => {
                 load.unread += 1;
                 let request = fetch(load.next, load.epoch);

@@ -63,7 +63,7 @@ pub struct DecodedChunk {
     /// The count of batches and records that could not be decoded.
     pub(crate) unread: u64,
     /// The segment and position of a corrupt batch.
-    pub damage: Option<(SegmentId, u32)>,
+    pub corrupt_at: Option<(SegmentId, u32)>,
     pub(crate) decode: Decode,
 }
 

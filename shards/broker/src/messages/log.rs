@@ -22,7 +22,7 @@ impl LogLine {
 
     /// The source path within this crate, such as `partitions/maintenance/mod.rs`; empty for other crates.
     #[must_use]
-    pub fn place(&self) -> &'static str {
-        self.file.split_once("broker/src/").map_or("", |(_, place)| place)
+    pub fn source_path(&self) -> &'static str {
+        self.file.split_once("broker/src/").map_or("", |(_, path)| path)
     }
 }

@@ -89,7 +89,7 @@ impl Loggers {
 
     /// The threshold that applies to a message.
     fn level_of(&self, line: &LogLine) -> Level {
-        let of_line = LOGGERS.iter().filter(|(_, lines)| line.place().starts_with(lines));
+        let of_line = LOGGERS.iter().filter(|(_, lines)| line.source_path().starts_with(lines));
         let level = of_line.filter_map(|(name, _)| self.level(name)).max().unwrap_or(self.root);
         LEVELS[usize::from(level)].1
     }

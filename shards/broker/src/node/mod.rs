@@ -272,7 +272,7 @@ pub struct TopicEntry {
     /// The validation rules for Produce. Each request supplies the version and the time.
     pub rules: ValidateRules,
     /// The topic's slot in this core's metrics.
-    pub place: TopicSlot,
+    pub metrics_slot: TopicSlot,
 }
 
 /// One core's view of the node.
@@ -481,7 +481,7 @@ impl Node {
         for topic in &delta.topics {
             if topic.kind == TopicChange::Deleted {
                 if let Some(entry) = self.by_id.remove(&topic.topic.id) {
-                    self.metrics.topics.leave(entry.place);
+                    self.metrics.topics.leave(entry.metrics_slot);
                 }
                 // A recreated topic may already have this name.
                 if self.by_name.get(&topic.topic.name).is_some_and(|entry| entry.id == topic.topic.id) {
@@ -538,15 +538,15 @@ impl Node {
             now: Timestamp(0),
             ..ValidateRules::default()
         };
-        let place = TopicSlot::default();
+        let metrics_slot = TopicSlot::default();
         let known = self.by_id.get(&id).map(|known| known.initial_partitions);
         let initial_partitions = known.filter(|count| *count > 0).unwrap_or(partitions);
-        TopicEntry { name: Arc::clone(name), id, partitions, initial_partitions, config, rules, place }
+        TopicEntry { name: Arc::clone(name), id, partitions, initial_partitions, config, rules, metrics_slot }
     }
 
     fn insert(&mut self, mut entry: TopicEntry) -> Arc<TopicEntry> {
-        entry.place = match self.by_id.get(&entry.id) {
-            Some(known) => known.place,
+        entry.metrics_slot = match self.by_id.get(&entry.id) {
+            Some(known) => known.metrics_slot,
             None => self.metrics.topics.enter(&entry.name),
         };
         let entry = Arc::new(entry);

@@ -589,7 +589,7 @@ impl Partitions {
 
     /// An operation on files of a log dir failed.
     fn on_io_failure(&mut self, node: &mut Node, dir: u16, failure: IoFailure, effects: &mut Effects) {
-        node.metrics.faults.without_room += u64::from(matches!(failure, IoFailure::Full(_)));
+        node.metrics.faults.resource_shortages += u64::from(matches!(failure, IoFailure::Full(_)));
         match failure {
             IoFailure::Full(lack) if node.dirs.record_space(dir, false) => {
                 let what = match lack {

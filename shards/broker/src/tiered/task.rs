@@ -68,7 +68,8 @@ impl Context<'_, '_> {
     }
 
     pub fn counts(&mut self) -> &mut TopicCounts {
-        let place = self.turn.node.topic(self.key.topic).map_or_else(TopicSlot::default, |topic| topic.place);
+        let place =
+            self.turn.node.topic(self.key.topic).map_or_else(TopicSlot::default, |topic| topic.metrics_slot);
         self.turn.node.metrics.topics.of(place)
     }
 

@@ -45,7 +45,7 @@ impl From<DecompressError> for Fault {
 impl From<LegacyError> for Fault {
     fn from(error: LegacyError) -> Self {
         match error {
-            LegacyError::Unpack(error) => error.into(),
+            LegacyError::Decompress(error) => error.into(),
             _ => Self::Unreadable,
         }
     }

@@ -15,7 +15,7 @@ use protocol::client::sync_group::SyncGroupRequestAssignment;
 use protocol::{Map, Reader};
 
 use super::TOPICS;
-use super::book::Part;
+use super::expected::Part;
 
 const VERSION: i16 = 3;
 

@@ -24,7 +24,7 @@ use protocol::client::offset_fetch::{
 use protocol::client::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment, SyncGroupResponse};
 use protocol::{ErrorCode, Reader, Uuid};
 
-use super::book::{Book, Outcome, Part};
+use super::expected::{ExpectedState, Outcome, Part};
 use super::{GROUP, HEARTBEAT_MS, REBALANCE_MS, SESSION_MS, TOPICS, leader};
 use crate::client::{Cx, Link};
 use crate::queue::MS;
@@ -180,12 +180,12 @@ impl Member {
         // A pending timer that fires earlier is sufficient.
         if self.timer_at <= now || self.timer_at > now + ms * MS {
             self.timer_at = now + ms * MS;
-            cx.queue.push(self.timer_at, crate::queue::Thing::Timer(self.number));
+            cx.queue.push(self.timer_at, crate::queue::SimEvent::Timer(self.number));
         }
     }
 
     /// Injects a random fault into the member.
-    pub fn is_disturbed(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
+    pub fn is_disturbed(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
         let now = cx.queue.now();
         match cx.rng.below(10) {
             _ if self.phase == Phase::Out => self.begin(cx),
@@ -261,13 +261,13 @@ impl Member {
     }
 
     /// Closes the connection and abandons its requests.
-    pub fn forget(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
+    pub fn forget(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
         let lost = self.link.hang_up(cx);
         let now = cx.queue.now();
         self.are_lost(book, lost, now);
     }
 
-    fn are_lost(&mut self, book: &mut Book, lost: Vec<(u64, What)>, now: u64) {
+    fn are_lost(&mut self, book: &mut ExpectedState, lost: Vec<(u64, What)>, now: u64) {
         self.is_full = true;
         for (_, what) in lost {
             if let What::Commit(commits) = what {
@@ -279,7 +279,7 @@ impl Member {
     }
 
     /// Handles a disconnect.
-    pub fn loses(&mut self, cx: &mut Cx<'_>, book: &mut Book, conn: usize) {
+    pub fn loses(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState, conn: usize) {
         let now = cx.queue.now();
         if let Some(lost) = self.link.gone(conn) {
             self.are_lost(book, lost, now);
@@ -288,13 +288,13 @@ impl Member {
     }
 
     /// Handles received bytes. A paused member processes them later.
-    pub fn hears(&mut self, cx: &mut Cx<'_>, book: &mut Book, conn: usize, bytes: &[u8]) {
+    pub fn hears(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
         self.wakes(cx, book);
     }
 
     /// Takes the member's next step.
-    pub fn wakes(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
+    pub fn wakes(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
         let now = cx.queue.now();
         if self.paused_until > now {
             return self.again(cx, (self.paused_until - now) / MS + 1);
@@ -319,7 +319,7 @@ impl Member {
         self.again(cx, 1_000);
     }
 
-    fn acts(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
+    fn acts(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
         if self.phase == Phase::In && self.has_wish {
             self.join_again();
         }
@@ -407,7 +407,7 @@ impl Member {
         self.send(cx, 5, &request, REBALANCE_MS + SESSION_MS, What::Sync);
     }
 
-    fn heartbeats(&mut self, cx: &mut Cx<'_>, book: &Book) {
+    fn heartbeats(&mut self, cx: &mut Cx<'_>, book: &ExpectedState) {
         let is_joining = self.epoch == 0;
         let is_full = std::mem::take(&mut self.is_full) || is_joining;
         let owned = || {
@@ -456,7 +456,7 @@ impl Member {
         }
     }
 
-    fn commits(&mut self, cx: &mut Cx<'_>, book: &mut Book) {
+    fn commits(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
         let now = cx.queue.now();
         let commits: Vec<_> = self.owned.iter().map(|part| (*part, book.commits(*part, now))).collect();
         let topic = |((topic, partition), offset): &(Part, i64)| OffsetCommitRequestTopic {
@@ -483,7 +483,7 @@ impl Member {
     fn is_answered(
         &mut self,
         cx: &mut Cx<'_>,
-        book: &mut Book,
+        book: &mut ExpectedState,
         (version, body): (i16, &[u8]),
         sent_at: u64,
         what: What,
@@ -627,7 +627,7 @@ impl Member {
     }
 
     /// Applies an assignment. Returns whether any partition was revoked.
-    fn is_given(&mut self, book: &mut Book, parts: BTreeSet<Part>) -> bool {
+    fn is_given(&mut self, book: &mut ExpectedState, parts: BTreeSet<Part>) -> bool {
         if self.is_new && !parts.is_empty() {
             book.begins(self.epoch);
             self.is_new = false;

@@ -9,7 +9,7 @@
 //! - a committed offset stays until a newer commit;
 //! - the group is stable, with every partition owned, after its timeouts and [`REST_MS`].
 
-pub mod book;
+pub mod expected;
 mod leader;
 pub mod member;
 
@@ -20,11 +20,11 @@ use protocol::client::list_groups::ListGroupsRequest;
 use protocol::{ErrorCode, Rng, Uuid};
 
 use crate::assemble::Shape;
-use crate::client::{Cx, Door};
+use crate::client::{Cx, Destination};
 use crate::disk::Crash;
-use crate::operator::{Heard, Life as _, Operator};
+use crate::operator::{Heard, Operator, Simulation as _};
 use crate::queue::MS;
-use book::Book;
+use expected::ExpectedState;
 use member::{Member, Speech};
 
 /// The session timeout and the rebalance timeout.
@@ -53,9 +53,9 @@ pub struct Report {
     pub deferred: DeferredCounts,
 }
 
-struct Life {
+struct Simulation {
     operator: Operator,
-    book: Book,
+    book: ExpectedState,
     members: Vec<Member>,
     rests: u32,
 }
@@ -63,7 +63,7 @@ struct Life {
 /// Runs one seed. Panics if an invariant is violated.
 #[must_use]
 pub fn run(seed: u64) -> Report {
-    let mut life = Life::new(seed);
+    let mut life = Simulation::new(seed);
     life.prepare();
     for _ in 0..4 + life.operator.rng.below(10) {
         for _ in 0..=life.operator.rng.below(2) {
@@ -79,7 +79,7 @@ pub fn run(seed: u64) -> Report {
     }
     life.rest();
     life.operator.kill(Crash::Process);
-    let Life { operator, book, rests, .. } = life;
+    let Simulation { operator, book, rests, .. } = life;
     let Operator { stage, compactions, deferred, .. } = operator;
     Report {
         starts: stage.run,
@@ -103,7 +103,7 @@ pub fn is_at_rest(members: &[Member]) -> bool {
     members().all(Member::is_at_rest) && TOPICS.iter().enumerate().all(is_shared_out)
 }
 
-impl crate::operator::Life for Life {
+impl crate::operator::Simulation for Simulation {
     fn operator(&mut self) -> &mut Operator {
         &mut self.operator
     }
@@ -117,7 +117,7 @@ impl crate::operator::Life for Life {
     }
 }
 
-impl Life {
+impl Simulation {
     fn new(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let props = [
@@ -143,7 +143,7 @@ impl Life {
         let members = (0..2 + rng.below(4) as usize)
             .map(|number| Member::new(number, eager_or_not, classic_in_ten, rng.one_in(3)))
             .collect();
-        Self { operator, book: Book::default(), members, rests: 0 }
+        Self { operator, book: ExpectedState::default(), members, rests: 0 }
     }
 
     /// Starts the node and creates the topics. The offsets topic has segments of a few records.
@@ -164,12 +164,12 @@ impl Life {
         self.book.ids =
             TOPICS.map(|(name, _)| ids.iter().find(|(other, _)| other == name).expect("it was made").1);
         let find = FindCoordinatorRequest { coordinator_keys: vec![GROUP.into()], ..Default::default() };
-        while self.ask(Door::Broker, 4, &find, |answer| answer.coordinators[0].error_code) != 0 {
+        while self.ask(Destination::Broker, 4, &find, |answer| answer.coordinators[0].error_code) != 0 {
             self.pass(100);
         }
     }
 
-    fn with_member(&mut self, number: usize, act: impl FnOnce(&mut Member, &mut Cx<'_>, &mut Book)) {
+    fn with_member(&mut self, number: usize, act: impl FnOnce(&mut Member, &mut Cx<'_>, &mut ExpectedState)) {
         let mut member =
             std::mem::replace(&mut self.members[number], Member::new(number, Speech::Eager, 0, false));
         let mut book = std::mem::take(&mut self.book);
@@ -230,7 +230,7 @@ impl Life {
     /// ListGroups shows the group once while it has members, and DescribeGroups keeps the order of its
     /// request.
     fn check_overview(&mut self) {
-        let listed = self.ask(Door::Broker, 5, &ListGroupsRequest::default(), |answer| {
+        let listed = self.ask(Destination::Broker, 5, &ListGroupsRequest::default(), |answer| {
             assert_eq!(answer.error_code, 0, "groups are listed");
             Vec::from_iter(answer.groups.iter().map(|group| group.group_id.to_string()))
         });
@@ -238,7 +238,7 @@ impl Life {
         assert!(listed == [GROUP] || listed.is_empty() && !has_members, "listed: {listed:?}");
         let names = ["no-such-group", GROUP, "neither"];
         let request = DescribeGroupsRequest { groups: names.map(Into::into).into(), ..Default::default() };
-        self.ask(Door::Broker, 5, &request, |answer| {
+        self.ask(Destination::Broker, 5, &request, |answer| {
             let described = answer.groups.iter().map(|group| (&*group.group_id, group.error_code));
             assert_eq!(Vec::from_iter(described), names.map(|name| (name, 0)));
         });
@@ -247,7 +247,7 @@ impl Life {
     /// Checks the committed offsets with an OffsetFetch from outside the group.
     fn check_commits(&mut self) {
         let sent_at = self.operator.stage.queue.now();
-        let found = self.ask(Door::Broker, 9, &member::fetch_all(), |answer| {
+        let found = self.ask(Destination::Broker, 9, &member::fetch_all(), |answer| {
             let group = &answer.groups[0];
             assert_eq!(ErrorCode::try_from(group.error_code), Ok(ErrorCode::None), "offsets are told");
             member::offsets_of(group)

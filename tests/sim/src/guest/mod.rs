@@ -70,7 +70,7 @@ enum Question {
     Append(Vec<u64>, Request),
 }
 
-pub struct Guests {
+pub struct CoordinatorHost {
     core: CoreId,
     identity: Arc<Identity>,
     hosted: Map<PartitionKey, Hosted>,
@@ -78,7 +78,7 @@ pub struct Guests {
     next: u64,
 }
 
-impl Guests {
+impl CoordinatorHost {
     #[must_use]
     pub fn new(core: CoreId, identity: Arc<Identity>) -> Self {
         Self { core, identity, hosted: Map::default(), asked: Map::default(), next: 0 }
@@ -267,7 +267,7 @@ fn respond(request: Request, fate: Fate, effects: &mut Effects) {
     effects.send_since(conn, from);
 }
 
-impl Machine for Guests {
+impl Machine for CoordinatorHost {
     fn handle(&mut self, _now: Now, event: Event, effects: &mut Effects) {
         match event {
             Event::Frame { conn, frame } => self.requested(conn, &frame, effects),

@@ -19,7 +19,7 @@ use storage::file::read_full;
 
 use crate::jobs::{Progress, Running};
 use crate::node::RunningNode;
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 
 /// A file operation that is carried out later.
 pub enum FileOp {
@@ -124,7 +124,7 @@ impl RunningNode {
                 let at = written.max(queue.now() + self.file_delay());
                 let back = arrived.max(at + self.dice.below(MS));
                 self.cores[usize::from(core)].files.detours.insert(path.to_owned(), (at, back));
-                queue.push_of(self.run, at, Thing::File(core, FileOp::Write(append, back)));
+                queue.push_of(self.run, at, SimEvent::File(core, FileOp::Write(append, back)));
                 continue;
             }
             let len: usize = append.buffers.iter().map(Bytes::len).sum();
@@ -161,7 +161,7 @@ impl RunningNode {
             return;
         }
         let at = queue.now() + self.file_delay();
-        queue.push_of(self.run, at, Thing::File(core, op));
+        queue.push_of(self.run, at, SimEvent::File(core, op));
     }
 
     /// Performs a deferred file operation.
@@ -187,7 +187,7 @@ impl RunningNode {
                 (soon, Event::Read { token, result: result.map_err(|error| io_failure(&error)) })
             }
         };
-        queue.push_of(self.run, at, Thing::Deliver(core, event));
+        queue.push_of(self.run, at, SimEvent::Deliver(core, event));
     }
 
     /// How many appends and syncs are held back.
@@ -229,7 +229,7 @@ impl RunningNode {
     pub fn run_held_job(&mut self, queue: &mut Queue, place: usize) {
         let (core, job) = self.held_jobs.remove(place);
         let done = job(&self.disk, &mut Scratch::new());
-        queue.push_of(self.run, queue.now(), Thing::Deliver(core, Event::Job(done)));
+        queue.push_of(self.run, queue.now(), SimEvent::Deliver(core, Event::Job(done)));
     }
 
     fn job_soon(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
@@ -237,7 +237,7 @@ impl RunningNode {
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];
         if !entry.is_due && (entry.running.is_some() || !entry.waiting.is_empty()) {
             entry.is_due = true;
-            queue.push_of(self.run, at, Thing::JobStep(core, lane));
+            queue.push_of(self.run, at, SimEvent::JobStep(core, lane));
         }
     }
 
@@ -270,7 +270,7 @@ impl RunningNode {
         }
         if let Some(done) = done {
             let at = queue.now() + self.dice.below(MS);
-            queue.push_of(self.run, at, Thing::Deliver(core, Event::Job(done)));
+            queue.push_of(self.run, at, SimEvent::Deliver(core, Event::Job(done)));
         }
         self.job_soon(queue, core, lane);
     }

@@ -27,11 +27,11 @@ use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
 use crate::clock::Clock;
 use crate::dice::Dice;
 use crate::disk::SimDisk;
-use crate::guest::Guests;
+use crate::guest::CoordinatorHost;
 use crate::net::{Net, Piece, SLOTS_COUNT};
 use crate::node::files::{Append, FileOp, Files, Hold};
 use crate::node::watched::{BeforeImage, Watched};
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 use crate::store::StoreClient;
 use crate::trace::Trace;
 
@@ -56,7 +56,7 @@ pub enum Cast {
 enum Seat {
     Shard(Box<Shard>),
     Quorum(Box<Quorum>),
-    Guests(Box<Guests>),
+    CoordinatorHost(Box<CoordinatorHost>),
     /// The test acts for this core. Events queue until the test takes them.
     Test,
 }
@@ -115,7 +115,7 @@ pub struct RunningNode {
     held: Vec<(u16, FileOp)>,
     held_jobs: Vec<(u16, Job)>,
     held_drains: Vec<(u16, ConnId)>,
-    held_moves: Vec<Thing>,
+    held_moves: Vec<SimEvent>,
     verbose: bool,
 }
 
@@ -145,7 +145,7 @@ impl Core {
         match &self.seat {
             Seat::Shard(shard) => shard.deadline(),
             Seat::Quorum(quorum) => quorum.deadline(),
-            Seat::Guests(guests) => guests.deadline(),
+            Seat::CoordinatorHost(guests) => guests.deadline(),
             Seat::Test => Mono::NEVER,
         }
     }
@@ -154,7 +154,7 @@ impl Core {
         match &mut self.seat {
             Seat::Shard(shard) => turn::run(&mut Watched { shard, look }, now, events, effects),
             Seat::Quorum(quorum) => turn::run(&mut **quorum, now, events, effects),
-            Seat::Guests(guests) => turn::run(&mut **guests, now, events, effects),
+            Seat::CoordinatorHost(guests) => turn::run(&mut **guests, now, events, effects),
             Seat::Test => {}
         }
     }
@@ -183,7 +183,7 @@ impl RunningNode {
             let is_quorum = core == shards;
             let seat = match cast {
                 _ if core > shards => {
-                    Seat::Guests(Box::new(Guests::new(CoreId(core), Arc::clone(&identity))))
+                    Seat::CoordinatorHost(Box::new(CoordinatorHost::new(CoreId(core), Arc::clone(&identity))))
                 }
                 Cast::Shards if is_quorum => Seat::Test,
                 Cast::Quorum if !is_quorum => Seat::Test,
@@ -269,7 +269,7 @@ impl RunningNode {
         match &self.cores[usize::from(core)].seat {
             Seat::Shard(shard) => shard.report(question),
             Seat::Quorum(quorum) => quorum.report(question),
-            Seat::Guests(_) | Seat::Test => None,
+            Seat::CoordinatorHost(_) | Seat::Test => None,
         }
     }
 
@@ -293,9 +293,9 @@ impl RunningNode {
 
     /// The host of the test coordinators.
     #[must_use]
-    pub fn guests(&self) -> &Guests {
+    pub fn guests(&self) -> &CoordinatorHost {
         match &self.cores[usize::from(self.shards) + 1].seat {
-            Seat::Guests(guests) => guests,
+            Seat::CoordinatorHost(guests) => guests,
             _ => unreachable!("they have the last core"),
         }
     }
@@ -332,7 +332,7 @@ impl RunningNode {
         if entry.turn_at.is_none_or(|other| other > at) {
             entry.turn_at = Some(at);
             if at != entry.timer_at || at == queue.now() {
-                queue.push_of(self.run, at, Thing::Turn(core));
+                queue.push_of(self.run, at, SimEvent::Turn(core));
             }
         }
     }
@@ -348,7 +348,7 @@ impl RunningNode {
     fn drained(&mut self, queue: &mut Queue, core: u16, conn: ConnId) {
         let most = if self.dice.one_in(10) { 30 * MS } else { MS / 10 };
         let at = queue.now() + self.dice.below(most);
-        queue.push_of(self.run, at, Thing::Deliver(core, Event::Drained { conn }));
+        queue.push_of(self.run, at, SimEvent::Deliver(core, Event::Drained { conn }));
     }
 
     /// The events queued for a core that the test acts for.
@@ -358,12 +358,12 @@ impl RunningNode {
     }
 
     /// Handles an event of the node or of one of its connections.
-    pub fn happens(&mut self, queue: &mut Queue, net: &mut Net, thing: Thing) {
+    pub fn happens(&mut self, queue: &mut Queue, net: &mut Net, thing: SimEvent) {
         let event = match thing {
-            Thing::Turn(core) => return self.turn(queue, net, core, &mut |_, _| {}),
-            Thing::JobStep(core, lane) => return self.job_step(queue, core, lane),
-            Thing::File(core, op) => return self.file(queue, core, op),
-            Thing::Store(core, token, request) => {
+            SimEvent::Turn(core) => return self.turn(queue, net, core, &mut |_, _| {}),
+            SimEvent::JobStep(core, lane) => return self.job_step(queue, core, lane),
+            SimEvent::File(core, op) => return self.file(queue, core, op),
+            SimEvent::Store(core, token, request) => {
                 return self.remote.perform(
                     queue,
                     &mut self.dice,
@@ -373,16 +373,16 @@ impl RunningNode {
                     &self.disk,
                 );
             }
-            Thing::Deliver(core, event) => Some((core, event)),
-            Thing::Opened(conn, event) => Some((net.get(conn).core, event)),
-            Thing::Moved(conn, moved) => {
+            SimEvent::Deliver(core, event) => Some((core, event)),
+            SimEvent::Opened(conn, event) => Some((net.get(conn).core, event)),
+            SimEvent::Moved(conn, moved) => {
                 let core = net.get(conn).core;
                 net.arrive(conn, moved).into_iter().for_each(|event| self.deliver(queue, core, event));
                 None
             }
-            Thing::Frame(conn, frame) => net.arrived(conn, frame),
-            Thing::Hangup(conn) => net.hung_up(conn),
-            Thing::Flush(conn) => net.flush(queue, conn, &self.disk),
+            SimEvent::Frame(conn, frame) => net.arrived(conn, frame),
+            SimEvent::Hangup(conn) => net.hung_up(conn),
+            SimEvent::Flush(conn) => net.flush(queue, conn, &self.disk),
             _ => None,
         };
         if let Some((core, event)) = event {
@@ -509,8 +509,8 @@ impl RunningNode {
                 }
                 self.seen.moves_count += 1;
                 match self.hold.moves {
-                    true => self.held_moves.push(Thing::Moved(number, moved)),
-                    false => self.send_in_order(queue, core, to, Thing::Moved(number, moved)),
+                    true => self.held_moves.push(SimEvent::Moved(number, moved)),
+                    false => self.send_in_order(queue, core, to, SimEvent::Moved(number, moved)),
                 }
             }
             Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
@@ -635,10 +635,10 @@ impl RunningNode {
             events.push(event);
             return;
         }
-        self.send_in_order(queue, from, to, Thing::Deliver(to.0, event));
+        self.send_in_order(queue, from, to, SimEvent::Deliver(to.0, event));
     }
 
-    fn send_in_order(&mut self, queue: &mut Queue, from: u16, to: CoreId, thing: Thing) {
+    fn send_in_order(&mut self, queue: &mut Queue, from: u16, to: CoreId, thing: SimEvent) {
         let most = if self.dice.one_in(30) { 5 * MS } else { MS / 20 };
         let at = queue.now() + self.dice.below(most);
         let last = self.lanes.entry((from, to.0)).or_default();

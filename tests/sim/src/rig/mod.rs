@@ -25,7 +25,7 @@ use crate::disk::{Crash, SimDisk};
 use crate::net::Net;
 use crate::node::files::Hold;
 use crate::node::{Cast, RunningNode, Seen};
-use crate::queue::{MS, Queue, Thing};
+use crate::queue::{MS, Queue, SimEvent};
 use crate::rig::clients::{Client, Seam};
 use crate::rig::controller::Controller;
 use crate::stage::Stage;
@@ -298,8 +298,8 @@ impl Rig {
     fn run_until(&mut self, limit: u64) {
         while let Some(thing) = self.stage.queue.pop_until(self.stage.run, limit) {
             match thing {
-                Thing::Bytes(conn, bytes) => self.clients[conn].takes(&bytes),
-                Thing::Gone(conn) => {
+                SimEvent::Bytes(conn, bytes) => self.clients[conn].takes(&bytes),
+                SimEvent::Gone(conn) => {
                     self.stage.net.gone(conn);
                     self.clients[conn].is_gone = true;
                 }

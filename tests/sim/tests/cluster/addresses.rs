@@ -8,7 +8,7 @@ use broker::messages::peer::{Address, DialError};
 use protocol::Rng;
 
 use crate::cluster::Cluster;
-use crate::plan::{BROKER_PORT, CONTROLLER_PORT, Fault, Harm, Plan, Target, Work, host_of, pick};
+use crate::plan::{BROKER_PORT, CONTROLLER_PORT, Fault, FaultKind, Plan, Target, Work, host_of, pick};
 
 /// The step of `Work::Administer` that adds and removes voters.
 const CHANGES_VOTERS: u64 = 1 << 7;
@@ -54,9 +54,15 @@ impl Plan {
         self.keep_voters();
         let target = Target::Node(rng.below(self.nodes.len() as u64) as usize);
         for _ in 0..2 + rng.below(3) {
-            let (at_ms, harm) = (rng.below(self.length_ms), Harm::NewAddress { is_hidden: rng.one_in(2) });
+            let (at_ms, harm) =
+                (rng.below(self.length_ms), FaultKind::NewAddress { is_hidden: rng.one_in(2) });
             self.faults.push(Fault { at_ms, for_ms: 0, target, harm });
-            self.faults.push(Fault { at_ms: at_ms + 1, for_ms: rng.below(3_000), target, harm: Harm::Stop });
+            self.faults.push(Fault {
+                at_ms: at_ms + 1,
+                for_ms: rng.below(3_000),
+                target,
+                harm: FaultKind::Stop,
+            });
         }
         self.faults.sort_by_key(|fault| fault.at_ms);
     }

@@ -4,7 +4,7 @@
 //! `BUGS=KAFKA-7128,KIP-966` selects bugs. With `BUGS_FINDS=5` five seeds must find each, which shows the
 //! margin.
 
-use crate::plan::{Plan, Weather};
+use crate::plan::{FaultProfile, Plan};
 use crate::shrink::{shrink, violation};
 
 /// A bug must be found within this many rough seeds: about a CPU minute in the profile `lives`.
@@ -51,7 +51,7 @@ fn the_simulator_detects_every_bug_that_is_injected() {
     for (bug, what) in BUGS.iter().filter(|(bug, _)| is_tried(bug)) {
         let with = |bug, seed| {
             raft::bugs::INJECTED.set(bug);
-            violation(&Plan::new(seed, Weather::Rough))
+            violation(&Plan::new(seed, FaultProfile::Rough))
         };
         // A seed that also fails without the bug proves nothing.
         let shows = |seed| Some((seed, with(bug, seed).filter(|_| with("", seed).is_none())?));
@@ -68,7 +68,7 @@ fn the_simulator_detects_every_bug_that_is_injected() {
 fn a_failing_seed_shrinks_to_a_few_clients_and_faults() {
     for bug in ["KIP-101", "KIP-966"] {
         raft::bugs::INJECTED.set(bug);
-        let mut plans = (0..LIVES_MAX).map(|seed| Plan::new(seed, Weather::Rough));
+        let mut plans = (0..LIVES_MAX).map(|seed| Plan::new(seed, FaultProfile::Rough));
         let plan =
             plans.find(|plan| plan.parts_count() >= 20 && violation(plan).is_some()).expect("it is found");
         let (out, timing) = shrink(&plan).expect("it fails");

@@ -13,7 +13,7 @@ use sim::disk::{Crash, SimDisk};
 use sim::net::Net;
 use sim::node::{Cast, RunningNode};
 use sim::operator::Heard;
-use sim::queue::{MS, Queue, Thing};
+use sim::queue::{MS, Queue, SimEvent};
 use sim::trace::Trace;
 use storage::store::StoreRequest;
 
@@ -130,7 +130,7 @@ impl Cluster {
     pub fn after(&mut self, time: u64, step: Step) {
         self.steps_count += 1;
         self.steps.insert(self.steps_count, step);
-        self.queue.push(self.queue.now() + time, Thing::Fault(self.steps_count));
+        self.queue.push(self.queue.now() + time, SimEvent::Fault(self.steps_count));
     }
 
     pub fn host_of(&self, run: u32) -> usize {
@@ -152,12 +152,12 @@ impl Cluster {
             };
             self.audit.now = self.queue.now();
             match thing {
-                Thing::Timer(client) => return Some((client, Heard::Timer)),
-                Thing::Fault(number) => self.step(number),
-                Thing::Opened(conn, _) | Thing::Frame(conn, _) | Thing::Hangup(conn) => {
+                SimEvent::Timer(client) => return Some((client, Heard::Timer)),
+                SimEvent::Fault(number) => self.step(number),
+                SimEvent::Opened(conn, _) | SimEvent::Frame(conn, _) | SimEvent::Hangup(conn) => {
                     self.carry(conn, Way::Up, thing)
                 }
-                Thing::Bytes(conn, _) | Thing::Gone(conn) => self.carry(conn, Way::Down, thing),
+                SimEvent::Bytes(conn, _) | SimEvent::Gone(conn) => self.carry(conn, Way::Down, thing),
                 thing => self.happens(run, thing),
             }
         }
@@ -177,18 +177,18 @@ impl Cluster {
     }
 
     /// Delivers an event to an incarnation, if it is still running.
-    pub fn happens(&mut self, run: u32, thing: Thing) {
+    pub fn happens(&mut self, run: u32, thing: SimEvent) {
         let number = self.host_of(run);
         let host = &mut self.hosts[number];
         let Some(node) = host.node.as_mut().filter(|node| node.run == run) else { return };
-        let (core, turns) = (if let Thing::Turn(core) = thing { core } else { 0 }, node.turns);
+        let (core, turns) = (if let SimEvent::Turn(core) = thing { core } else { 0 }, node.turns);
         let (moves_count, tail_ranges_count) = (node.seen.moves_count, node.seen.tail_ranges_count);
         let files = Files { disk: &host.disk, shape: &host.shape };
         match thing {
-            Thing::Turn(core) => node.turn(&mut self.queue, &mut self.net, core, &mut |shard, image| {
+            SimEvent::Turn(core) => node.turn(&mut self.queue, &mut self.net, core, &mut |shard, image| {
                 self.audit.before_image(files, number, shard, image);
             }),
-            Thing::Store(_, _, ref request) => {
+            SimEvent::Store(_, _, ref request) => {
                 let deleted = match &**request {
                     StoreRequest::Delete(it) => {
                         Some(PartitionKey { topic: it.topic_id, partition: it.partition })

@@ -10,7 +10,7 @@ use sim::disk::SimDisk;
 use sim::queue::MS;
 
 use crate::cluster::{Cluster, Host};
-use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Target, pick};
+use crate::plan::{BROKER_PORT, Fault, FaultKind, Plan, Target, pick};
 
 /// The duplicate exits after one broker session, which is longer than its registration timeout.
 const SESSION_MS: u64 = 9_000;
@@ -38,7 +38,7 @@ impl Plan {
             shape.props.push(("broker.session.timeout.ms", SESSION_MS.to_string()));
         }
         let target = Target::Node(pick(rng, &ids) as usize);
-        vec![Fault { at_ms: rng.below(1_000), for_ms: LIFETIME_MS_MAX, target, harm: Harm::Duplicate }]
+        vec![Fault { at_ms: rng.below(1_000), for_ms: LIFETIME_MS_MAX, target, harm: FaultKind::Duplicate }]
     }
 }
 

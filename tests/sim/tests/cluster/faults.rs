@@ -11,7 +11,7 @@ use sim::node::files::Hold;
 use sim::queue::MS;
 
 use crate::cluster::{Cluster, Health, Step};
-use crate::plan::{Fault, Harm, Target, below_any, pick};
+use crate::plan::{Fault, FaultKind, Target, below_any, pick};
 use crate::wires::{Obstacle, Way};
 
 /// The largest wall clock skew. Kafka rejects records that are an hour ahead.
@@ -36,7 +36,7 @@ impl Cluster {
         let mut has_met = false;
         for number in targets {
             if self.hosts[number].node.is_some() {
-                let milder = [fault.harm, Harm::Crash(Crash::Process, 0), Harm::Freeze(None)];
+                let milder = [fault.harm, FaultKind::Crash(Crash::Process, 0), FaultKind::Freeze(None)];
                 let harm = milder.into_iter().find(|harm| self.admits(number, *harm));
                 self.harm(number, harm.expect("any node may freeze"), fault.for_ms);
                 has_met = true;
@@ -58,17 +58,17 @@ impl Cluster {
     }
 
     /// Whether the guarantee survives this fault. If so, records the node's possible loss.
-    fn admits(&mut self, number: usize, harm: Harm) -> bool {
+    fn admits(&mut self, number: usize, harm: FaultKind) -> bool {
         let is_broker = |number: usize| self.plan.brokers.contains(&(number as i32));
         let host = &self.hosts[number];
         let cost = match harm {
-            Harm::Wipe if number < self.plan.voters.len() => return false,
-            Harm::Wipe | Harm::BrokenDisk(..) => Health::Lossy,
-            Harm::Crash(Crash::Machine, _) if !self.plan.is_synced => Health::Lossy,
-            Harm::Stop if host.node.as_ref().is_some_and(|node| node.ready && node.logs_open) => {
+            FaultKind::Wipe if number < self.plan.voters.len() => return false,
+            FaultKind::Wipe | FaultKind::BrokenDisk(..) => Health::Lossy,
+            FaultKind::Crash(Crash::Machine, _) if !self.plan.is_synced => Health::Lossy,
+            FaultKind::Stop if host.node.as_ref().is_some_and(|node| node.ready && node.logs_open) => {
                 Health::Whole
             }
-            Harm::Crash(..) | Harm::Stop | Harm::FullDisk => Health::Killed,
+            FaultKind::Crash(..) | FaultKind::Stop | FaultKind::FullDisk => Health::Killed,
             _ => Health::Whole,
         };
         let others = (0..self.hosts.len()).filter(|other| *other != number && is_broker(*other));
@@ -80,7 +80,7 @@ impl Cluster {
         true
     }
 
-    fn harm(&mut self, number: usize, harm: Harm, ms: u64) {
+    fn harm(&mut self, number: usize, harm: FaultKind, ms: u64) {
         self.audit.say(format_args!("FAULT node {number} for {ms} ms: {harm:?}"));
         let until = self.queue.now() + ms * MS;
         self.faults_end = self.faults_end.max(until);
@@ -90,54 +90,56 @@ impl Cluster {
         dirs.push(host.shape.metadata_dir());
         let dir = dirs.swap_remove(self.rng.below(dirs.len() as u64) as usize);
         match harm {
-            Harm::Crash(crash, count) => {
+            FaultKind::Crash(crash, count) => {
                 host.doom = Some((crash, ms));
                 host.disk.stop_after(count);
                 self.after(count * 200 * MS, Step::Kill(run));
             }
-            Harm::Stop if host.is_stopping => {}
-            Harm::Stop => {
+            FaultKind::Stop if host.is_stopping => {}
+            FaultKind::Stop => {
                 host.doom.get_or_insert((Crash::Process, ms));
                 host.is_stopping = true;
                 node.stop(&mut self.queue);
             }
-            Harm::Wipe => {
+            FaultKind::Wipe => {
                 host.doom = Some((Crash::Machine, ms));
                 self.crash(number);
                 self.hosts[number].disk = SimDisk::new(self.rng.next_u64());
                 self.audit.mark("a broker with empty disks");
             }
-            Harm::Freeze(Some(core)) => node.freeze(core % (node.shards() + 1), until),
-            Harm::Freeze(None) => (0..=node.shards()).for_each(|core| node.freeze(core, until)),
-            Harm::Partition(reach) => self.wires.obstacles.push((until, Obstacle::Partition(number, reach))),
-            Harm::Loss => self.wires.obstacles.push((until, Obstacle::Loss(number))),
-            Harm::Stall => {
+            FaultKind::Freeze(Some(core)) => node.freeze(core % (node.shards() + 1), until),
+            FaultKind::Freeze(None) => (0..=node.shards()).for_each(|core| node.freeze(core, until)),
+            FaultKind::Partition(reach) => {
+                self.wires.obstacles.push((until, Obstacle::Partition(number, reach)))
+            }
+            FaultKind::Loss => self.wires.obstacles.push((until, Obstacle::Loss(number))),
+            FaultKind::Stall => {
                 for conn in self.some_connections(number) {
                     let way = pick(&mut self.rng, &[Way::Up, Way::Down]);
                     self.wires.obstacles.push((until, Obstacle::Stall(conn, way)));
                 }
             }
-            Harm::Late(key) => self.wires.obstacles.push((until, Obstacle::Late(number, key))),
-            Harm::Reset => {
+            FaultKind::Late(key) => self.wires.obstacles.push((until, Obstacle::Late(number, key))),
+            FaultKind::Reset => {
                 for conn in self.some_connections(number) {
                     self.net.cut(&mut self.queue, conn);
                 }
             }
-            Harm::Jump(by_ms) => {
+            FaultKind::Jump(by_ms) => {
                 host.clock.ahead_ms = (host.clock.ahead_ms + by_ms).clamp(-AHEAD_MS_MAX, AHEAD_MS_MAX);
                 node.clock = host.clock;
             }
-            Harm::Duplicate => self.start_duplicate(number),
-            Harm::NewAddress { is_hidden } => self.move_node(number, is_hidden),
-            Harm::SlowDisk => {
+            FaultKind::Duplicate => self.start_duplicate(number),
+            FaultKind::NewAddress { is_hidden } => self.move_node(number, is_hidden),
+            FaultKind::SlowDisk => {
                 node.hold = Hold { appends: self.rng.one_in(2), syncs: true, ..Hold::default() };
                 self.after(ms * MS, Step::MendDisk(number));
             }
-            Harm::FullDisk => {
+            FaultKind::FullDisk => {
                 host.disk.set_full(Some(dir));
                 self.after(ms * MS, Step::MendDisk(number));
             }
-            Harm::BrokenDisk(kind, count) => {
+            FaultKind::BrokenDisk(kind, count) => {
                 host.doom.get_or_insert((Crash::Process, 100));
                 host.disk.fail(kind, dir, count, Reason::Broken);
                 self.after((1_000 + ms) * MS, Step::Kill(run));
@@ -166,7 +168,7 @@ impl Cluster {
         self.audit.say(format_args!("FAULTS are over"));
         self.wires.obstacles.clear();
         for host in &mut self.hosts {
-            if self.plan.faults.iter().any(|fault| matches!(fault.harm, Harm::Jump(_))) {
+            if self.plan.faults.iter().any(|fault| matches!(fault.harm, FaultKind::Jump(_))) {
                 host.clock.ahead_ms = AHEAD_MS_MAX;
             }
             host.node.iter_mut().for_each(|node| node.clock = host.clock);

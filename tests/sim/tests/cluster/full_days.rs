@@ -15,8 +15,8 @@ use storage::{Disk, OpenMode, names};
 use crate::audit::replica_on;
 use crate::clients::{Client, LOOSE};
 use crate::cluster::{Cluster, Host};
-use crate::life::{Life, Report};
-use crate::plan::{Fault, Harm, Plan, Target};
+use crate::plan::{Fault, FaultKind, Plan, Target};
+use crate::simulation::{Report, Simulation};
 use crate::sum_up;
 use crate::tiered::{ONE_NODE, THREE_NODES};
 
@@ -50,7 +50,7 @@ fn run(mut plan: Plan, remedy: Remedy) -> Report {
         (node.dirs, node.own_metadata_dir) = (vec![0], false);
         node.metadata_segment_bytes = is_abridged.then_some(ABRIDGED_SEGMENT_BYTES);
     }
-    let mut life = Life::new(&plan);
+    let mut life = Simulation::new(&plan);
     life.on(|cluster| cluster.hosts.iter().for_each(|host| host.disk.set_free_bytes(1 << 40)));
     life.settle();
     life.add(Client::make_topics);
@@ -68,7 +68,7 @@ fn run(mut plan: Plan, remedy: Remedy) -> Report {
         let for_ms = DAY_MS - ABRIDGED_DAY_MS;
         if is_abridged {
             life.on(|cluster| {
-                cluster.fault(Fault { at_ms: 0, for_ms, target: Target::All, harm: Harm::Freeze(None) })
+                cluster.fault(Fault { at_ms: 0, for_ms, target: Target::All, harm: FaultKind::Freeze(None) })
             });
         }
         life.pass(for_ms);

@@ -17,8 +17,8 @@ use storage::Disk;
 use crate::audit::replica_on;
 use crate::clients::{KEPT, MIN_ISR, TRIMMED, partitions_of};
 use crate::cluster::Cluster;
-use crate::life::Life;
 use crate::plan::{Work, pick};
+use crate::simulation::Simulation;
 
 /// The time within which a partition must accept writes again. It is below the largest
 /// `replica.lag.time.max.ms`, so a leader that waits for a follower with a full disk to time out of the ISR
@@ -28,7 +28,7 @@ const STEP_MS: u64 = 250;
 /// The minimum time for which the disks stay full.
 const FULL_MS_MIN: u64 = 3_000;
 
-impl Life {
+impl Simulation {
     /// Runs the full-disk phase once the cluster has converged.
     pub fn outlive_full_disks(&mut self) {
         let (now, faults_end) = {

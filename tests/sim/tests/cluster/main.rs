@@ -13,20 +13,20 @@ mod duplicate;
 mod faults;
 mod full_days;
 mod full_disks;
-mod life;
 mod openings;
 mod outages;
 mod plan;
 mod share;
 mod shrink;
+mod simulation;
 mod tiered;
 mod wires;
 
 use sim::seeds::{self, Outcome};
 
 use cluster::Marks;
-use life::Report;
-use plan::{Plan, Weather};
+use plan::{FaultProfile, Plan};
+use simulation::Report;
 
 /// The default number of rough seeds, for an unoptimised build.
 const COUNT: usize = 6;
@@ -58,7 +58,7 @@ const MARKS: [(usize, &str); 22] = [
 ];
 
 /// Runs a seed without the clients and faults in `SIM_WITHOUT`. `SIM_SHRINK` minimizes a failure.
-fn live(seed: u64, weather: Weather) -> Report {
+fn live(seed: u64, weather: FaultProfile) -> Report {
     live_by(Plan::new(seed, weather))
 }
 
@@ -76,7 +76,7 @@ fn live_by(plan: Plan) -> Report {
             numbers.join(",")
         );
     }
-    life::run(&plan.without(&without, timing))
+    simulation::run(&plan.without(&without, timing))
 }
 
 /// Prints the totals of all seeds, and asserts that none failed.
@@ -95,7 +95,7 @@ fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
 
 #[test]
 fn seeded_clusters_under_faults_keep_their_invariants() {
-    let outcome = seeds::live("ROUGH", COUNT as u64, |seed| live(seed, Weather::Rough));
+    let outcome = seeds::live("ROUGH", COUNT as u64, |seed| live(seed, FaultProfile::Rough));
     let (count, marks) = (outcome.reports.len(), sum_up(outcome));
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
         assert!(marks.get(what).is_some_and(|times| *times > 0), "in {count} lives not once: {what}");
@@ -105,24 +105,24 @@ fn seeded_clusters_under_faults_keep_their_invariants() {
 #[test]
 fn seeded_clusters_stay_writable_despite_full_disks() {
     let marks = sum_up(seeds::live("FULL", 4, |seed| {
-        let mut plan = Plan::new(seed, Weather::Rough);
+        let mut plan = Plan::new(seed, FaultProfile::Rough);
         (plan.faults, plan.length_ms, plan.has_lasting_full_disks) = (Vec::new(), 1_000, true);
         plan.nodes.iter_mut().for_each(|node| node.own_metadata_dir = true);
-        life::run(&plan)
+        simulation::run(&plan)
     }));
     assert!(marks.contains_key("disks stay full"));
 }
 
 #[test]
 fn seeded_calm_clusters_keep_their_invariants() {
-    sum_up(seeds::live("CALM", 1, |seed| live(seed, Weather::Calm)));
+    sum_up(seeds::live("CALM", 1, |seed| live(seed, FaultProfile::Calm)));
 }
 
 #[test]
 fn a_seed_run_twice_leaves_the_same_trace() {
     sum_up(seeds::live("TWICE", 1, |seed| {
-        let report = live(seed, Weather::Rough);
-        assert_eq!(report, live(seed, Weather::Rough));
+        let report = live(seed, FaultProfile::Rough);
+        assert_eq!(report, live(seed, FaultProfile::Rough));
         report
     }));
 }

@@ -4,7 +4,7 @@
 use protocol::{ApiKey, Rng};
 
 use crate::clients::LOOSE;
-use crate::plan::{BROKER_PORT, Fault, Harm, Plan, Reach, Target, Work, pick};
+use crate::plan::{BROKER_PORT, Fault, FaultKind, Plan, Reach, Target, Work, pick};
 
 impl Plan {
     /// Sometimes prepends a fault sequence to the plan, and postpones the other faults.
@@ -36,7 +36,10 @@ fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
         at_ms += 1_000 + rng.below(1_500);
     }
     let reach = Reach { others: 0x7f, is_deaf: true, is_mute: true, port: Some(BROKER_PORT) };
-    faults.insert(0, Fault { at_ms: 500, for_ms: at_ms, target: Target::All, harm: Harm::Partition(reach) });
+    faults.insert(
+        0,
+        Fault { at_ms: 500, for_ms: at_ms, target: Target::All, harm: FaultKind::Partition(reach) },
+    );
     faults
 }
 
@@ -45,16 +48,16 @@ fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
 fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
     let (target, again_ms) = (Target::Node(pick(rng, brokers) as usize), 1_500 + rng.below(2_000));
     let for_ms = again_ms + 200 + rng.below(1_000);
-    let late = Fault { at_ms: 0, for_ms, target: Target::All, harm: Harm::Late(ApiKey::AlterPartition) };
+    let late = Fault { at_ms: 0, for_ms, target: Target::All, harm: FaultKind::Late(ApiKey::AlterPartition) };
     vec![late, restart(rng, 200, target), restart(rng, again_ms, target)]
 }
 
 /// The controller stays isolated long after its successor is elected.
 fn controller_is_cut_off(rng: &mut Rng) -> Vec<Fault> {
-    let harm = Harm::Partition(Reach { others: 0x7f, is_deaf: true, is_mute: true, port: None });
+    let harm = FaultKind::Partition(Reach { others: 0x7f, is_deaf: true, is_mute: true, port: None });
     vec![Fault { at_ms: 200, for_ms: 15_000 + rng.below(3_000), target: Target::Controller, harm }]
 }
 
 fn restart(rng: &mut Rng, at_ms: u64, target: Target) -> Fault {
-    Fault { at_ms, for_ms: rng.below(200), target, harm: Harm::Stop }
+    Fault { at_ms, for_ms: rng.below(200), target, harm: FaultKind::Stop }
 }

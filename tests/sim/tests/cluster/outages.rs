@@ -8,8 +8,8 @@ use storage::{Disk, OpenMode, names};
 
 use crate::clients::{Client, KEPT};
 use crate::cluster::Cluster;
-use crate::life::{self, Life};
-use crate::plan::{Fault, Harm, Plan, Reach, Target, Weather, Work};
+use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Reach, Target, Work};
+use crate::simulation::{self, Simulation};
 
 const SESSION_MS: u64 = 9_000;
 
@@ -21,7 +21,7 @@ pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> P
             == (controllers_count, nodes_count, is_dynamic)
     };
     let mut plan =
-        (0..).map(|seed| Plan::new(seed, Weather::Rough)).find(fits).expect("there is such a layout");
+        (0..).map(|seed| Plan::new(seed, FaultProfile::Rough)).find(fits).expect("there is such a layout");
     (plan.faults, plan.clients, plan.length_ms) = (Vec::new(), vec![Work::Produce(KEPT)], 1_000);
     for shape in &mut plan.nodes {
         shape.own_metadata_dir = true;
@@ -31,7 +31,7 @@ pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> P
     plan
 }
 
-impl Life {
+impl Simulation {
     pub fn with_topics(plan: &Plan) -> Self {
         let mut life = Self::new(plan);
         life.settle();
@@ -44,7 +44,7 @@ impl Life {
         act(&mut self.world.borrow_mut().cluster)
     }
 
-    pub fn inflict(&self, number: usize, harm: Harm, for_ms: u64) {
+    pub fn inflict(&self, number: usize, harm: FaultKind, for_ms: u64) {
         self.on(|cluster| cluster.fault(Fault { at_ms: 0, for_ms, target: Target::Node(number), harm }));
     }
 
@@ -89,11 +89,11 @@ impl Life {
 #[test]
 fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
     for has_election in [false, true] {
-        let mut life = Life::with_topics(&plan(3, 3, has_election));
+        let mut life = Simulation::with_topics(&plan(3, 3, has_election));
         let full = life.some_leader();
         life.on(|cluster| cluster.hosts[full].disk.set_full(Some(cluster.hosts[full].shape.metadata_dir())));
         if has_election {
-            life.inflict(life.controller(), Harm::Stop, 0);
+            life.inflict(life.controller(), FaultKind::Stop, 0);
         }
         life.pass(3_000);
         assert_eq!(life.led_count(full), 0, "election: {has_election}");
@@ -106,13 +106,13 @@ fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
 
 #[test]
 fn a_broker_only_node_whose_disk_hangs_gives_up_leadership_and_rejoins() {
-    let mut life = Life::with_topics(&plan(3, 6, false));
+    let mut life = Simulation::with_topics(&plan(3, 6, false));
     let hung = life.some_leader();
     // The election makes the node write `quorum-state`.
     life.on(|cluster| {
         cluster.hosts[hung].node.as_mut().expect("it runs").hold = Hold { jobs: true, ..Hold::default() }
     });
-    life.inflict(life.controller(), Harm::Stop, 0);
+    life.inflict(life.controller(), FaultKind::Stop, 0);
     life.pass(SESSION_MS - 1_000);
     assert_ne!(life.led_count(hung), 0, "a slow disk is tolerated for a session");
     life.pass(4_000);
@@ -129,7 +129,7 @@ fn a_broker_only_node_whose_disk_hangs_gives_up_leadership_and_rejoins() {
 
 #[test]
 fn brokers_keep_leading_while_the_only_voter_has_a_full_metadata_disk() {
-    let mut life = Life::with_topics(&plan(1, 3, false));
+    let mut life = Simulation::with_topics(&plan(1, 3, false));
     let before = [0, 1, 2].map(|number| life.led_count(number));
     life.on(|cluster| cluster.hosts[0].disk.set_full(Some(cluster.hosts[0].shape.metadata_dir())));
     life.pass(2 * SESSION_MS);
@@ -138,20 +138,20 @@ fn brokers_keep_leading_while_the_only_voter_has_a_full_metadata_disk() {
 
 #[test]
 fn connection_refused_fences_a_dead_broker_but_not_a_live_broker_behind_a_proxy() {
-    let mut life = Life::with_topics(&plan(3, 6, false));
-    let partitions = |life: &Life| {
+    let mut life = Simulation::with_topics(&plan(3, 6, false));
+    let partitions = |life: &Simulation| {
         life.on(|cluster| {
             cluster.audit.image.partitions().map(|(.., it)| it.partition_epoch).collect::<Vec<_>>()
         })
     };
-    life.inflict(3, Harm::Crash(Crash::Process, 0), 1_000);
+    life.inflict(3, FaultKind::Crash(Crash::Process, 0), 1_000);
     life.pass(500);
     assert!(life.is_fenced(3));
     life.settle();
     let before = partitions(&life);
     life.on(|cluster| cluster.wires.are_proxies_down = true);
     // A controller that restarts never reaches the brokers, so the freeze comes first.
-    for harm in [Harm::Freeze(None), Harm::Stop] {
+    for harm in [FaultKind::Freeze(None), FaultKind::Stop] {
         life.inflict(life.controller(), harm, 4_000);
         life.pass(8_000);
         assert_eq!(partitions(&life), before, "after {harm:?}");
@@ -160,9 +160,9 @@ fn connection_refused_fences_a_dead_broker_but_not_a_live_broker_behind_a_proxy(
 
 #[test]
 fn a_start_that_is_killed_before_it_opens_a_log_keeps_the_clean_shutdown_marker() {
-    let mut life = Life::with_topics(&plan(1, 4, false));
-    let cut_off = Harm::Partition(Reach { others: 1 << 3, is_deaf: true, is_mute: true, port: None });
-    life.inflict(3, Harm::Stop, 3_000);
+    let mut life = Simulation::with_topics(&plan(1, 4, false));
+    let cut_off = FaultKind::Partition(Reach { others: 1 << 3, is_deaf: true, is_mute: true, port: None });
+    life.inflict(3, FaultKind::Stop, 3_000);
     life.pass(2_000);
     assert!(life.has_markers(3));
     life.inflict(0, cut_off, 5_000);
@@ -178,8 +178,8 @@ fn a_start_that_is_killed_before_it_opens_a_log_keeps_the_clean_shutdown_marker(
 fn a_broker_only_node_fetches_a_corrupt_metadata_log_again() {
     let mut plan = plan(1, 4, false);
     plan.nodes[3].props.push(("metadata.log.max.record.bytes.between.snapshots", "1000000".to_owned()));
-    let mut life = Life::with_topics(&plan);
-    life.inflict(3, Harm::Stop, 3_000);
+    let mut life = Simulation::with_topics(&plan);
+    life.inflict(3, FaultKind::Stop, 3_000);
     life.pass(2_000);
     life.on(|cluster| {
         let (disk, dir) =
@@ -199,17 +199,17 @@ fn a_duplicate_of_any_broker_exits_without_taking_its_id() {
         let mut plan = plan(3, 3, true);
         plan.faults = plan.duplicate_a_broker(&mut Rng::new(1));
         (plan.faults[0].target, plan.length_ms) = (Target::Node(number), plan.faults[0].for_ms + 1_000);
-        assert_eq!(life::run(&plan).marks.get("a duplicate broker exits"), Some(&1));
+        assert_eq!(simulation::run(&plan).marks.get("a duplicate broker exits"), Some(&1));
     }
 }
 
 #[test]
 fn brokers_reach_a_controller_that_moves_or_advertises_an_unreachable_address() {
     for is_dynamic in [false, true] {
-        let mut life = Life::with_topics(&plan(1, 4, is_dynamic));
+        let mut life = Simulation::with_topics(&plan(1, 4, is_dynamic));
         for is_hidden in [false, true] {
-            life.inflict(0, Harm::NewAddress { is_hidden }, 0);
-            life.inflict(0, Harm::Stop, 100);
+            life.inflict(0, FaultKind::NewAddress { is_hidden }, 0);
+            life.inflict(0, FaultKind::Stop, 100);
             life.settle();
             life.pass(2 * SESSION_MS);
             assert_eq!([1, 2, 3].map(|number| life.is_fenced(number)), [false; 3], "dynamic: {is_dynamic}");

@@ -18,7 +18,7 @@ pub const CONTROLLER_PORT: u16 = 9093;
 
 /// The fault profile.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Weather {
+pub enum FaultProfile {
     /// About a minute, with a fault every few seconds, short timeouts and busy clients.
     Rough,
     /// A quarter of an hour, with two or three faults a minute and Kafka's timeouts; clients are busy around
@@ -83,7 +83,7 @@ pub struct Reach {
 
 /// The kind of a fault.
 #[derive(Clone, Copy, Debug)]
-pub enum Harm {
+pub enum FaultKind {
     /// The node crashes within this many disk operations, or immediately for 0.
     Crash(Crash, u64),
     Stop,
@@ -120,7 +120,7 @@ pub struct Fault {
     pub at_ms: u64,
     pub for_ms: u64,
     pub target: Target,
-    pub harm: Harm,
+    pub harm: FaultKind,
 }
 
 /// A client's workload.
@@ -145,7 +145,7 @@ pub enum Work {
 pub struct Plan {
     /// Seeds the remaining choices: latencies, client behaviour and data loss.
     pub seed: u64,
-    pub weather: Weather,
+    pub weather: FaultProfile,
     /// Indexed by node id.
     pub nodes: Vec<Shape>,
     pub brokers: Vec<i32>,
@@ -179,7 +179,7 @@ pub fn host_of(id: i32) -> String {
 }
 
 impl Plan {
-    pub fn new(seed: u64, weather: Weather) -> Self {
+    pub fn new(seed: u64, weather: FaultProfile) -> Self {
         let layouts =
             [(3, 0, 3), (3, 0, 3), (3, 0, 3), (3, 0, 4), (1, 1, 4), (1, 0, 3), (3, 3, 6), (5, 1, 5)];
         Self::with_layouts(seed, weather, &layouts)
@@ -187,7 +187,7 @@ impl Plan {
 
     /// Each layout has the number of controllers, the index of the first broker, and the number of nodes.
     /// Controllers have the lowest indexes.
-    pub fn with_layouts(seed: u64, weather: Weather, layouts: &[(i32, i32, i32)]) -> Self {
+    pub fn with_layouts(seed: u64, weather: FaultProfile, layouts: &[(i32, i32, i32)]) -> Self {
         let rng = &mut Rng::new(seed);
         let (controllers, first_broker, count) = pick(rng, layouts);
         let voters: Vec<Voter> = (0..controllers).map(|id| voter(rng, id)).collect();
@@ -217,8 +217,8 @@ impl Plan {
         };
         let nodes: Vec<Shape> = (0..count).map(node).collect();
         let (length_ms, apart_ms) = match weather {
-            Weather::Rough => (10_000 + rng.below(35_000), pick(rng, &[2_000, 4_000, 8_000])),
-            Weather::Calm => (900_000, 80_000),
+            FaultProfile::Rough => (10_000 + rng.below(35_000), pick(rng, &[2_000, 4_000, 8_000])),
+            FaultProfile::Calm => (900_000, 80_000),
         };
         let (clients, faults) = (clients(rng), faults(rng, nodes.len(), length_ms, apart_ms));
         let brokers = (first_broker..count).collect();
@@ -236,7 +236,7 @@ impl Plan {
             share_group: None,
             tiers: None,
         };
-        if weather == Weather::Rough && count > 1 {
+        if weather == FaultProfile::Rough && count > 1 {
             plan.maybe_add_opening(rng);
             plan.has_lasting_full_disks = rng.one_in(3);
         }
@@ -290,7 +290,7 @@ fn roles(id: i32, is_broker: bool, is_controller: bool) -> Vec<(&'static str, St
 }
 
 /// The `server.properties` entries common to all nodes.
-fn settings(rng: &mut Rng, weather: Weather) -> Vec<(&'static str, String)> {
+fn settings(rng: &mut Rng, weather: FaultProfile) -> Vec<(&'static str, String)> {
     let always: &[(&str, &[u64])] = &[
         ("group.initial.rebalance.delay.ms", &[0]),
         ("group.consumer.min.session.timeout.ms", &[SESSION_MS]),
@@ -325,9 +325,9 @@ fn settings(rng: &mut Rng, weather: Weather) -> Vec<(&'static str, String)> {
         ("replica.fetch.wait.max.ms", &[5_000, 10_000]),
     ];
     let all = always.iter().chain(match weather {
-        Weather::Rough => rough,
-        Weather::Calm if rng.one_in(10) => &[],
-        Weather::Calm => quiet,
+        FaultProfile::Rough => rough,
+        FaultProfile::Calm if rng.one_in(10) => &[],
+        FaultProfile::Calm => quiet,
     });
     all.map(|(key, values)| (*key, pick(rng, values).to_string())).collect()
 }
@@ -349,11 +349,11 @@ fn clients(rng: &mut Rng) -> Vec<Work> {
     clients
 }
 
-const HARMS_COUNT: u64 = 18;
+const FAULT_KINDS_COUNT: u64 = 18;
 
 /// Faults come in bursts, so that each hits the recovery from the previous fault.
 fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fault> {
-    let kinds: Vec<u64> = (0..2 + rng.below(8)).map(|_| rng.below(HARMS_COUNT)).collect();
+    let kinds: Vec<u64> = (0..2 + rng.below(8)).map(|_| rng.below(FAULT_KINDS_COUNT)).collect();
     let leader = Target::Leader(rng.below(64) as usize);
     let cues = [Cue::Commits, Cue::Commits, Cue::Leads, Cue::StandsAlone, pick(rng, &CUES), pick(rng, &CUES)];
     let (mut faults, mut at_ms) = (Vec::new(), rng.below(3_000));
@@ -373,26 +373,31 @@ fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fau
     faults
 }
 
-fn harm(rng: &mut Rng, kind: u64) -> Harm {
+fn harm(rng: &mut Rng, kind: u64) -> FaultKind {
     match kind {
-        0 | 1 => Harm::Crash(Crash::Process, below_any(rng, &[1, 40])),
-        2 | 3 => Harm::Crash(Crash::Machine, below_any(rng, &[1, 40])),
-        4 | 5 => Harm::Stop,
-        6 => Harm::Wipe,
-        7 => Harm::Freeze(rng.one_in(2).then(|| rng.below(4) as u16)),
+        0 | 1 => FaultKind::Crash(Crash::Process, below_any(rng, &[1, 40])),
+        2 | 3 => FaultKind::Crash(Crash::Machine, below_any(rng, &[1, 40])),
+        4 | 5 => FaultKind::Stop,
+        6 => FaultKind::Wipe,
+        7 => FaultKind::Freeze(rng.one_in(2).then(|| rng.below(4) as u16)),
         8..11 => {
             let (is_deaf, is_mute) = pick(rng, &[(true, true), (true, false), (false, true)]);
             let some = rng.next_u64() as u8;
             let port = pick(rng, &[None, None, Some(BROKER_PORT), Some(CONTROLLER_PORT)]);
-            Harm::Partition(Reach { others: pick(rng, &[0xff, 0x7f, 0x7f, some]), is_deaf, is_mute, port })
+            FaultKind::Partition(Reach {
+                others: pick(rng, &[0xff, 0x7f, 0x7f, some]),
+                is_deaf,
+                is_mute,
+                port,
+            })
         }
-        11 => Harm::Loss,
-        12 => Harm::Stall,
-        13 => Harm::Reset,
-        14 => Harm::Jump(below_any(rng, &[100, 10_000, 600_000]) as i64 * pick(rng, &[-1, 1])),
-        15 => Harm::SlowDisk,
-        16 => Harm::FullDisk,
-        _ => Harm::BrokenDisk(
+        11 => FaultKind::Loss,
+        12 => FaultKind::Stall,
+        13 => FaultKind::Reset,
+        14 => FaultKind::Jump(below_any(rng, &[100, 10_000, 600_000]) as i64 * pick(rng, &[-1, 1])),
+        15 => FaultKind::SlowDisk,
+        16 => FaultKind::FullDisk,
+        _ => FaultKind::BrokenDisk(
             pick(rng, &[Kind::Write, Kind::Sync, Kind::Read, Kind::Change]),
             1 + rng.below(10),
         ),

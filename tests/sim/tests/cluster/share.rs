@@ -10,8 +10,8 @@ use sim::queue::MS;
 use sim::seeds;
 
 use crate::clients::{Client, KEPT, World, partitions_of};
-use crate::life::Life;
-use crate::plan::{Fault, Harm, Plan, Target, Weather, Work, pick};
+use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Target, Work, pick};
+use crate::simulation::Simulation;
 use crate::{live_by, sum_up};
 
 pub const GROUP: &str = "queue";
@@ -78,13 +78,13 @@ impl Plan {
     }
 }
 
-impl Life {
+impl Simulation {
     /// Drains the share-partitions, kills all nodes, drains again to detect redeliveries, and checks the
     /// history.
     pub fn finish_share_group(&mut self, group: ShareGroup) {
         self.add(Client::drain_share_group);
         self.settle();
-        let harm = Harm::Crash(Crash::Process, 0);
+        let harm = FaultKind::Crash(Crash::Process, 0);
         self.world.borrow_mut().cluster.fault(Fault { at_ms: 0, for_ms: 100, target: Target::All, harm });
         self.settle();
         self.add(Client::drain_share_group);
@@ -185,8 +185,8 @@ const MARKS: [(usize, &str); 8] = [
 fn seeded_share_groups_lose_and_repeat_nothing() {
     let outcome = seeds::live("SHARE", 2, |seed| {
         let plan = match seed % 2 {
-            0 => Plan::with_layouts(seed, Weather::Rough, &[(1, 0, 1)]),
-            _ => Plan::new(seed, Weather::Rough),
+            0 => Plan::with_layouts(seed, FaultProfile::Rough, &[(1, 0, 1)]),
+            _ => Plan::new(seed, FaultProfile::Rough),
         };
         live_by(plan.with_share_group())
     });

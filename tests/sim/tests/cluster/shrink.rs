@@ -4,8 +4,8 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::life;
 use crate::plan::Plan;
+use crate::simulation;
 
 /// The number of timings that a smaller plan must pass.
 const TIMINGS_COUNT: u64 = 12;
@@ -26,7 +26,7 @@ pub fn shrink(plan: &Plan) -> Option<(Vec<usize>, u64)> {
 
 /// The invariant that a run violates: its panic message without the details.
 pub fn violation(plan: &Plan) -> Option<String> {
-    let panic = catch_unwind(AssertUnwindSafe(|| life::run(plan))).err()?;
+    let panic = catch_unwind(AssertUnwindSafe(|| simulation::run(plan))).err()?;
     sim::seeds::message_of(&*panic).split(':').next().map(str::to_owned)
 }
 

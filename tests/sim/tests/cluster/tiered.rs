@@ -12,8 +12,8 @@ use storage::store::StoreError;
 
 use crate::audit::replica_on;
 use crate::clients::{KEPT, LOOSE, TRIMMED};
-use crate::life::{Life, Report};
-use crate::plan::{Fault, Harm, Plan, Target, Weather, Work, pick};
+use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Target, Work, pick};
+use crate::simulation::{Report, Simulation};
 use crate::{live_by, outages, sum_up};
 
 /// The tiered storage settings of the three client topics.
@@ -48,7 +48,7 @@ impl Plan {
     pub fn offloading(seed: u64, layout: (i32, i32, i32)) -> Self {
         let tiers =
             Tiers { faults: StoreFaults::default(), local_retention_ms: "1500", local_retention_bytes: "-2" };
-        Self { faults: Vec::new(), ..Self::with_layouts(seed, Weather::Rough, &[layout]) }
+        Self { faults: Vec::new(), ..Self::with_layouts(seed, FaultProfile::Rough, &[layout]) }
             .with_tiers(tiers, false)
     }
 
@@ -78,7 +78,7 @@ impl Plan {
     }
 }
 
-impl Life {
+impl Simulation {
     /// Heals the remote store, and waits until all segments are copied, deleted locally and cleaned up.
     pub fn settle_tiers(&mut self) {
         self.on(|cluster| cluster.audit.store.bucket().faults = StoreFaults::default());
@@ -114,7 +114,7 @@ impl Life {
         self.pass(4_000);
     }
 
-    /// Unlike [`Life::settle`], needs no healthy cluster.
+    /// Unlike [`Simulation::settle`], needs no healthy cluster.
     pub fn await_clients(&mut self) {
         for _ in 0..3_000 {
             if self.is_done() {
@@ -172,7 +172,7 @@ fn rough_plan(seed: u64) -> Plan {
     let (local_retention_ms, local_retention_bytes) =
         pick(rng, &[("1500", "-2"), ("8000", "1"), ("8000", "2000")]);
     let tiers = Tiers { faults, local_retention_ms, local_retention_bytes };
-    let mut plan = Plan::new(seed, Weather::Rough).with_tiers(tiers, rng.one_in(2));
+    let mut plan = Plan::new(seed, FaultProfile::Rough).with_tiers(tiers, rng.one_in(2));
     plan.clients.retain(|work| !matches!(work, Work::Member | Work::Zombie));
     plan.clients.extend([Work::Produce(TRIMMED), Work::Produce(TRIMMED), Work::Read(KEPT)]);
     plan.clients.extend(rng.one_in(2).then_some(Work::Produce(LOOSE)));
@@ -185,7 +185,7 @@ fn rough_plan(seed: u64) -> Plan {
 }
 
 const POWER_LOSS: Fault =
-    Fault { at_ms: 0, for_ms: 100, target: Target::All, harm: Harm::Crash(Crash::Machine, 0) };
+    Fault { at_ms: 0, for_ms: 100, target: Target::All, harm: FaultKind::Crash(Crash::Machine, 0) };
 pub const ONE_NODE: (i32, i32, i32) = (1, 0, 1);
 pub const THREE_NODES: (i32, i32, i32) = (3, 0, 3);
 
@@ -193,7 +193,7 @@ pub const THREE_NODES: (i32, i32, i32) = (3, 0, 3);
 fn seeded_power_loss_after_local_retention_leaves_every_offset_readable() {
     sum_up(seeds::live("POWER", 2, |seed| {
         let plan = Plan::offloading(seed, [ONE_NODE, THREE_NODES][seed as usize % 2]);
-        let mut life = Life::with_topics(&Plan { is_synced: true, ..plan });
+        let mut life = Simulation::with_topics(&Plan { is_synced: true, ..plan });
         for _ in 0..3 {
             life.produce(8);
             life.on(|cluster| cluster.fault(POWER_LOSS));
@@ -206,7 +206,7 @@ fn seeded_power_loss_after_local_retention_leaves_every_offset_readable() {
 
 #[test]
 fn changed_broker_defaults_leave_every_offset_readable() {
-    let mut life = Life::with_topics(&Plan::offloading(0, ONE_NODE));
+    let mut life = Simulation::with_topics(&Plan::offloading(0, ONE_NODE));
     for broker in [None, Some(0)] {
         life.produce(8);
         life.add(|client| client.change_each_default(broker));
@@ -224,10 +224,10 @@ fn seeded_tiered_topics_lose_no_record_and_leak_no_object() {
 #[test]
 fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
     for starts_at_last_tiered in [false, true] {
-        let mut life = Life::tiered("3000", starts_at_last_tiered);
+        let mut life = Simulation::tiered("3000", starts_at_last_tiered);
         life.produce(50);
         let (leader, follower) = life.roles();
-        life.inflict(follower, Harm::Wipe, 100);
+        life.inflict(follower, FaultKind::Wipe, 100);
         life.pass(1_000);
         life.settle();
         let (local_start, active_base) =
@@ -245,11 +245,11 @@ fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
 /// for ever.
 #[test]
 fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
-    let mut life = Life::tiered("1", false);
+    let mut life = Simulation::tiered("1", false);
     // A follower that is down while `segment.bytes` changes rolls the same batches at the new size.
     life.produce(4);
     let (leader, follower) = life.roles();
-    life.inflict(follower, Harm::Stop, 9_000);
+    life.inflict(follower, FaultKind::Stop, 9_000);
     life.pass(1_000);
     life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
     life.produce(20);
@@ -261,7 +261,7 @@ fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
     assert_ne!(bases(leader), bases(follower));
     // Each broker leads once.
     for _ in 0..3 {
-        life.inflict(life.roles().0, Harm::Crash(Crash::Process, 0), 3_000);
+        life.inflict(life.roles().0, FaultKind::Crash(Crash::Process, 0), 3_000);
         life.pass(500);
         life.produce(8);
         life.settle();
@@ -278,7 +278,7 @@ fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
 /// KAFKA-16711: the copier's state was stale after the move, and nothing more was deleted.
 #[test]
 fn remote_copy_and_local_retention_continue_after_a_log_dir_move() {
-    let mut life = Life::tiered("1", false);
+    let mut life = Simulation::tiered("1", false);
     life.produce(20);
     for number in 1..=3 {
         let to = 1 - life.replica(number, |it| it.dir);
@@ -288,7 +288,7 @@ fn remote_copy_and_local_retention_continue_after_a_log_dir_move() {
     }
     life.produce(20);
     let (leader, _) = life.roles();
-    life.inflict(leader, Harm::Crash(Crash::Process, 0), 100);
+    life.inflict(leader, FaultKind::Crash(Crash::Process, 0), 100);
     life.pass(1_000);
     life.check_all_served_and_offloaded(1_000);
 }
@@ -296,7 +296,7 @@ fn remote_copy_and_local_retention_continue_after_a_log_dir_move() {
 /// The remote copy is the first to read the corrupt batch.
 #[test]
 fn a_leader_with_a_corrupt_segment_resigns_and_another_replica_copies_it() {
-    let mut life = Life::tiered("1", false);
+    let mut life = Simulation::tiered("1", false);
     life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
     life.produce(20);
     let (leader, _) = life.roles();

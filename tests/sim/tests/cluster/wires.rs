@@ -15,7 +15,7 @@ use bytes::{Buf, BytesMut};
 use protocol::{ApiKey, Map};
 use sim::net::SLOTS_COUNT;
 use sim::operator::Heard;
-use sim::queue::{MS, Thing};
+use sim::queue::{MS, SimEvent};
 
 use crate::cluster::{Cluster, Step};
 use crate::plan::{BROKER_PORT, CONTROLLER_PORT, Reach, below_any};
@@ -73,7 +73,7 @@ pub struct Wires {
     dialers: BTreeMap<usize, Dialer>,
     /// The target ports of connections between nodes.
     ports: Map<usize, u16>,
-    held: Map<(usize, Way), VecDeque<Thing>>,
+    held: Map<(usize, Way), VecDeque<SimEvent>>,
 }
 
 fn id_of(conn: usize) -> ConnId {
@@ -138,7 +138,7 @@ impl Cluster {
     }
 
     /// Delivers an event to one end of a connection, unless a fault delays it.
-    pub fn carry(&mut self, conn: usize, way: Way, thing: Thing) {
+    pub fn carry(&mut self, conn: usize, way: Way, thing: SimEvent) {
         if let Some(held) = self.wires.held.get_mut(&(conn, way)) {
             held.push_back(thing);
         } else if let Some(delay) = self.delay(conn, way) {
@@ -155,16 +155,16 @@ impl Cluster {
         }
     }
 
-    fn arrives(&mut self, conn: usize, thing: Thing) {
+    fn arrives(&mut self, conn: usize, thing: SimEvent) {
         let (client, run) = (self.net.get(conn).client, self.net.get(conn).run);
         match thing {
-            Thing::Bytes(..) if !self.net.takes_bytes(conn) => {}
-            Thing::Gone(_) if !self.net.gone(conn) => {}
-            Thing::Bytes(_, bytes) if client < DIALERS => {
+            SimEvent::Bytes(..) if !self.net.takes_bytes(conn) => {}
+            SimEvent::Gone(_) if !self.net.gone(conn) => {}
+            SimEvent::Bytes(_, bytes) if client < DIALERS => {
                 self.heard.push_back((client, Heard::Bytes(conn, bytes)))
             }
-            Thing::Gone(_) if client < DIALERS => self.heard.push_back((client, Heard::Gone(conn))),
-            Thing::Bytes(_, bytes) => {
+            SimEvent::Gone(_) if client < DIALERS => self.heard.push_back((client, Heard::Gone(conn))),
+            SimEvent::Bytes(_, bytes) => {
                 let ends = self.ends_of(conn);
                 let dialer = self.wires.dialers.get_mut(&conn).expect("it takes bytes");
                 dialer.received.extend_from_slice(&bytes);
@@ -177,14 +177,14 @@ impl Cluster {
                 frames.iter().for_each(|frame| self.audit.response(&self.hosts, conn, ends, frame));
             }
             // The node sees either a FIN or a reset.
-            Thing::Gone(_) if self.rng.one_in(2) => {
+            SimEvent::Gone(_) if self.rng.one_in(2) => {
                 let Dialer { run, core, .. } = self.wires.dialers[&conn];
-                self.happens(run, Thing::Deliver(core, Event::InputClosed { conn: id_of(conn) }));
+                self.happens(run, SimEvent::Deliver(core, Event::InputClosed { conn: id_of(conn) }));
             }
-            Thing::Gone(_) => self.close(conn),
-            Thing::Hangup(_) => {
+            SimEvent::Gone(_) => self.close(conn),
+            SimEvent::Hangup(_) => {
                 if let Some((core, event)) = self.net.finished(conn).filter(|_| self.rng.one_in(2)) {
-                    self.happens(run, Thing::Deliver(core, event));
+                    self.happens(run, SimEvent::Deliver(core, event));
                 }
                 self.happens(run, thing);
             }
@@ -206,7 +206,7 @@ impl Cluster {
                         self.queue.push_of(
                             run,
                             at,
-                            Thing::Deliver(core, Event::Dialed { token, result: Err(error) }),
+                            SimEvent::Deliver(core, Event::Dialed { token, result: Err(error) }),
                         );
                     }
                 }
@@ -259,14 +259,14 @@ impl Cluster {
                 Ok(id_of(conn))
             }
         };
-        self.happens(run, Thing::Deliver(core, Event::Dialed { token, result }));
+        self.happens(run, SimEvent::Deliver(core, Event::Dialed { token, result }));
     }
 
     /// Closes the dialing side.
     fn close(&mut self, conn: usize) {
         let Some(Dialer { run, core, .. }) = self.wires.dialers.remove(&conn) else { return };
         self.net.close(&mut self.queue, conn);
-        self.queue.push_of(run, 0, Thing::Deliver(core, Event::Closed { conn: id_of(conn) }));
+        self.queue.push_of(run, 0, SimEvent::Deliver(core, Event::Closed { conn: id_of(conn) }));
     }
 
     /// Closes all connections of an incarnation that has ended.

@@ -4,21 +4,21 @@
 //! Every disk operation of a run is a crash point (`SimDisk::keep_moments`), so one run yields any number of
 //! crashes. `CRASHES_SEEDS=50` and `DAMAGES_SEEDS=50` run a thousand of each, as `tests/run --full` does.
 
-mod books;
-mod damages;
-mod life;
+mod corruption;
+mod expected;
 mod promises;
 mod reader;
 mod sidecars;
+mod simulation;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use life::{Life, Scale};
 use protocol::Rng;
 use sim::disk::{Crash, Moment};
 use sim::rig::Rig;
 use sim::seeds;
+use simulation::{Scale, Simulation};
 
 /// The default number of seeds.
 const COUNT: u64 = 2;
@@ -43,7 +43,7 @@ type Counts = BTreeMap<&'static str, usize>;
 
 /// Runs the crashes of one seed, and counts them by kind of operation.
 fn crash_often(seed: u64) -> Counts {
-    let life = life::live(seed, Scale { segment_bytes: 900, value_bytes: 120 });
+    let life = simulation::live(seed, Scale { segment_bytes: 900, value_bytes: 120 });
     let mut rng = Rng::new(seed);
     let mut steps: BTreeMap<&'static str, Vec<&Moment>> = BTreeMap::new();
     life.moments.iter().for_each(|moment| steps.entry(step_of(&moment.path)).or_default().push(moment));
@@ -61,7 +61,7 @@ fn any(rng: &mut Rng) -> Crash {
 }
 
 /// Crashes at `moment` and recovers, and also crashes during that recovery.
-fn crash(life: &Life, moment: &Moment, rng: &mut Rng) {
+fn crash(life: &Simulation, moment: &Moment, rng: &mut Rng) {
     let (first, second) = (any(rng), any(rng));
     if std::env::var_os("SIM_LOG").is_some() {
         eprintln!("{first:?} at {} within {}", moment.operation, moment.path.display());
@@ -116,7 +116,7 @@ fn seeded_crashes_at_any_step_lose_nothing_durable() {
 
 #[test]
 fn seeded_corruption_loses_only_the_corrupt_data() {
-    let outcome = seeds::live("DAMAGES", COUNT, damages::damage_often);
+    let outcome = seeds::live("DAMAGES", COUNT, corruption::damage_often);
     let mut counts = Counts::new();
     for (&what, count) in outcome.reports.iter().flatten() {
         *counts.entry(what).or_default() += count;

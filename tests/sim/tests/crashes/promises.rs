@@ -16,9 +16,9 @@ use sim::disk::{Crash, Moment};
 use sim::rig::Rig;
 use storage::names;
 
-use crate::books::{Goes, Topic};
-use crate::life::{self, BRIEF, Life, Producer};
+use crate::expected::{Goes, Topic};
 use crate::reader::{self, Seen};
+use crate::simulation::{self, BRIEF, Producer, Simulation};
 
 /// The most waits for transaction markers, of 10 ms each.
 const MARKER_WAITS: usize = 500;
@@ -27,7 +27,7 @@ const MARKER_WAITS: usize = 500;
 pub type All = BTreeMap<&'static str, Seen>;
 
 /// Checks all data that a node serves against the acknowledgements.
-pub fn check(life: &Life, moment: &Moment, crash: Crash, rig: &mut Rig) -> All {
+pub fn check(life: &Simulation, moment: &Moment, crash: Crash, rig: &mut Rig) -> All {
     let mut all = All::new();
     for topic in &life.topics {
         if topic.name == BRIEF {
@@ -128,7 +128,7 @@ fn check_times(rig: &mut Rig, topic: &Topic, seen: &Seen) {
     }
 }
 
-fn check_transactions(life: &Life, moment: &Moment, rig: &mut Rig) {
+fn check_transactions(life: &Simulation, moment: &Moment, rig: &mut Rig) {
     let topic = life.topics.iter().find(|topic| topic.is_transactional).expect("there is one");
     let committed = life.transactions.iter().filter(|one| one.commits);
     let owed = committed.filter(|one| one.ended.is_some_and(|ended| ended.holds_at(moment)));
@@ -155,7 +155,7 @@ fn check_transactions(life: &Life, moment: &Moment, rig: &mut Rig) {
 }
 
 /// Reads every topic that only clients change.
-pub fn read(life: &Life, rig: &mut Rig) -> All {
+pub fn read(life: &Simulation, rig: &mut Rig) -> All {
     let kept = life.topics.iter().filter(|topic| is_kept(topic)).map(|topic| topic.name);
     let there: Vec<_> = kept.filter(|name| *name != BRIEF || reader::is_there(rig, name)).collect();
     there.into_iter().map(|name| (name, reader::read(rig, name, false))).collect()
@@ -166,7 +166,7 @@ fn is_kept(topic: &Topic) -> bool {
 }
 
 /// Checks that two recoveries gave the same result.
-pub fn compare(life: &Life, one: &All, other: &All) {
+pub fn compare(life: &Simulation, one: &All, other: &All) {
     for topic in life.topics.iter().filter(|topic| is_kept(topic)) {
         let shown = |all: &All| all.get(topic.name).map(Seen::shown);
         assert_eq!(shown(one), shown(other), "{}", topic.name);
@@ -174,18 +174,18 @@ pub fn compare(life: &Life, one: &All, other: &All) {
 }
 
 /// Each producer resends its last batch, which must keep its offset, and then sends a new batch.
-pub fn go_on(life: &Life, rig: &mut Rig, all: &mut All) {
+pub fn go_on(life: &Simulation, rig: &mut Rig, all: &mut All) {
     for topic in life.topics.iter().filter(|topic| !topic.is_transactional) {
         let Some(seen) = all.get_mut(topic.name) else { continue };
         let Some(offset) = seen.records.keys().next_back() else { continue };
         let last = &topic.batches[topic.records[offset].batch];
-        let sent = life::send(rig, topic.name, false, &last.bytes);
+        let sent = simulation::send(rig, topic.name, false, &last.bytes);
         assert_eq!(sent, Ok(last.base), "{}: the last batch is sent again", topic.name);
         let view = BatchView::parse(&last.bytes).expect("it was sent");
         let sequence = view.last_sequence() + 1;
         let producer = Producer { id: view.producer_id().0, epoch: view.producer_epoch().0, sequence };
-        let next = life::batch(producer, rig.now().wall, false, &[(0, Some(b"next".to_vec()))]);
-        let sent = life::send(rig, topic.name, false, &next);
+        let next = simulation::batch(producer, rig.now().wall, false, &[(0, Some(b"next".to_vec()))]);
+        let sent = simulation::send(rig, topic.name, false, &next);
         assert_eq!(sent, Ok(seen.end), "{}: the next batch follows", topic.name);
         seen.end += 1;
     }

@@ -10,7 +10,7 @@ use storage::jobs::open::{OpenRules, open_log};
 use storage::names::{self, DirKind, METADATA_TOPIC};
 use storage::{Disk, Loaded, LogConfig};
 
-use crate::life::INDEX_INTERVAL_BYTES;
+use crate::simulation::INDEX_INTERVAL_BYTES;
 
 /// All files of a log other than its records.
 const SIDECARS: [&str; 5] =

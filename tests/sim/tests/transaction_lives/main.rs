@@ -1,11 +1,11 @@
 //! Simulates transactions on one node, and verifies the clients' history with `history::check`.
 
-mod life;
 mod producer;
 mod reader;
+mod simulation;
 
-use life::Report;
 use sim::seeds::{self, Outcome};
+use simulation::Report;
 
 /// The default number of seeds.
 const COUNT: u64 = 40;
@@ -15,7 +15,7 @@ const PARTITIONS: usize = 4;
 
 #[test]
 fn seeded_transactions_keep_their_invariants() {
-    let Outcome { reports, failed } = seeds::live("TRANSACTIONS", COUNT, life::run);
+    let Outcome { reports, failed } = seeds::live("TRANSACTIONS", COUNT, simulation::run);
     let sum = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
     let starts = sum(|report| report.starts.into());
     let losses_of_power = sum(|report| report.losses_of_power.into());

@@ -22,11 +22,11 @@ use protocol::client::txn_offset_commit::{
 };
 use protocol::compress::Codec;
 use protocol::{ErrorCode, ProducerEpoch, ProducerId, Reader};
-use sim::client::{Cx, Door, Link};
+use sim::client::{Cx, Destination, Link};
 use sim::notes::{Notes, Protocol, Verdict, code, judge};
 use sim::operator::Heard;
 use sim::payload::pack;
-use sim::queue::{MS, Thing};
+use sim::queue::{MS, SimEvent};
 
 use crate::{PARTITIONS, TOPIC};
 
@@ -180,7 +180,7 @@ impl Producer {
         let at = at.min(late).max(now + 1);
         if self.timer_at <= now || at < self.timer_at {
             self.timer_at = at;
-            cx.queue.push(at, Thing::Timer(cx.me));
+            cx.queue.push(at, SimEvent::Timer(cx.me));
         }
     }
 
@@ -210,7 +210,7 @@ impl Producer {
     fn send_late(&mut self, cx: &mut Cx<'_>) {
         let now = cx.queue.now();
         for (_, request) in self.late.extract_if(.., |(at, _)| *at <= now) {
-            if self.other.connect_to(cx, Door::Broker) {
+            if self.other.connect_to(cx, Destination::Broker) {
                 self.other.send(cx, 5, &request, 0, Some(()));
             }
         }
@@ -224,7 +224,7 @@ impl Producer {
             self.phase = Phase::Begins;
             self.protocol = self.protocols[cx.rng.below(2) as usize];
         }
-        if !self.link.connect_to(cx, Door::Broker) {
+        if !self.link.connect_to(cx, Destination::Broker) {
             return self.rest(cx, 100);
         }
         match cx.rng.below(400) {

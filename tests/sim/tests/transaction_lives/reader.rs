@@ -4,10 +4,10 @@ use client::decode_committed;
 use history::Event;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use protocol::{ErrorCode, Offset, ProducerId, Reader as Bytes};
-use sim::client::{Cx, Door, Link};
+use sim::client::{Cx, Destination, Link};
 use sim::notes::{Notes, Verdict, judge, number_of};
 use sim::operator::Heard;
-use sim::queue::{MS, Thing};
+use sim::queue::{MS, SimEvent};
 
 use crate::{PARTITIONS, TOPIC};
 
@@ -68,13 +68,13 @@ impl Reader {
             }
         }
         self.link.check_time(cx);
-        if self.link.in_flight() == 0 && self.link.connect_to(cx, Door::Broker) {
+        if self.link.in_flight() == 0 && self.link.connect_to(cx, Destination::Broker) {
             self.asks(cx);
         }
         let now = cx.queue.now();
         if self.timer_at <= now {
             self.timer_at = now + 50 * MS;
-            cx.queue.push(self.timer_at, Thing::Timer(cx.me));
+            cx.queue.push(self.timer_at, SimEvent::Timer(cx.me));
         }
     }
 

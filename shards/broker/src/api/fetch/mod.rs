@@ -467,7 +467,7 @@ fn wanted(partition: &FetchPartitionView) -> FetchPosition {
 
 /// The topic's slot in the metrics.
 fn metrics_slot(entry: Option<&Arc<TopicEntry>>) -> TopicSlot {
-    entry.map_or_else(TopicSlot::default, |entry| entry.place)
+    entry.map_or_else(TopicSlot::default, |entry| entry.metrics_slot)
 }
 
 /// Returns `None` if the topic or the partition does not exist.

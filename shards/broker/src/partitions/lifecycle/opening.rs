@@ -338,7 +338,7 @@ impl Partitions {
                 let mut partition = Box::new(Partition::new(key, name, dir_index, log, config));
                 partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
                 partition.mark_in_doubt();
-                partition.metrics_slot = topic.place;
+                partition.metrics_slot = topic.metrics_slot;
                 if is_resolved || is_start_repaired || (is_new && entry.found.is_some()) {
                     // The checkpoints describe the previous directory of this name, or are corrupt.
                     let mut entries = CheckpointEntries::of(dir_index);
@@ -370,7 +370,7 @@ impl Partitions {
                 Moves::resume_move(self, node, key, effects);
             }
             Err(IoFailure::Full(lack)) => {
-                node.metrics.faults.without_room += 1;
+                node.metrics.faults.resource_shortages += 1;
                 // Only the first failure is logged: on a full disk there may be thousands.
                 if node.dirs.record_space(dir_index, false) {
                     effects.log(

@@ -24,17 +24,17 @@ use broker::messages::ids::PartitionKey;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::metadata::MetadataRequest;
 use protocol::{ErrorCode, Message, PartitionIndex, Reader, Request, Rng};
-use sim::client::{Cx, Door, Link, Up};
+use sim::client::{Cx, Destination, Link, Up};
 use sim::groups::TOPICS;
-use sim::groups::book::Book;
+use sim::groups::expected::ExpectedState;
 use sim::groups::member::Member;
 use sim::model::Model;
 use sim::notes::{self, Notes, Verdict};
 use sim::operator::Heard;
-use sim::queue::{MS, Thing};
+use sim::queue::{MS, SimEvent};
 
 use crate::cluster::Cluster;
-use crate::plan::{Weather, Work, pick};
+use crate::plan::{FaultProfile, Work, pick};
 use crate::share::ShareHistory;
 
 /// The topic that keeps all its records. The history covers only this topic.
@@ -55,7 +55,7 @@ const TIMEOUT_MS: u64 = 3_000;
 pub struct World {
     pub cluster: Cluster,
     pub notes: Notes,
-    pub book: Book,
+    pub book: ExpectedState,
     pub members: Vec<Member>,
     pub share: ShareHistory,
     /// Each client's pending events.
@@ -113,7 +113,7 @@ fn judge(code: i16) -> Verdict {
 
 impl World {
     pub fn new(cluster: Cluster) -> Self {
-        let mut book = Book::default();
+        let mut book = ExpectedState::default();
         book.held_ms_max = 120_000;
         Self {
             cluster,
@@ -130,7 +130,7 @@ impl World {
     }
 
     /// A client's context for a broker, and the group's shared state.
-    fn cx(&mut self, me: usize, broker: i32) -> (Cx<'_>, &mut Book, &mut [Member]) {
+    fn cx(&mut self, me: usize, broker: i32) -> (Cx<'_>, &mut ExpectedState, &mut [Member]) {
         let Cluster { queue, net, rng, hosts, .. } = &mut self.cluster;
         let node = hosts.get(broker as usize).and_then(|host| host.node.as_ref());
         let up = node.map(|node| Up { run: node.run, shards: node.shards(), ready: true });
@@ -197,7 +197,7 @@ impl Client {
     async fn hear(&mut self, until: u64) -> Heard {
         if self.timer_at <= self.now() || until < self.timer_at {
             self.timer_at = until;
-            self.world().cluster.queue.push(until, Thing::Timer(self.me));
+            self.world().cluster.queue.push(until, SimEvent::Timer(self.me));
         }
         let heard =
             poll_fn(|_| self.world().inboxes[self.me].pop_front().map_or(Poll::Pending, Poll::Ready)).await;
@@ -228,7 +228,7 @@ impl Client {
         let (busy_at, factor) = {
             let world = self.world();
             let next = world.faults_at.iter().find(|at| **at + 200 * MS > now);
-            let factor = if world.cluster.plan.weather == Weather::Rough { 15 } else { 500 };
+            let factor = if world.cluster.plan.weather == FaultProfile::Rough { 15 } else { 500 };
             (next.map_or(world.ends_at, |at| at - 150 * MS), factor)
         };
         let until = busy_at.min(now + self.rng.below(factor * ms_max * MS));
@@ -239,14 +239,14 @@ impl Client {
     /// Waits after an error, and invalidates cached metadata.
     async fn back_off(&mut self) {
         (self.is_stale, self.coordinators) = (true, [None; 2]);
-        let is_rough = self.world().cluster.plan.weather == Weather::Rough;
+        let is_rough = self.world().cluster.plan.weather == FaultProfile::Rough;
         self.sleep(if is_rough { 400 } else { 2_000 }).await;
     }
 
     fn send<'m, Q: Request<'m>>(&mut self, broker: i32, version: i16, request: &Q) {
         let mut world = self.world.borrow_mut();
         let (link, (cx, ..)) = (&mut self.links[broker as usize], &mut world.cx(self.me, broker));
-        if link.connect_to(cx, Door::Broker) {
+        if link.connect_to(cx, Destination::Broker) {
             link.send(cx, version, request, 0, Some(()));
         }
     }

@@ -137,7 +137,7 @@ impl<'a> Decoder<'a> {
         let mut payload = batch.payload();
         if codec != Codec::None {
             decompress(codec, 2, payload, DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.buffer)
-                .map_err(|error| describe(LegacyError::Unpack(error)))?;
+                .map_err(|error| describe(LegacyError::Decompress(error)))?;
             payload = &self.buffer;
         }
         let is_open = batch.base_offset().0 >= matches.wanted.last_stable_offset;
@@ -236,13 +236,13 @@ impl Matches<'_> {
 fn describe(error: LegacyError) -> String {
     match error {
         LegacyError::Batch(error) => format!("The batch is corrupt: {error}."),
-        LegacyError::Unpack(DecompressError::Budget) => {
+        LegacyError::Decompress(DecompressError::Budget) => {
             format!(
                 "The batch decompresses to more than the console's limit of {} MiB.",
                 DECOMPRESSED_BYTES_MAX >> 20
             )
         }
-        LegacyError::Unpack(DecompressError::Corrupt) => "The batch cannot be decompressed.".to_owned(),
+        LegacyError::Decompress(DecompressError::Corrupt) => "The batch cannot be decompressed.".to_owned(),
         _ => "The batch is malformed.".to_owned(),
     }
 }

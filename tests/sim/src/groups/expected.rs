@@ -32,7 +32,7 @@ struct Commit {
 }
 
 #[derive(Default, Debug)]
-pub struct Book {
+pub struct ExpectedState {
     /// The ids of [`TOPICS`].
     pub ids: [Uuid; TOPICS.len()],
     /// The longest network delay of a request beyond [`LATE_MS`].
@@ -50,7 +50,7 @@ pub struct Book {
     pub commits: u64,
 }
 
-impl Book {
+impl ExpectedState {
     /// Records that a new member got an assignment in `epoch`. A join bumps the group epoch, so if this epoch
     /// or a later epoch already has owners, the group was empty and its epoch was reset. Those owners are
     /// then forgotten.
@@ -113,8 +113,8 @@ mod tests {
     const PART: Part = (0, 0);
 
     /// Commits two offsets in sequence, which are acknowledged at times 10 and 30.
-    fn book() -> Book {
-        let mut book = Book::default();
+    fn book() -> ExpectedState {
+        let mut book = ExpectedState::default();
         for sent_at in [0, 20] {
             let offset = book.commits(PART, sent_at);
             book.is_committed(PART, offset, Outcome::Granted, sent_at + 10);

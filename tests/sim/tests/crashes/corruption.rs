@@ -12,15 +12,15 @@ use sim::rig::Rig;
 use storage::jobs::dir::Checkpoint;
 use storage::{Disk, names};
 
-use crate::books::{Goes, Topic};
-use crate::life::{self, BRIEF, Life, Scale};
+use crate::expected::{Goes, Topic};
+use crate::simulation::{self, BRIEF, Scale, Simulation};
 use crate::{Counts, EACH, promises, reader};
 
 const PAGE_BYTES: usize = 4096;
 
 /// Runs the corruption cases of one seed and counts them.
 pub fn damage_often(seed: u64) -> Counts {
-    let life = life::live(seed, Scale { segment_bytes: 12_000, value_bytes: 3_000 });
+    let life = simulation::live(seed, Scale { segment_bytes: 12_000, value_bytes: 3_000 });
     let mut rng = Rng::new(seed);
     let stopped =
         Moment { operation: u64::MAX, path: PathBuf::new(), wall: life.wall, disk: life.disk.fork(seed) };
@@ -124,7 +124,7 @@ fn moved_last(before: &[u8], after: &[u8]) -> Range<i64> {
     raised.map_or(0..0, |(_, new)| new.base_offset().0..new.next_offset().0)
 }
 
-fn damage(life: &Life, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'static str {
+fn damage(life: &Simulation, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'static str {
     let disk = moment.disk.fork(rng.next_u64());
     disk.crash(Crash::Process);
     let mut kinds = BTreeMap::new();

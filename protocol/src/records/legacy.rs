@@ -33,7 +33,7 @@ pub enum LegacyError {
     /// A wrapper of format 1 with an offset below that of its last message.
     Offset,
     /// The compressed data is corrupt or exceeds the budget.
-    Unpack(DecompressError),
+    Decompress(DecompressError),
 }
 
 /// One whole message of format 0 or 1, borrowed.
@@ -158,7 +158,7 @@ impl<'a> LegacyMessage<'a> {
         }
         let payload = self.value.ok_or(LegacyError::Empty)?;
         buffer.clear();
-        decompress(codec, self.magic(), payload, budget, scratch, buffer).map_err(LegacyError::Unpack)?;
+        decompress(codec, self.magic(), payload, budget, scratch, buffer).map_err(LegacyError::Decompress)?;
         // A truncated last message is ignored, as in Kafka.
         let mut end = 0;
         let mut last_inner = None;

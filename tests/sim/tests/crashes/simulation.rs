@@ -18,7 +18,7 @@ use sim::disk::{Moment, SimDisk};
 use sim::payload::value_of;
 use sim::rig::Rig;
 
-use crate::books::{Asked, Batch, Goes, Record, Topic, Transaction};
+use crate::expected::{Asked, Batch, Goes, Record, Topic, Transaction};
 
 /// The number of client operations in a run.
 const STEPS: usize = 70;
@@ -47,7 +47,7 @@ pub struct Producer {
 }
 
 /// The result of a run.
-pub struct Life {
+pub struct Simulation {
     pub shape: Shape,
     pub topics: Vec<Topic>,
     pub transactions: Vec<Transaction>,
@@ -70,7 +70,7 @@ struct Living {
 }
 
 /// Runs one seed.
-pub fn live(seed: u64, scale: Scale) -> Life {
+pub fn live(seed: u64, scale: Scale) -> Simulation {
     let mut rng = Rng::new(seed);
     let shape = shape(&mut rng);
     let mut living = Living {
@@ -94,7 +94,7 @@ pub fn live(seed: u64, scale: Scale) -> Life {
     let wall = living.rig.now().wall;
     living.rig.stop();
     let Living { rig, topics, transactions, .. } = living;
-    Life {
+    Simulation {
         shape,
         topics,
         transactions,

@@ -49,7 +49,7 @@ struct Token {
     is_removed: bool,
 }
 
-struct Life {
+struct Simulation {
     rig: Rig,
     rng: Rng,
     clients: [Option<(ConnRef, Option<Session>)>; CLIENTS_COUNT],
@@ -63,7 +63,7 @@ struct Life {
 
 /// Returns the coverage events that occurred.
 pub fn run(seed: u64) -> BTreeSet<&'static str> {
-    let mut life = Life {
+    let mut life = Simulation {
         rig: requests::node(1 + (seed % 3) as u16),
         rng: Rng::new(seed),
         clients: [None; CLIENTS_COUNT],
@@ -84,7 +84,7 @@ pub fn run(seed: u64) -> BTreeSet<&'static str> {
     life.marks
 }
 
-impl Life {
+impl Simulation {
     fn pick<T: Copy>(&mut self, among: &[T]) -> T {
         among[self.rng.below(among.len() as u64) as usize]
     }

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Waker};
 
-use sim::queue::{MS, Thing};
+use sim::queue::{MS, SimEvent};
 
 use crate::clients::{Client, World};
 use crate::cluster::{Cluster, Marks, Step};
@@ -27,7 +27,7 @@ pub struct Report {
     pub marks: Marks,
 }
 
-pub struct Life {
+pub struct Simulation {
     pub world: Rc<RefCell<World>>,
     /// Indexed by client number. A finished client is `None`.
     clients: Vec<Option<Pin<Box<dyn Future<Output = ()>>>>>,
@@ -35,7 +35,7 @@ pub struct Life {
 
 /// Panics if an invariant is violated.
 pub fn run(plan: &Plan) -> Report {
-    let mut life = Life::new(plan);
+    let mut life = Simulation::new(plan);
     life.settle();
     life.add(Client::make_topics);
     if let Some(group) = plan.share_group {
@@ -73,9 +73,9 @@ pub fn run(plan: &Plan) -> Report {
     life.end()
 }
 
-impl Life {
+impl Simulation {
     pub fn add<F: Future<Output = ()> + 'static>(&mut self, work: impl FnOnce(Client) -> F) {
-        self.world.borrow_mut().cluster.queue.push(0, Thing::Timer(self.clients.len()));
+        self.world.borrow_mut().cluster.queue.push(0, SimEvent::Timer(self.clients.len()));
         self.clients.push(Some(Box::pin(work(Client::new(&self.world)))));
     }
 

@@ -4,10 +4,10 @@ use protocol::Rng;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use sim::assemble::Shape;
-use sim::client::Door;
+use sim::client::Destination;
 use sim::disk::Crash;
 use sim::notes::{Notes, Protocol};
-use sim::operator::{Heard, Life as _, Operator};
+use sim::operator::{Heard, Operator, Simulation as _};
 
 use crate::producer::Producer;
 use crate::reader::Reader;
@@ -28,7 +28,7 @@ pub struct Report {
     pub compactions: u64,
 }
 
-struct Life {
+struct Simulation {
     operator: Operator,
     /// Records are synced before they are acknowledged, so they survive a power loss.
     is_synced: bool,
@@ -42,7 +42,7 @@ struct Life {
 
 /// Runs one seed. Panics if an invariant is violated.
 pub fn run(seed: u64) -> Report {
-    let mut life = Life::new(seed);
+    let mut life = Simulation::new(seed);
     life.prepare();
     for _ in 0..3 + life.operator.rng.below(6) {
         // A killed broker can register again once its session has expired.
@@ -55,7 +55,7 @@ pub fn run(seed: u64) -> Report {
         }
     }
     life.settle();
-    let Life { operator, losses_of_power, notes, .. } = life;
+    let Simulation { operator, losses_of_power, notes, .. } = life;
     Report {
         starts: operator.stage.run,
         losses_of_power,
@@ -66,7 +66,7 @@ pub fn run(seed: u64) -> Report {
     }
 }
 
-impl sim::operator::Life for Life {
+impl sim::operator::Simulation for Simulation {
     fn operator(&mut self) -> &mut Operator {
         &mut self.operator
     }
@@ -88,7 +88,7 @@ impl sim::operator::Life for Life {
     }
 }
 
-impl Life {
+impl Simulation {
     fn new(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let (is_synced, has_blackouts) =
@@ -146,7 +146,7 @@ impl Life {
         for key_type in [0, 1] {
             let find =
                 FindCoordinatorRequest { key_type, coordinator_keys: vec!["x".into()], ..Default::default() };
-            while self.ask(Door::Broker, 4, &find, |answer| answer.coordinators[0].error_code) != 0 {
+            while self.ask(Destination::Broker, 4, &find, |answer| answer.coordinators[0].error_code) != 0 {
                 self.pass(100);
             }
         }
@@ -234,7 +234,7 @@ impl Life {
             let mut told = None;
             for _ in 0..SETTLE_TIMEOUT_MS / 100 {
                 // The coordinator may still be loading, or the last transaction still completing.
-                told = self.ask(Door::Broker, 9, &request, |answer| {
+                told = self.ask(Destination::Broker, 9, &request, |answer| {
                     let row = answer.groups[0].topics.first().map(|topic| &topic.partitions[0]);
                     row.filter(|row| row.error_code == 0).map(|row| row.committed_offset)
                 });
