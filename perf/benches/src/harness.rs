@@ -373,6 +373,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         retention_hold: Default::default(),
         owners: broker::node::owners::Owners::new(1),
         loads: broker::node::moves::Loads::new(1),
+        stale_counts: broker::messages::idle::StaleCounts::new(1),
         id: ID,
         cluster: "bench".to_owned(),
         listeners: vec![
