@@ -55,8 +55,10 @@ compat() {
 # Fails if no test ran, as when a filter names a test that has been renamed.
 cargo_test() (
   set -o pipefail
-  cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@" |
-    awk '{ print; fflush() } /^running [1-9]/ { ran = 1 } END { if (!ran) print "no test ran"; exit !ran }'
+  output=$(mktemp) || exit
+  trap 'rm "$output"' EXIT
+  cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@" | tee "$output" || exit
+  grep -q '^running [1-9]' "$output" || { echo "no test ran"; exit 1; }
 )
 # crate_test CRATE [ARGUMENT...]: all tests of tests/CRATE, unless the arguments begin with --test.
 crate_test() {
