@@ -104,6 +104,10 @@ impl Client {
             *next = Offset(from.max(deleted));
             return None;
         }
+        // A replica that lags may read a remote segment that retention has deleted. Kafka returns this too.
+        if error == ErrorCode::UnknownServerError && from < audit.deletes(route.key, 0) {
+            return None;
+        }
         if judge(row.error_code) != Verdict::Good {
             return None;
         }
