@@ -178,7 +178,12 @@ fn rough_plan(seed: u64) -> Plan {
     plan.clients.extend(rng.one_in(2).then_some(Work::Produce(LOOSE)));
     plan.clients.extend(rng.one_in(2).then_some(Work::ChangeDefaults));
     if plan.loses_remote_metadata() {
-        plan.faults.push(Fault { at_ms: rng.below(plan.length_ms), ..POWER_LOSS });
+        let at_ms = rng.below(plan.length_ms);
+        // No other fault may come before a duplicate broker has exited.
+        let overlaps = |it: &Fault| matches!(it.harm, FaultKind::Duplicate) && at_ms <= it.at_ms + it.for_ms;
+        if !plan.faults.iter().any(overlaps) {
+            plan.faults.push(Fault { at_ms, ..POWER_LOSS });
+        }
         plan.faults.sort_by_key(|fault| fault.at_ms);
     }
     plan
