@@ -267,6 +267,7 @@ impl Fetcher {
                         _ = self.out_of_range.insert(key, (sent, OffsetSpec::Start))
                     }
                     ErrorCode::OffsetMovedToTieredStorage if entry.log_start_offset >= 0 => {
+                        turn.partitions.on_moved_to_tiered(key, Offset(entry.high_watermark));
                         let wanted = match turn.partitions.starts_at_last_tiered(turn.node, key) {
                             true => OffsetSpec::PendingUpload(Offset(entry.log_start_offset)),
                             false => OffsetSpec::LocalStart(Offset(entry.log_start_offset)),

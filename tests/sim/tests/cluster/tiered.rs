@@ -313,3 +313,25 @@ fn a_leader_with_a_corrupt_segment_resigns_and_another_replica_copies_it() {
     assert_ne!(life.roles().0, leader);
     life.check_all_served_and_offloaded(1_000);
 }
+
+/// The corrupt batch could be a transaction marker, without which the last stable offset never advances.
+#[test]
+fn a_follower_whose_corrupt_batch_is_only_remote_restores_its_producer_state() {
+    let mut life = Simulation::tiered("3000", false);
+    life.produce(5);
+    let (leader, follower) = life.roles();
+    let path =
+        life.replica(follower, |it| names::segment_path(it.log.dir(), it.log.active_base(), names::LOG));
+    life.inflict(follower, FaultKind::Crash(Crash::Process, 0), 25_000);
+    life.pass(1_000);
+    life.on(|cluster| cluster.hosts[follower].disk.rot(&path, |bytes| bytes[65] ^= 1));
+    life.add(|client| client.set_config(KEPT, "local.retention.ms", "1"));
+    life.pass(20_000);
+    assert!(life.replica(leader, |it| it.log.local_start() == it.log.end()));
+    life.settle();
+    let state = |it: &Partition| (it.log.producers().count(), it.log.last_stable_offset());
+    assert_eq!(life.replica(follower, state), life.replica(leader, state));
+    let marks = life.drain_tiers().marks;
+    assert!(marks.contains_key("found corrupt batches; fetches of these offsets fail"));
+    assert!(marks.contains_key("a follower begins in the remote tier"));
+}

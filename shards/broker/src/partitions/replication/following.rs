@@ -66,6 +66,9 @@ pub(in crate::partitions) struct Following {
     /// The start offset of the leader's epoch, requested only for a hole. Earlier records may be committed
     /// although a new leader does not know it yet.
     pub epoch_start: Option<Offset>,
+    /// The high watermark in the leader's last OFFSET_MOVED_TO_TIERED_STORAGE response. Unlike `leader_hw`,
+    /// it does not imply that the logs match.
+    pub tiered_hw: Offset,
 }
 
 /// The state of a follower's log, as sent in a Fetch request.

@@ -86,6 +86,39 @@ impl Partitions {
         Err(ReplicationFailure::Retry)
     }
 
+    /// Records the high watermark of an OFFSET_MOVED_TO_TIERED_STORAGE response.
+    pub fn on_moved_to_tiered(&mut self, key: PartitionKey, hw: Offset) {
+        if let Some(partition) = self.get(key) {
+            partition.following.tiered_hw = hw;
+        }
+    }
+
+    /// Handles a hole below the leader's `local_start`. It may hide a transaction marker or a sequence number
+    /// from the producer state, so the follower truncates as for any hole. Its next fetch then restarts the
+    /// log with the remote tier's producer snapshot.
+    pub(super) fn on_hole_tiered(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        local_start: Offset,
+        effects: &mut Effects,
+    ) -> Result<(), ReplicationFailure> {
+        let partition = self.get(key).ok_or(ReplicationFailure::Retry)?;
+        let hole = partition.hole_to_fill(node).ok_or(ReplicationFailure::Retry)?;
+        let following = &partition.following;
+        if following.spare_from != Some(hole.from) || local_start <= partition.verified_end(hole) {
+            return Err(ReplicationFailure::Retry);
+        }
+        let leaders_end = following.tiered_hw.max(following.epoch_start.unwrap_or_default());
+        if local_start < partition.log.end().min(leaders_end) {
+            partition.following.verified_end = Some(local_start);
+            self.replication.dirty.push(key);
+        } else {
+            self.truncate(node, key, Truncation::back_to(hole.from), effects);
+        }
+        Ok(())
+    }
+
     /// Appends an empty batch, like those that compaction leaves, if a follower fetches from a hole at the
     /// log end. The follower can pass the hole only with a later batch, and below `min.insync.replicas` no
     /// producer may write one.
@@ -110,6 +143,12 @@ impl Partitions {
 }
 
 impl Partition {
+    /// Whether this follower is repairing a hole, and appends nothing meanwhile. Local retention waits, since
+    /// it would delete the hole and keep the producer state that lacks its batches.
+    pub(in crate::partitions) fn is_filling_hole(&self, node: &Node) -> bool {
+        self.followed().is_some() && !self.is_unwritable && self.hole_to_fill(node).is_some()
+    }
+
     /// The first hole to fetch again. `None` while this replica is an eligible leader replica, is needed for
     /// `min.insync.replicas` or may have just joined the ISR, unless the repair began while it was out of
     /// sync.

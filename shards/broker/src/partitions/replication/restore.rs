@@ -60,9 +60,7 @@ impl Partitions {
     ) -> Result<(), ReplicationFailure> {
         let partition = self.still_at(node, key, requested)?;
         if boundary.offset <= partition.log.end() {
-            // The fetch was for a hole, which local retention will delete.
-            partition.following.holes_from = boundary.offset.max(partition.following.holes_from);
-            return Ok(());
+            return self.on_hole_tiered(node, key, boundary.offset, effects);
         }
         // The topic's config, or the segment's metadata, may not have arrived yet.
         let (partition, remote) = self.tiered(node, key, effects).map_err(|_| ReplicationFailure::Retry)?;
