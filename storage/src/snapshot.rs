@@ -59,7 +59,7 @@ fn decode_entry(bytes: &[u8; ENTRY_BYTES]) -> (ProducerId, ProducerEntry) {
     let (last_offset, offset_delta) = (long(14), int(22));
     let seen =
         BatchMetadata { last_sequence: int(10), last_offset: Offset(last_offset), offset_delta, timestamp };
-    // A delta that no batch can have would break the arithmetic of sequences; such a batch is not remembered.
+    // Drop the last batch if its offset or offset delta is out of range: it would break sequence arithmetic.
     let last_batch =
         (last_offset >= 0 && offset_delta >= 0 && i64::from(offset_delta) <= last_offset).then_some(seen);
     let first = long(38);

@@ -158,7 +158,7 @@ impl Node {
 }
 
 impl Affinity {
-    /// Whether a saturated shard may send the connection away.
+    /// Whether the connection has been on this shard for `DWELL_MS`, so a saturated shard may move it.
     #[must_use]
     pub fn is_settled(&self, now: Mono) -> bool {
         self.has_stayed(now, DWELL_MS)
