@@ -100,8 +100,8 @@ fn malformed_requests_do_not_change_the_leader() {
     let mut rng = Rng::new(11);
     for &(key, version, request, _) in KAFKA {
         let good = bytes(request);
-        for cut in 0..good.len() {
-            let _ = respond(&mut raft, key, version, &good[..cut]);
+        for len in 0..good.len() {
+            let _ = respond(&mut raft, key, version, &good[..len]);
         }
         for _ in 0..500 {
             let mut bad = good.clone();

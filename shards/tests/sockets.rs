@@ -187,7 +187,7 @@ fn a_listener_pauses_at_max_connections() {
         second.call(b'E', b"x");
         let mut third = node.connect();
         third.send(b'E', b"waits");
-        assert!(third.hears_nothing_for(Duration::from_millis(150)), "not accepted yet");
+        assert!(third.receives_nothing_for(Duration::from_millis(150)), "not accepted yet");
         drop(first);
         assert_eq!(third.reply().expect("served now"), b"waits");
         // A higher limit applies immediately.
@@ -230,7 +230,7 @@ fn max_connections_applies_per_listener_and_per_ip() {
         assert_eq!(one.call(b'E', b"x"), b"x");
         let mut two = Client::to(second);
         two.send(b'E', b"x");
-        assert!(two.hears_nothing_for(Duration::from_millis(150)), "the listener is full");
+        assert!(two.receives_nothing_for(Duration::from_millis(150)), "the listener is full");
         let mut others = [node.connect(), node.connect()];
         for client in &mut others {
             assert_eq!(client.call(b'E', b"x"), b"x");
@@ -286,7 +286,7 @@ fn listeners_are_opened_and_closed_while_the_node_runs() {
             assert_eq!(client.call(b'E', b"x"), b"x");
             let mut second = Client::to(address);
             second.send(b'E', b"x");
-            assert!(second.hears_nothing_for(Duration::from_millis(50)), "the limit is this listener's");
+            assert!(second.receives_nothing_for(Duration::from_millis(50)), "the limit is this listener's");
             reconfigure(vec![listener("PLAINTEXT")]);
             assert!(client.is_closed());
             eventually("listener closed", || TcpStream::connect(address).is_err());
@@ -322,7 +322,7 @@ fn controller_connections_go_to_the_quorum_and_clients_wait_until_the_node_is_re
         assert_eq!(controller.call(b'W', b""), 2u16.to_be_bytes());
         let mut client = node.connect();
         client.send(b'E', b"early");
-        assert!(client.hears_nothing_for(Duration::from_millis(100)), "not ready");
+        assert!(client.receives_nothing_for(Duration::from_millis(100)), "not ready");
         assert_eq!(controller.call(b'Y', b""), b"ready");
         assert_eq!(client.reply().expect("served now"), b"early");
         node.stop();

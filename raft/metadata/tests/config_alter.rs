@@ -226,16 +226,16 @@ fn elr_restricts_min_insync_replicas_to_the_cluster_level() {
             .map(|writes| writes.len())
             .map_err(|error| (error.code, error.message))
     };
-    let refused = |message: &str| Err((Code::InvalidConfig, message.to_string()));
+    let rejected = |message: &str| Err((Code::InvalidConfig, message.to_string()));
     let none = Props::new();
     assert_eq!(alter(true, Scope::Cluster, &cluster, "min.insync.replicas=2"), Ok(1));
     assert_eq!(
         alter(true, Scope::Cluster, &cluster, "-min.insync.replicas="),
-        refused("Cluster-level min.insync.replicas cannot be removed while ELR is enabled.")
+        rejected("Cluster-level min.insync.replicas cannot be removed while ELR is enabled.")
     );
     assert_eq!(
         alter(true, Scope::Broker, &none, "min.insync.replicas=2"),
-        refused("Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
+        rejected("Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
     );
     assert_eq!(alter(false, Scope::Broker, &none, "min.insync.replicas=2"), Ok(1));
     assert_eq!(alter(false, Scope::Cluster, &cluster, "-min.insync.replicas="), Ok(1));

@@ -371,8 +371,8 @@ fn truncated_or_corrupt_metadata_records_do_not_panic_the_decoder() {
     let mut rng = protocol::Rng::new(5);
     for (_, values) in log("static-clean") {
         for value in values {
-            for cut in 0..value.len() {
-                assert!(Record::decode(&value[..cut]).is_err());
+            for len in 0..value.len() {
+                assert!(Record::decode(&value[..len]).is_err());
             }
             for _ in 0..20 {
                 let mut bent = value.clone();

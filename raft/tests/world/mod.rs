@@ -28,7 +28,7 @@ pub struct FaultProfile {
     /// Several nodes crash at once, per step.
     blackout: u64,
     /// A node is partitioned from the network for a while, per step.
-    cut: u64,
+    partition: u64,
     /// Appends that fail on a full disk.
     full: u64,
     /// Leaders that resign, per step.
@@ -46,7 +46,7 @@ impl FaultProfile {
         loss: 0,
         crash: 0,
         blackout: 0,
-        cut: 0,
+        partition: 0,
         full: 0,
         resign: 0,
         snapshot: 6,
@@ -57,7 +57,7 @@ impl FaultProfile {
         loss: 12,
         crash: 500,
         blackout: 6,
-        cut: 8,
+        partition: 8,
         full: 60,
         resign: 20,
         snapshot: 5,
@@ -66,7 +66,7 @@ impl FaultProfile {
     };
     /// Voter changes, with lower rates for the other faults so that the changes can complete.
     pub const RECONFIGURED: Self =
-        Self { crash: 2500, blackout: 25, resign: 60, cut: 30, full: 400, reconfigure: 4, ..Self::ALL };
+        Self { crash: 2500, blackout: 25, resign: 60, partition: 30, full: 400, reconfigure: 4, ..Self::ALL };
 }
 
 fn happens(rng: &mut Rng, one_in: u64) -> bool {
@@ -551,7 +551,7 @@ impl World {
             {
                 self.handle(node, RaftEvent::Resign { epoch });
             }
-            if happens(&mut self.rng, faults.cut) {
+            if happens(&mut self.rng, faults.partition) {
                 self.nodes[node].isolated_until = self.now + self.rng.below(5000) * MS;
             }
         }

@@ -467,7 +467,7 @@ impl Client {
     }
 
     /// Whether no bytes arrive within `time`.
-    pub fn hears_nothing_for(&mut self, time: Duration) -> bool {
+    pub fn receives_nothing_for(&mut self, time: Duration) -> bool {
         let end = std::time::Instant::now() + time;
         loop {
             let left = end.saturating_duration_since(std::time::Instant::now());

@@ -88,7 +88,7 @@ impl Client {
     }
 
     fn partitions(&mut self) -> Vec<(String, i32)> {
-        let response = self.question(12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
+        let response = self.round_trip(12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
         let mut all = Vec::new();
         for topic in &response.topics {
             let name = topic.name.as_deref().expect("all are named");
@@ -100,7 +100,8 @@ impl Client {
     fn offset(&mut self, topic: &str, partition_index: i32, timestamp: i64) -> Option<i64> {
         let requested = ListOffsetsPartition { partition_index, current_leader_epoch: -1, timestamp };
         let topics = vec![ListOffsetsTopic { name: topic.into(), partitions: vec![requested] }];
-        let response = self.question(8, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
+        let response =
+            self.round_trip(8, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
         let row = &response.topics[0].partitions[0];
         (row.error_code == 0).then_some(row.offset)
     }
@@ -114,8 +115,8 @@ impl Client {
         let names = || vec!["a".into(), "b".into()];
         wait_until("coordinators are loaded", || {
             let groups =
-                self.question(5, &DescribeGroupsRequest { groups: names(), ..Default::default() }).groups;
-            let ids = self.question(0, &DescribeTransactionsRequest { transactional_ids: names() });
+                self.round_trip(5, &DescribeGroupsRequest { groups: names(), ..Default::default() }).groups;
+            let ids = self.round_trip(0, &DescribeTransactionsRequest { transactional_ids: names() });
             let codes = ids.transaction_states.iter().map(|id| id.error_code);
             codes.chain(groups.iter().map(|group| group.error_code)).all(|code| !matches!(code, 14..=16))
         });
@@ -124,14 +125,14 @@ impl Client {
     /// Kafka responds to EndTxn before the markers are written.
     fn wait_for_markers(&mut self) {
         wait_until("all markers are written", || {
-            let all = self.question(0, &ListTransactionsRequest::default());
+            let all = self.round_trip(0, &ListTransactionsRequest::default());
             all.transaction_states.iter().all(|id| !id.transaction_state.starts_with("Prepare"))
         });
     }
 }
 
 impl Peer for Client {
-    fn question<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
+    fn round_trip<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let version = self.0.version(Q::KEY, version).expect("an older Kafka knows it too");
         let mut frame = Vec::new();
         put_request_header(&mut frame, Q::KEY, version, 1, Some("rounds")).expect("a small header");

@@ -162,17 +162,17 @@ impl Admin {
     fn act(&mut self, cx: &mut Cx<'_>) {
         let Some(task) = &mut self.task else { return };
         match task {
-            Task::Create(topic, asked)
+            Task::Create(topic, requested)
                 if self.link.in_flight() == 0 && self.link.connect(cx, ListenerKind::Controller) =>
             {
-                *asked = true;
+                *requested = true;
                 let topic = *topic;
                 self.create(cx, topic);
             }
-            Task::Delete(topic, asked)
+            Task::Delete(topic, requested)
                 if self.link.in_flight() == 0 && self.link.connect(cx, ListenerKind::Controller) =>
             {
-                *asked = true;
+                *requested = true;
                 let entry = &cx.model.topics[*topic];
                 let request = DeleteTopicsRequest {
                     topics: vec![DeleteTopicState { name: None, topic_id: entry.id }],
@@ -246,12 +246,12 @@ impl Admin {
         self.link.send(cx, CREATE_VERSION, &request, 5000, Some(Tag::Create(topic)));
     }
 
-    fn answered(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
+    fn on_response(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
         let mut reader = Reader::new(body);
         match tag {
             Tag::Create(topic) => {
-                let answer = CreateTopicsResponse::decode(&mut reader, version).expect("CreateTopics");
-                let row = &answer.topics[0];
+                let response = CreateTopicsResponse::decode(&mut reader, version).expect("CreateTopics");
+                let row = &response.topics[0];
                 match ErrorCode::try_from(row.error_code).expect("a known error") {
                     ErrorCode::None => self.is_made(cx, *topic, row.topic_id),
                     ErrorCode::TopicAlreadyExists => self.task = Some(Task::Look(*topic)),
@@ -262,8 +262,8 @@ impl Admin {
                 }
             }
             Tag::Delete(topic) => {
-                let answer = DeleteTopicsResponse::decode(&mut reader, version).expect("DeleteTopics");
-                match ErrorCode::try_from(answer.responses[0].error_code).expect("a known error") {
+                let response = DeleteTopicsResponse::decode(&mut reader, version).expect("DeleteTopics");
+                match ErrorCode::try_from(response.responses[0].error_code).expect("a known error") {
                     ErrorCode::None | ErrorCode::UnknownTopicId => {
                         cx.model.topics[*topic].state = TopicState::Deleted;
                         self.task = None;
@@ -273,8 +273,8 @@ impl Admin {
                 }
             }
             Tag::Alter => {
-                let answer = IncrementalAlterConfigsResponse::decode(&mut reader, version);
-                let row = answer.expect("IncrementalAlterConfigs").responses[0].error_code;
+                let response = IncrementalAlterConfigsResponse::decode(&mut reader, version);
+                let row = response.expect("IncrementalAlterConfigs").responses[0].error_code;
                 match ErrorCode::try_from(row).expect("a known error") {
                     ErrorCode::None => self.task = None,
                     ErrorCode::NotController | ErrorCode::RequestTimedOut => {}
@@ -282,8 +282,8 @@ impl Admin {
                 }
             }
             Tag::Move => {
-                let answer = AlterReplicaLogDirsResponse::decode(&mut reader, version);
-                let row = answer.expect("AlterReplicaLogDirs").results[0].partitions[0].error_code;
+                let response = AlterReplicaLogDirsResponse::decode(&mut reader, version);
+                let row = response.expect("AlterReplicaLogDirs").results[0].partitions[0].error_code;
                 match ErrorCode::try_from(row).expect("a known error") {
                     ErrorCode::None
                     | ErrorCode::LogDirNotFound
@@ -294,8 +294,8 @@ impl Admin {
                 }
             }
             Tag::Look(topic) => {
-                let answer = MetadataResponse::decode(&mut reader, version).expect("Metadata");
-                let row = &answer.topics[0];
+                let response = MetadataResponse::decode(&mut reader, version).expect("Metadata");
+                let row = &response.topics[0];
                 match ErrorCode::try_from(row.error_code).expect("a known error") {
                     ErrorCode::None => {
                         assert_eq!(row.partitions.len(), cx.model.topics[*topic].parts.len());
@@ -337,11 +337,11 @@ impl Client for Admin {
     fn bytes(&mut self, cx: &mut Cx<'_>, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
         self.looks.feed(conn, bytes);
-        while let Some((version, body, tag)) = self.link.next_answer() {
-            self.answered(cx, version, &body, &tag);
+        while let Some((version, body, tag)) = self.link.next_response() {
+            self.on_response(cx, version, &body, &tag);
         }
-        while let Some((version, body, tag)) = self.looks.next_answer() {
-            self.answered(cx, version, &body, &tag);
+        while let Some((version, body, tag)) = self.looks.next_response() {
+            self.on_response(cx, version, &body, &tag);
         }
     }
 

@@ -15,7 +15,7 @@ use crate::net::Net;
 use crate::queue::{MS, Queue, SimEvent};
 
 /// The time that a request may take beyond its own wait time.
-const ANSWER_WITHIN: u64 = 20_000 * MS;
+const RESPONSE_TIMEOUT: u64 = 20_000 * MS;
 
 /// The running node, as clients see it.
 #[derive(Clone, Copy, Debug)]
@@ -88,7 +88,7 @@ pub enum Destination {
     Coordinators,
 }
 
-struct Asked<T> {
+struct InFlightRequest<T> {
     correlation_id: i32,
     key: ApiKey,
     version: i16,
@@ -100,13 +100,13 @@ struct Asked<T> {
 pub struct Link<T> {
     conn: Option<usize>,
     buffer: Vec<u8>,
-    asked: VecDeque<Asked<T>>,
+    in_flight: VecDeque<InFlightRequest<T>>,
     next: i32,
 }
 
 impl<T> Default for Link<T> {
     fn default() -> Self {
-        Self { conn: None, buffer: Vec::new(), asked: VecDeque::new(), next: 0 }
+        Self { conn: None, buffer: Vec::new(), in_flight: VecDeque::new(), next: 0 }
     }
 }
 
@@ -123,12 +123,12 @@ impl<T> Link<T> {
     }
 
     /// Like `connect`, but can also reach the test coordinators.
-    pub fn connect_to(&mut self, cx: &mut Cx<'_>, door: Destination) -> bool {
+    pub fn connect_to(&mut self, cx: &mut Cx<'_>, endpoint: Destination) -> bool {
         if self.conn.is_some() {
             return true;
         }
         let Some(up) = cx.up else { return false };
-        let (core, listener) = match door {
+        let (core, listener) = match endpoint {
             Destination::Broker | Destination::Coordinators if !up.ready => return false,
             Destination::Broker => (cx.rng.below(u64::from(up.shards)) as u16, BROKER_LISTENER),
             Destination::Quorum => (up.shards, CONTROLLER_LISTENER),
@@ -146,7 +146,7 @@ impl<T> Link<T> {
 
     #[must_use]
     pub fn in_flight(&self) -> usize {
-        self.asked.len()
+        self.in_flight.len()
     }
 
     /// Sends a request, which need not expect a response.
@@ -164,8 +164,14 @@ impl<T> Link<T> {
         put_request_header(&mut frame, Q::KEY, version, self.next, Some("sim")).expect("a small header");
         request.encode(&mut frame, version).expect("the request can be written");
         if let Some(tag) = tag {
-            let until = cx.queue.now() + wait_ms * MS + ANSWER_WITHIN;
-            self.asked.push_back(Asked { correlation_id: self.next, key: Q::KEY, version, until, tag });
+            let until = cx.queue.now() + wait_ms * MS + RESPONSE_TIMEOUT;
+            self.in_flight.push_back(InFlightRequest {
+                correlation_id: self.next,
+                key: Q::KEY,
+                version,
+                until,
+                tag,
+            });
         }
         cx.net.send(cx.queue, conn, &frame);
     }
@@ -178,18 +184,18 @@ impl<T> Link<T> {
     }
 
     /// The version, body and tag of the next complete response.
-    pub fn next_answer(&mut self) -> Option<(i16, Vec<u8>, T)> {
+    pub fn next_response(&mut self) -> Option<(i16, Vec<u8>, T)> {
         let len = u32::from_be_bytes(*self.buffer.first_chunk::<4>()?) as usize;
         if self.buffer.len() < 4 + len {
             return None;
         }
         let frame = self.buffer[4..4 + len].to_vec();
         self.buffer.drain(..4 + len);
-        let asked = self.asked.pop_front().expect("a response has a request");
+        let in_flight = self.in_flight.pop_front().expect("a response has a request");
         let mut reader = Reader::new(&frame);
-        let id = read_response_header(&mut reader, asked.key, asked.version).expect("a header");
-        assert_eq!(id, asked.correlation_id, "answers come in the order of the requests");
-        Some((asked.version, reader.rest().to_vec(), asked.tag))
+        let id = read_response_header(&mut reader, in_flight.key, in_flight.version).expect("a header");
+        assert_eq!(id, in_flight.correlation_id, "answers come in the order of the requests");
+        Some((in_flight.version, reader.rest().to_vec(), in_flight.tag))
     }
 
     /// Handles a disconnect. Returns the tags of the in-flight requests.
@@ -199,7 +205,7 @@ impl<T> Link<T> {
         }
         self.conn = None;
         self.buffer.clear();
-        Some(self.asked.drain(..).map(|asked| asked.tag).collect())
+        Some(self.in_flight.drain(..).map(|in_flight| in_flight.tag).collect())
     }
 
     /// Closes the connection. Returns the tags of the in-flight requests.
@@ -212,17 +218,17 @@ impl<T> Link<T> {
     /// Whether a response is `ms` later than its request's wait time.
     #[must_use]
     pub fn is_late(&self, now: u64, ms: u64) -> bool {
-        self.asked.front().is_some_and(|asked| asked.until - ANSWER_WITHIN + ms * MS <= now)
+        self.in_flight.front().is_some_and(|in_flight| in_flight.until - RESPONSE_TIMEOUT + ms * MS <= now)
     }
 
     /// Panics if a response is overdue.
     pub fn check_time(&self, cx: &Cx<'_>) {
-        if let Some(asked) = self.asked.front() {
+        if let Some(in_flight) = self.in_flight.front() {
             assert!(
-                asked.until > cx.queue.now(),
+                in_flight.until > cx.queue.now(),
                 "{:?} version {} on connection {:?} is not answered",
-                asked.key,
-                asked.version,
+                in_flight.key,
+                in_flight.version,
                 self.conn
             );
         }

@@ -13,9 +13,9 @@ use protocol::client::fetch::{
 use protocol::client::list_offsets::ListOffsetsResponse;
 use protocol::{ApiKey, ErrorCode, Reader, Uuid};
 
-use crate::asker::{EARLIEST, list_offsets};
 use crate::client::{Client, Cx, Link};
 use crate::model::TopicState;
+use crate::offset_checker::{EARLIEST, list_offsets};
 use crate::queue::MS;
 
 #[derive(Clone, Copy, Debug)]
@@ -47,12 +47,12 @@ struct Position {
 
 /// The purpose of a request.
 enum Tag {
-    Fetch(Asked),
+    Fetch(SentFetch),
     /// ListOffsets for a partition's log start offset.
     Begin(usize, i32),
 }
 
-struct Asked {
+struct SentFetch {
     at: u64,
     wait_ms: u64,
     min_bytes: i32,
@@ -60,7 +60,7 @@ struct Asked {
     incremental: bool,
     /// The partitions that the response may contain, with their acknowledged ends and log starts at send
     /// time.
-    asked: BTreeMap<(usize, i32), (i64, i64)>,
+    requested: BTreeMap<(usize, i32), (i64, i64)>,
 }
 
 #[derive(Clone, Copy)]
@@ -161,11 +161,11 @@ impl Consumer {
             Some(session) => (session.id, session.epoch),
             None => (0, if opens { 0 } else { -1 }),
         };
-        let mut asked = BTreeMap::new();
+        let mut requested = BTreeMap::new();
         let mut topics: Vec<(usize, Vec<FetchPartition>)> = Vec::new();
         for ((topic, part), position) in &self.positions {
             let entry = &cx.model.topics[*topic].parts[*part as usize];
-            asked.insert((*topic, *part), (entry.acked_end, entry.start));
+            requested.insert((*topic, *part), (entry.acked_end, entry.start));
             if self.session.is_some() && self.members.get(&(*topic, *part)) == Some(&position.next) {
                 continue;
             }
@@ -218,7 +218,8 @@ impl Consumer {
             rack_id: Cow::Borrowed(""),
         };
         let incremental = self.session.is_some();
-        let tag = Tag::Fetch(Asked { at: cx.queue.now(), wait_ms, min_bytes, by_id, incremental, asked });
+        let tag =
+            Tag::Fetch(SentFetch { at: cx.queue.now(), wait_ms, min_bytes, by_id, incremental, requested });
         if opens {
             self.session = Some(Session { id: 0, epoch: 0, version });
         }
@@ -240,9 +241,9 @@ impl Consumer {
         }
     }
 
-    fn answered(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
+    fn on_response(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
         let tag = match tag {
-            Tag::Fetch(asked) => asked,
+            Tag::Fetch(requested) => requested,
             Tag::Begin(topic, part) => return self.begins(cx, version, body, (*topic, *part)),
         };
         let mut reader = Reader::new(body);
@@ -268,18 +269,18 @@ impl Consumer {
             let found = (0..cx.model.topics.len()).rev().find(|number| {
                 let entry = &cx.model.topics[*number];
                 let is_it = if tag.by_id { entry.id == topic.topic_id } else { entry.name == topic.topic };
-                is_it && tag.asked.keys().any(|(asked, _)| asked == number)
+                is_it && tag.requested.keys().any(|(requested, _)| requested == number)
             });
             let number = found.unwrap_or_else(|| panic!("{} was not asked for", topic.topic));
             for row in &topic.partitions {
                 let key = (number, row.partition_index);
-                let before = *tag.asked.get(&key).expect("only what was asked for is answered");
+                let before = *tag.requested.get(&key).expect("only what was asked for is answered");
                 is_empty &= row.error_code == 0 && row.records.as_ref().is_none_or(|r| r.is_empty());
                 self.row(cx, key, row, before, tag);
             }
         }
         let waited = cx.queue.now() - tag.at;
-        if is_empty && tag.min_bytes > 0 && !tag.asked.is_empty() {
+        if is_empty && tag.min_bytes > 0 && !tag.requested.is_empty() {
             assert!(waited >= tag.wait_ms * MS, "an empty answer after {waited} ns of {} ms", tag.wait_ms);
         }
     }
@@ -290,7 +291,7 @@ impl Consumer {
         key: (usize, i32),
         row: &PartitionData<'_>,
         (acked, start): (i64, i64),
-        tag: &Asked,
+        tag: &SentFetch,
     ) {
         let Some(position) = self.positions.get_mut(&key) else { return };
         let topic = &cx.model.topics[key.0];
@@ -342,7 +343,7 @@ impl Consumer {
         let next = cx.model.read(key.0, key.1, from, hw, bytes);
         let position = self.positions.get_mut(&key).expect("it was there a line ago");
         position.next = next;
-        if tag.asked.len() == 1 && from < hw && !tag.incremental {
+        if tag.requested.len() == 1 && from < hw && !tag.incremental {
             assert!(next > from, "{name}: nothing to read at {from}, high watermark {hw}");
         }
         position.done = next >= hw;
@@ -377,8 +378,8 @@ impl Client for Consumer {
 
     fn bytes(&mut self, cx: &mut Cx<'_>, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
-        while let Some((version, body, tag)) = self.link.next_answer() {
-            self.answered(cx, version, &body, &tag);
+        while let Some((version, body, tag)) = self.link.next_response() {
+            self.on_response(cx, version, &body, &tag);
         }
         if cx.rng.one_in(3) {
             self.again(cx, 20 * MS);

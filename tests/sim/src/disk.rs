@@ -140,8 +140,12 @@ impl SimDisk {
         let inode = state.find(path).expect("it is there");
         let file = state.file(inode);
         change(&mut file.bytes);
-        *file =
-            FileNode { durable: file.bytes.clone(), written: Vec::new(), cut: None, ..std::mem::take(file) };
+        *file = FileNode {
+            durable: file.bytes.clone(),
+            written: Vec::new(),
+            truncated_to: None,
+            ..std::mem::take(file)
+        };
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -201,8 +205,8 @@ impl SimDisk {
     }
 
     /// Operations of a kind below `dir` fail with ENOSPC until [`SimDisk::heal`].
-    pub fn refuse(&self, kind: Kind, dir: PathBuf) {
-        self.state().faults.refuse(kind, dir);
+    pub fn fail_always(&self, kind: Kind, dir: PathBuf) {
+        self.state().faults.fail_always(kind, dir);
     }
 
     /// Cancels pending faults.
@@ -482,7 +486,7 @@ impl File for SimFile {
             file.allocated = 0;
         }
         if len < file.bytes.len() {
-            file.cut = Some(file.cut.unwrap_or(len).min(len));
+            file.truncated_to = Some(file.truncated_to.unwrap_or(len).min(len));
         } else if len > file.bytes.len() {
             file.written.push((file.bytes.len(), len));
         }
@@ -523,7 +527,7 @@ impl Disk for SimDisk {
                 let file = state.file(inode);
                 file.bytes.clear();
                 file.allocated = 0;
-                file.cut = Some(0);
+                file.truncated_to = Some(0);
                 file.written.clear();
                 inode
             }

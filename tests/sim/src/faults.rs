@@ -54,7 +54,7 @@ struct Due {
 pub struct Faults {
     full: Option<PathBuf>,
     due: Vec<Due>,
-    refused: Vec<(Kind, PathBuf)>,
+    failing: Vec<(Kind, PathBuf)>,
     met: u64,
 }
 
@@ -71,14 +71,14 @@ impl Faults {
     }
 
     /// Operations of a kind below `dir` fail with ENOSPC from now on.
-    pub fn refuse(&mut self, kind: Kind, dir: PathBuf) {
-        self.refused.push((kind, dir));
+    pub fn fail_always(&mut self, kind: Kind, dir: PathBuf) {
+        self.failing.push((kind, dir));
     }
 
     /// Cancels pending and persistent faults.
     pub fn forget(&mut self) {
         self.due.clear();
-        self.refused.clear();
+        self.failing.clear();
     }
 
     /// The number of injected failures since the last start.
@@ -107,7 +107,7 @@ impl Faults {
 
     /// Counts an operation. Returns its error if a fault is due.
     pub fn meet(&mut self, kind: Kind, path: &Path) -> Option<io::Error> {
-        if self.refused.iter().any(|(other, dir)| kind.is_of(*other) && path.starts_with(dir)) {
+        if self.failing.iter().any(|(other, dir)| kind.is_of(*other) && path.starts_with(dir)) {
             return Some(self.no_room());
         }
         let at = self.due.iter().position(|due| kind.is_of(due.kind) && path.starts_with(&due.dir))?;

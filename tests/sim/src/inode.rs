@@ -29,7 +29,7 @@ pub struct FileNode {
     /// Ranges written since the last sync.
     pub written: Vec<(usize, usize)>,
     /// The shortest length since the last sync.
-    pub cut: Option<usize>,
+    pub truncated_to: Option<usize>,
     /// The end of the space that `fallocate` has reserved.
     pub allocated: usize,
     /// The modification time.
@@ -75,8 +75,8 @@ impl FileNode {
     }
 
     pub fn sync(&mut self) {
-        if let Some(cut) = self.cut.take() {
-            self.durable.truncate(cut);
+        if let Some(truncated_to) = self.truncated_to.take() {
+            self.durable.truncate(truncated_to);
         }
         resize(&mut self.durable, self.bytes.len());
         for (from, to) in self.written.drain(..) {
@@ -93,9 +93,9 @@ impl FileNode {
         let now = self.bytes.len();
         let is_whole = keep == 3 || rng.one_in(3);
         if (is_whole || (keep > 0 && rng.one_in(2)))
-            && let Some(cut) = self.cut
+            && let Some(truncated_to) = self.truncated_to
         {
-            left.truncate(cut);
+            left.truncate(truncated_to);
         }
         let reached = match keep {
             0 => 0,
@@ -122,7 +122,7 @@ impl FileNode {
         self.bytes.clone_from(&left);
         self.durable = left;
         self.written.clear();
-        self.cut = None;
+        self.truncated_to = None;
     }
 }
 

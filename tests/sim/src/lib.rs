@@ -8,16 +8,15 @@
 //! `SIM_SEED=7 SIM_LOG=1 cargo test -p sim` runs one seed with logging; `SIM_SEEDS=5000` runs many.
 
 pub mod admin;
-pub mod asker;
 pub mod assemble;
 pub mod client;
 pub mod clock;
 pub mod consumer;
+pub mod coordinator_host;
 pub mod dice;
 pub mod disk;
 pub mod faults;
 pub mod groups;
-pub mod guest;
 pub mod inode;
 pub mod jobs;
 pub mod limits;
@@ -26,6 +25,7 @@ pub mod model;
 pub mod net;
 pub mod node;
 pub mod notes;
+pub mod offset_checker;
 pub mod operator;
 pub mod payload;
 pub mod places;

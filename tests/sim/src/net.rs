@@ -135,7 +135,7 @@ impl Net {
     }
 
     /// Breaks the connection at both ends.
-    pub fn cut(&mut self, queue: &mut Queue, number: usize) {
+    pub fn disconnect(&mut self, queue: &mut Queue, number: usize) {
         let at = self.later(queue.now());
         let conn = &self.conns[number];
         if conn.client_open {

@@ -30,7 +30,7 @@ const OPERATOR: usize = usize::MAX;
 pub type New<'a> = (&'static str, i32, &'a [(&'static str, &'static str)]);
 
 /// An event for a client.
-pub enum Heard {
+pub enum ClientEvent {
     /// The client's timer has fired.
     Timer,
     /// Bytes have arrived on a connection.
@@ -84,7 +84,7 @@ impl Operator {
     }
 
     /// Prints a message if simulator logging is enabled.
-    pub fn say(&self, what: std::fmt::Arguments<'_>) {
+    pub fn log(&self, what: std::fmt::Arguments<'_>) {
         if self.verbose {
             eprintln!("{:.3} {what}", self.stage.queue.now() as f64 / MS as f64);
         }
@@ -106,7 +106,7 @@ impl Operator {
     }
 
     /// Runs until the next client event or until `limit`.
-    pub fn next(&mut self, limit: u64) -> Option<(usize, Heard)> {
+    pub fn next(&mut self, limit: u64) -> Option<(usize, ClientEvent)> {
         loop {
             self.look_after();
             let Some(thing) = self.stage.queue.pop_until(self.stage.run, limit) else {
@@ -115,18 +115,18 @@ impl Operator {
             };
             match thing {
                 SimEvent::Boot => self.boot(),
-                SimEvent::Timer(client) => return Some((client, Heard::Timer)),
+                SimEvent::Timer(client) => return Some((client, ClientEvent::Timer)),
                 SimEvent::Bytes(conn, bytes) if self.stage.net.takes_bytes(conn) => {
                     match self.stage.net.get(conn).client {
                         OPERATOR => self.link.feed(conn, &bytes),
-                        client => return Some((client, Heard::Bytes(conn, bytes))),
+                        client => return Some((client, ClientEvent::Bytes(conn, bytes))),
                     }
                 }
                 SimEvent::Bytes(..) => {}
                 SimEvent::Gone(conn) => {
                     let client = self.stage.net.get(conn).client;
                     if self.stage.net.gone(conn) && client != OPERATOR {
-                        return Some((client, Heard::Gone(conn)));
+                        return Some((client, ClientEvent::Gone(conn)));
                     }
                 }
                 thing => self.stage.happens(thing),
@@ -171,7 +171,7 @@ impl Operator {
 
     /// Kills the node if it runs, and schedules a restart.
     pub fn kill(&mut self, crash: Crash) {
-        self.say(format_args!("run {} is over: {crash:?}", self.stage.run));
+        self.log(format_args!("run {} is over: {crash:?}", self.stage.run));
         self.is_stopping = false;
         self.compactions += self.stage.node.as_ref().map_or(0, |node| node.compactions);
         if let Some(node) = &self.stage.node {
@@ -194,11 +194,11 @@ impl Operator {
     }
 
     /// Breaks a connection.
-    pub fn cut(&mut self) {
+    pub fn disconnect(&mut self) {
         let open = self.stage.net.open_ones();
         if !open.is_empty() {
             let conn = open[self.rng.below(open.len() as u64) as usize];
-            self.stage.net.cut(&mut self.stage.queue, conn);
+            self.stage.net.disconnect(&mut self.stage.queue, conn);
         }
     }
 
@@ -212,10 +212,10 @@ impl Operator {
     }
 
     /// Makes one of the next writes to a partition fail with ENOSPC.
-    pub fn refuse_write(&mut self, topic: &str, partitions: u64) {
+    pub fn fail_write(&mut self, topic: &str, partitions: u64) {
         let count = 1 + self.rng.below(6);
         let dir = PathBuf::from(format!("/d0/{topic}-{}", self.rng.below(partitions)));
-        self.say(format_args!("write {count} in {} finds no room", dir.display()));
+        self.log(format_args!("write {count} in {} finds no room", dir.display()));
         self.stage.disk.fail(Kind::Write, dir, count, Reason::NoRoom);
     }
 }
@@ -225,13 +225,13 @@ pub trait Simulation {
     fn operator(&mut self) -> &mut Operator;
 
     /// Delivers an event to a client.
-    fn hears(&mut self, client: usize, heard: Heard);
+    fn on_event(&mut self, client: usize, event: ClientEvent);
 
     /// Advances simulated time.
     fn pass(&mut self, ms: u64) {
         let limit = self.operator().stage.queue.now() + ms * MS;
-        while let Some((client, heard)) = self.operator().next(limit) {
-            self.hears(client, heard);
+        while let Some((client, event)) = self.operator().next(limit) {
+            self.on_event(client, event);
         }
     }
 
@@ -247,9 +247,9 @@ pub trait Simulation {
     }
 
     /// Sends an admin request and waits for the response.
-    fn ask<'m, Q: Request<'m>, T>(
+    fn request<'m, Q: Request<'m>, T>(
         &mut self,
-        door: Destination,
+        endpoint: Destination,
         version: i16,
         request: &Q,
         read: impl for<'a> Fn(Q::Response<'a>) -> T,
@@ -258,12 +258,12 @@ pub trait Simulation {
         for<'a> Q::Response<'a>: Message<'a>,
     {
         self.with_link(|link, cx| {
-            assert!(link.connect_to(cx, door), "the node is ready");
+            assert!(link.connect_to(cx, endpoint), "the node is ready");
             link.send(cx, version, request, 0, Some(()));
         });
         for _ in 0..SETTLE_TIMEOUT_MS {
             self.pass(1);
-            if let Some((version, body, ())) = self.operator().link.next_answer() {
+            if let Some((version, body, ())) = self.operator().link.next_response() {
                 self.with_link(|link, cx| drop(link.hang_up(cx)));
                 return read(Message::decode(&mut Reader::new(&body), version).expect("a sound answer"));
             }
@@ -293,9 +293,9 @@ pub trait Simulation {
         });
         let request =
             CreateTopicsRequest { topics: topics.collect(), timeout_ms: 10_000, ..Default::default() };
-        self.ask(Destination::Quorum, 7, &request, |answer| {
-            assert!(answer.topics.iter().all(|topic| topic.error_code == 0), "{answer:?}");
-            read(&answer)
+        self.request(Destination::Quorum, 7, &request, |response| {
+            assert!(response.topics.iter().all(|topic| topic.error_code == 0), "{response:?}");
+            read(&response)
         })
     }
 }

@@ -24,7 +24,7 @@ pub enum Fault {
     /// The `count`th operation of this kind in a log dir fails.
     Fail { kind: Kind, dir: u16, count: u64, reason: Reason },
     /// A connection breaks.
-    Cut,
+    Disconnect,
     /// A core stalls for `ms`.
     Freeze { core: u16, ms: u64 },
 }
@@ -41,7 +41,7 @@ pub struct Plan {
     /// See [`crate::admin::Admin::new`].
     pub alter_one_in: u64,
     /// The most nanoseconds between offset lookups; 0 disables them.
-    pub ask_pause: u64,
+    pub offset_query_pause: u64,
     /// Faults with their times, in nanoseconds.
     pub faults: Vec<(u64, Fault)>,
     /// When the workload ends.
@@ -93,7 +93,7 @@ impl Plan {
             topics_max: 1 + rng.below(4) as usize,
             delete_one_in: [0, 0, 3, 20][rng.below(4) as usize],
             alter_one_in: [0, 2, 8][rng.below(3) as usize],
-            ask_pause: [0, 30, 100][rng.below(3) as usize] * MS,
+            offset_query_pause: [0, 30, 100][rng.below(3) as usize] * MS,
             faults,
             length,
             change_one_in: [0, 1, 3][rng.below(3) as usize],
@@ -172,13 +172,13 @@ impl Plan {
                 (3, 9) | (_, 7) => {
                     Fault::Fail { kind: Kind::Sync, dir, count: 1 + rng.below(10), reason: any }
                 }
-                (_, 8) => Fault::Cut,
+                (_, 8) => Fault::Disconnect,
                 (_, _) => Fault::Freeze { core, ms: rng.below(700) },
             };
             faults.push((at, fault));
         }
         for _ in 0..rng.below(3) {
-            faults.push((rng.below(length), Fault::Cut));
+            faults.push((rng.below(length), Fault::Disconnect));
         }
         faults
     }

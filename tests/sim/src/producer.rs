@@ -14,7 +14,7 @@ use protocol::compress::Codec;
 use protocol::{ApiKey, ErrorCode, ProducerEpoch, ProducerId, Reader, Timestamp, Uuid};
 
 use crate::client::{Client, Cx, Destination, Link};
-use crate::guest::PRODUCE_VERSION;
+use crate::coordinator_host::PRODUCE_VERSION;
 use crate::model::TopicState;
 use crate::payload::{damage, pack};
 use crate::queue::MS;
@@ -60,7 +60,7 @@ struct Target {
     /// The producer id and epoch. `None` for a plain producer or during InitProducerId.
     pid: Option<(i64, i16)>,
     /// InitProducerId is in flight.
-    is_asking: bool,
+    is_awaiting_id: bool,
     /// Sequence of the first unacknowledged batch.
     sequence: i32,
     unacked: VecDeque<Batch>,
@@ -126,7 +126,7 @@ impl Producer {
                 part,
                 lane,
                 pid: None,
-                is_asking: false,
+                is_awaiting_id: false,
                 sequence: 0,
                 unacked: VecDeque::new(),
                 sent: 0,
@@ -175,8 +175,9 @@ impl Producer {
 
     /// Sends the batches that are ready.
     fn send(&mut self, cx: &mut Cx<'_>) {
-        let door = if self.settings.coordinated { Destination::Coordinators } else { Destination::Broker };
-        if !self.link.connect_to(cx, door) {
+        let endpoint =
+            if self.settings.coordinated { Destination::Coordinators } else { Destination::Broker };
+        if !self.link.connect_to(cx, endpoint) {
             self.again(cx, 30 * MS);
             return;
         }
@@ -184,7 +185,7 @@ impl Producer {
     }
 
     fn send_one(&mut self, cx: &mut Cx<'_>) -> bool {
-        if self.ask_id(cx) {
+        if self.request_producer_id(cx) {
             return true;
         }
         let mut tag = Vec::new();
@@ -280,12 +281,13 @@ impl Producer {
     }
 
     /// Sends InitProducerId for a target that needs an id.
-    fn ask_id(&mut self, cx: &mut Cx<'_>) -> bool {
-        let needs = |target: &Target| target.pid.is_none() && !target.is_asking && !target.unacked.is_empty();
+    fn request_producer_id(&mut self, cx: &mut Cx<'_>) -> bool {
+        let needs =
+            |target: &Target| target.pid.is_none() && !target.is_awaiting_id && !target.unacked.is_empty();
         let Some(number) = self.targets.iter().position(needs).filter(|_| self.settings.idempotent) else {
             return false;
         };
-        self.targets[number].is_asking = true;
+        self.targets[number].is_awaiting_id = true;
         let request = InitProducerIdRequest {
             transactional_id: None,
             transaction_timeout_ms: 60_000,
@@ -300,22 +302,22 @@ impl Producer {
 
     fn got_id(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], number: usize) {
         let mut reader = Reader::new(body);
-        let answer =
+        let response =
             InitProducerIdResponse::decode(&mut reader, version).expect("an answer to InitProducerId");
         let target = &mut self.targets[number];
-        target.is_asking = false;
-        match ErrorCode::try_from(answer.error_code).expect("a known error") {
+        target.is_awaiting_id = false;
+        match ErrorCode::try_from(response.error_code).expect("a known error") {
             ErrorCode::None => {
-                assert_eq!(answer.producer_epoch, 0, "a new id begins with epoch 0");
-                cx.model.gives_producer(answer.producer_id);
-                target.pid = Some((answer.producer_id, 0));
+                assert_eq!(response.producer_epoch, 0, "a new id begins with epoch 0");
+                cx.model.gives_producer(response.producer_id);
+                target.pid = Some((response.producer_id, 0));
             }
             ErrorCode::CoordinatorLoadInProgress => {}
             other => panic!("an id is refused with {other:?}"),
         }
     }
 
-    fn answered(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
+    fn on_response(&mut self, cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
         if let Tag::Id(number) = tag {
             return self.got_id(cx, version, body, *number);
         }
@@ -335,9 +337,9 @@ impl Producer {
                 .responses
                 .iter()
                 .filter(
-                    |said| if version >= 13 { said.topic_id == topic.id } else { said.name == topic.name },
+                    |entry| if version >= 13 { entry.topic_id == topic.id } else { entry.name == topic.name },
                 )
-                .flat_map(|said| &said.partition_responses)
+                .flat_map(|entry| &entry.partition_responses)
                 .find(|row| row.index == target.part)
                 .expect("a row for each partition");
             target.sent -= 1;
@@ -362,7 +364,7 @@ impl Producer {
             let follows = std::mem::replace(&mut target.failed, true);
             target.confirmed = false;
             // The batches after a dropped batch have a sequence gap.
-            self.refused(cx, *number, code, place, follows);
+            self.on_rejected(cx, *number, code, place, follows);
             let may_be_there = self.settings.coordinated && code == ErrorCode::NotEnoughReplicasAfterAppend;
             if !self.settings.retries || may_be_there {
                 self.targets[*number].unacked.retain(|batch| batch.ids[0] != *first);
@@ -370,7 +372,7 @@ impl Producer {
         }
     }
 
-    fn refused(
+    fn on_rejected(
         &mut self,
         cx: &mut Cx<'_>,
         number: usize,
@@ -430,7 +432,7 @@ impl Producer {
             match tag {
                 Tag::Batches(batches) => rows.extend(batches),
                 Tag::Broken => {}
-                Tag::Id(number) => self.targets[number].is_asking = false,
+                Tag::Id(number) => self.targets[number].is_awaiting_id = false,
             }
         }
         for (number, first) in rows {
@@ -462,8 +464,8 @@ impl Client for Producer {
 
     fn bytes(&mut self, cx: &mut Cx<'_>, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
-        while let Some((version, body, tag)) = self.link.next_answer() {
-            self.answered(cx, version, &body, &tag);
+        while let Some((version, body, tag)) = self.link.next_response() {
+            self.on_response(cx, version, &body, &tag);
         }
         if self.link.conn().is_some() {
             self.drop_dead_targets(cx);
@@ -482,7 +484,7 @@ impl Client for Producer {
     }
 
     fn describe(&self) -> String {
-        let owed: usize = self.targets.iter().map(|target| target.unacked.len()).sum();
-        format!("{:?}: {} in flight, {owed} batches owed", self.settings, self.link.in_flight())
+        let unacked: usize = self.targets.iter().map(|target| target.unacked.len()).sum();
+        format!("{:?}: {} in flight, {unacked} batches owed", self.settings, self.link.in_flight())
     }
 }

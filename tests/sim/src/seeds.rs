@@ -32,18 +32,18 @@ pub fn message_of(panic: &(dyn Any + Send)) -> &str {
 }
 
 /// Runs the seeds that the environment selects, or else the first `count`.
-pub fn live<R: Send + Debug>(name: &str, count: u64, life: impl Fn(u64) -> R + Sync) -> Outcome<R> {
+pub fn run<R: Send + Debug>(name: &str, count: u64, simulate: impl Fn(u64) -> R + Sync) -> Outcome<R> {
     if let Some(seed) = number(name, "SEED") {
-        let outcome = live_through(name, seed..seed + 1, life);
+        let outcome = run_range(name, seed..seed + 1, simulate);
         eprintln!("{:?}", outcome.reports);
         return outcome;
     }
     let from = number(name, "FROM").unwrap_or(0);
-    live_through(name, from..from + number(name, "SEEDS").unwrap_or(count), life)
+    run_range(name, from..from + number(name, "SEEDS").unwrap_or(count), simulate)
 }
 
 /// Runs the given seeds.
-pub fn live_through<R: Send>(name: &str, seeds: Range<u64>, life: impl Fn(u64) -> R + Sync) -> Outcome<R> {
+pub fn run_range<R: Send>(name: &str, seeds: Range<u64>, simulate: impl Fn(u64) -> R + Sync) -> Outcome<R> {
     let next = AtomicU64::new(seeds.start);
     let outcome = Mutex::new(Outcome { reports: Vec::new(), failed: Vec::new() });
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get().min(THREADS_MAX));
@@ -55,13 +55,15 @@ pub fn live_through<R: Send>(name: &str, seeds: Range<u64>, life: impl Fn(u64) -
                     if seed >= seeds.end {
                         return;
                     }
-                    let report = catch_unwind(AssertUnwindSafe(|| life(seed)));
+                    let report = catch_unwind(AssertUnwindSafe(|| simulate(seed)));
                     let mut outcome = outcome.lock().expect("the lock is not poisoned");
                     match report {
                         Ok(report) => outcome.reports.push(report),
                         Err(panic) => {
-                            let said = format!("seed {seed} fails: {}", message_of(&*panic));
-                            eprintln!("{said}\nrun it again: {name}_SEED={seed} SIM_LOG=1 cargo test -p sim");
+                            let message = format!("seed {seed} fails: {}", message_of(&*panic));
+                            eprintln!(
+                                "{message}\nrun it again: {name}_SEED={seed} SIM_LOG=1 cargo test -p sim"
+                            );
                             outcome.failed.push(seed);
                         }
                     }

@@ -11,7 +11,6 @@ use std::path::PathBuf;
 use storage::names::{self, DirKind, DirName};
 
 use crate::admin::Admin;
-use crate::asker::Asker;
 use crate::assemble::Shape;
 use crate::client::{Client, Cx, Up};
 use crate::consumer::{self, Consumer};
@@ -20,6 +19,7 @@ use crate::disk::{Crash, Files, SimDisk};
 use crate::model::{Least, Model, Topic};
 use crate::net::Net;
 use crate::node::{Cast, RunningNode};
+use crate::offset_checker::OffsetChecker;
 use crate::plan::{Fault, Plan};
 use crate::producer::Producer;
 use crate::queue::{MS, Queue, SimEvent};
@@ -121,7 +121,7 @@ impl World {
         }
     }
 
-    fn say(&self, what: std::fmt::Arguments<'_>) {
+    fn log(&self, what: std::fmt::Arguments<'_>) {
         if self.verbose {
             eprintln!("{:.3} {what}", self.stage.queue.now() as f64 / MS as f64);
         }
@@ -154,8 +154,8 @@ impl World {
         for settings in self.plan.consumers.clone() {
             self.add_client(Box::new(Consumer::new(settings)));
         }
-        if self.plan.ask_pause > 0 {
-            self.add_client(Box::new(Asker::new(self.plan.ask_pause)));
+        if self.plan.offset_query_pause > 0 {
+            self.add_client(Box::new(OffsetChecker::new(self.plan.offset_query_pause)));
         }
         while !self.draining {
             self.step();
@@ -201,7 +201,8 @@ impl World {
             parts.iter().for_each(|(_, id, part)| node.coordinate(&mut self.stage.queue, *id, *part));
         }
         for (topic, id, part) in parts {
-            let numbers = |world: &Self| world.stage.node.as_ref()?.guests().numbers(id, part).cloned();
+            let numbers =
+                |world: &Self| world.stage.node.as_ref()?.coordinator_host().numbers(id, part).cloned();
             self.until("loaded coordinator", |world| numbers(world).is_some());
             let numbers = numbers(self).expect("it is loaded");
             assert_eq!(self.model.coordinates(topic, part, &numbers), numbers.len(), "nothing is left out");
@@ -286,7 +287,7 @@ impl World {
         let Some(node) = &mut self.stage.node else { return };
         if let Some(why) = node.fatal.take() {
             assert!(self.stage.disk.faults_met() > 0, "the node gives up though its disk is whole: {why}");
-            self.say(format_args!("the node gives up: {why}"));
+            self.log(format_args!("the node gives up: {why}"));
             self.crash(Crash::Process);
             return;
         }
@@ -315,7 +316,7 @@ impl World {
             return;
         };
         let Shape { shards, dirs: now, .. } = &self.plan.shape;
-        self.say(format_args!("start {} with {shards} shards on {now:?}, clean {clean}", self.stage.run));
+        self.log(format_args!("start {} with {shards} shards on {now:?}, clean {clean}", self.stage.run));
         assert!(clean || !self.was_clean || now.len() > dirs, "a clean stop left no marker");
         let dice = Dice::new(Rng::new(self.rng.next_u64()));
         let node = self.stage.start(identity, Cast::Whole, dice);
@@ -342,7 +343,7 @@ impl World {
         if let Some(misled) = misled {
             match misled.identity(disk, seed, *system_run) {
                 Ok(_) => panic!("a node starts without its metadata: {misled:?}"),
-                Err(refusal @ LogDirError::Unreadable(..)) => return Err(refusal),
+                Err(unreadable_dir @ LogDirError::Unreadable(..)) => return Err(unreadable_dir),
                 Err(_) => assert!(disk.files() == files, "a start that was refused has changed something"),
             }
         }
@@ -350,7 +351,7 @@ impl World {
     }
 
     fn crash(&mut self, crash: Crash) {
-        self.say(format_args!("crash of the {crash:?} in run {}", self.stage.run));
+        self.log(format_args!("crash of the {crash:?} in run {}", self.stage.run));
         self.stage.disk.stop();
         self.take_trace();
         if crash == Crash::Machine {
@@ -364,7 +365,7 @@ impl World {
     }
 
     fn stopped(&mut self) {
-        self.say(format_args!("run {} has stopped", self.stage.run));
+        self.log(format_args!("run {} has stopped", self.stage.run));
         self.take_trace();
         // A shutdown before all logs are loaded writes no clean shutdown marker.
         let all_open = self.stage.node.as_ref().is_some_and(|node| node.logs_open);
@@ -397,7 +398,7 @@ impl World {
 
     fn fault(&mut self, number: usize) {
         let fault = self.plan.faults[number].1;
-        self.say(format_args!("{fault:?}"));
+        self.log(format_args!("{fault:?}"));
         let dirs = self.plan.shape.log_dirs();
         match fault {
             Fault::Crash(crash) if self.stage.node.is_some() => self.crash(crash),
@@ -414,11 +415,11 @@ impl World {
             Fault::Fail { kind, dir, count, reason } => {
                 self.stage.disk.fail(kind, dirs[usize::from(dir)].clone(), count, reason)
             }
-            Fault::Cut => {
+            Fault::Disconnect => {
                 let open = self.stage.net.open_ones();
                 if !open.is_empty() {
                     let conn = open[self.rng.below(open.len() as u64) as usize];
-                    self.stage.net.cut(&mut self.stage.queue, conn);
+                    self.stage.net.disconnect(&mut self.stage.queue, conn);
                 }
             }
             Fault::Freeze { core, ms } => {
@@ -443,7 +444,7 @@ impl World {
             for topic in self.model.topics_written(true) {
                 let Topic { id, parts, .. } = &self.model.topics[topic];
                 for part in 0..parts.len() as i32 {
-                    if let Some(numbers) = node.guests().numbers(*id, part) {
+                    if let Some(numbers) = node.coordinator_host().numbers(*id, part) {
                         self.model.coordinates(topic, part, numbers);
                     }
                 }

@@ -24,16 +24,16 @@ fn two_cores() -> Rig {
 /// Sends a number to a partition's coordinator. Returns its offset, the error, or `-` while pending.
 fn add(rig: &mut Rig, index: i32, number: u64) -> String {
     let sent = rig.coordinate(topic(), index, number);
-    answer(rig, sent)
+    outcome_of(rig, sent)
 }
 
 fn topic() -> Uuid {
     uuid(TOPIC)
 }
 
-fn answer(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> String {
-    let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
-    let row = &answer.responses[0].partition_responses[0];
+fn outcome_of(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> String {
+    let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
+    let row = &response.responses[0].partition_responses[0];
     match ErrorCode::try_from(row.error_code).expect("a known error") {
         ErrorCode::None => row.base_offset.to_string(),
         error => format!("{error:?}"),
@@ -42,7 +42,10 @@ fn answer(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> String {
 
 /// A coordinator's numbers, if it is loaded.
 fn kept(rig: &Rig, index: i32) -> Option<Vec<u64>> {
-    rig.running().guests().numbers(topic(), index).map(|numbers| numbers.values().copied().collect())
+    rig.running()
+        .coordinator_host()
+        .numbers(topic(), index)
+        .map(|numbers| numbers.values().copied().collect())
 }
 
 /// Changes the leader of both partitions.
@@ -56,10 +59,10 @@ fn a_response_waits_until_its_record_is_committed() {
     for index in [0, 1] {
         rig.hold().appends = true;
         let waiting = [7, 8].map(|number| rig.coordinate(topic(), index, number));
-        assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["-", "-"]);
+        assert_eq!(waiting.map(|sent| outcome_of(&mut rig, sent)), ["-", "-"]);
         assert_eq!(kept(&rig, index), Some(vec![]), "they are not committed yet");
         rig.release();
-        assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["0", "1"]);
+        assert_eq!(waiting.map(|sent| outcome_of(&mut rig, sent)), ["0", "1"]);
         assert_eq!(kept(&rig, index), Some(vec![7, 8]));
     }
 }
@@ -71,12 +74,12 @@ fn a_record_is_committed_after_the_sync_that_its_topic_requires() {
     // The first sync is a job, as the file's name has to be made durable too.
     let first = [5, 6].map(|number| rig.coordinate(topic(), 0, number));
     rig.pass(100);
-    assert_eq!(first.map(|sent| answer(&mut rig, sent)), ["0", "1"]);
+    assert_eq!(first.map(|sent| outcome_of(&mut rig, sent)), ["0", "1"]);
     rig.hold().syncs = true;
     let waiting = [7, 8, 9].map(|number| rig.coordinate(topic(), 0, number));
-    assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["2", "-", "-"], "one may be lost");
+    assert_eq!(waiting.map(|sent| outcome_of(&mut rig, sent)), ["2", "-", "-"], "one may be lost");
     rig.release();
-    assert_eq!([waiting[1], waiting[2]].map(|sent| answer(&mut rig, sent)), ["3", "4"]);
+    assert_eq!([waiting[1], waiting[2]].map(|sent| outcome_of(&mut rig, sent)), ["3", "4"]);
 }
 
 #[test]
@@ -86,10 +89,10 @@ fn a_failed_write_rolls_back_later_appends() {
     rig.hold().appends = true;
     let waiting = [8, 9].map(|number| rig.coordinate(topic(), 0, number));
     let other = rig.coordinate(topic(), 1, 10);
-    rig.refuse(Kind::Write, "t-0");
+    rig.fail_always(Kind::Write, "t-0");
     rig.release();
-    assert_eq!(waiting.map(|sent| answer(&mut rig, sent)), ["NotLeaderOrFollower"; 2]);
-    assert_eq!(answer(&mut rig, other), "0");
+    assert_eq!(waiting.map(|sent| outcome_of(&mut rig, sent)), ["NotLeaderOrFollower"; 2]);
+    assert_eq!(outcome_of(&mut rig, other), "0");
     rig.heal();
     assert_eq!(add(&mut rig, 0, 11), "1", "the failed appends left no trace");
     assert_eq!((kept(&rig, 0), kept(&rig, 1)), (Some(vec![7, 11]), Some(vec![10])));
@@ -105,7 +108,7 @@ fn a_coordinator_unloads_with_its_partition_and_reloads_from_the_log() {
     rig.hold().appends = true;
     let waiting = rig.coordinate(topic(), 0, 2_000);
     lead(&mut rig, 2, 6);
-    assert_eq!(answer(&mut rig, waiting), "NotEnoughReplicasAfterAppend", "the next leader decides");
+    assert_eq!(outcome_of(&mut rig, waiting), "NotEnoughReplicasAfterAppend", "the next leader decides");
     assert_eq!((kept(&rig, 0), kept(&rig, 1)), (None, None));
     assert_eq!(add(&mut rig, 0, 2_001), "NotLeaderOrFollower");
     // The write was already in flight, so the record is in the log when this broker leads again.

@@ -8,15 +8,15 @@ const COUNT: u64 = 100;
 
 #[test]
 fn seeded_groups_stabilize_and_keep_committed_offsets() {
-    let Outcome { reports, failed } = seeds::live("GROUPS", COUNT, groups::run);
+    let Outcome { reports, failed } = seeds::run("GROUPS", COUNT, groups::run);
     let sum = |count: fn(&groups::Report) -> u64| reports.iter().map(count).sum::<u64>();
     let starts = sum(|report| report.starts.into());
     let assignments = sum(|report| report.assignments);
     let commits = sum(|report| report.commits);
-    let rests = sum(|report| report.rests.into());
+    let stabilizations = sum(|report| report.stabilizations.into());
     let compactions = sum(|report| report.compactions);
     println!(
-        "{starts} starts, {assignments} assignments, {commits} commits, {rests} times at rest, {compactions} compactions"
+        "{starts} starts, {assignments} assignments, {commits} commits, {stabilizations} times at rest, {compactions} compactions"
     );
     assert!(failed.is_empty(), "lives that fail: {failed:?}");
     let count = reports.len() as u64;

@@ -11,13 +11,13 @@ const FOUND: [u64; 8] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761];
 
 #[test]
 fn seeded_nodes_keep_their_invariants() {
-    let failed = seeds::live("SIM", COUNT, world::run).failed;
+    let failed = seeds::run("SIM", COUNT, world::run).failed;
     assert!(failed.is_empty(), "seeds that fail: {failed:?}");
 }
 
 #[test]
 fn regression_seeds_keep_their_invariants() {
-    let fails = |seed: &u64| !seeds::live_through("SIM", *seed..seed + 1, world::run).failed.is_empty();
+    let fails = |seed: &u64| !seeds::run_range("SIM", *seed..seed + 1, world::run).failed.is_empty();
     let failed: Vec<u64> = FOUND.into_iter().filter(fails).collect();
     assert!(failed.is_empty(), "seeds that fail: {failed:?}");
 }

@@ -21,7 +21,7 @@ fn with_topic(shape: Shape) -> Rig {
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
     let conn = rig.connect(0, CONTROLLER);
     let sent = rig.send_over(conn, 7, &request);
-    assert_eq!(rig.answer(sent).expect("it is made").topics[0].error_code, 0);
+    assert_eq!(rig.take_response(sent).expect("it is made").topics[0].error_code, 0);
     rig.pass(10);
     rig
 }
@@ -37,8 +37,8 @@ fn batches(rig: &mut Rig, core: u16, partition: i32) -> usize {
     };
     let conn = rig.connect(core, sim::rig::clients::PLAIN);
     let sent = rig.send_over(conn, 11, &request);
-    let answer = rig.answer(sent).expect("it does not wait");
-    let row = &answer.responses[0].partitions[0];
+    let response = rig.take_response(sent).expect("it does not wait");
+    let row = &response.responses[0].partitions[0];
     assert_eq!(row.error_code, 0);
     Batches::new(row.records.as_deref().unwrap_or_default()).map_while(Result::ok).count()
 }

@@ -63,7 +63,7 @@ pub fn restart_with(rig: &mut Rig, acls: &[Acl]) {
         permission_type: 1,
     };
     assert_eq!(
-        rig.ask_and_wait(3, &DeleteAclsRequest { filters: vec![all] }).filter_results[0].error_code,
+        rig.request_and_wait(3, &DeleteAclsRequest { filters: vec![all] }).filter_results[0].error_code,
         0
     );
     assert!(create(rig, acls).iter().all(|code| *code == 0));
@@ -91,7 +91,7 @@ fn create(rig: &mut Rig, acls: &[Acl]) -> Vec<i16> {
         operation: acl.operation,
         permission_type: acl.permission,
     });
-    let response = rig.ask_and_wait(3, &CreateAclsRequest { creations: creations.collect() });
+    let response = rig.request_and_wait(3, &CreateAclsRequest { creations: creations.collect() });
     response.results.iter().map(|result| result.error_code).collect()
 }
 
@@ -110,7 +110,7 @@ fn shards(acls: &[Acl]) -> Rig {
     rig
 }
 
-fn ask_controller<'m, Q: Request<'m>>(rig: &mut Rig, version: i16, request: &Q) -> Q::Response<'static> {
+fn request_controller<'m, Q: Request<'m>>(rig: &mut Rig, version: i16, request: &Q) -> Q::Response<'static> {
     let conn = rig.connect(0, CONTROLLER);
     let sent = rig.send_body(conn, Q::KEY, version, &encode(version, request));
     let body = (0..1000).find_map(|_| {
@@ -157,7 +157,7 @@ fn valid_acls_are_created_once_and_described() {
     for _ in 0..2 {
         assert_eq!(create(&mut rig, &acls), [0, 0, 42, 42, 0, 42]);
     }
-    for response in [rig.ask(3, &all_acls()), ask_controller(&mut rig, 3, &all_acls())] {
+    for response in [rig.request(3, &all_acls()), request_controller(&mut rig, 3, &all_acls())] {
         let counts: Vec<_> =
             response.resources.iter().map(|it| (&*it.resource_name, it.acls.len())).collect();
         assert_eq!((response.error_code, counts), (0, vec![("t", 2), (CLUSTER, 1)]));
@@ -175,9 +175,9 @@ fn a_controller_that_has_not_loaded_its_acls_serves_only_super_users() {
     ] {
         let mut rig = Rig::quorum(Shape::with(&[AUTHORIZER, voters, setting]));
         let codes = [
-            ask_controller(&mut rig, 3, &all_acls()).error_code,
-            ask_controller(&mut rig, 1, &heartbeat).error_code,
-            ask_controller(&mut rig, 0, &wire::describe_quorum::DescribeQuorumRequest::default())
+            request_controller(&mut rig, 3, &all_acls()).error_code,
+            request_controller(&mut rig, 1, &heartbeat).error_code,
+            request_controller(&mut rig, 0, &wire::describe_quorum::DescribeQuorumRequest::default())
                 .error_code
                 .min(0),
         ];
@@ -190,7 +190,7 @@ fn every_cluster_api_of_the_controller_listener_checks_its_operation() {
     let mut rig = node(&[]);
     macro_rules! check {
         ($operation:literal: $($module:ident $request:ident $version:literal),*) => {$(
-            ask_controller(&mut rig, $version, &wire::$module::$request::default());
+            request_controller(&mut rig, $version, &wire::$module::$request::default());
             let line = rig.seen().lines.iter().rfind(|line| line.starts_with(DENIED)).cloned().unwrap_or_default();
             let words: Vec<&str> = line.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
             let expected = [$operation, "CLUSTER", stringify!($request).trim_end_matches("Request")];
@@ -237,7 +237,8 @@ fn a_forwarded_request_is_authorized_with_its_own_principal_and_host() {
             request_principal: Some(principal.into()),
             client_host_address: address.to_vec().into(),
         };
-        let inner = ask_controller(&mut rig, 0, &envelope).response_data.expect("the envelope is accepted");
+        let inner =
+            request_controller(&mut rig, 0, &envelope).response_data.expect("the envelope is accepted");
         decode::<CreateTopicsResponse<'static>>(&inner[4..], 4).topics[0].error_code
     };
     let codes = [
@@ -253,16 +254,16 @@ fn an_idempotent_producer_needs_write_on_any_one_topic() {
     let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
     for (operation, expected) in [(Read, 31), (Write, 0)] {
         let mut rig = node(&[allow(ANYONE, operation, Topic, "orders")]);
-        assert_eq!(rig.ask_and_wait(4, &request).error_code, expected);
+        assert_eq!(rig.request_and_wait(4, &request).error_code, expected);
     }
 }
 
 #[test]
 fn a_broker_config_is_authorized_before_it_is_validated() {
     let request = alter_config(4, "log.retention.ms", "never");
-    assert_eq!(shards(&[]).ask(1, &request).responses[0].error_code, 31);
+    assert_eq!(shards(&[]).request(1, &request).responses[0].error_code, 31);
     let code =
-        shards(&[allow(ANYONE, AlterConfigs, Cluster, CLUSTER)]).ask(1, &request).responses[0].error_code;
+        shards(&[allow(ANYONE, AlterConfigs, Cluster, CLUSTER)]).request(1, &request).responses[0].error_code;
     assert_eq!(code, 42);
 }
 
@@ -271,11 +272,11 @@ fn a_deleted_acl_applies_inside_a_fetch_session() {
     let mut rig = shards(&[allow(ANYONE, Read, Topic, "open")]);
     let partitions = vec![FetchPartition { partition_max_bytes: 1000, ..Default::default() }];
     let topics = vec![FetchTopic { topic: "open".into(), partitions, ..Default::default() }];
-    let full = rig.ask(12, &FetchRequest { session_epoch: 0, topics, ..Default::default() });
+    let full = rig.request(12, &FetchRequest { session_epoch: 0, topics, ..Default::default() });
     assert_eq!(full.responses[0].partitions[0].error_code, 0);
     publish(&mut rig, &[]);
-    let next =
-        rig.ask(12, &FetchRequest { session_id: full.session_id, session_epoch: 1, ..Default::default() });
+    let next = rig
+        .request(12, &FetchRequest { session_id: full.session_id, session_epoch: 1, ..Default::default() });
     assert_eq!(next.responses[0].partitions[0].error_code, 29);
 }
 
@@ -294,7 +295,7 @@ fn a_subscription_by_pattern_gets_only_topics_that_the_member_may_describe() {
     };
     let mut assigned: Vec<Uuid> = Vec::new();
     for _ in 0..4 {
-        let response = rig.ask_and_wait(1, &request);
+        let response = rig.request_and_wait(1, &request);
         assert_eq!(response.error_code, 0);
         request.member_epoch = response.member_epoch;
         assigned.extend(response.assignment.iter().flat_map(|it| &it.topic_partitions).map(|it| it.topic_id));
@@ -313,16 +314,19 @@ fn the_authorizer_log_rate_limits_denials_and_has_grants_only_at_debug() {
         include_topic_authorized_operations: true,
         ..Default::default()
     };
-    assert_eq!(rig.ask(12, &all).topics.len(), 1);
+    assert_eq!(rig.request(12, &all).topics.len(), 1);
     assert_eq!(rig.lines("authorization"), 0);
 
     let topics =
         (0..150).map(|n| MetadataRequestTopic { name: Some(format!("t{n}").into()), ..Default::default() });
-    rig.ask(12, &MetadataRequest { topics: Some(topics.collect()), ..Default::default() });
+    rig.request(12, &MetadataRequest { topics: Some(topics.collect()), ..Default::default() });
     assert_eq!(rig.lines(DENIED), 100);
     rig.pass(11_000);
-    assert_eq!(rig.ask(1, &alter_config(8, "kafka.authorizer.logger", "DEBUG")).responses[0].error_code, 0);
+    assert_eq!(
+        rig.request(1, &alter_config(8, "kafka.authorizer.logger", "DEBUG")).responses[0].error_code,
+        0
+    );
     assert_eq!(rig.lines("suppressed repeated log messages"), 1);
-    rig.ask(12, &all);
+    rig.request(12, &all);
     assert_eq!((rig.lines("authorization granted"), rig.lines(DENIED)), (1, 100));
 }

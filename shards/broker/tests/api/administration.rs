@@ -26,8 +26,8 @@ use sim::rig::Rig;
 use sim::rig::records::config;
 
 /// Each dir with its error and its partitions as `TOPIC-PARTITION:BYTES`.
-fn shown(answer: &DescribeLogDirsResponse<'_>) -> Vec<(String, i16, Vec<String>)> {
-    let dirs = answer.results.iter().map(|dir| {
+fn shown(response: &DescribeLogDirsResponse<'_>) -> Vec<(String, i16, Vec<String>)> {
+    let dirs = response.results.iter().map(|dir| {
         let rows = dir.topics.iter().flat_map(|topic| {
             let name = &topic.name;
             topic.partitions.iter().map(move |p| {
@@ -50,10 +50,10 @@ fn describe_log_dirs_covers_all_shards() {
         ..Default::default()
     };
     let topics = vec![topic("t"), topic("u")];
-    rig.ask(7, &CreateTopicsRequest { topics, timeout_ms: 1000, validate_only: false });
+    rig.request(7, &CreateTopicsRequest { topics, timeout_ms: 1000, validate_only: false });
     rig.pass(1000);
     rig.produce("t", 2, 1_700_000_000_000);
-    let all = rig.ask(5, &DescribeLogDirsRequest { topics: None });
+    let all = rig.request(5, &DescribeLogDirsRequest { topics: None });
     let dirs = shown(&all);
     assert_eq!(
         dirs.iter().map(|(dir, code, _)| (&**dir, *code)).collect::<Vec<_>>(),
@@ -70,10 +70,10 @@ fn describe_log_dirs_covers_all_shards() {
             partitions: partitions.to_vec(),
         };
         let topics = Some(vec![wanted("t", &[2, 2, 9]), wanted("missing", &[0])]);
-        let some = rig.ask(version, &DescribeLogDirsRequest { topics });
+        let some = rig.request(version, &DescribeLogDirsRequest { topics });
         let rows: Vec<String> = shown(&some).into_iter().flat_map(|(.., rows)| rows).collect();
         assert_eq!(rows, ["t-2:73"]);
-        let none = rig.ask(version, &DescribeLogDirsRequest { topics: Some(Vec::new()) });
+        let none = rig.request(version, &DescribeLogDirsRequest { topics: Some(Vec::new()) });
         assert!(shown(&none).iter().all(|(.., rows)| rows.is_empty()) && none.results.len() == 2);
     }
 }
@@ -87,11 +87,12 @@ fn describe_log_dirs_returns_only_an_error_for_a_failed_dir() {
     batch.append(Timestamp(1_700_000_000_000), None, Some(b"v"), []);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
     let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
-    let answer = rig.ask(9, &ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, ..Default::default() });
-    assert_eq!(answer.responses[0].partition_responses[0].error_code, 56);
-    let answer = rig.ask(4, &DescribeLogDirsRequest { topics: None });
-    assert_eq!(shown(&answer), [("/d0".to_owned(), 56, Vec::new())]);
-    assert_eq!((answer.results[0].total_bytes, answer.results[0].usable_bytes), (-1, -1));
+    let response =
+        rig.request(9, &ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, ..Default::default() });
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 56);
+    let response = rig.request(4, &DescribeLogDirsRequest { topics: None });
+    assert_eq!(shown(&response), [("/d0".to_owned(), 56, Vec::new())]);
+    assert_eq!((response.results[0].total_bytes, response.results[0].usable_bytes), (-1, -1));
 }
 
 /// A filter component: entity type, match type and name.
@@ -105,7 +106,7 @@ fn quotas(rig: &mut Rig, is_strict: bool, parts: &[Part]) -> Result<String, i16>
         match_: name.map(Into::into),
     });
     let request = DescribeClientQuotasRequest { components: components.collect(), strict: is_strict };
-    let [old, new] = [0, 1].map(|version| rig.ask(version, &request));
+    let [old, new] = [0, 1].map(|version| rig.request(version, &request));
     assert_eq!(old, new);
     let Some(entries) = new.entries else { return Err(new.error_code) };
     let shown = entries.iter().map(|entry| {
@@ -165,10 +166,12 @@ fn list_config_resources_filters_by_type() {
         config(resource(ResourceKind::GROUP, "g"), "consumer.session.timeout.ms", "50000"),
     ]);
     let mut listed = |version, kinds: &[i8]| {
-        let answer = rig.ask(version, &ListConfigResourcesRequest { resource_types: kinds.to_vec() });
-        let rows =
-            answer.config_resources.iter().map(|row| format!("{}:{}", row.resource_type, row.resource_name));
-        (answer.error_code, rows.collect::<Vec<_>>().join(" "))
+        let response = rig.request(version, &ListConfigResourcesRequest { resource_types: kinds.to_vec() });
+        let rows = response
+            .config_resources
+            .iter()
+            .map(|row| format!("{}:{}", row.resource_type, row.resource_name));
+        (response.error_code, rows.collect::<Vec<_>>().join(" "))
     };
     assert_eq!(listed(0, &[]), (0, "16:m".to_owned()));
     assert_eq!(listed(1, &[]), (0, "2:t 4:1 8:1 16:m 32:g".to_owned()));
@@ -187,8 +190,8 @@ fn scram_credentials_are_described_without_secrets() {
     rig.apply(&[credential(1, "anna", 4096), credential(2, "anna", 5000), credential(2, "bert", 6000)]);
     let mut described = |users: Option<&[&'static str]>| {
         let users = users.map(|users| users.iter().map(|name| UserName { name: (*name).into() }).collect());
-        let answer = rig.ask(0, &DescribeUserScramCredentialsRequest { users });
-        let rows = answer.results.into_iter().map(|row| {
+        let response = rig.request(0, &DescribeUserScramCredentialsRequest { users });
+        let rows = response.results.into_iter().map(|row| {
             let infos = row.credential_infos.iter().map(|info| (info.mechanism, info.iterations));
             (row.user.to_string(), row.error_code, infos.collect::<Vec<_>>())
         });
@@ -215,16 +218,16 @@ fn a_scram_credential_is_visible_once_its_alter_request_completes() {
     let request = AlterUserScramCredentialsRequest { deletions: Vec::new(), upsertions: vec![upsertion] };
     let sent = rig.send(0, &request);
     rig.pass(1000);
-    assert_eq!(rig.answer(sent).map(|answer| answer.results[0].error_code), Some(0));
-    let answer = rig.ask(0, &DescribeUserScramCredentialsRequest { users: None });
-    assert_eq!(answer.results[0].credential_infos[0].iterations, 4096);
+    assert_eq!(rig.take_response(sent).map(|response| response.results[0].error_code), Some(0));
+    let response = rig.request(0, &DescribeUserScramCredentialsRequest { users: None });
+    assert_eq!(response.results[0].credential_infos[0].iterations, 4096);
 }
 
 #[test]
 fn security_apis_return_errors_when_security_is_disabled() {
     let mut rig = Rig::node(Shape::default());
-    assert_eq!(rig.ask(1, &SaslHandshakeRequest { mechanism: "PLAIN".into() }).error_code, 34);
-    let token = rig.ask(3, &CreateDelegationTokenRequest::default());
+    assert_eq!(rig.request(1, &SaslHandshakeRequest { mechanism: "PLAIN".into() }).error_code, 34);
+    let token = rig.request(3, &CreateDelegationTokenRequest::default());
     assert_eq!((token.error_code, &*token.principal_name), (64, "ANONYMOUS"));
     let any = DescribeAclsRequest {
         resource_type_filter: 1,
@@ -233,7 +236,7 @@ fn security_apis_return_errors_when_security_is_disabled() {
         permission_type: 1,
         ..Default::default()
     };
-    assert_eq!(rig.ask(3, &any).error_code, 54);
+    assert_eq!(rig.request(3, &any).error_code, 54);
     let creation = AclCreation {
         resource_type: 2,
         resource_name: "t".into(),
@@ -245,7 +248,7 @@ fn security_apis_return_errors_when_security_is_disabled() {
     };
     let sent = rig.send(3, &CreateAclsRequest { creations: vec![creation.clone()] });
     rig.pass(1000);
-    assert_eq!(rig.answer(sent).map(|answer| answer.results[0].error_code), Some(54));
+    assert_eq!(rig.take_response(sent).map(|response| response.results[0].error_code), Some(54));
     let odd = rig.send(3, &CreateAclsRequest { creations: vec![AclCreation { operation: 0, ..creation }] });
     let odd_filter = rig.send(3, &DescribeAclsRequest { operation: 0, ..any });
     assert!(rig.is_closed(odd) && rig.is_closed(odd_filter), "what is unknown by its number");

@@ -22,7 +22,7 @@ use protocol::{BrokerId, ErrorCode, Mono, ProducerEpoch, ProducerId, Rng};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 
-pub fn refused(rig: &Rig, core: u16) -> RejectedCounts {
+pub fn rejected_counts(rig: &Rig, core: u16) -> RejectedCounts {
     let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else {
         panic!("it has a core")
     };
@@ -54,7 +54,7 @@ fn requests_beyond_the_inter_broker_queue_limit_are_rejected_and_counted() {
 #[test]
 fn markers_beyond_the_limit_per_broker_are_rejected_and_counted() {
     let (mut node, mut remote) = (node(), Remote::default());
-    let asker =
+    let requester =
         Requester { kind: RequesterKind::Internal(node.token(Issuer::Coordinator)), row: 0, core: CoreId(0) };
     let marker = Marker {
         producer_id: ProducerId(1),
@@ -66,7 +66,7 @@ fn markers_beyond_the_limit_per_broker_are_rejected_and_counted() {
     for partition in 0..=65_536 {
         remote.push_marker(
             &mut node,
-            asker,
+            requester,
             BrokerId(2),
             PendingMarker { topic: "t".into(), partition, marker },
         );
@@ -86,11 +86,14 @@ fn auto_creations_beyond_the_in_flight_limit_are_counted() {
         let topic =
             |number| MetadataRequestTopic { name: Some(format!("t{number}").into()), ..Default::default() };
         let topics = Some(numbers.map(topic).collect());
-        rig.ask_and_wait(
+        rig.request_and_wait(
             12,
             &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() },
         );
-        assert_eq!((rig.asked().len(), refused(&rig, 0).topic_creations), expected);
+        assert_eq!(
+            (rig.take_controller_requests().len(), rejected_counts(&rig, 0).topic_creations),
+            expected
+        );
     }
 }
 
@@ -102,5 +105,5 @@ fn requests_beyond_the_controller_queue_limit_are_counted() {
     for _ in 0..1_026 {
         rig.forward(7, &CreateTopicsRequest::default());
     }
-    assert_eq!(refused(&rig, 1).controller_requests, 2);
+    assert_eq!(rejected_counts(&rig, 1).controller_requests, 2);
 }

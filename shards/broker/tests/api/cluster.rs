@@ -24,12 +24,12 @@ fn page(
 }
 
 /// `name:code:partitions` of each topic, then the cursor.
-fn shown(answer: &DescribeTopicPartitionsResponse<'_>) -> String {
-    let topics = answer.topics.iter().map(|topic| {
+fn shown(response: &DescribeTopicPartitionsResponse<'_>) -> String {
+    let topics = response.topics.iter().map(|topic| {
         let partitions: Vec<_> = topic.partitions.iter().map(|p| p.partition_index.to_string()).collect();
         format!("{}:{}:{}", topic.name.as_deref().unwrap_or("-"), topic.error_code, partitions.join(","))
     });
-    let cursor = answer.next_cursor.as_ref().map(|c| format!(" > {}:{}", c.topic_name, c.partition_index));
+    let cursor = response.next_cursor.as_ref().map(|c| format!(" > {}:{}", c.topic_name, c.partition_index));
     topics.collect::<Vec<_>>().join(" ") + &cursor.unwrap_or_default()
 }
 
@@ -54,15 +54,16 @@ fn describe_topic_partitions_paginates_in_name_order() {
         (page(&[], 9, Some(("a", -1))), ""),
     ];
     for (request, expected) in cases {
-        let answer = rig.ask(0, &request.clone());
-        assert_eq!(shown(&answer), expected, "{request:?}");
-        let refused = answer.topics.iter().any(|topic| topic.error_code == 42 || topic.error_code == -1);
-        let operations = if refused { i32::MIN } else { 3576 };
-        assert!(answer.topics.iter().all(|topic| topic.topic_authorized_operations == operations));
+        let response = rig.request(0, &request.clone());
+        assert_eq!(shown(&response), expected, "{request:?}");
+        let is_rejected =
+            response.topics.iter().any(|topic| topic.error_code == 42 || topic.error_code == -1);
+        let operations = if is_rejected { i32::MIN } else { 3576 };
+        assert!(response.topics.iter().all(|topic| topic.topic_authorized_operations == operations));
     }
-    let answer = rig.ask(0, &page(&["a"], 1, None));
-    assert_eq!(answer.topics[0].topic_id, uuid(1));
-    let partition = &answer.topics[0].partitions[0];
+    let response = rig.request(0, &page(&["a"], 1, None));
+    assert_eq!(response.topics[0].topic_id, uuid(1));
+    let partition = &response.topics[0].partitions[0];
     assert_eq!((partition.leader_id, partition.leader_epoch, partition.error_code), (1, 5, 0));
     assert_eq!(partition.eligible_leader_replicas.as_deref(), Some(&[][..]));
 }
@@ -72,11 +73,11 @@ fn every_describe_cluster_version_returns_the_cluster_id_and_unfenced_brokers() 
     for version in 0..=2 {
         let mut rig = Rig::shards(&[]);
         rig.apply(&[broker(2, true)]);
-        let answer = rig.ask(version, &DescribeClusterRequest::default());
-        assert_eq!((answer.error_code, answer.controller_id, answer.endpoint_type), (0, 1, 1));
-        assert_eq!(answer.cluster_id, CLUSTER);
-        assert_eq!(answer.cluster_authorized_operations, i32::MIN);
-        let brokers: Vec<_> = answer.brokers.iter().map(|b| (b.broker_id, &*b.host, b.port)).collect();
+        let response = rig.request(version, &DescribeClusterRequest::default());
+        assert_eq!((response.error_code, response.controller_id, response.endpoint_type), (0, 1, 1));
+        assert_eq!(response.cluster_id, CLUSTER);
+        assert_eq!(response.cluster_authorized_operations, i32::MIN);
+        let brokers: Vec<_> = response.brokers.iter().map(|b| (b.broker_id, &*b.host, b.port)).collect();
         assert_eq!(brokers, [(1, "plain-1.example", 9091)]);
     }
 }
@@ -90,11 +91,11 @@ fn describe_cluster_includes_fenced_brokers_and_operations_on_request() {
         include_cluster_authorized_operations: true,
         ..Default::default()
     };
-    let answer = rig.ask(2, &request);
+    let response = rig.request(2, &request);
     let brokers: Vec<_> =
-        answer.brokers.iter().map(|b| (b.broker_id, b.is_fenced, b.rack.as_deref())).collect();
+        response.brokers.iter().map(|b| (b.broker_id, b.is_fenced, b.rack.as_deref())).collect();
     assert_eq!(brokers, [(1, false, None), (2, true, Some("r2"))]);
-    assert_eq!(answer.cluster_authorized_operations, 8096);
+    assert_eq!(response.cluster_authorized_operations, 8096);
 }
 
 #[test]
@@ -102,9 +103,9 @@ fn describe_cluster_rejects_a_mismatched_endpoint_type() {
     let mut rig = Rig::shards(&[]);
     for (endpoint_type, code) in [(2, 114), (0, 115), (9, 115)] {
         let request = DescribeClusterRequest { endpoint_type, ..Default::default() };
-        let answer = rig.ask(1, &request);
-        assert_eq!((answer.error_code, answer.controller_id, &*answer.cluster_id), (code, -1, ""));
-        assert!(answer.error_message.is_some() && answer.brokers.is_empty());
+        let response = rig.request(1, &request);
+        assert_eq!((response.error_code, response.controller_id, &*response.cluster_id), (code, -1, ""));
+        assert!(response.error_message.is_some() && response.brokers.is_empty());
     }
 }
 
@@ -124,8 +125,8 @@ fn finalised_features_come_in_the_order_of_kafkas_hash_map() {
         client_software_version: "1".into(),
         ..Default::default()
     };
-    let answer = rig.ask(4, &request);
-    let names: Vec<_> = answer.finalized_features.iter().map(|f| &*f.name).collect();
+    let response = rig.request(4, &request);
+    let names: Vec<_> = response.finalized_features.iter().map(|f| &*f.name).collect();
     assert_eq!(
         names,
         [
@@ -146,18 +147,21 @@ fn find_coordinator_fails_until_the_transaction_state_topic_exists() {
         let key = if version < 4 { "g".into() } else { "".into() };
         let keys = if version < 4 { Vec::new() } else { vec!["g".into(), "h".into()] };
         let request = FindCoordinatorRequest { key, key_type: 1, coordinator_keys: keys };
-        let answer = rig.ask(version, &request);
+        let response = rig.request(version, &request);
         if version < 4 {
-            assert_eq!((answer.error_code, answer.node_id, &*answer.host, answer.port), (15, -1, "", -1));
+            assert_eq!(
+                (response.error_code, response.node_id, &*response.host, response.port),
+                (15, -1, "", -1)
+            );
         } else {
-            let rows: Vec<_> = answer
+            let rows: Vec<_> = response
                 .coordinators
                 .iter()
                 .map(|c| (&*c.key, c.error_code, c.node_id, c.port, c.error_message.as_deref()))
                 .collect();
             assert_eq!(rows, [("g", 15, -1, -1, Some("")), ("h", 15, -1, -1, Some(""))]);
         }
-        assert_eq!(rig.asked().len(), 1, "the topic is asked for once");
+        assert_eq!(rig.take_controller_requests().len(), 1, "the topic is asked for once");
     }
 }
 
@@ -165,9 +169,9 @@ fn find_coordinator_fails_until_the_transaction_state_topic_exists() {
 fn find_coordinator_rejects_an_unknown_key_type() {
     let mut rig = Rig::shards(&[]);
     let one = FindCoordinatorRequest { key: "k".into(), key_type: 9, ..Default::default() };
-    assert_eq!(rig.ask(3, &one).error_code, 42);
+    assert_eq!(rig.request(3, &one).error_code, 42);
     let share = FindCoordinatorRequest { key: "k".into(), key_type: 2, ..Default::default() };
-    assert_eq!(rig.ask(3, &share).error_code, 42);
+    assert_eq!(rig.request(3, &share).error_code, 42);
     let good = "g:x:AAAAAAAAAAAAAAAAAAAAAA:3";
     for (version, key_type, key, code) in [
         (4, 9, "k", 42),
@@ -178,7 +182,7 @@ fn find_coordinator_rejects_an_unknown_key_type() {
     ] {
         let request =
             FindCoordinatorRequest { key_type, coordinator_keys: vec![key.into()], ..Default::default() };
-        let answer = rig.ask(version, &request);
-        assert_eq!(answer.coordinators[0].error_code, code, "version {version} type {key_type} {key}");
+        let response = rig.request(version, &request);
+        assert_eq!(response.coordinators[0].error_code, code, "version {version} type {key_type} {key}");
     }
 }

@@ -31,8 +31,8 @@ fn send(rig: &mut Rig) -> Fetched {
 
 /// `None` while the fetch is pending.
 fn records(rig: &mut Rig, sent: Fetched) -> Option<Vec<u8>> {
-    let answer = rig.answer(sent)?;
-    let row = &answer.responses[0].partitions[0];
+    let response = rig.take_response(sent)?;
+    let row = &response.responses[0].partitions[0];
     assert_eq!(row.error_code, 0);
     Some(row.records.as_deref().unwrap_or_default().to_vec())
 }
@@ -91,10 +91,10 @@ fn corruption_in_mid_fetch_closes_the_connection_and_fails_later_fetches() {
         let sent = send(&mut rig);
         let found = records(&mut rig, sent).expect("as far as it is sound");
         assert_eq!(Batches::new(&found).map_while(Result::ok).count(), 10, "byte {bad}");
-        let answer = rig.ask(11, &fetch_from(10, 1 << 20));
-        assert_eq!(answer.responses[0].partitions[0].error_code, 56);
-        let answer = rig.ask(11, &fetch_from(11, 1 << 20));
-        assert_eq!(answer.responses[0].partitions[0].error_code, 0);
+        let response = rig.request(11, &fetch_from(10, 1 << 20));
+        assert_eq!(response.responses[0].partitions[0].error_code, 56);
+        let response = rig.request(11, &fetch_from(11, 1 << 20));
+        assert_eq!(response.responses[0].partitions[0].error_code, 0);
     }
 }
 
@@ -167,7 +167,7 @@ fn fetch_at_a_corrupt_batch_that_the_previous_fetch_has_cached_returns_storage_e
         assert_eq!(records(&mut rig, sent).map(|records| records.len()), Some(2 * size));
         // That read has brought the corrupt batch into the page cache.
         rig.hold().evictions = true;
-        let response = rig.ask(11, &fetch_from(2, 100_000));
+        let response = rig.request(11, &fetch_from(2, 100_000));
         assert_eq!(response.responses[0].partitions[0].error_code, 56, "restarted: {is_restarted}");
     }
 }

@@ -34,8 +34,8 @@ fn put_to(rig: &mut Rig, topic: &str, key: &str, value: &str) {
     batch.append(rig.now().wall, Some(key.as_bytes()), Some(format!("{value:0200}").as_bytes()), []);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
     let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
-    let answer = rig.ask(9, &ProduceRequest { acks: -1, topic_data, ..Default::default() });
-    assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+    let response = rig.request(9, &ProduceRequest { acks: -1, topic_data, ..Default::default() });
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
 }
 
 /// The offsets that a consumer reads from the log start.
@@ -43,8 +43,8 @@ pub fn offsets(rig: &mut Rig) -> Vec<i64> {
     let mut offsets: Vec<i64> = Vec::new();
     loop {
         let from = offsets.last().map_or(0, |last| last + 1);
-        let answer = rig.ask(11, &fetch_from(from, 1 << 20));
-        let row = &answer.responses[0].partitions[0];
+        let response = rig.request(11, &fetch_from(from, 1 << 20));
+        let row = &response.responses[0].partitions[0];
         assert_eq!(row.error_code, 0);
         let before = offsets.len();
         let batches = MixedBatches::new(row.records.as_deref().unwrap_or_default()).map_while(Result::ok);
@@ -212,7 +212,7 @@ fn a_failed_swap_of_a_cleaned_segment_is_retried() {
 fn a_failed_cleaner_rename_is_retried() {
     let mut rig = compacted(&[]);
     (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
-    rig.refuse(Kind::NewFile, "t-0");
+    rig.fail_always(Kind::NewFile, "t-0");
     rig.pass(20_000);
     assert_eq!(offsets(&mut rig), [0, 1, 2, 3]);
     rig.heal();

@@ -9,9 +9,9 @@ use sim::rig::Rig;
 use sim::rig::clients::decode;
 use sim::rig::records::config;
 
-type Asked<'a> = (i8, &'static str, Option<&'a [&'static str]>);
+type RequestedResource<'a> = (i8, &'static str, Option<&'a [&'static str]>);
 
-fn describe(resources: &[Asked<'_>]) -> DescribeConfigsRequest<'static> {
+fn describe(resources: &[RequestedResource<'_>]) -> DescribeConfigsRequest<'static> {
     let resources = resources.iter().map(|(resource_type, name, keys)| DescribeConfigsResource {
         resource_type: *resource_type,
         resource_name: (*name).into(),
@@ -30,8 +30,8 @@ fn every_describe_configs_version_returns_topic_configs_with_their_sources() {
             include_synonyms: true,
             ..describe(&[(2, "t", Some(&["retention.ms", "segment.bytes"]))])
         };
-        let answer = rig.ask(version, &request);
-        let result = &answer.results[0];
+        let response = rig.request(version, &request);
+        let result = &response.results[0];
         assert_eq!((result.error_code, &*result.resource_name, result.resource_type), (0, "t", 2));
         let mut rows: Vec<_> = result
             .configs
@@ -53,9 +53,9 @@ fn every_describe_configs_version_returns_topic_configs_with_their_sources() {
 #[test]
 fn describe_configs_includes_synonyms_only_on_request() {
     let mut rig = Rig::shards(&[]);
-    let answer = rig.ask(4, &describe(&[(4, "1", None)]));
-    assert!(answer.results[0].configs.len() > 300);
-    assert!(answer.results[0].configs.iter().all(|c| c.synonyms.is_empty() && c.documentation.is_none()));
+    let response = rig.request(4, &describe(&[(4, "1", None)]));
+    assert!(response.results[0].configs.len() > 300);
+    assert!(response.results[0].configs.iter().all(|c| c.synonyms.is_empty() && c.documentation.is_none()));
 }
 
 #[test]
@@ -67,18 +67,18 @@ fn describe_configs_includes_documentation_only_on_request() {
         [(false, None), (true, Some("Type: list. Default: delete. Valid: any of compact, delete."))]
     {
         let request = DescribeConfigsRequest { include_documentation, ..describe(&[(2, "t", Some(keys))]) };
-        let answer = rig.ask(3, &request);
-        assert_eq!(answer.results[0].configs[0].documentation.as_deref(), expected);
+        let response = rig.request(3, &request);
+        assert_eq!(response.results[0].configs[0].documentation.as_deref(), expected);
     }
     let request = DescribeConfigsRequest { include_documentation: true, ..describe(&[(4, "1", None)]) };
-    let answer = rig.ask(4, &request);
-    let said = answer.results[0].configs.iter().filter(|c| c.documentation.is_some()).count();
-    assert!(said > 300);
+    let response = rig.request(4, &request);
+    let documented = response.results[0].configs.iter().filter(|c| c.documentation.is_some()).count();
+    assert!(documented > 300);
 }
 
 #[test]
 fn invalid_describe_configs_requests_get_kafkas_error_codes() {
-    let cases: [(Asked<'_>, i16, usize); 13] = [
+    let cases: [(RequestedResource<'_>, i16, usize); 13] = [
         ((2, "no-such-topic", None), 3, 0),
         ((2, "bad/name", None), 17, 0),
         ((2, "", None), 17, 0),
@@ -94,14 +94,14 @@ fn invalid_describe_configs_requests_get_kafkas_error_codes() {
         ((4, "1", Some(&["no.such.key"])), 0, 0),
     ];
     let mut rig = Rig::shards(&[]);
-    for (asked, code, count) in cases {
-        let answer = rig.ask(4, &describe(&[asked]));
-        let result = &answer.results[0];
-        assert_eq!((result.error_code, result.configs.len()), (code, count), "{asked:?}");
-        assert_eq!(result.error_message.as_deref() != Some(""), code != 0 && code != 3, "{asked:?}");
+    for (requested, code, count) in cases {
+        let response = rig.request(4, &describe(&[requested]));
+        let result = &response.results[0];
+        assert_eq!((result.error_code, result.configs.len()), (code, count), "{requested:?}");
+        assert_eq!(result.error_message.as_deref() != Some(""), code != 0 && code != 3, "{requested:?}");
     }
-    let answer = rig.ask(4, &describe(&[(4, "1", None), (99, "x", None)]));
-    let codes: Vec<i16> = answer.results.iter().map(|result| result.error_code).collect();
+    let response = rig.request(4, &describe(&[(4, "1", None), (99, "x", None)]));
+    let codes: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
     assert_eq!(codes, [42, 42], "an unknown type refuses all");
 }
 
@@ -111,15 +111,15 @@ fn a_repeated_config_resource_is_described_up_to_a_limit() {
     rig.topic("t", 1, 1);
     for (kind, name) in [(2, "t"), (4, "1"), (4, ""), (8, "1"), (16, "m"), (32, "g")] {
         let keys: &[&str] = &["no.such.key"];
-        let answer =
-            rig.ask(4, &describe(&[(kind, name, None), (kind, name, None), (kind, name, Some(keys))]));
-        let [first, second, third] = &answer.results[..] else { panic!("a row for each") };
+        let response =
+            rig.request(4, &describe(&[(kind, name, None), (kind, name, None), (kind, name, Some(keys))]));
+        let [first, second, third] = &response.results[..] else { panic!("a row for each") };
         assert_eq!(first, second, "{kind}");
         assert_eq!((third.error_code, third.configs.len()), (0, 0), "{kind}");
     }
     for (kind, name) in [(4, "1"), (2, "t"), (32, "g")] {
         let sent = rig.send(4, &describe(&vec![(kind, name, None); 100_000]));
-        assert!(rig.answer(sent).is_none() && rig.is_closed(sent), "{kind}");
+        assert!(rig.take_response(sent).is_none() && rig.is_closed(sent), "{kind}");
     }
 }
 
@@ -137,8 +137,8 @@ fn describe_configs_covers_groups_client_metrics_loggers_and_cluster_defaults() 
         (16, "any", Some(&["interval.ms"])),
         (8, "1", Some(&["root"])),
     ]);
-    let answer = rig.ask(4, &request);
-    let rows: Vec<Vec<_>> = (answer.results.iter())
+    let response = rig.request(4, &request);
+    let rows: Vec<Vec<_>> = (response.results.iter())
         .map(|r| r.configs.iter().map(|c| (&*c.name, c.value.as_deref(), c.config_source)).collect())
         .collect();
     assert_eq!(rows[0], [("log.retention.ms", Some("7"), 3)]);
@@ -191,12 +191,12 @@ fn config_changes_that_the_broker_handles_are_not_forwarded() {
     for version in [0, 1] {
         let mut rig = Rig::shards(&[]);
         for (kind, name, changes, code) in cases {
-            let answer = rig.ask(version, &alter(&[(kind, name, changes)]));
-            assert_eq!(answer.responses[0].error_code, code, "{kind} {name} {changes:?}");
-            assert!(rig.asked().is_empty());
+            let response = rig.request(version, &alter(&[(kind, name, changes)]));
+            assert_eq!(response.responses[0].error_code, code, "{kind} {name} {changes:?}");
+            assert!(rig.take_controller_requests().is_empty());
         }
-        let answer = rig.ask(4, &describe(&[(8, "1", Some(&["raft", "root"]))]));
-        let levels: Vec<_> = answer.results[0].configs.iter().map(|c| c.value.as_deref()).collect();
+        let response = rig.request(4, &describe(&[(8, "1", Some(&["raft", "root"]))]));
+        let levels: Vec<_> = response.results[0].configs.iter().map(|c| c.value.as_deref()).collect();
         assert_eq!(levels, [Some("WARN"), Some("INFO")]);
     }
 }
@@ -210,8 +210,8 @@ fn broker_and_controller_results_are_merged_in_request_order() {
     let request =
         alter(&[(99, "x", set), (2, "t", set), (2, "twice", set), (2, "u", set), (2, "twice", set)]);
     let sent = rig.send(1, &request);
-    let asked = rig.asked();
-    let [(question, passed)] = &asked[..] else { panic!("one request goes on") };
+    let requested = rig.take_controller_requests();
+    let [(pending, passed)] = &requested[..] else { panic!("one request goes on") };
     let part: incremental::IncrementalAlterConfigsRequest<'_> = decode(&passed.body, 1);
     let names: Vec<_> = part.resources.iter().map(|r| &*r.resource_name).collect();
     assert_eq!(names, ["t", "u"]);
@@ -221,13 +221,13 @@ fn broker_and_controller_results_are_merged_in_request_order() {
         resource_type: 2,
         resource_name: name.into(),
     };
-    let told = IncrementalAlterConfigsResponse {
+    let controller_response = IncrementalAlterConfigsResponse {
         throttle_time_ms: 0,
         responses: vec![row("u", ErrorCode::InvalidConfig), row("t", ErrorCode::None)],
     };
-    rig.controller_answers(*question, 1, &told);
-    let answer = rig.answer(sent).expect("an answer");
-    let rows: Vec<_> = answer.responses.iter().map(|r| (&*r.resource_name, r.error_code)).collect();
+    rig.respond_as_controller(*pending, 1, &controller_response);
+    let response = rig.take_response(sent).expect("an answer");
+    let rows: Vec<_> = response.responses.iter().map(|r| (&*r.resource_name, r.error_code)).collect();
     assert_eq!(rows, [("x", 42), ("t", 0), ("twice", 42), ("u", 40), ("twice", 42)]);
 }
 
@@ -245,9 +245,9 @@ fn alter_configs_rejects_loggers_and_forwards_other_resources() {
             validate_only: true,
         };
         let sent = rig.send(version, &request);
-        let (question, passed) = rig.asked().pop().expect("the topic goes on");
+        let (pending, passed) = rig.take_controller_requests().pop().expect("the topic goes on");
         assert_eq!((passed.key, passed.version), (ApiKey::AlterConfigs.code(), version));
-        let told = whole::AlterConfigsResponse {
+        let controller_response = whole::AlterConfigsResponse {
             throttle_time_ms: 0,
             responses: vec![whole::AlterConfigsResourceResponse {
                 resource_type: 2,
@@ -255,9 +255,9 @@ fn alter_configs_rejects_loggers_and_forwards_other_resources() {
                 ..Default::default()
             }],
         };
-        rig.controller_answers(question, version, &told);
-        let answer = rig.answer(sent).expect("an answer");
-        let rows: Vec<_> = answer.responses.iter().map(|r| (&*r.resource_name, r.error_code)).collect();
+        rig.respond_as_controller(pending, version, &controller_response);
+        let response = rig.take_response(sent).expect("an answer");
+        let rows: Vec<_> = response.responses.iter().map(|r| (&*r.resource_name, r.error_code)).collect();
         assert_eq!(rows, [("1", 42), ("t", 0)]);
     }
 }

@@ -42,7 +42,7 @@ fn send(rig: &mut Rig, conn: ConnRef, partition: i32) -> Sent<ProduceResponse<'s
 }
 
 fn offset(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> Option<i64> {
-    rig.answer(sent).map(|response| response.responses[0].partition_responses[0].base_offset)
+    rig.take_response(sent).map(|response| response.responses[0].partition_responses[0].base_offset)
 }
 
 fn produce_to(rig: &mut Rig, conn: ConnRef, partitions: impl IntoIterator<Item = i32>) {
@@ -62,7 +62,7 @@ pub fn report(rig: &Rig, core: u16) -> ShardReport {
 fn fetch(rig: &mut Rig, conn: ConnRef, request: &FetchRequest<'static>) -> FetchResponse<'static> {
     let sent = rig.send_over(conn, 12, request);
     rig.pass(request.max_wait_ms as u64 + 1);
-    rig.answer(sent).expect("its time is up")
+    rig.take_response(sent).expect("its time is up")
 }
 
 /// Opens a session and fetches in it until the connection has moved. Returns the session's next request.
@@ -143,7 +143,7 @@ fn a_fetch_session_moves_with_its_connection_and_moves_back_on_disconnect() {
     assert_eq!(sessions(&rig), [1, 0]);
     let messages_count = rig.seen().messages_count;
     let sent = rig.send_over(conn, 12, &next);
-    assert_eq!(rig.answer(sent).map(|response| response.error_code), Some(0));
+    assert_eq!(rig.take_response(sent).map(|response| response.error_code), Some(0));
     assert_eq!(rig.seen().messages_count, messages_count);
     rig.hang_up(sent);
     assert_eq!(sessions(&rig), [0, 1]);
@@ -168,10 +168,10 @@ fn a_follower_that_has_moved_gets_the_records_of_an_idle_partition_at_once() {
     let first = FetchRequest { replica_id: 2, min_bytes: 1, max_wait_ms: 100, ..fetch_from(0, 1 << 20) };
     let next = FetchRequest { topics: Vec::new(), ..move_with_session(&mut rig, conn, first) };
     let parked = rig.send_over(conn, 12, &next);
-    assert!(rig.answer(parked).is_none());
+    assert!(rig.take_response(parked).is_none());
     let producer = rig.connect(owner(&rig, 0), PLAIN);
     produce_to(&mut rig, producer, [0]);
-    let response = rig.answer(parked).expect("there are records");
+    let response = rig.take_response(parked).expect("there are records");
     assert!(response.responses[0].partitions[0].records.as_ref().is_some_and(|records| !records.is_empty()));
 }
 
@@ -197,9 +197,9 @@ fn a_throttled_connection_stays_muted_on_its_new_shard() {
     assert_eq!(rig.core_of(conn), owner(&rig, 0));
     let sent = rig.send_over(conn, 9, &MetadataRequest::default());
     rig.pass(throttle_ms as u64 - 1);
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.pass(1);
-    assert!(rig.answer(sent).is_some());
+    assert!(rig.take_response(sent).is_some());
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn a_telemetry_subscription_moves_with_its_connection() {
     let (mut rig, conn) = node(&[]);
     let subscribe = |rig: &mut Rig| {
         let sent = rig.send_over(conn, 0, &GetTelemetrySubscriptionsRequest { client_instance_id: uuid(9) });
-        rig.answer(sent).expect("it gets a response at once").error_code
+        rig.take_response(sent).expect("it gets a response at once").error_code
     };
     assert_eq!(subscribe(&mut rig), 0);
     produce_to(&mut rig, conn, [0; WINDOW]);
@@ -237,7 +237,7 @@ fn shutdown_completes_with_connection_moves_pending_and_in_flight() {
     let other = rig.connect(owner(&rig, 2), PLAIN);
     rig.hold().appends = true;
     (0..WINDOW).for_each(|_| _ = send(&mut rig, other, 0));
-    (0..SHARDS).for_each(|core| rig.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::CloseLogs }));
+    (0..SHARDS).for_each(|core| rig.deliver(core, Event::Mesh { from: CoreId(0), message: Mesh::CloseLogs }));
     rig.release();
     rig.close();
     assert!(rig.read(".kafka_cleanshutdown").is_some());
@@ -248,10 +248,10 @@ fn shutdown_completes_with_connection_moves_pending_and_in_flight() {
 fn a_connection_moves_to_a_busy_shard_only_from_an_equally_busy_shard() {
     let (mut rig, conn) = node(&[]);
     let (there, here) = (owner(&rig, 0), owner(&rig, 1));
-    rig.tell(there, Event::Load { busy_percent: 80 });
+    rig.deliver(there, Event::Load { busy_percent: 80 });
     produce_to(&mut rig, conn, [0; WINDOW]);
     assert_eq!(rig.core_of(conn), here);
-    rig.tell(here, Event::Load { busy_percent: 75 });
+    rig.deliver(here, Event::Load { busy_percent: 75 });
     produce_to(&mut rig, conn, [0; WINDOW]);
     assert_eq!(rig.core_of(conn), there);
 }
@@ -269,7 +269,7 @@ fn no_connection_moves_to_a_shard_that_is_stalled_in_a_turn() {
     rig.pass(100);
     produce_to(&mut rig, conn, [0; WINDOW]);
     produce_to(&mut rig, other, [1]);
-    rig.tell(here, Event::Load { busy_percent: 100 });
+    rig.deliver(here, Event::Load { busy_percent: 100 });
     assert_eq!(rig.seen().moves_count, 0);
     stall(&rig, Mono::NEVER);
     produce_to(&mut rig, conn, [0; WINDOW]);
@@ -284,7 +284,7 @@ fn a_saturated_shard_sends_its_connections_to_idle_shards_until_one_is_left() {
     let count_there = |rig: &Rig| conns.iter().filter(|conn| rig.core_of(**conn) == there).count();
     let round = |rig: &mut Rig, busy_percent| {
         conns.iter().for_each(|conn| produce_to(rig, *conn, [0; WINDOW]));
-        rig.tell(there, Event::Load { busy_percent });
+        rig.deliver(there, Event::Load { busy_percent });
         rig.pass(200);
     };
     (0..10).for_each(|_| round(&mut rig, 40));

@@ -29,21 +29,21 @@ pub fn request(topic: &'static str, rows: &[(i32, i64)]) -> DeleteRecordsRequest
 }
 
 /// The index, error code and low watermark of each partition.
-fn shown(answer: &DeleteRecordsResponse<'_>) -> Vec<(i32, i16, i64)> {
-    let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
+fn shown(response: &DeleteRecordsResponse<'_>) -> Vec<(i32, i16, i64)> {
+    let rows = response.topics.iter().flat_map(|topic| &topic.partitions);
     rows.map(|row| (row.partition_index, row.error_code, row.low_watermark)).collect()
 }
 
 fn delete(rig: &mut Rig, topic: &'static str, rows: &[(i32, i64)]) -> Vec<(i32, i16, i64)> {
-    let versions = [0, 1, 2].map(|version| shown(&rig.ask(version, &request(topic, rows))));
+    let versions = [0, 1, 2].map(|version| shown(&rig.request(version, &request(topic, rows))));
     assert!(versions.iter().all(|other| *other == versions[0]), "{versions:?}");
     versions[0].clone()
 }
 
 /// The error code and log start offset of a fetch.
 pub fn fetched(rig: &mut Rig, offset: i64) -> (i16, i64) {
-    let answer = rig.ask(11, &fetch_from(offset, 1 << 20));
-    let row = &answer.responses[0].partitions[0];
+    let response = rig.request(11, &fetch_from(offset, 1 << 20));
+    let row = &response.responses[0].partitions[0];
     (row.error_code, row.log_start_offset)
 }
 
@@ -88,27 +88,27 @@ fn delete_records_responds_once_the_log_start_is_durable() {
     let sent: Sent<DeleteRecordsResponse<'_>> = rig.send(2, &request("t", &[(0, 7)]));
     let again = rig.send(2, &request("t", &[(0, 7)]));
     rig.pass(100);
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.run_jobs();
     for sent in [sent, again] {
-        assert_eq!(rig.answer(sent).map(|answer| shown(&answer)), Some(vec![(0, 0, 7)]));
+        assert_eq!(rig.take_response(sent).map(|response| shown(&response)), Some(vec![(0, 0, 7)]));
     }
 }
 
 #[test]
 fn delete_records_waits_for_a_checkpoint_that_cannot_be_written_yet() {
     let mut rig = ten();
-    rig.refuse(Kind::NewFile, "");
+    rig.fail_always(Kind::NewFile, "");
     let sent = rig.send(2, &request("t", &[(0, 7)]));
     rig.pass(1_300);
-    assert_eq!(rig.answer(sent).map(|it| shown(&it)), Some(vec![(0, 7, 7)]), "it times out");
+    assert_eq!(rig.take_response(sent).map(|it| shown(&it)), Some(vec![(0, 7, 7)]), "it times out");
     assert_eq!(fetched(&mut rig, 7), (0, 7));
     let sent = rig.send(2, &request("t", &[(0, 8)]));
     rig.pass(400);
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.heal();
     rig.pass(300);
-    assert_eq!(rig.answer(sent).map(|it| shown(&it)), Some(vec![(0, 0, 8)]));
+    assert_eq!(rig.take_response(sent).map(|it| shown(&it)), Some(vec![(0, 0, 8)]));
     rig.restart_after(Crash::Process);
     assert_eq!(fetched(&mut rig, 8), (0, 8));
 }

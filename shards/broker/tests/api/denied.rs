@@ -55,7 +55,7 @@ pub enum May {
 }
 
 /// Sends a request body and returns the response body. The flag selects the controller listener.
-pub type Ask<'a> = &'a mut dyn FnMut(May, bool, ApiKey, i16, Vec<u8>) -> Vec<u8>;
+pub type Exchange<'a> = &'a mut dyn FnMut(May, bool, ApiKey, i16, Vec<u8>) -> Vec<u8>;
 
 #[test]
 fn authorization_errors_match_kafkas() {
@@ -71,9 +71,9 @@ fn authorization_errors_match_kafkas() {
         timeout_ms: 1000,
         validate_only: false,
     };
-    assert!(rig.ask(7, &request).topics.iter().all(|topic| topic.error_code == 0));
+    assert!(rig.request(7, &request).topics.iter().all(|topic| topic.error_code == 0));
     let mut now = May::All;
-    let answers = run(&mut |may, controller, key, version, body| {
+    let responses = run(&mut |may, controller, key, version, body| {
         if may != now {
             now = may;
             acls::restart_with(&mut rig, &may.acls());
@@ -87,10 +87,10 @@ fn authorization_errors_match_kafkas() {
         (0..1000).find_map(|_| wait()).expect("it is answered")
     });
     let kafkas = include_str!("denied.txt");
-    for (ours, kafkas) in answers.lines().zip(kafkas.lines()) {
+    for (ours, kafkas) in responses.lines().zip(kafkas.lines()) {
         assert_eq!(ours, kafkas);
     }
-    assert_eq!(answers.lines().count(), kafkas.lines().count());
+    assert_eq!(responses.lines().count(), kafkas.lines().count());
 }
 
 impl May {
@@ -115,13 +115,13 @@ const TOPICS: [&str; 3] = ["open", "secret", "hidden"];
 
 /// Records one line per case, with its result.
 pub struct Script<'a> {
-    ask: Ask<'a>,
+    exchange: Exchange<'a>,
     pub out: String,
 }
 
 impl<'a> Script<'a> {
-    pub fn new(ask: Ask<'a>) -> Self {
-        Self { ask, out: String::new() }
+    pub fn new(exchange: Exchange<'a>) -> Self {
+        Self { exchange, out: String::new() }
     }
 
     /// Sends a request, and records the response after the name of the case.
@@ -145,10 +145,10 @@ impl<'a> Script<'a> {
     ) {
         let mut body = Vec::new();
         request.encode(&mut body, version).expect("the request can be encoded");
-        let answer: &'static [u8] = (self.ask)(may, controller, Q::KEY, version, body).leak();
-        let answer =
-            <Q::Response<'static> as protocol::Message<'static>>::decode(&mut Reader::new(answer), version);
-        let text = text(answer.expect("the answer can be decoded"));
+        let response: &'static [u8] = (self.exchange)(may, controller, Q::KEY, version, body).leak();
+        let response =
+            <Q::Response<'static> as protocol::Message<'static>>::decode(&mut Reader::new(response), version);
+        let text = text(response.expect("the answer can be decoded"));
         let at = if controller { " controller" } else { "" };
         writeln!(self.out, "{} {version}{at} {may:?}: {text}", Q::KEY.name())
             .expect("a string takes everything");
@@ -163,13 +163,13 @@ impl Script<'_> {
         version: i16,
         code: impl FnOnce(Q::Response<'static>) -> i16,
     ) {
-        self.case_on(true, may, version, request, |answer| code(answer).to_string());
+        self.case_on(true, may, version, request, |response| code(response).to_string());
     }
 }
 
 /// Runs all cases and returns one line per case.
-pub fn run(ask: Ask<'_>) -> String {
-    let mut script = Script::new(ask);
+pub fn run(exchange: Exchange<'_>) -> String {
+    let mut script = Script::new(exchange);
     let s = &mut script;
     let named = |names: &[&'static str]| MetadataRequest {
         topics: Some(
@@ -182,8 +182,8 @@ pub fn run(ask: Ask<'_>) -> String {
         include_cluster_authorized_operations: false,
         include_topic_authorized_operations: true,
     };
-    let topics = |answer: MetadataResponse<'_>| {
-        let mut list: Vec<String> = answer
+    let topics = |response: MetadataResponse<'_>| {
+        let mut list: Vec<String> = response
             .topics
             .iter()
             .map(|t| {
@@ -198,7 +198,7 @@ pub fn run(ask: Ask<'_>) -> String {
             })
             .collect();
         list.sort_unstable();
-        format!("{} cluster {}", list.join(" "), answer.cluster_authorized_operations)
+        format!("{} cluster {}", list.join(" "), response.cluster_authorized_operations)
     };
     for may in [May::NotSecret, May::NotCluster] {
         s.case(may, 12, &named(&TOPICS), topics);
@@ -213,8 +213,8 @@ pub fn run(ask: Ask<'_>) -> String {
     let make = MetadataRequest { allow_auto_topic_creation: true, ..named(&["unmade"]) };
     s.case(May::NotCluster, 8, &make, topics);
     let mut ids = Vec::new();
-    s.case(May::All, 12, &named(&["secret"]), |answer| {
-        ids.push(answer.topics[0].topic_id);
+    s.case(May::All, 12, &named(&["secret"]), |response| {
+        ids.push(response.topics[0].topic_id);
         String::new()
     });
     let secret = ids[0];
@@ -224,7 +224,7 @@ pub fn run(ask: Ask<'_>) -> String {
     };
     s.case(May::NotSecret, 12, &by_id, topics);
 
-    let described = |answer: DescribeTopicPartitionsResponse<'_>| {
+    let described = |response: DescribeTopicPartitionsResponse<'_>| {
         let topic =
             |t: &protocol::client::describe_topic_partitions::DescribeTopicPartitionsResponseTopic<'_>| {
                 let id = if t.topic_id == Uuid::ZERO { "" } else { "+id" };
@@ -236,7 +236,7 @@ pub fn run(ask: Ask<'_>) -> String {
                     t.topic_authorized_operations
                 )
             };
-        answer.topics.iter().map(topic).collect::<Vec<_>>().join(" ")
+        response.topics.iter().map(topic).collect::<Vec<_>>().join(" ")
     };
     for names in [&["open", "secret"][..], &["hidden", "open"], &[]] {
         let request = DescribeTopicPartitionsRequest {
@@ -266,21 +266,21 @@ pub fn run(ask: Ask<'_>) -> String {
                 include_synonyms: false,
                 include_documentation: false,
             };
-            s.case_on(controller, may, 4, &request, |answer: DescribeConfigsResponse<'_>| {
+            s.case_on(controller, may, 4, &request, |response: DescribeConfigsResponse<'_>| {
                 let result = |r: &protocol::client::describe_configs::DescribeConfigsResult<'_>| {
                     let text = r.error_message.as_deref().unwrap_or("-");
                     format!("{}:{}={} {text:?}", r.resource_type, r.resource_name, r.error_code)
                 };
-                answer.results.iter().map(result).collect::<Vec<_>>().join(", ")
+                response.results.iter().map(result).collect::<Vec<_>>().join(", ")
             });
             let request = DescribeClusterRequest {
                 include_cluster_authorized_operations: true,
                 endpoint_type: if controller { 2 } else { 1 },
                 include_fenced_brokers: false,
             };
-            s.case_on(controller, may, 1, &request, |answer: DescribeClusterResponse<'_>| {
-                let (code, count) = (answer.error_code, answer.brokers.len());
-                format!("{code} {count} {}", answer.cluster_authorized_operations)
+            s.case_on(controller, may, 1, &request, |response: DescribeClusterResponse<'_>| {
+                let (code, count) = (response.error_code, response.brokers.len());
+                format!("{code} {count} {}", response.cluster_authorized_operations)
             });
         }
     }
@@ -295,11 +295,11 @@ pub fn run(ask: Ask<'_>) -> String {
                 .collect(),
             ..Default::default()
         };
-        s.case(may, 9, &request, |answer: ListOffsetsResponse<'_>| {
+        s.case(may, 9, &request, |response: ListOffsetsResponse<'_>| {
             let topic = |t: &protocol::client::list_offsets::ListOffsetsTopicResponse<'_>| {
                 format!("{}={}", t.name, t.partitions[0].error_code)
             };
-            answer.topics.iter().map(topic).collect::<Vec<_>>().join(" ")
+            response.topics.iter().map(topic).collect::<Vec<_>>().join(" ")
         });
         let request = OffsetForLeaderEpochRequest {
             replica_id: -1,
@@ -315,11 +315,11 @@ pub fn run(ask: Ask<'_>) -> String {
                 })
                 .collect(),
         };
-        s.case(may, 4, &request, |answer: OffsetForLeaderEpochResponse<'_>| {
+        s.case(may, 4, &request, |response: OffsetForLeaderEpochResponse<'_>| {
             let topic = |t: &protocol::client::offset_for_leader_epoch::OffsetForLeaderTopicResult<'_>| {
                 format!("{}={}", t.topic, t.partitions[0].error_code)
             };
-            answer.topics.iter().map(topic).collect::<Vec<_>>().join(" ")
+            response.topics.iter().map(topic).collect::<Vec<_>>().join(" ")
         });
     }
 
@@ -332,8 +332,8 @@ pub fn run(ask: Ask<'_>) -> String {
                 producer_epoch: -1,
                 ..Default::default()
             };
-            s.case(may, 4, &request, |answer: InitProducerIdResponse| {
-                format!("{id:?} {producer_id}: {} {}", answer.error_code, answer.producer_epoch)
+            s.case(may, 4, &request, |response: InitProducerIdResponse| {
+                format!("{id:?} {producer_id}: {} {}", response.error_code, response.producer_epoch)
             });
         }
     }
@@ -352,12 +352,12 @@ pub fn run(ask: Ask<'_>) -> String {
             key_type: kind,
             coordinator_keys: if version < 4 { Vec::new() } else { vec![key.into()] },
         };
-        s.case(may, version, &request, |answer: FindCoordinatorResponse<'_>| {
+        s.case(may, version, &request, |response: FindCoordinatorResponse<'_>| {
             let one = |c: &protocol::client::find_coordinator::Coordinator<'_>| {
                 format!("{}={} {:?} {}", c.key, c.error_code, c.error_message, c.port)
             };
-            let all = answer.coordinators.iter().map(one).collect::<Vec<_>>().join(" ");
-            format!("{kind} {} {:?} {} [{all}]", answer.error_code, answer.error_message, answer.port)
+            let all = response.coordinators.iter().map(one).collect::<Vec<_>>().join(" ");
+            format!("{kind} {} {:?} {} [{all}]", response.error_code, response.error_message, response.port)
         });
     }
 
@@ -382,8 +382,8 @@ pub fn run(ask: Ask<'_>) -> String {
                 .collect(),
         }
     };
-    let produced = |answer: ProduceResponse<'_>| {
-        let mut rows: Vec<String> = answer
+    let produced = |response: ProduceResponse<'_>| {
+        let mut rows: Vec<String> = response
             .responses
             .iter()
             .flat_map(|t| t.partition_responses.iter().map(|p| format!("{}={}", t.name, p.error_code)))
@@ -417,12 +417,12 @@ pub fn run(ask: Ask<'_>) -> String {
             .collect(),
         ..Default::default()
     };
-    let fetched = |answer: FetchResponse<'_>| {
+    let fetched = |response: FetchResponse<'_>| {
         let row = |t: &protocol::client::fetch::FetchableTopicResponse<'_>| {
             format!("{}={}", t.topic, t.partitions[0].error_code)
         };
-        let rows = answer.responses.iter().map(row).collect::<Vec<_>>().join(" ");
-        format!("{} {rows}", answer.error_code)
+        let rows = response.responses.iter().map(row).collect::<Vec<_>>().join(" ");
+        format!("{} {rows}", response.error_code)
     };
     for may in [May::NotSecret, May::NotCluster] {
         for (replica, version) in [(-1, 12), (-1, 16), (1, 12)] {
@@ -439,25 +439,25 @@ pub fn run(ask: Ask<'_>) -> String {
         resources: vec![alter(8, "1", "root", "INFO"), alter(8, "9", "root", "INFO")],
         validate_only: true,
     };
-    s.case(May::NotCluster, 1, &request, |answer: IncrementalAlterConfigsResponse<'_>| {
+    s.case(May::NotCluster, 1, &request, |response: IncrementalAlterConfigsResponse<'_>| {
         let row = |r: &protocol::client::incremental_alter_configs::AlterConfigsResourceResponse<'_>| {
             format!("{}:{}={} {:?}", r.resource_type, r.resource_name, r.error_code, r.error_message)
         };
-        answer.responses.iter().map(row).collect::<Vec<_>>().join(" ")
+        response.responses.iter().map(row).collect::<Vec<_>>().join(" ")
     });
 
     // For the quorum APIs on the controller listener, only the top-level error code is compared.
     for may in [May::NotSecret, May::NotCluster] {
-        s.code(may, &DescribeQuorumRequest { topics: vec![quorum()] }, 2, |answer| answer.error_code);
-        s.code(may, &VoteRequest { cluster_id: None, voter_id: 1, topics: Vec::new() }, 2, |answer| {
-            answer.error_code
+        s.code(may, &DescribeQuorumRequest { topics: vec![quorum()] }, 2, |response| response.error_code);
+        s.code(may, &VoteRequest { cluster_id: None, voter_id: 1, topics: Vec::new() }, 2, |response| {
+            response.error_code
         });
-        s.code(may, &EnvelopeRequest::default(), 0, |answer| answer.error_code);
+        s.code(may, &EnvelopeRequest::default(), 0, |response| response.error_code);
     }
-    s.code(May::NotCluster, &AddRaftVoterRequest::default(), 1, |answer| answer.error_code);
-    s.code(May::NotCluster, &RemoveRaftVoterRequest::default(), 0, |answer| answer.error_code);
-    s.code(May::NotCluster, &FetchRequest::default(), 18, |answer| answer.error_code);
-    s.code(May::NotCluster, &FetchSnapshotRequest::default(), 1, |answer| answer.error_code);
+    s.code(May::NotCluster, &AddRaftVoterRequest::default(), 1, |response| response.error_code);
+    s.code(May::NotCluster, &RemoveRaftVoterRequest::default(), 0, |response| response.error_code);
+    s.code(May::NotCluster, &FetchRequest::default(), 18, |response| response.error_code);
+    s.code(May::NotCluster, &FetchSnapshotRequest::default(), 1, |response| response.error_code);
     script.out
 }
 

@@ -27,7 +27,7 @@ use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
 use sim::rig::records::feature;
 
-use super::denied::{Ask, May, Script};
+use super::denied::{Exchange, May, Script};
 
 #[test]
 fn group_authorization_errors_match_kafkas() {
@@ -38,7 +38,7 @@ fn group_authorization_errors_match_kafkas() {
     }
     rig.apply(&[feature("group.version", 1)]);
     let mut now = May::All;
-    let answers = run(&mut |may, _, key, version, body| {
+    let responses = run(&mut |may, _, key, version, body| {
         if may != now {
             now = may;
             crate::acls::publish(&mut rig, &may.acls());
@@ -50,13 +50,13 @@ fn group_authorization_errors_match_kafkas() {
         rig.pass(10);
         rig.body(sent).expect("it is answered")
     });
-    assert_eq!(answers, include_str!("denied_groups.txt"));
+    assert_eq!(responses, include_str!("denied_groups.txt"));
 }
 
 #[test]
 fn a_group_id_is_authorized_before_it_is_validated() {
     let mut rig = Rig::shards(&[]);
-    let code = |rig: &mut Rig| rig.ask(4, &HeartbeatRequest::default()).error_code;
+    let code = |rig: &mut Rig| rig.request(4, &HeartbeatRequest::default()).error_code;
     assert_eq!(code(&mut rig), 24);
     let mut rig = Rig::shards(&[crate::acls::AUTHORIZER]);
     assert_eq!(code(&mut rig), 30);
@@ -71,8 +71,8 @@ fn all<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
 
 /// Runs all cases and returns one line per case. The groups `open` and `secret` first commit offsets for both
 /// topics.
-pub fn run(ask: Ask<'_>) -> String {
-    let mut script = Script::new(ask);
+pub fn run(exchange: Exchange<'_>) -> String {
+    let mut script = Script::new(exchange);
     let s = &mut script;
     commits(s);
     fetches(s);
@@ -100,8 +100,8 @@ fn commits(s: &mut Script<'_>) {
             topics: vec![topic("open"), topic("secret"), topic("hidden")],
             ..Default::default()
         };
-        s.case(may, version, &request, |answer: OffsetCommitResponse<'_>| {
-            all(&answer.topics, |topic| format!("{}={}", topic.name, topic.partitions[0].error_code))
+        s.case(may, version, &request, |response: OffsetCommitResponse<'_>| {
+            all(&response.topics, |topic| format!("{}={}", topic.name, topic.partitions[0].error_code))
         });
     }
 }
@@ -143,19 +143,19 @@ fn fetches(s: &mut Script<'_>) {
             groups: if is_new { groups } else { Vec::new() },
             ..Default::default()
         };
-        s.case(May::NotSecret, version, &request, |answer: OffsetFetchResponse<'_>| {
-            let old = all(&answer.topics, |topic| {
+        s.case(May::NotSecret, version, &request, |response: OffsetFetchResponse<'_>| {
+            let old = all(&response.topics, |topic| {
                 let row = &topic.partitions[0];
                 format!("{}={}@{}", topic.name, row.error_code, row.committed_offset)
             });
-            let new = all(&answer.groups, |group| {
+            let new = all(&response.groups, |group| {
                 let topics = all(&group.topics, |topic| {
                     let row = &topic.partitions[0];
                     format!("{}={}@{} {:?}", topic.name, row.error_code, row.committed_offset, row.metadata)
                 });
                 format!("{}={} [{topics}]", group.group_id, group.error_code)
             });
-            format!("{group} {} {old}{new}", answer.error_code)
+            format!("{group} {} {old}{new}", response.error_code)
         });
     }
 }
@@ -171,8 +171,8 @@ fn memberships(s: &mut Script<'_>) {
             protocols: vec![JoinGroupRequestProtocol { name: "range".into(), metadata: b"".into() }],
             ..Default::default()
         };
-        s.case(may, version, &request, |answer: JoinGroupResponse<'_>| {
-            let JoinGroupResponse { error_code, generation_id, protocol_type, protocol_name, .. } = answer;
+        s.case(may, version, &request, |response: JoinGroupResponse<'_>| {
+            let JoinGroupResponse { error_code, generation_id, protocol_type, protocol_name, .. } = response;
             format!("{error_code} {generation_id} {protocol_type:?} {protocol_name:?}")
         });
     }
@@ -183,16 +183,16 @@ fn memberships(s: &mut Script<'_>) {
             protocol_name: kind.map(Into::into),
             ..Default::default()
         };
-        s.case(may, version, &request, |answer: SyncGroupResponse<'_>| {
-            format!("{} {:?} {:?}", answer.error_code, answer.protocol_type, answer.protocol_name)
+        s.case(may, version, &request, |response: SyncGroupResponse<'_>| {
+            format!("{} {:?} {:?}", response.error_code, response.protocol_type, response.protocol_name)
         });
     }
     let request = HeartbeatRequest { group_id: "secret".into(), ..Default::default() };
-    s.case(may, 4, &request, |answer: HeartbeatResponse| answer.error_code.to_string());
+    s.case(may, 4, &request, |response: HeartbeatResponse| response.error_code.to_string());
     for version in [2, 5] {
         let request = LeaveGroupRequest { group_id: "secret".into(), ..Default::default() };
-        s.case(may, version, &request, |answer: LeaveGroupResponse<'_>| {
-            format!("{} {}", answer.error_code, answer.members.len())
+        s.case(may, version, &request, |response: LeaveGroupResponse<'_>| {
+            format!("{} {}", response.error_code, response.members.len())
         });
     }
     for (group, topic) in [("secret", "open"), ("new", "secret"), ("secret", "secret")] {
@@ -204,8 +204,8 @@ fn memberships(s: &mut Script<'_>) {
             topic_partitions: Some(Vec::new()),
             ..Default::default()
         };
-        s.case(may, 1, &request, |answer: ConsumerGroupHeartbeatResponse<'_>| {
-            format!("{} {:?} {:?}", answer.error_code, answer.error_message, answer.member_id)
+        s.case(may, 1, &request, |response: ConsumerGroupHeartbeatResponse<'_>| {
+            format!("{} {:?} {:?}", response.error_code, response.error_message, response.member_id)
         });
     }
 }
@@ -217,8 +217,8 @@ fn administration(s: &mut Script<'_>) {
             groups: vec!["open".into(), "secret".into()],
             include_authorized_operations: true,
         };
-        s.case(may, version, &request, |answer: DescribeGroupsResponse<'_>| {
-            all(&answer.groups, |group| {
+        s.case(may, version, &request, |response: DescribeGroupsResponse<'_>| {
+            all(&response.groups, |group| {
                 let (code, message, state) = (group.error_code, &group.error_message, &group.group_state);
                 format!("{}={code} {message:?} {state:?} {}", group.group_id, group.authorized_operations)
             })
@@ -228,15 +228,15 @@ fn administration(s: &mut Script<'_>) {
         group_ids: vec!["secret".into()],
         include_authorized_operations: true,
     };
-    s.case(may, 1, &request, |answer: ConsumerGroupDescribeResponse<'_>| {
-        all(&answer.groups, |group| {
+    s.case(may, 1, &request, |response: ConsumerGroupDescribeResponse<'_>| {
+        all(&response.groups, |group| {
             let (code, message, state) = (group.error_code, &group.error_message, &group.group_state);
             format!("{}={code} {message:?} {state:?} {}", group.group_id, group.authorized_operations)
         })
     });
     for may in [May::NotSecret, May::Neither] {
-        s.case(may, 5, &ListGroupsRequest::default(), |answer: ListGroupsResponse<'_>| {
-            all(&answer.groups, |group| format!("{}={}", group.group_id, group.group_type))
+        s.case(may, 5, &ListGroupsRequest::default(), |response: ListGroupsResponse<'_>| {
+            all(&response.groups, |group| format!("{}={}", group.group_id, group.group_type))
         });
     }
     let topic = |name: &'static str| OffsetDeleteRequestTopic {
@@ -248,14 +248,14 @@ fn administration(s: &mut Script<'_>) {
             group_id: group.into(),
             topics: vec![topic("open"), topic("secret"), topic("hidden")],
         };
-        s.case(may, 0, &request, |answer: OffsetDeleteResponse<'_>| {
+        s.case(may, 0, &request, |response: OffsetDeleteResponse<'_>| {
             let topics =
-                all(&answer.topics, |topic| format!("{}={}", topic.name, topic.partitions[0].error_code));
-            format!("{} {topics}", answer.error_code)
+                all(&response.topics, |topic| format!("{}={}", topic.name, topic.partitions[0].error_code));
+            format!("{} {topics}", response.error_code)
         });
     }
     let request = DeleteGroupsRequest { groups_names: vec!["secret".into(), "open".into()] };
-    s.case(may, 2, &request, |answer: DeleteGroupsResponse<'_>| {
-        all(&answer.results, |group| format!("{}={}", group.group_id, group.error_code))
+    s.case(may, 2, &request, |response: DeleteGroupsResponse<'_>| {
+        all(&response.results, |group| format!("{}={}", group.group_id, group.error_code))
     });
 }

@@ -46,14 +46,14 @@ fn produce_at(rig: &mut Rig, acks: i16, sequence: i32, timestamp: i64) -> Produc
 }
 
 /// `code@offset`, or `-` while the request is pending.
-fn answer(rig: &mut Rig, sent: Produced) -> String {
-    let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
-    let row = &answer.responses[0].partition_responses[0];
+fn outcome_of(rig: &mut Rig, sent: Produced) -> String {
+    let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
+    let row = &response.responses[0].partition_responses[0];
     format!("{}@{}", row.error_code, row.base_offset)
 }
 
-pub fn answers(rig: &mut Rig, sent: &[Produced]) -> String {
-    sent.iter().map(|sent| answer(rig, *sent)).collect::<Vec<_>>().join(" ")
+pub fn outcomes_of(rig: &mut Rig, sent: &[Produced]) -> String {
+    sent.iter().map(|sent| outcome_of(rig, *sent)).collect::<Vec<_>>().join(" ")
 }
 
 pub fn with_topic(settings: &[(&'static str, &str)]) -> Rig {
@@ -69,13 +69,13 @@ fn a_duplicate_of_an_unwritten_batch_waits_for_the_original() {
         rig.hold().appends = true;
         // The original, its retry on a new connection, and then the next batch.
         let all = [produce(&mut rig, acks, 0), produce(&mut rig, acks, 0), produce(&mut rig, acks, 2)];
-        assert_eq!(answers(&mut rig, &all), "- - -");
+        assert_eq!(outcomes_of(&mut rig, &all), "- - -");
         let late = produce(&mut rig, acks, 0);
         rig.release();
-        assert_eq!(answers(&mut rig, &all), "0@0 0@0 0@2");
-        assert_eq!(answer(&mut rig, late), "0@0");
+        assert_eq!(outcomes_of(&mut rig, &all), "0@0 0@0 0@2");
+        assert_eq!(outcome_of(&mut rig, late), "0@0");
         let again = produce(&mut rig, acks, 2);
-        assert_eq!(answer(&mut rig, again), "0@2", "what is written is answered at once");
+        assert_eq!(outcome_of(&mut rig, again), "0@2", "what is written is answered at once");
     }
 }
 
@@ -88,21 +88,21 @@ fn a_new_segment_is_created_after_the_previous_one_is_written() {
         let slow = produce(&mut rig, 1, 0);
         rig.hold().appends = false;
         let next = produce_at(&mut rig, 1, 2, 1_700_000_001_000);
-        assert_eq!(answers(&mut rig, &[slow, next]), "- -");
+        assert_eq!(outcomes_of(&mut rig, &[slow, next]), "- -");
         let Some(is_whole) = ends else {
             rig.restart();
             assert_eq!(fetch(&mut rig, 0, 1 << 20), "0:", "no record was acknowledged");
             continue;
         };
         if !is_whole {
-            rig.refuse(Kind::Write, LOG);
+            rig.fail_always(Kind::Write, LOG);
         }
         rig.release();
         let expected = if is_whole { "0@0 0@2" } else { "56@-1 56@-1" };
-        assert_eq!(answers(&mut rig, &[slow, next]), expected);
+        assert_eq!(outcomes_of(&mut rig, &[slow, next]), expected);
         rig.heal();
         let next = produce_at(&mut rig, 1, if is_whole { 4 } else { 0 }, 1_700_000_001_000);
-        assert_eq!(answer(&mut rig, next), if is_whole { "0@4" } else { "0@0" });
+        assert_eq!(outcome_of(&mut rig, next), if is_whole { "0@4" } else { "0@0" });
     }
 }
 
@@ -111,23 +111,23 @@ fn a_duplicate_fails_with_its_original_and_the_next_retry_is_appended() {
     let mut rig = with_topic(&[]);
     rig.hold().appends = true;
     let all = [produce(&mut rig, 1, 0), produce(&mut rig, 1, 0)];
-    rig.refuse(Kind::Write, LOG);
+    rig.fail_always(Kind::Write, LOG);
     rig.release();
-    assert_eq!(answers(&mut rig, &all), "56@-1 56@-1");
+    assert_eq!(outcomes_of(&mut rig, &all), "56@-1 56@-1");
     rig.heal();
     let again = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, again), "0@0");
+    assert_eq!(outcome_of(&mut rig, again), "0@0");
 }
 
 #[test]
 fn later_sequences_are_rejected_until_a_first_batch_that_hit_a_full_disk_is_retried() {
     let mut rig = with_topic(&[]);
-    rig.refuse(Kind::Write, LOG);
+    rig.fail_always(Kind::Write, LOG);
     let first = produce(&mut rig, -1, 0);
-    assert_eq!(answer(&mut rig, first), "56@-1");
+    assert_eq!(outcome_of(&mut rig, first), "56@-1");
     rig.heal();
     let all = [2, 0, 2].map(|sequence| produce(&mut rig, -1, sequence));
-    assert_eq!(answers(&mut rig, &all), "56@-1 0@0 0@2");
+    assert_eq!(outcomes_of(&mut rig, &all), "56@-1 0@0 0@2");
 }
 
 #[test]
@@ -135,12 +135,12 @@ fn a_duplicate_batch_is_acknowledged_only_after_the_original_is_synced() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
     // The first sync runs as a job, because it also syncs the directory.
     let first = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, first), "0@0");
+    assert_eq!(outcome_of(&mut rig, first), "0@0");
     rig.hold().syncs = true;
     let all = [produce(&mut rig, 1, 2), produce(&mut rig, 1, 2)];
-    assert_eq!(answers(&mut rig, &all), "- -");
+    assert_eq!(outcomes_of(&mut rig, &all), "- -");
     rig.release();
-    assert_eq!(answers(&mut rig, &all), "0@2 0@2");
+    assert_eq!(outcomes_of(&mut rig, &all), "0@2 0@2");
 }
 
 #[test]
@@ -150,9 +150,9 @@ fn a_sync_without_a_descriptor_is_retried_and_does_not_fail_the_dir() {
     for sequence in [0, 2] {
         rig.fail_next(Kind::Sync, "t-0", Reason::NoDescriptor);
         let sent = produce(&mut rig, 1, sequence);
-        assert_eq!(answer(&mut rig, sent), "-");
+        assert_eq!(outcome_of(&mut rig, sent), "-");
         rig.pass(1_000);
-        assert_eq!(answer(&mut rig, sent), format!("0@{sequence}"));
+        assert_eq!(outcome_of(&mut rig, sent), format!("0@{sequence}"));
     }
     assert_eq!(rig.lines("log dir failed"), 0);
 }
@@ -165,7 +165,7 @@ fn damaged() -> Rig {
 fn damage(mut rig: Rig) -> Rig {
     for sequence in [0, 2, 4, 6] {
         let sent = produce(&mut rig, 1, sequence);
-        assert_eq!(answer(&mut rig, sent), format!("0@{sequence}"));
+        assert_eq!(outcome_of(&mut rig, sent), format!("0@{sequence}"));
     }
     break_second(&rig);
     rig
@@ -191,7 +191,7 @@ fn recovery_points(rig: &Rig) -> String {
 fn startup_flushes_the_pages_that_a_failed_sync_left_in_memory() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "4")]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
     rig.fail_next(Kind::Sync, LOG, Reason::Broken);
     produce(&mut rig, 1, 2);
     assert_eq!(rig.disk().faults_met(), 1);
@@ -223,8 +223,8 @@ fn a_future_replica_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
     let create = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
     for count in 1.. {
         let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
-        rig.ask(2, &to("/d0"));
-        rig.ask(7, &create);
+        rig.request(2, &to("/d0"));
+        rig.request(7, &create);
         rig.pass(1000);
         rig.produce_sized("t", 0, 1_000);
         rig.restart();
@@ -249,7 +249,7 @@ fn an_interrupted_recovery_after_a_power_loss_discards_no_records() {
     rig.hold().jobs = false;
     rig.restart();
     let sent = produce(&mut rig, 1, 8);
-    assert_eq!(answer(&mut rig, sent), "0@8");
+    assert_eq!(outcome_of(&mut rig, sent), "0@8");
 }
 
 #[test]
@@ -258,13 +258,13 @@ fn batches_after_corruption_are_kept_with_or_without_a_reboot() {
         let mut rig = damaged();
         rig.is_rebooted = is_rebooted;
         rig.restart();
-        let said = "found corrupt batches; fetches of these offsets fail partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
-        assert_eq!(rig.lines(said), 1, "{:?}", rig.seen().lines);
+        let logged = "found corrupt batches; fetches of these offsets fail partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
+        assert_eq!(rig.lines(logged), 1, "{:?}", rig.seen().lines);
         let sent = produce(&mut rig, 1, 8);
-        assert_eq!(answer(&mut rig, sent), "0@8");
+        assert_eq!(outcome_of(&mut rig, sent), "0@8");
         rig.restart();
         let sent = produce(&mut rig, 1, 10);
-        assert_eq!(answer(&mut rig, sent), "0@10");
+        assert_eq!(outcome_of(&mut rig, sent), "0@10");
         assert_eq!(fetch(&mut rig, 4, 1 << 20), "0: 4 6 8 10");
     }
 }
@@ -278,7 +278,7 @@ fn with_flush_messages_1_a_power_loss_leaves_no_hole_above_the_high_watermark() 
         rig.restart();
         assert_eq!(rig.lines("found corrupt batches"), usize::from(end == 8), "{:?}", rig.seen().lines);
         let sent = produce(&mut rig, 1, end);
-        assert_eq!(answer(&mut rig, sent), format!("0@{end}"));
+        assert_eq!(outcome_of(&mut rig, sent), format!("0@{end}"));
         assert_eq!(fetch(&mut rig, end.into(), 1 << 20), format!("0: {end}"));
     }
 }
@@ -291,7 +291,7 @@ fn corruption_at_the_log_end_is_truncated_as_a_torn_write() {
     let lines = &rig.seen().lines;
     assert!(lines.iter().any(|line| line.contains("tail truncated at offset 2")), "{lines:?}");
     let sent = produce(&mut rig, 1, 2);
-    assert_eq!(answer(&mut rig, sent), "0@2");
+    assert_eq!(outcome_of(&mut rig, sent), "0@2");
 }
 
 /// The offset gaps were left by compaction under an earlier `cleanup.policy`.
@@ -299,7 +299,7 @@ fn corruption_at_the_log_end_is_truncated_as_a_torn_write() {
 fn compaction_gaps_are_not_corruption() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
     let mut batch = BatchBuilder::new(Offset(10));
     batch.append(Timestamp(1_700_000_000_000), None, Some(b"value"), []);
     rig.write("t-0/00000000000000000010.log", &batch.finish());
@@ -332,7 +332,7 @@ fn checkpoints_keep_the_entries_of_unopened_logs() {
 fn a_restored_stray_partition_ignores_the_log_start_checkpoint_of_another_log() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
     let stray = "t-0.00000000000000000000000000000001-stray";
     rig.disk().rename(&rig.path("t-0"), &rig.path(stray)).expect("it is there");
     rig.write("log-start-offset-checkpoint", b"0\n1\nt 0 500\n");
@@ -366,8 +366,8 @@ pub fn fetch_from(offset: i64, max_bytes: i32) -> FetchRequest<'static> {
 /// Fetches from `offset`. Returns `code:` and the base offset of each complete batch.
 pub fn fetch(rig: &mut Rig, offset: i64, max_bytes: i32) -> String {
     let request = fetch_from(offset, max_bytes);
-    let answer = rig.ask(11, &request);
-    let row = &answer.responses[0].partitions[0];
+    let response = rig.request(11, &request);
+    let row = &response.responses[0].partitions[0];
     let bytes: &[u8] = row.records.as_deref().unwrap_or_default();
     let batches = Batches::new(bytes).map_while(Result::ok);
     let bases: Vec<_> = batches.map(|batch| format!(" {}", batch.base_offset().0)).collect();
@@ -379,8 +379,8 @@ pub fn offsets_from(rig: &mut Rig, from: i64) -> Vec<i64> {
     let mut offsets = Vec::new();
     loop {
         let next = offsets.last().map_or(from, |last| last + 1);
-        let answer = rig.ask(11, &fetch_from(next, 1 << 20));
-        let row = &answer.responses[0].partitions[0];
+        let response = rig.request(11, &fetch_from(next, 1 << 20));
+        let row = &response.responses[0].partitions[0];
         assert_eq!(row.error_code, 0);
         let bytes: &[u8] = row.records.as_deref().unwrap_or_default();
         let batches = Batches::new(bytes).map_while(Result::ok);
@@ -401,8 +401,8 @@ fn offset_of(rig: &mut Rig, timestamp: i64) -> String {
         }],
         ..Default::default()
     };
-    let answer = rig.ask(5, &request);
-    let row = &answer.topics[0].partitions[0];
+    let response = rig.request(5, &request);
+    let row = &response.topics[0].partitions[0];
     format!("{}@{}", row.error_code, row.offset)
 }
 
@@ -415,7 +415,7 @@ fn cold() -> Rig {
     let mut rig = with_topic(&[]);
     for sequence in [0, 2, 4, 6] {
         let sent = produce(&mut rig, 1, sequence);
-        assert_eq!(answer(&mut rig, sent), format!("0@{sequence}"));
+        assert_eq!(outcome_of(&mut rig, sent), format!("0@{sequence}"));
     }
     rig.restart();
     rig
@@ -437,7 +437,7 @@ fn fetch_fails_only_inside_a_corrupt_range() {
     rig.pass(6_000);
     assert_eq!(recovery_points(&rig), "t 0 8", "the hole lies below the recovery point");
     let sent = produce(&mut rig, 1, 8);
-    assert_eq!(answer(&mut rig, sent), "0@8");
+    assert_eq!(outcome_of(&mut rig, sent), "0@8");
     rig.restart();
     assert_eq!(fetch(&mut rig, 2, 1 << 20), "56:");
     assert_eq!(fetch(&mut rig, 4, 1 << 20), "0: 4 6 8");
@@ -460,7 +460,7 @@ fn a_corrupt_tail_stops_fetch_but_not_produce() {
     change_log(&rig, |bytes, size| bytes[3 * size..].fill(0));
     assert_eq!(fetch(&mut rig, 6, 1 << 20), "56:");
     let sent = produce(&mut rig, 1, 8);
-    assert_eq!(answer(&mut rig, sent), "0@8");
+    assert_eq!(outcome_of(&mut rig, sent), "0@8");
     assert_eq!(fetch(&mut rig, 7, 1 << 20), "56:");
     assert_eq!(fetch(&mut rig, 8, 1 << 20), "0: 8");
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0 2 4");
@@ -493,9 +493,9 @@ fn an_append_wakes_a_fetch_that_needed_an_offset_lookup() {
     let mut rig = cold();
     let request = FetchRequest { max_wait_ms: 60_000, min_bytes: 100_000, ..fetch_from(6, 1 << 20) };
     let waiting = rig.send(11, &request);
-    assert_eq!(rig.answer(waiting), None, "there is less than it waits for");
+    assert_eq!(rig.take_response(waiting), None, "there is less than it waits for");
     rig.produce_sized("t", 0, 100_000);
-    assert!(rig.answer(waiting).is_some());
+    assert!(rig.take_response(waiting).is_some());
 }
 
 #[test]
@@ -507,7 +507,7 @@ fn a_fetch_does_not_wait_at_the_end_of_a_closed_segment() {
     let waits = |rig: &mut Rig, offset| {
         let request = FetchRequest { max_wait_ms: 60_000, min_bytes: 100_000, ..fetch_from(offset, 1 << 20) };
         let sent = rig.send(11, &request);
-        rig.answer(sent).is_none()
+        rig.take_response(sent).is_none()
     };
     assert!(!waits(&mut rig, 0));
     assert!(waits(&mut rig, 1));
@@ -520,16 +520,16 @@ fn a_fetch_does_not_wait_at_the_end_of_a_closed_segment() {
 fn a_full_disk_rejects_produce_and_serves_fetch_until_space_is_free() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
-    rig.refuse(Kind::Write, LOG);
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
+    rig.fail_always(Kind::Write, LOG);
     for _ in 0..3 {
         let sent = produce(&mut rig, -1, 2);
-        assert_eq!(answer(&mut rig, sent), "56@-1");
+        assert_eq!(outcome_of(&mut rig, sent), "56@-1");
         assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0");
     }
     rig.heal();
     let sent = produce(&mut rig, -1, 2);
-    assert_eq!(answer(&mut rig, sent), "0@2");
+    assert_eq!(outcome_of(&mut rig, sent), "0@2");
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "0: 0 2");
     assert_eq!((rig.lines("log dir is full"), rig.lines("log dir is writable again")), (1, 1));
     assert_eq!(rig.running().fatal, None);
@@ -538,12 +538,12 @@ fn a_full_disk_rejects_produce_and_serves_fetch_until_space_is_free() {
 #[test]
 fn a_topic_created_on_a_full_disk_opens_once_space_is_free() {
     let mut rig = with_topic(&[]);
-    rig.refuse(Kind::NewDir, "");
+    rig.fail_always(Kind::NewDir, "");
     rig.topic("u", 2, 1);
     rig.pass(2_000);
     // The directory can be created, but no file in it.
     rig.heal();
-    rig.refuse(Kind::NewFile, "");
+    rig.fail_always(Kind::NewFile, "");
     rig.pass(5_000);
     rig.pass(5_000);
     assert_eq!(rig.lines("failed to open log for lack of a resource"), 1);
@@ -559,7 +559,7 @@ fn a_tiny_or_negative_segment_size_fails_produce_with_record_list_too_large() {
         let mut rig = with_topic(&[]);
         rig.apply(&[config(Resource::topic("t"), "internal.segment.bytes", size)]);
         let sent = produce(&mut rig, 1, 0);
-        assert_eq!(answer(&mut rig, sent), "18@-1", "{size}");
+        assert_eq!(outcome_of(&mut rig, sent), "18@-1", "{size}");
     }
 }
 
@@ -567,16 +567,16 @@ fn a_tiny_or_negative_segment_size_fails_produce_with_record_list_too_large() {
 fn pending_segment_files_are_written_once_space_is_free() {
     // A roll writes the previous segment's indexes and a producer snapshot.
     let mut rig = with_topic(&[("log.segment.bytes", "1048576")]);
-    let owed = ["t-0/00000000000000000001.snapshot", "t-0/00000000000000000000.index"];
-    owed.iter().for_each(|name| rig.refuse(Kind::NewFile, name));
+    let pending = ["t-0/00000000000000000001.snapshot", "t-0/00000000000000000000.index"];
+    pending.iter().for_each(|name| rig.fail_always(Kind::NewFile, name));
     rig.produce_sized("t", 0, 600_000);
     rig.produce_sized("t", 0, 600_000);
     rig.pass(1_000);
-    assert_eq!(owed.map(|name| rig.read(name).is_some()), [false, false]);
+    assert_eq!(pending.map(|name| rig.read(name).is_some()), [false, false]);
     assert_eq!(recovery_points(&rig), "");
     rig.heal();
     rig.pass(6_000);
-    assert_eq!(owed.map(|name| rig.read(name).is_some()), [true, true]);
+    assert_eq!(pending.map(|name| rig.read(name).is_some()), [true, true]);
     assert_eq!(recovery_points(&rig), "t 0 1");
 }
 
@@ -584,8 +584,8 @@ fn pending_segment_files_are_written_once_space_is_free() {
 fn shutdown_on_a_full_disk_is_not_marked_clean() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
-    rig.refuse(Kind::NewFile, "");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
+    rig.fail_always(Kind::NewFile, "");
     rig.close();
     rig.heal();
     assert_eq!(rig.lines("failed to close log"), 1);
@@ -619,7 +619,7 @@ fn a_failed_disk_keeps_its_partitions_offline() {
     let all = [produce(&mut rig, 1, 0), produce(&mut rig, -1, 2)];
     rig.fail_next(Kind::Write, LOG, Reason::Broken);
     rig.release();
-    assert_eq!(answers(&mut rig, &all), "56@-1 56@-1");
+    assert_eq!(outcomes_of(&mut rig, &all), "56@-1 56@-1");
     assert_eq!(rig.lines("log dir failed"), 1);
     let line = rig
         .seen()
@@ -633,7 +633,7 @@ fn a_failed_disk_keeps_its_partitions_offline() {
     // A metadata update does not bring the partition back online.
     rig.apply(&[partition(1, 0, &[1], &[1], 1)]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "56@-1");
+    assert_eq!(outcome_of(&mut rig, sent), "56@-1");
     assert_eq!(fetch(&mut rig, 0, 1 << 20), "56:");
 }
 
@@ -641,12 +641,12 @@ fn a_failed_disk_keeps_its_partitions_offline() {
 fn a_failed_sync_fails_the_dir_even_on_a_full_disk() {
     let mut rig = with_topic(&[("log.flush.interval.messages", "1")]);
     let first = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, first), "0@0");
+    assert_eq!(outcome_of(&mut rig, first), "0@0");
     rig.hold().syncs = true;
     let sent = produce(&mut rig, 1, 2);
-    rig.refuse(Kind::Sync, LOG);
+    rig.fail_always(Kind::Sync, LOG);
     rig.release();
-    assert_eq!(answer(&mut rig, sent), "56@-1");
+    assert_eq!(outcome_of(&mut rig, sent), "56@-1");
     assert_eq!(rig.running().fatal.as_deref(), Some("all log dirs have failed"));
 }
 
@@ -654,7 +654,7 @@ fn a_failed_sync_fails_the_dir_even_on_a_full_disk() {
 fn list_offsets_on_a_closing_log_returns_not_leader_or_follower() {
     let mut rig = with_topic(&[]);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
     rig.restart();
     rig.hold().jobs = true;
     rig.close();
@@ -668,7 +668,7 @@ fn list_offsets_on_a_closing_log_returns_not_leader_or_follower() {
         }],
         ..Default::default()
     };
-    assert_eq!(rig.ask(5, &request).topics[0].partitions[0].error_code, 6);
+    assert_eq!(rig.request(5, &request).topics[0].partitions[0].error_code, 6);
     rig.run_jobs();
     assert!(rig.read(".kafka_cleanshutdown").is_some());
 }
@@ -678,7 +678,7 @@ fn a_full_disk_does_not_block_shutdown() {
     let mut rig = with_topic(&[]);
     rig.hold().jobs = true;
     rig.topic("u", 2, 1);
-    rig.refuse(Kind::NewFile, "u-0");
+    rig.fail_always(Kind::NewFile, "u-0");
     rig.close();
     rig.run_jobs();
     rig.release();
@@ -691,14 +691,14 @@ fn a_full_disk_does_not_block_shutdown() {
 #[test]
 fn topic_deletion_is_retried_on_a_full_disk() {
     let mut rig = with_topic(&[]);
-    rig.refuse(Kind::Change, "");
+    rig.fail_always(Kind::Change, "");
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.topic("t", 2, 1);
     rig.pass(1_000);
     rig.heal();
     rig.pass(3_000);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
     rig.pass(61_000);
     assert_eq!(rig.names("").iter().filter(|name| name.starts_with("t-")).count(), 1);
 }
@@ -712,7 +712,7 @@ fn a_replica_that_is_removed_and_immediately_reassigned_accepts_produce() {
     rig.run_jobs();
     rig.pass(100);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
 }
 
 #[test]
@@ -726,7 +726,7 @@ fn a_topic_deleted_during_log_creation_can_be_recreated() {
     rig.topic("t", 2, 1);
     rig.pass(100);
     let sent = produce(&mut rig, 1, 0);
-    assert_eq!(answer(&mut rig, sent), "0@0");
+    assert_eq!(outcome_of(&mut rig, sent), "0@0");
 }
 
 #[test]

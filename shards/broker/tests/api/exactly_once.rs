@@ -66,24 +66,24 @@ impl Script {
 
     /// Responds to pending AllocateProducerIds requests.
     fn give_ids(&mut self) {
-        for (question, sent) in self.rig.asked() {
+        for (pending, sent) in self.rig.take_controller_requests() {
             assert_eq!(sent.key, ApiKey::AllocateProducerIds.code());
-            let answer = AllocateProducerIdsResponse {
+            let response = AllocateProducerIdsResponse {
                 producer_id_start: self.next_id,
                 producer_id_len: 1_000,
                 ..Default::default()
             };
             self.next_id += 1_000;
-            self.rig.controller_answers(question, 0, &answer);
+            self.rig.respond_as_controller(pending, 0, &response);
         }
     }
 
     /// Sends a request and completes writes round by round. Returns `None` if the process is killed first.
-    fn ask<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Option<Q::Response<'static>> {
+    fn request<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Option<Q::Response<'static>> {
         let sent = self.rig.send(version, request);
         for _ in 0..100 {
-            if let Some(answer) = self.rig.answer(sent) {
-                return Some(answer);
+            if let Some(response) = self.rig.take_response(sent) {
+                return Some(response);
             }
             if self.rounds == self.kill_after {
                 return None;
@@ -106,10 +106,10 @@ impl Script {
             ..Default::default()
         };
         for _ in 0..100 {
-            let answer = self.ask(5, &request)?;
-            match answer.error_code {
+            let response = self.request(5, &request)?;
+            match response.error_code {
                 0 => {
-                    self.producer = (answer.producer_id, answer.producer_epoch);
+                    self.producer = (response.producer_id, response.producer_epoch);
                     return Some(());
                 }
                 14 | 15 | 16 | 51 => self.rig.pass(20),
@@ -134,8 +134,8 @@ impl Script {
     fn write(&mut self, index: i32, value: &str) -> Option<()> {
         let mut request = self.batch(0, value);
         request.topic_data[0].partition_data[0].index = index;
-        let answer = self.ask(12, &request)?;
-        assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+        let response = self.request(12, &request)?;
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
         Some(())
     }
 
@@ -159,8 +159,8 @@ impl Script {
     /// Commits an offset of the group `g`, as part of the transaction.
     fn commit(&mut self, offset: i64) -> Option<()> {
         let request = self.offsets(offset);
-        let answer = self.ask(5, &request)?;
-        assert_eq!(answer.topics[0].partitions[0].error_code, 0);
+        let response = self.request(5, &request)?;
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
         Some(())
     }
 
@@ -172,14 +172,14 @@ impl Script {
     /// Sends EndTxn, which bumps the producer epoch.
     fn end(&mut self, is_committed: bool) -> Option<()> {
         let request = self.ending(is_committed);
-        let answer = self.ask(5, &request)?;
-        self.go_on(&answer);
+        let response = self.request(5, &request)?;
+        self.go_on(&response);
         Some(())
     }
 
-    fn go_on(&mut self, answer: &EndTxnResponse) {
-        assert_eq!(answer.error_code, 0);
-        self.producer = (answer.producer_id, answer.producer_epoch);
+    fn go_on(&mut self, response: &EndTxnResponse) {
+        assert_eq!(response.error_code, 0);
+        self.producer = (response.producer_id, response.producer_epoch);
     }
 
     /// The values that a read_committed consumer sees in a partition.
@@ -199,8 +199,8 @@ impl Script {
             topics: vec![FetchTopic { topic: "t".into(), partitions: vec![partition], ..Default::default() }],
             ..Default::default()
         };
-        let answer = self.rig.ask(11, &request);
-        let row = &answer.responses[0].partitions[0];
+        let response = self.rig.request(11, &request);
+        let row = &response.responses[0].partitions[0];
         let mut aborted: Vec<(i64, i64)> = Vec::new();
         aborted.extend(row.aborted_transactions.iter().flatten().map(|t| (t.producer_id, t.first_offset)));
         let mut values = Vec::new();
@@ -231,8 +231,8 @@ impl Script {
         let group =
             OffsetFetchRequestGroup { group_id: "g".into(), topics: Some(vec![topic]), ..Default::default() };
         let request = OffsetFetchRequest { groups: vec![group], require_stable: true, ..Default::default() };
-        let answer = self.rig.ask(9, &request);
-        let row = &answer.groups[0].topics[0].partitions[0];
+        let response = self.rig.request(9, &request);
+        let row = &response.groups[0].topics[0].partitions[0];
         if row.error_code == 0 {
             row.committed_offset.to_string()
         } else {
@@ -251,8 +251,8 @@ impl Script {
 
     fn states(&mut self, ids: &[&'static str]) -> String {
         let transactional_ids = ids.iter().map(|id| (*id).into()).collect();
-        let answer = self.rig.ask(0, &DescribeTransactionsRequest { transactional_ids });
-        let states = answer.transaction_states.iter().map(|row| row.transaction_state.to_string());
+        let response = self.rig.request(0, &DescribeTransactionsRequest { transactional_ids });
+        let states = response.transaction_states.iter().map(|row| row.transaction_state.to_string());
         states.collect::<Vec<_>>().join(" ")
     }
 
@@ -343,8 +343,8 @@ fn send_early(script: &mut Script, values: &[&str]) -> Vec<Sent<ProduceResponse<
 
 /// The error code and base offset, or `None` while the request is pending.
 fn produced(script: &mut Script, sent: Sent<ProduceResponse<'static>>) -> Option<(i16, i64)> {
-    let answer = script.rig.answer(sent)?;
-    let row = &answer.responses[0].partition_responses[0];
+    let response = script.rig.take_response(sent)?;
+    let row = &response.responses[0].partition_responses[0];
     Some((row.error_code, row.base_offset))
 }
 
@@ -355,8 +355,8 @@ fn batches_sent_before_their_transaction_is_open_are_written_in_order() {
     let sent = send_early(&mut script, &["a", "b", "c"]);
     assert_eq!(produced(&mut script, sent[0]), None);
     script.rig.release();
-    let answers: Vec<_> = sent.into_iter().map(|sent| produced(&mut script, sent)).collect();
-    assert_eq!(answers, [Some((0, 0)), Some((0, 1)), Some((0, 2))]);
+    let responses: Vec<_> = sent.into_iter().map(|sent| produced(&mut script, sent)).collect();
+    assert_eq!(responses, [Some((0, 0)), Some((0, 1)), Some((0, 2))]);
     script.end(true).expect("it lives");
     assert_eq!(script.values(0), "a b c");
 }
@@ -378,7 +378,7 @@ fn a_marker_rejects_batches_that_await_verification() {
     let marked = script.rig.send(2, &WriteTxnMarkersRequest { markers: vec![marker] });
     assert_eq!(produced(&mut script, sent[0]), Some((47, -1)), "a newer epoch is known by now");
     script.rig.release();
-    let marked = script.rig.answer(marked).expect("it is written");
+    let marked = script.rig.take_response(marked).expect("it is written");
     assert_eq!(marked.markers[0].topics[0].partitions[0].error_code, 0);
     script.end(false).expect("its coordinator ends it as well");
     script.write(0, "next").expect("it lives");
@@ -441,8 +441,8 @@ fn a_power_loss_does_not_cause_a_partial_commit() {
     script.rig.restart();
     script.rig.pass(500);
     let request = script.batch(1, "b");
-    let answer = script.ask(12, &request).expect("it lives");
-    assert_eq!(answer.responses[0].partition_responses[0].error_code, 47, "the producer is fenced");
+    let response = script.request(12, &request).expect("it lives");
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 47, "the producer is fenced");
     script.begin().expect("it lives");
     script.write(0, "c").expect("it lives");
     script.end(true).expect("it lives");
@@ -471,11 +471,11 @@ fn a_pending_end_txn_fails_when_its_coordinator_moves() {
     script.lead(TOPIC, 1, -1, 6);
     let request = script.ending(true);
     let sent = script.rig.send(5, &request);
-    assert!(script.rig.answer(sent).is_none(), "its marker waits");
+    assert!(script.rig.take_response(sent).is_none(), "its marker waits");
     for index in [0, 1] {
         script.lead(TRANSACTIONS, index, 2, 6);
     }
-    assert_eq!(script.rig.answer(sent).expect("it is told").error_code, 16);
+    assert_eq!(script.rig.take_response(sent).expect("it is told").error_code, 16);
 }
 
 #[test]
@@ -496,7 +496,7 @@ fn a_marker_is_retried_after_a_full_disk() {
     let mut script = Script::new();
     script.begin().expect("it lives");
     script.write(0, "a").expect("it lives");
-    script.rig.refuse(sim::faults::Kind::Write, "t-0");
+    script.rig.fail_always(sim::faults::Kind::Write, "t-0");
     script.end(true).expect("it is decided");
     script.rig.pass(500);
     assert_eq!((script.values(0).as_str(), script.state().as_str()), ("", "PrepareCommit"));
@@ -518,7 +518,7 @@ fn a_lowered_batch_size_limit_leaves_no_transaction_open() {
             producer_epoch: -1,
             ..Default::default()
         };
-        let made = script.ask(5, &request).expect("it lives");
+        let made = script.request(5, &request).expect("it lives");
         assert_eq!(made.error_code, 0);
         let named = AddPartitionsToTxnTopic { name: topic.into(), partitions: (0..partitions).collect() };
         let transaction = AddPartitionsToTxnTransaction {
@@ -529,7 +529,7 @@ fn a_lowered_batch_size_limit_leaves_no_transaction_open() {
             topics: vec![named],
         };
         let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
-        script.ask(5, &request).expect("it lives");
+        script.request(5, &request).expect("it lives");
         assert_eq!(script.states(&[id]), "Ongoing");
     }
     let topic = Resource::topic("__transaction_state");
@@ -545,8 +545,8 @@ fn old_txn_offset_commit_versions_require_add_offsets_to_txn() {
     for (version, code) in [(0, 48), (2, 48), (3, 48), (4, 120), (5, 0), (6, 0)] {
         let mut request = script.offsets(7);
         request.topics[0].topic_id = uuid(TOPIC);
-        let answer = script.rig.ask(version, &request);
-        assert_eq!(answer.topics[0].partitions[0].error_code, code, "version {version}");
+        let response = script.rig.request(version, &request);
+        assert_eq!(response.topics[0].partitions[0].error_code, code, "version {version}");
     }
     script.end(true).expect("it lives");
     assert_eq!(script.committed(), "7");
@@ -576,8 +576,9 @@ fn add_partitions_to_txn_serves_client_and_broker_versions() {
             v3_and_below_topics: named,
             ..Default::default()
         };
-        let answer = script.rig.ask(3, &request);
-        let rows = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+        let response = script.rig.request(3, &request);
+        let rows =
+            response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
         assert_eq!(rows.map(|row| row.partition_error_code).collect::<Vec<_>>(), codes);
     }
     let transaction = |verify_only, named| AddPartitionsToTxnTransaction {
@@ -591,11 +592,11 @@ fn add_partitions_to_txn_serves_client_and_broker_versions() {
         transaction(true, topics(&[("t", &[1]), ("__consumer_offsets", &[0])])),
         transaction(false, topics(&[("__consumer_offsets", &[0])])),
     ];
-    let answer = script.rig.ask(4, &AddPartitionsToTxnRequest { transactions, ..Default::default() });
-    let rows = answer.results_by_transaction.iter().flat_map(|result| &result.topic_results);
+    let response = script.rig.request(4, &AddPartitionsToTxnRequest { transactions, ..Default::default() });
+    let rows = response.results_by_transaction.iter().flat_map(|result| &result.topic_results);
     let rows = rows.flat_map(|topic| &topic.results_by_partition);
     assert_eq!(rows.map(|row| row.partition_error_code).collect::<Vec<_>>(), [0, 120, 0]);
-    let nothing = script.rig.ask(5, &AddPartitionsToTxnRequest::default());
+    let nothing = script.rig.request(5, &AddPartitionsToTxnRequest::default());
     assert!(nothing.results_by_transaction.is_empty());
 }
 
@@ -613,7 +614,7 @@ fn a_two_phase_commit_transaction_has_no_timeout() {
         let settings =
             [("unstable.api.versions.enable", "true"), ("transaction.two.phase.commit.enable", is_on)];
         let mut script = Script::with(&settings);
-        let listed = script.rig.ask(
+        let listed = script.rig.request(
             4,
             &ApiVersionsRequest {
                 client_software_name: "a".into(),
@@ -623,9 +624,9 @@ fn a_two_phase_commit_transaction_has_no_timeout() {
         );
         let init = listed.api_keys.iter().find(|api| api.api_key == ApiKey::InitProducerId.code());
         assert_eq!(init.map(|api| api.max_version), Some(6));
-        assert_eq!(script.ask(6, &request).map(|answer| answer.error_code), Some(code));
+        assert_eq!(script.request(6, &request).map(|response| response.error_code), Some(code));
         let kept = InitProducerIdRequest { keep_prepared_txn: true, ..request.clone() };
-        assert_eq!(script.rig.ask(6, &kept).error_code, if is_on == "true" { 35 } else { 53 });
+        assert_eq!(script.rig.request(6, &kept).error_code, if is_on == "true" { 35 } else { 53 });
     }
 }
 
@@ -635,8 +636,8 @@ fn admin_apis_show_open_transactions() {
     script.begin().expect("it lives");
     script.write(1, "a").expect("it lives");
     let ids = vec!["tx".into(), "ty".into()];
-    let answer = script.rig.ask(0, &DescribeTransactionsRequest { transactional_ids: ids });
-    let [open, absent] = &answer.transaction_states[..] else { panic!("{answer:?}") };
+    let response = script.rig.request(0, &DescribeTransactionsRequest { transactional_ids: ids });
+    let [open, absent] = &response.transaction_states[..] else { panic!("{response:?}") };
     assert_eq!(
         (open.error_code, open.producer_id, open.transaction_timeout_ms),
         (0, script.producer.0, 60_000)
@@ -649,18 +650,18 @@ fn admin_apis_show_open_transactions() {
             duration_filter: -1,
             ..Default::default()
         };
-        let answer = script.rig.ask(version, &request);
-        assert_eq!((answer.error_code, answer.transaction_states.len()), (0, 1));
-        assert_eq!(answer.unknown_state_filters, ["Odd"]);
+        let response = script.rig.request(version, &request);
+        assert_eq!((response.error_code, response.transaction_states.len()), (0, 1));
+        assert_eq!(response.unknown_state_filters, ["Odd"]);
     }
-    for (pattern, told) in [("t.*", (0, 1)), ("t", (0, 0)), ("", (0, 1)), ("(", (128, 0))] {
+    for (pattern, expected) in [("t.*", (0, 1)), ("t", (0, 0)), ("", (0, 1)), ("(", (128, 0))] {
         let request = ListTransactionsRequest {
             transactional_id_pattern: Some(pattern.into()),
             duration_filter: -1,
             ..Default::default()
         };
-        let answer = script.rig.ask(2, &request);
-        assert_eq!((answer.error_code, answer.transaction_states.len()), told, "{pattern}");
+        let response = script.rig.request(2, &request);
+        assert_eq!((response.error_code, response.transaction_states.len()), expected, "{pattern}");
     }
     for (count, is_closed) in [(1_000, false), (1_001, true)] {
         let request = ListTransactionsRequest { producer_id_filters: vec![7; count], ..Default::default() };
@@ -674,11 +675,11 @@ fn the_first_transactional_id_creates_the_transaction_state_topic() {
     let mut rig = Rig::shards(&[]);
     let request =
         FindCoordinatorRequest { key_type: 1, coordinator_keys: vec!["tx".into()], ..Default::default() };
-    let answer = rig.ask(4, &request);
-    assert_eq!(answer.coordinators[0].error_code, 15);
-    let (_, sent) = rig.asked().pop().expect("the topic is asked for");
-    let asked: CreateTopicsRequest<'static> = decode(&sent.body, sent.version);
-    let topic = &asked.topics[0];
+    let response = rig.request(4, &request);
+    assert_eq!(response.coordinators[0].error_code, 15);
+    let (_, sent) = rig.take_controller_requests().pop().expect("the topic is asked for");
+    let requested: CreateTopicsRequest<'static> = decode(&sent.body, sent.version);
+    let topic = &requested.topics[0];
     assert_eq!(
         (&*topic.name, topic.num_partitions, topic.replication_factor),
         ("__transaction_state", 50, 3)
@@ -687,8 +688,8 @@ fn the_first_transactional_id_creates_the_transaction_state_topic() {
         topic.configs.iter().map(|c| format!("{}={}", c.name, c.value.as_deref().unwrap_or("-"))).collect();
     assert!(configs.contains(&"cleanup.policy=compact".to_owned()), "{configs:?}");
     rig.topic("__transaction_state", TRANSACTIONS, 50);
-    let answer = rig.ask(4, &request);
-    assert_eq!((answer.coordinators[0].error_code, answer.coordinators[0].node_id), (0, 1));
+    let response = rig.request(4, &request);
+    assert_eq!((response.coordinators[0].error_code, response.coordinators[0].node_id), (0, 1));
 }
 
 #[test]
@@ -726,13 +727,13 @@ fn a_stale_marker_does_not_fail_other_markers() {
         let late = [0, 1].map(|index| script.rig.send(1, &markers(epochs, index)));
         let commit = script.rig.send(8, &commit);
         let codes = late.map(|sent| {
-            let answer = script.rig.answer(sent).expect("it is answered");
-            let last = answer.markers.last().expect("it was asked for");
+            let response = script.rig.take_response(sent).expect("it is answered");
+            let last = response.markers.last().expect("it was asked for");
             last.topics[0].partitions[0].error_code
         });
         assert!(codes.contains(&47), "{epochs:?}: {codes:?}");
-        let answer = script.rig.answer(commit).expect("it is answered at once");
-        assert_eq!(answer.topics[0].partitions[0].error_code, 0);
+        let response = script.rig.take_response(commit).expect("it is answered at once");
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
     }
 }
 
@@ -746,6 +747,6 @@ fn init_producer_id_waits_for_the_first_producer_id_block() {
         producer_epoch: -1,
         ..Default::default()
     };
-    let answer = script.ask(5, &request).expect("nothing is killed");
-    assert_eq!((answer.error_code, answer.producer_id, script.next_id), (0, 1_000, 2_000));
+    let response = script.request(5, &request).expect("nothing is killed");
+    assert_eq!((response.error_code, response.producer_id, script.next_id), (0, 1_000, 2_000));
 }

@@ -20,8 +20,9 @@ fn forgotten_topics_data_applies_only_to_an_incremental_fetch() {
         }],
         ..Default::default()
     };
-    let response = rig.ask(12, &full);
+    let response = rig.request(12, &full);
     assert_eq!(response.responses.len(), 1);
-    let response = rig.ask(12, &FetchRequest { session_id: response.session_id, session_epoch: 1, ..full });
+    let response =
+        rig.request(12, &FetchRequest { session_id: response.session_id, session_epoch: 1, ..full });
     assert_eq!((response.error_code, response.responses.len()), (0, 0));
 }

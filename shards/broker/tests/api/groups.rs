@@ -62,12 +62,12 @@ fn commit(rig: &mut Rig, group: &str, offsets: &[i64]) -> Sent<OffsetCommitRespo
 
 /// The error code of each partition, or `-` while the request is pending.
 fn codes(rig: &mut Rig, sent: Sent<OffsetCommitResponse<'static>>) -> String {
-    let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
-    let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
+    let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
+    let rows = response.topics.iter().flat_map(|topic| &topic.partitions);
     rows.map(|row| format!("{}:{}", row.partition_index, row.error_code)).collect::<Vec<_>>().join(" ")
 }
 
-fn ask_for(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>> {
+fn send_offset_fetch(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>> {
     let group = |name: &&str| OffsetFetchRequestGroup {
         group_id: (*name).to_owned().into(),
         topics: Some(vec![OffsetFetchRequestTopics {
@@ -83,9 +83,9 @@ fn ask_for(rig: &mut Rig, groups: &[&str]) -> Sent<OffsetFetchResponse<'static>>
 
 /// The groups' committed offsets for the first two partitions, or the error.
 fn committed(rig: &mut Rig, groups: &[&str]) -> String {
-    let sent = ask_for(rig, groups);
-    let Some(answer) = rig.answer(sent) else { return "-".to_owned() };
-    let text = answer.groups.iter().map(|group| match group.error_code {
+    let sent = send_offset_fetch(rig, groups);
+    let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
+    let text = response.groups.iter().map(|group| match group.error_code {
         0 => {
             let rows = group.topics.iter().flat_map(|topic| &topic.partitions);
             let offsets = rows.map(|row| row.committed_offset.to_string()).collect::<Vec<_>>().join(",");
@@ -119,11 +119,11 @@ fn a_response_is_sent_once_its_records_are_committed() {
         let groups = vec![OffsetFetchRequestGroup { group_id: group.into(), ..Default::default() }];
         let later = rig.send(9, &OffsetFetchRequest { groups, require_stable: true, ..Default::default() });
         assert_eq!(codes(&mut rig, sent), "-");
-        assert!(rig.answer(later).is_none(), "uncommitted state is not returned");
+        assert!(rig.take_response(later).is_none(), "uncommitted state is not returned");
         assert_eq!(committed(&mut rig, &[group]), format!("{group}=-1,-1"), "as of the high watermark");
         rig.release();
         assert_eq!(codes(&mut rig, sent), "0:0 1:0");
-        assert!(rig.answer(later).is_some());
+        assert!(rig.take_response(later).is_some());
     }
     assert_eq!(committed(&mut rig, &["a", "b", "c"]), "a=7,8 b=7,8 c=-1,-1");
 }
@@ -133,7 +133,7 @@ fn a_failed_write_is_rolled_back_with_a_retriable_error() {
     let mut rig = two_cores();
     let first = commit(&mut rig, "a", &[1]);
     assert_eq!(codes(&mut rig, first), "0:0");
-    rig.refuse(Kind::Write, &format!("__consumer_offsets-{}", partition_of("a", 2).0));
+    rig.fail_always(Kind::Write, &format!("__consumer_offsets-{}", partition_of("a", 2).0));
     let lost = commit(&mut rig, "a", &[2]);
     let other = commit(&mut rig, "b", &[3]);
     let not_coordinator = format!("0:{}", ErrorCode::NotCoordinator.code());
@@ -190,11 +190,11 @@ fn a_loading_coordinator_returns_coordinator_load_in_progress() {
     let loading = ErrorCode::CoordinatorLoadInProgress.code();
     assert_eq!(committed(&mut rig, &["a"]), format!("a:{loading}"));
     let heartbeat = HeartbeatRequest { group_id: "a".into(), ..Default::default() };
-    assert_eq!(rig.ask(4, &heartbeat).error_code, 0, "loading removes no member");
-    assert_eq!(rig.ask(5, &ListGroupsRequest::default()).error_code, loading);
+    assert_eq!(rig.request(4, &heartbeat).error_code, 0, "loading removes no member");
+    assert_eq!(rig.request(5, &ListGroupsRequest::default()).error_code, loading);
     rig.run_jobs();
     assert_eq!(committed(&mut rig, &["a"]), "a=1,-1");
-    assert_eq!(rig.ask(5, &ListGroupsRequest::default()).groups.len(), 1);
+    assert_eq!(rig.request(5, &ListGroupsRequest::default()).groups.len(), 1);
 }
 
 /// The JoinGroup request of a new member.
@@ -259,7 +259,7 @@ fn an_oversized_sync_group_assignment_does_not_fail_later_coordinator_writes() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
     rig.pass(5);
-    let member_id = rig.answer(sent).expect("no other member is awaited").member_id;
+    let member_id = rig.take_response(sent).expect("no other member is awaited").member_id;
     let sync = |rig: &mut Rig, size: usize| {
         let assignments = vec![SyncGroupRequestAssignment {
             member_id: member_id.clone(),
@@ -272,7 +272,7 @@ fn an_oversized_sync_group_assignment_does_not_fail_later_coordinator_writes() {
             assignments,
             ..Default::default()
         };
-        rig.ask(3, &request).error_code
+        rig.request(3, &request).error_code
     };
     assert_eq!(sync(&mut rig, 2 << 20), ErrorCode::UnknownServerError.code());
     let other = commit(&mut rig, "a2", &[1]);
@@ -285,13 +285,13 @@ fn pending_member_requests_fail_when_the_coordinator_moves() {
     let mut rig = two_cores();
     let first = rig.send(3, &join("a"));
     rig.pass(5);
-    let first = rig.answer(first).expect("no other member is awaited");
+    let first = rig.take_response(first).expect("no other member is awaited");
     assert_eq!((first.error_code, first.generation_id), (0, 1));
     let waiting = rig.send(3, &join("a"));
     rig.pass(5);
-    assert!(rig.answer(waiting).is_none(), "the first member has to join again");
+    assert!(rig.take_response(waiting).is_none(), "the first member has to join again");
     lead(&mut rig, 2, 6);
-    assert_eq!(rig.answer(waiting).expect("it is told").error_code, ErrorCode::NotCoordinator.code());
+    assert_eq!(rig.take_response(waiting).expect("it is told").error_code, ErrorCode::NotCoordinator.code());
 }
 
 #[test]
@@ -334,26 +334,26 @@ fn an_oversized_write_does_not_fail_other_groups_requests() {
         topic_partitions: Some(Vec::new()),
         ..Default::default()
     };
-    assert_eq!(rig.ask(1, &beat).error_code, 0);
+    assert_eq!(rig.request(1, &beat).error_code, 0);
     let patient =
         |group| JoinGroupRequest { session_timeout_ms: 100_000, rebalance_timeout_ms: 45_000, ..join(group) };
     // A subscription with no topics and 900 bytes of user data.
-    let said = [&[0, 0, 0, 0, 0, 0, 0, 0, 3, 132][..], &[7; 900]].concat();
+    let metadata = [&[0, 0, 0, 0, 0, 0, 0, 0, 3, 132][..], &[7; 900]].concat();
     for _ in 0..3 {
         let mut request = JoinGroupRequest { rebalance_timeout_ms: 100_000, ..patient("a") };
-        request.protocols[0].metadata = said.clone().into();
-        assert_eq!(rig.ask(3, &request).error_code, 0);
+        request.protocols[0].metadata = metadata.clone().into();
+        assert_eq!(rig.request(3, &request).error_code, 0);
     }
     let first = rig.send(3, &patient("c"));
     rig.pass(5);
-    assert!(rig.answer(first).is_some());
+    assert!(rig.take_response(first).is_some());
     // The member's session and the other group's rebalance time out together.
     let beat = ConsumerGroupHeartbeatRequest { member_epoch: 0, ..beat };
     let beat = rig.send(1, &beat);
     let waiting = rig.send(3, &patient("c"));
-    assert!(rig.answer(beat).is_some());
+    assert!(rig.take_response(beat).is_some());
     rig.pass(46_000);
-    assert_eq!(rig.answer(waiting).expect("the first member is waited for no longer").error_code, 0);
+    assert_eq!(rig.take_response(waiting).expect("the first member is waited for no longer").error_code, 0);
 }
 
 #[test]
@@ -375,9 +375,9 @@ fn heartbeats_that_await_the_assignor_fail_when_the_coordinator_moves() {
     };
     let waiting = rig.send(1, &request);
     rig.pass(5);
-    assert!(rig.answer(waiting).is_none(), "so many partitions take a while");
+    assert!(rig.take_response(waiting).is_none(), "so many partitions take a while");
     lead(&mut rig, 2, 6);
-    assert_eq!(rig.answer(waiting).expect("it is told").error_code, ErrorCode::NotCoordinator.code());
+    assert_eq!(rig.take_response(waiting).expect("it is told").error_code, ErrorCode::NotCoordinator.code());
 }
 
 #[test]
@@ -396,9 +396,9 @@ fn offset_commit_rejects_unknown_partitions_individually() {
         topics: vec![topic(uuid(9)), topic(uuid(TOPIC))],
         ..Default::default()
     };
-    let answer = rig.ask(10, &request);
+    let response = rig.request(10, &request);
     let rows: Vec<_> =
-        answer.topics.iter().map(|topic| (topic.topic_id, topic.partitions[0].error_code)).collect();
+        response.topics.iter().map(|topic| (topic.topic_id, topic.partitions[0].error_code)).collect();
     assert_eq!(rows, [(uuid(9), ErrorCode::UnknownTopicId.code()), (uuid(TOPIC), 0)]);
     assert_eq!(committed(&mut rig, &["a"]), "a=9,2");
 }
@@ -425,7 +425,7 @@ fn group_tombstones_are_split_to_fit_the_batch_size_limit() {
     assert!(codes(&mut rig, sent).ends_with("899:0"));
     rig.apply(&[config(Resource::topic("__consumer_offsets"), "max.message.bytes", "5000")]);
     let request = DeleteGroupsRequest { groups_names: vec!["a".into()] };
-    assert_eq!(rig.ask(2, &request).results[0].error_code, 0);
+    assert_eq!(rig.request(2, &request).results[0].error_code, 0);
     assert_eq!(committed(&mut rig, &["a"]), "a=-1,-1");
 }
 
@@ -452,28 +452,29 @@ fn the_first_find_coordinator_creates_the_offsets_topic() {
     let keys = vec!["g".into(), "h".into()];
     let request = FindCoordinatorRequest { coordinator_keys: keys, ..Default::default() };
     let codes = |rig: &mut Rig| -> Vec<i16> {
-        rig.ask(6, &request).coordinators.iter().map(|coordinator| coordinator.error_code).collect()
+        rig.request(6, &request).coordinators.iter().map(|coordinator| coordinator.error_code).collect()
     };
     assert_eq!(codes(&mut rig), [15, 15]);
     rig.pass(1_000);
     assert_eq!(codes(&mut rig), [0, 0]);
     for version in 0..=3 {
         let request = FindCoordinatorRequest { key: "g".into(), ..Default::default() };
-        let answer = rig.ask(version, &request);
-        assert_eq!((answer.error_code, answer.node_id), (0, 1), "version {version}");
-        assert_eq!((answer.host.is_empty(), answer.port == -1), (false, false), "version {version}");
+        let response = rig.request(version, &request);
+        assert_eq!((response.error_code, response.node_id), (0, 1), "version {version}");
+        assert_eq!((response.host.is_empty(), response.port == -1), (false, false), "version {version}");
     }
     let conn = rig.connect(1, PLAIN);
     let sent = rig.send_over(conn, 5, &ListGroupsRequest::default());
-    assert_eq!(rig.answer(sent).expect("it is answered").groups.len(), 0);
+    assert_eq!(rig.take_response(sent).expect("it is answered").groups.len(), 0);
 }
 
 #[test]
 fn an_empty_group_id_is_rejected_before_a_coordinator_exists() {
     let mut rig = Rig::shards(&[]);
     for version in 0..=9 {
-        let answer = rig.ask(version, &JoinGroupRequest { protocol_type: "p".into(), ..Default::default() });
-        assert_eq!(answer.error_code, ErrorCode::InvalidGroupId.code(), "version {version}");
+        let response =
+            rig.request(version, &JoinGroupRequest { protocol_type: "p".into(), ..Default::default() });
+        assert_eq!(response.error_code, ErrorCode::InvalidGroupId.code(), "version {version}");
     }
 }
 
@@ -493,8 +494,8 @@ fn any_broker_rejects_an_invalid_coordinator_request() {
             ..Default::default()
         };
         let heartbeats = [heartbeat(1, None), heartbeat(-3, None), heartbeat(1, Some("mine"))];
-        let joins = [join(10_000), join(1)].map(|request| rig.ask(9, &request).error_code);
-        (joins, heartbeats.map(|request| rig.ask(1, &request).error_code))
+        let joins = [join(10_000), join(1)].map(|request| rig.request(9, &request).error_code);
+        (joins, heartbeats.map(|request| rig.request(1, &request).error_code))
     };
     let mut rig = Rig::shards(&[]);
     rig.apply(&[feature("group.version", 1)]);
@@ -514,18 +515,21 @@ fn many_groups_are_listed_over_several_turns() {
         assert_eq!(codes(&mut rig, sent), "0:0");
     }
     let lists = [(); 2].map(|()| rig.send(5, &ListGroupsRequest::default()));
-    assert!(rig.answer(lists[0]).is_none());
+    assert!(rig.take_response(lists[0]).is_none());
     assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
     rig.pass(10);
-    assert_eq!(lists.map(|sent| rig.answer(sent).map(|answer| answer.groups.len())), [Some(1_500); 2]);
+    assert_eq!(
+        lists.map(|sent| rig.take_response(sent).map(|response| response.groups.len())),
+        [Some(1_500); 2]
+    );
 
-    assert_eq!(crate::bounds::refused(&rig, 0).listings, 0);
+    assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 0);
     let lists = [(); 2_502].map(|()| rig.send(5, &ListGroupsRequest::default()));
-    let last = rig.answer(lists[2_501]).expect("it finds no room to wait");
+    let last = rig.take_response(lists[2_501]).expect("it finds no room to wait");
     assert_eq!(last.error_code, ErrorCode::CoordinatorLoadInProgress.code());
     // Each ListGroups request makes four coordinator queries, 10,008 in all. Three complete, 10,000 are
     // queued, and the other five are rejected.
-    assert_eq!(crate::bounds::refused(&rig, 0).listings, 5);
+    assert_eq!(crate::bounds::rejected_counts(&rig, 0).listings, 5);
 }
 
 #[test]
@@ -544,15 +548,15 @@ fn requests_that_name_many_groups_are_served_over_several_turns() {
     let listed = rig.send(5, &ListGroupsRequest::default());
     let described = rig.send(5, &DescribeGroupsRequest { groups: ids(), ..Default::default() });
     let consumers = rig.send(1, &ConsumerGroupDescribeRequest { group_ids: ids(), ..Default::default() });
-    let fetched = ask_for(&mut rig, &names);
-    assert!(rig.answer(listed).is_none() && rig.answer(described).is_none());
-    assert!(rig.answer(consumers).is_none() && rig.answer(fetched).is_none());
+    let fetched = send_offset_fetch(&mut rig, &names);
+    assert!(rig.take_response(listed).is_none() && rig.take_response(described).is_none());
+    assert!(rig.take_response(consumers).is_none() && rig.take_response(fetched).is_none());
     assert_eq!(committed(&mut rig, &["g7"]), "g7=1,-1", "others are served meanwhile");
     rig.pass(100);
-    assert_eq!(rig.answer(listed).expect("it is complete").groups.len(), 1_200);
-    assert_eq!(rig.answer(consumers).expect("it is complete").groups.len(), names.len());
-    let described = rig.answer(described).expect("it is complete").groups;
-    let fetched = rig.answer(fetched).expect("it is complete").groups;
+    assert_eq!(rig.take_response(listed).expect("it is complete").groups.len(), 1_200);
+    assert_eq!(rig.take_response(consumers).expect("it is complete").groups.len(), names.len());
+    let described = rig.take_response(described).expect("it is complete").groups;
+    let fetched = rig.take_response(fetched).expect("it is complete").groups;
     for (at, name) in names.iter().enumerate() {
         let (state, offset) = if at < 1_200 { ("Empty", 1) } else { ("Dead", -1) };
         assert_eq!((&*described[at].group_id, &*described[at].group_state), (*name, state));
@@ -565,7 +569,7 @@ fn requests_that_name_many_groups_are_served_over_several_turns() {
     let deleted = rig.send(2, &DeleteGroupsRequest { groups_names: ids() });
     assert_eq!(committed(&mut rig, &["g0", "g1199"]), "g0=-1,-1 g1199=1,-1");
     rig.pass(100);
-    let results = rig.answer(deleted).expect("it is complete").results;
+    let results = rig.take_response(deleted).expect("it is complete").results;
     assert_eq!(results.iter().filter(|result| result.error_code == 0).count(), 1_200);
     assert_eq!(rig.lines("group deleted"), 500);
     rig.pass(10_000);
@@ -579,9 +583,9 @@ fn groups_are_listed_and_described_while_a_write_is_in_flight() {
     assert_eq!(codes(&mut rig, first), "0:0");
     rig.hold().appends = true;
     let pending = [commit(&mut rig, "a", &[2]), commit(&mut rig, "c", &[2])];
-    assert_eq!(rig.ask(5, &ListGroupsRequest::default()).groups.len(), 1);
+    assert_eq!(rig.request(5, &ListGroupsRequest::default()).groups.len(), 1);
     let request = DescribeGroupsRequest { groups: vec!["a".into(), "c".into()], ..Default::default() };
-    let states = Vec::from_iter(rig.ask(5, &request).groups.into_iter().map(|group| group.group_state));
+    let states = Vec::from_iter(rig.request(5, &request).groups.into_iter().map(|group| group.group_state));
     assert_eq!(states, ["Empty", "Dead"]);
     assert_eq!(committed(&mut rig, &["a", "c"]), "a=1,-1 c=-1,-1");
     assert_eq!(pending.map(|sent| codes(&mut rig, sent)), ["-", "-"]);
@@ -600,7 +604,7 @@ fn heartbeat_that_waits_for_the_assignor_is_rejected_with_its_write() {
         if is_too_large {
             topics.extend((0..5_000).map(|number| format!("{number:240}").into()));
         } else {
-            rig.refuse(Kind::Write, &format!("__consumer_offsets-{}", partition_of("a", 2).0));
+            rig.fail_always(Kind::Write, &format!("__consumer_offsets-{}", partition_of("a", 2).0));
         }
         let request = ConsumerGroupHeartbeatRequest {
             group_id: "a".into(),
@@ -610,7 +614,7 @@ fn heartbeat_that_waits_for_the_assignor_is_rejected_with_its_write() {
             topic_partitions: Some(Vec::new()),
             ..Default::default()
         };
-        assert_eq!(rig.ask(1, &request).error_code, code.code());
+        assert_eq!(rig.request(1, &request).error_code, code.code());
         let line = match is_too_large {
             true => {
                 "coordinator records do not fit in a batch; rejecting the change id=a partition=__consumer_offsets-1"
@@ -639,7 +643,7 @@ fn adding_partitions_to_an_internal_topic_does_not_remap_coordinator_keys() {
     }
     assert_eq!(committed(&mut rig, &names), "a=5,-1 b=5,-1 c=5,-1 d=5,-1 e=5,-1");
     let transactional_ids = names.map(Into::into).into();
-    let states = rig.ask(0, &DescribeTransactionsRequest { transactional_ids }).transaction_states;
+    let states = rig.request(0, &DescribeTransactionsRequest { transactional_ids }).transaction_states;
     assert!(
         states.iter().all(|state| state.error_code == ErrorCode::TransactionalIdNotFound.code()),
         "{states:?}"
@@ -652,21 +656,21 @@ fn rebalance_is_logged_and_steady_heartbeats_and_commits_are_not() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
     rig.pass(5);
-    let member_id = rig.answer(sent).expect("no other member is awaited").member_id;
+    let member_id = rig.take_response(sent).expect("no other member is awaited").member_id;
     let sync = SyncGroupRequest {
         group_id: "a".into(),
         generation_id: 1,
         member_id: member_id.clone(),
         ..Default::default()
     };
-    assert_eq!(rig.ask(3, &sync).error_code, 0);
+    assert_eq!(rig.request(3, &sync).error_code, 0);
     assert_eq!(rig.lines("group rebalance started group=a type=classic epoch=1 reason=member joined"), 1);
     assert_eq!(rig.lines("group rebalance completed group=a type=classic epoch=1 members=1"), 1);
     let heartbeat =
         HeartbeatRequest { group_id: "a".into(), generation_id: 1, member_id, ..Default::default() };
     let count = rig.lines("");
     for offset in 0..10 {
-        assert_eq!(rig.ask(3, &heartbeat).error_code, 0);
+        assert_eq!(rig.request(3, &heartbeat).error_code, 0);
         let sent = commit(&mut rig, "b", &[offset]);
         assert_eq!(codes(&mut rig, sent), "0:0");
         rig.pass(2_000);

@@ -29,7 +29,7 @@ fn node(topics: &[&'static str], partitions: i32) -> Rig {
             ..Default::default()
         };
         let made = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
-        assert_eq!(rig.ask(7, &made).topics[0].error_code, 0);
+        assert_eq!(rig.request(7, &made).topics[0].error_code, 0);
     }
     rig
 }
@@ -51,9 +51,9 @@ fn a_heartbeat_costs_three_turns_at_most() {
     let mut rig = node(&["t"], 1);
     // The first FindCoordinator creates `__consumer_offsets`.
     let looks = FindCoordinatorRequest { key: "group".into(), ..Default::default() };
-    rig.ask(2, &looks);
+    rig.request(2, &looks);
     rig.pass(MINUTE_MS);
-    assert_eq!(rig.ask(2, &looks).error_code, 0);
+    assert_eq!(rig.request(2, &looks).error_code, 0);
     let mut members: Vec<_> = (0..GROUPS)
         .map(|number| {
             let join = ConsumerGroupHeartbeatRequest {
@@ -72,9 +72,9 @@ fn a_heartbeat_costs_three_turns_at_most() {
         let before = rig.running().turns;
         for (conn, beat) in &mut members {
             let sent = rig.send_over(*conn, 1, beat);
-            let answer = rig.answer(sent).expect("it is answered at once");
-            assert_eq!(answer.error_code, 0, "{answer:?}");
-            beat.member_epoch = answer.member_epoch;
+            let response = rig.take_response(sent).expect("it is answered at once");
+            assert_eq!(response.error_code, 0, "{response:?}");
+            beat.member_epoch = response.member_epoch;
             (beat.subscribed_topic_names, beat.topic_partitions) = (None, None);
         }
         rig.pass(3_000);
@@ -93,8 +93,8 @@ fn monitoring_queries_ten_thousand_partitions_in_slices() {
         panic!("it has a core")
     };
     let mut seen = Vec::new();
-    for (core, question) in partition_report_requests(&core.image, &rig.running().identity) {
-        let Some(Report::Partitions(rows)) = rig.running().look(core.0, &question) else {
+    for (core, pending) in partition_report_requests(&core.image, &rig.running().identity) {
+        let Some(Report::Partitions(rows)) = rig.running().look(core.0, &pending) else {
             panic!("it has partitions");
         };
         assert!(rows.len() <= SLICE_COUNT);

@@ -80,7 +80,7 @@ impl Consumer {
 
     /// The partitions with records or an error, and their error codes. `None` while the fetch is pending.
     fn receive(&mut self, rig: &mut Rig, sent: Sent<FetchResponse<'static>>) -> Option<Vec<(i32, i16)>> {
-        let response = rig.answer(sent)?;
+        let response = rig.take_response(sent)?;
         assert_eq!(response.error_code, 0);
         assert!(response.responses.len() <= 1, "the topic is listed once");
         self.request.session_id = response.session_id;
@@ -305,7 +305,7 @@ fn consumers_see_every_change_through_deletions_elections_and_connection_moves()
         match rng.below(8) {
             0 => rig.apply(&[records::partition_in(epoch, 1, partition, &[1], &[1], 1)]),
             1 => {
-                rig.ask(2, &delete_records::request("t", &[(partition, *end)]));
+                rig.request(2, &delete_records::request("t", &[(partition, *end)]));
                 *start = *end;
             }
             _ => {

@@ -56,10 +56,10 @@ fn create_with(rig: &mut Rig, name: &'static str, num_partitions: i32) -> i16 {
             .into(),
         ..Default::default()
     };
-    let answer =
-        rig.ask(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
+    let response =
+        rig.request(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
     rig.pass(1000);
-    answer.topics[0].error_code
+    response.topics[0].error_code
 }
 
 fn to(dir: &str, topic: &'static str) -> AlterReplicaLogDirsRequest<'static> {
@@ -76,21 +76,21 @@ fn all_to(dir: &str, topics: &[(&'static str, i32)]) -> AlterReplicaLogDirsReque
 }
 
 fn alter(rig: &mut Rig, dir: &str, topic: &'static str) -> i16 {
-    rig.ask(2, &to(dir, topic)).results[0].partitions[0].error_code
+    rig.request(2, &to(dir, topic)).results[0].partitions[0].error_code
 }
 
 fn set(rig: &mut Rig, key: &'static str, value: &'static str) -> i16 {
     let configs = vec![AlterableConfig { name: key.into(), config_operation: 0, value: Some(value.into()) }];
     let resources = vec![AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs }];
-    let answer = rig.ask(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
+    let response = rig.request(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
     rig.pass(10);
-    answer.responses[0].error_code
+    response.responses[0].error_code
 }
 
 /// The log dirs that hold `t-0`. A `+` marks a future replica.
 fn places(rig: &mut Rig) -> Vec<String> {
-    let answer = rig.ask(4, &DescribeLogDirsRequest { topics: None });
-    let dirs = answer.results.iter().flat_map(|dir| {
+    let response = rig.request(4, &DescribeLogDirsRequest { topics: None });
+    let dirs = response.results.iter().flat_map(|dir| {
         let partitions = dir.topics.iter().filter(|topic| topic.name == "t").flat_map(|t| &t.partitions);
         partitions.map(|row| format!("{}{}", dir.log_dir, if row.is_future_key { "+" } else { "" }))
     });
@@ -132,9 +132,12 @@ fn a_partition_moves_while_it_is_written_to() {
     assert_eq!(alter(&mut rig, here, "t"), 0, "there is nothing to do");
     rig.hold().jobs = true;
     let sent = rig.send(2, &to(there, "t"));
-    assert!(rig.answer(sent).is_none(), "a crash would undo it");
+    assert!(rig.take_response(sent).is_none(), "a crash would undo it");
     rig.run_job(0);
-    assert_eq!(rig.answer(sent).expect("its directory is there").results[0].partitions[0].error_code, 0);
+    assert_eq!(
+        rig.take_response(sent).expect("its directory is there").results[0].partitions[0].error_code,
+        0
+    );
     rig.hold().jobs = false;
     rig.run_jobs();
     rig.pass(100);
@@ -189,11 +192,11 @@ fn a_move_survives_a_crash_at_every_step() {
             rig.pass(1);
         }
         rig.hold().jobs = false;
-        let was_answered = rig.answer(sent).is_some();
+        let has_response = rig.take_response(sent).is_some();
         rig.restart_after(if steps % 2 == 0 { Crash::Machine } else { Crash::Process });
         rig.pass(5_000);
         assert_eq!(offsets_from(&mut rig, 0), [0, 1, 2], "after {steps} steps");
-        if was_answered {
+        if has_response {
             assert_eq!(places(&mut rig), [there], "after {steps} steps");
         }
     }
@@ -242,8 +245,8 @@ fn records_that_are_deleted_while_their_log_moves_do_not_come_back() {
         rig.run_jobs();
         rig.until("it has moved", |rig| rig.lines("moved replica to another log dir") == 1);
         rig.pass(100);
-        let answer = rig.answer(sent).expect("the log is held for a moment only");
-        assert_eq!(answer.topics[0].partitions[0].error_code, 0);
+        let response = rig.take_response(sent).expect("the log is held for a moment only");
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
         rig.restart_after(Crash::Process);
         assert_eq!(delete_records::fetched(&mut rig, 2), (0, 2), "after {steps} steps");
     }
@@ -257,7 +260,7 @@ fn a_segment_is_finalized_in_its_current_log_dir() {
         assert_eq!(alter(&mut rig, "/d0", "t"), 3);
         create(&mut rig, "t");
         rig.produce_sized("t", 0, 600_000);
-        rig.refuse(Kind::NewFile, "t-0/00000000000000000000.index");
+        rig.fail_always(Kind::NewFile, "t-0/00000000000000000000.index");
         rig.produce_sized("t", 0, 600_000);
         begin_to_move(&mut rig, "/d1", steps);
         rig.heal();
@@ -295,7 +298,7 @@ fn a_move_polls_a_log_that_cannot_be_paused_yet() {
     assert_eq!(alter(&mut rig, "/d0", "t"), 3);
     rig.topic("t", 1, 1);
     rig.fail_next(Kind::Write, "t-0", Reason::NoRoom);
-    rig.refuse(Kind::Change, "t-0");
+    rig.fail_always(Kind::Change, "t-0");
     let _ = produce(&mut rig, 1, 1_000);
     assert_eq!(alter(&mut rig, "/d1", "t"), 0);
     rig.pass(100);
@@ -316,11 +319,11 @@ fn a_second_alter_replica_log_dirs_cancels_or_redirects_a_move() {
         rig.hold().jobs = true;
         let first = rig.send(2, &to(&others[0], "t"));
         rig.run_job(0);
-        assert!(rig.answer(first).is_some());
+        assert!(rig.take_response(first).is_some());
         let second = rig.send(1, &to(end, "t"));
         rig.hold().jobs = false;
         rig.run_jobs();
-        assert_eq!(rig.answer(second).expect("it is answered").results[0].partitions[0].error_code, 0);
+        assert_eq!(rig.take_response(second).expect("it is answered").results[0].partitions[0].error_code, 0);
         rig.pass(3_000);
         assert_eq!(places(&mut rig), [end.as_str()]);
         assert_eq!(offsets_from(&mut rig, 0), [0]);
@@ -369,8 +372,8 @@ fn a_new_partition_is_created_in_its_preferred_log_dir() {
     }
     let mut rig = node(&[]);
     let before = rig.seen().messages_count;
-    let answer = rig.ask(2, &all_to("/d0", &[("nowhere", 20_000)]));
-    assert_eq!(answer.results[0].partitions.len(), 20_000);
+    let response = rig.request(2, &all_to("/d0", &[("nowhere", 20_000)]));
+    assert_eq!(response.results[0].partitions.len(), 20_000);
     assert!(rig.seen().messages_count - before < 10, "each core hears of all at once");
     assert_eq!(alter(&mut rig, "/elsewhere", "t"), 57);
     assert_eq!(alter(&mut rig, "/d0", "x".repeat(240).leak()), 17);
@@ -384,7 +387,7 @@ fn a_cordoned_log_dir_gets_no_new_replica() {
     assert_eq!(alter(&mut rig, "/d1", "t"), 39);
     let cordon = |rig: &mut Rig, dirs| set(rig, "cordoned.log.dirs", dirs);
     assert_eq!(cordon(&mut rig, "*"), 0);
-    let dirs = rig.ask(5, &DescribeLogDirsRequest { topics: None });
+    let dirs = rig.request(5, &DescribeLogDirsRequest { topics: None });
     assert!(dirs.results.iter().all(|dir| dir.is_cordoned));
     assert_eq!(create(&mut rig, "u"), 38);
     assert_eq!(cordon(&mut rig, ""), 0);
@@ -415,11 +418,11 @@ fn a_log_is_restored_after_both_disks_of_its_move_have_failed() {
 #[test]
 fn the_log_dir_move_throttle_applies_to_small_partitions() {
     let mut rig = Rig::node(Shape { dirs: vec![0, 1], ..Shape::default() });
-    rig.ask(2, &all_to("/d0", &[("t", 6)]));
+    rig.request(2, &all_to("/d0", &[("t", 6)]));
     create_with(&mut rig, "t", 6);
     (0..6).for_each(|index| rig.produce_sized("t", index, 100_000));
     assert_eq!(set(&mut rig, RATE, "10000"), 0);
-    rig.ask_and_wait(2, &all_to("/d1", &[("t", 6)]));
+    rig.request_and_wait(2, &all_to("/d1", &[("t", 6)]));
     rig.pass(25_000);
     assert_eq!(places(&mut rig).iter().filter(|place| *place == "/d1").count(), 3);
     assert_eq!(set(&mut rig, RATE, "1000000000"), 0);
@@ -465,7 +468,7 @@ fn a_single_log_dir_move_gets_the_full_throttle_rate_on_several_shards() {
 
 /// Notifies shard 0 that `/d1` has failed, as another shard would.
 fn fail_second_dir(rig: &mut Rig) {
-    rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::DirFailed(1) });
+    rig.deliver(0, Event::Mesh { from: CoreId(0), message: Mesh::DirFailed(1) });
 }
 
 #[test]
@@ -497,8 +500,8 @@ fn a_replica_moved_to_a_log_dir_that_has_just_failed_is_offline() {
 fn a_broker_does_not_lead_a_partition_whose_log_dir_fails_during_creation() {
     let mut rig = node(&[]);
     let leader = |rig: &mut Rig| {
-        let answer = rig.ask(12, &MetadataRequest { topics: None, ..Default::default() });
-        answer.topics[0].partitions[0].leader_id
+        let response = rig.request(12, &MetadataRequest { topics: None, ..Default::default() });
+        response.topics[0].partitions[0].leader_id
     };
     alter(&mut rig, "/d1", "t");
     rig.disk().fail(Kind::NewDir, "/d1".into(), 1, Reason::Broken);

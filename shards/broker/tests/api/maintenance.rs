@@ -29,7 +29,7 @@ pub fn produce_number(rig: &mut Rig, sequence: i32, acks: i16, timeout_ms: i32) 
 }
 
 pub fn code(rig: &mut Rig, sent: Produced) -> Option<i16> {
-    rig.answer(sent).map(|answer| answer.responses[0].partition_responses[0].error_code)
+    rig.take_response(sent).map(|response| response.responses[0].partition_responses[0].error_code)
 }
 
 fn with_topic(settings: &[(&'static str, &str)]) -> Rig {
@@ -42,7 +42,7 @@ fn with_topic(settings: &[(&'static str, &str)]) -> Rig {
 fn checkpoints_are_retried_after_a_full_disk() {
     let mut rig = with_topic(&[]);
     rig.produce("t", 0, 1_700_000_000_000);
-    rig.refuse(Kind::NewFile, "");
+    rig.fail_always(Kind::NewFile, "");
     rig.pass(6_000);
     rig.heal();
     rig.pass(6_000);
@@ -102,7 +102,7 @@ fn the_recovery_point_advances_once_a_rolled_segments_index_can_be_written() {
     let settings = [("log.segment.bytes", "1048576"), ("log.flush.interval.messages", "1")];
     let mut rig = with_topic(&settings);
     rig.produce_sized("t", 0, 600_000);
-    rig.refuse(Kind::NewFile, "t-0/00000000000000000000.index");
+    rig.fail_always(Kind::NewFile, "t-0/00000000000000000000.index");
     rig.produce_sized("t", 0, 600_000);
     rig.pass(6_000);
     let points = |rig: &Rig| rig.text("recovery-point-offset-checkpoint");
@@ -168,7 +168,10 @@ fn a_pending_fetch_notices_that_its_records_were_deleted() {
     rig.pass(80_000);
     let fetch = FetchRequest { min_bytes: 1 << 20, max_wait_ms: 100_000, ..fetch_from(0, 1 << 20) };
     let sent = rig.send(11, &fetch);
-    assert!(rig.answer(sent).is_none(), "there is too little");
+    assert!(rig.take_response(sent).is_none(), "there is too little");
     rig.pass(30_000);
-    assert_eq!(rig.answer(sent).expect("it waits for nothing").responses[0].partitions[0].error_code, 1);
+    assert_eq!(
+        rig.take_response(sent).expect("it waits for nothing").responses[0].partitions[0].error_code,
+        1
+    );
 }

@@ -27,7 +27,7 @@ fn random_bodies_get_a_response_or_close_the_connection() {
                 let conn = rig.connect(0, PLAIN);
                 rig.send_body(conn, info.key, version, &body);
             }
-            rig.asked();
+            rig.take_controller_requests();
         }
     }
 }

@@ -79,7 +79,7 @@ fn alter(rig: &mut Rig, starts: [i64; 2]) {
     };
     let partitions = (0..).zip(starts).map(row).collect();
     let topics = vec![AlterShareGroupOffsetsRequestTopic { topic_name: "t".into(), partitions }];
-    let response = rig.ask_and_wait(0, &AlterShareGroupOffsetsRequest { group_id: "g".into(), topics });
+    let response = rig.request_and_wait(0, &AlterShareGroupOffsetsRequest { group_id: "g".into(), topics });
     assert!(response.responses[0].partitions.iter().all(|row| row.error_code == 0), "{response:?}");
 }
 
@@ -103,16 +103,16 @@ fn offsets(response: &DescribeShareGroupOffsetsResponse<'_>) -> Vec<(i64, i64, i
 #[test]
 fn share_and_streams_heartbeats_need_their_features() {
     let mut rig = Rig::shards(&[]);
-    assert_eq!(rig.ask(1, &share_join()).error_code, ErrorCode::UnsupportedVersion.code());
-    assert_eq!(rig.ask(1, &streams_join("t", 1)).error_code, ErrorCode::UnsupportedVersion.code());
+    assert_eq!(rig.request(1, &share_join()).error_code, ErrorCode::UnsupportedVersion.code());
+    assert_eq!(rig.request(1, &streams_join("t", 1)).error_code, ErrorCode::UnsupportedVersion.code());
 }
 
 #[test]
 fn a_share_member_gets_partitions_once_the_share_coordinator_has_their_state() {
     let mut rig = rig();
-    assert_eq!(rig.ask(1, &share_join()).assignment.unwrap().topic_partitions, []);
+    assert_eq!(rig.request(1, &share_join()).assignment.unwrap().topic_partitions, []);
     rig.pass(100);
-    let response = rig.ask(1, &ShareGroupHeartbeatRequest { member_epoch: 2, ..share_join() });
+    let response = rig.request(1, &ShareGroupHeartbeatRequest { member_epoch: 2, ..share_join() });
     assert_eq!(response.assignment.unwrap().topic_partitions[0].partitions, [0, 1]);
 }
 
@@ -121,12 +121,12 @@ fn share_offsets_are_described_with_a_lag_that_is_never_negative_until_the_group
     let mut rig = rig();
     (0..5).for_each(|timestamp| rig.produce("t", 0, timestamp));
     alter(&mut rig, [2, 500]);
-    assert_eq!(offsets(&rig.ask_and_wait(1, &describe(None))), [(2, 3, 0), (500, 0, 0)]);
-    assert_eq!(offsets(&rig.ask_and_wait(1, &describe(Some(&[7, 0])))), [(-1, -1, 0), (2, 3, 0)]);
-    let deleted = rig.ask_and_wait(2, &DeleteGroupsRequest { groups_names: vec!["g".into()] });
+    assert_eq!(offsets(&rig.request_and_wait(1, &describe(None))), [(2, 3, 0), (500, 0, 0)]);
+    assert_eq!(offsets(&rig.request_and_wait(1, &describe(Some(&[7, 0])))), [(-1, -1, 0), (2, 3, 0)]);
+    let deleted = rig.request_and_wait(2, &DeleteGroupsRequest { groups_names: vec!["g".into()] });
     assert_eq!(deleted.results[0].error_code, 0);
-    assert_eq!(offsets(&rig.ask_and_wait(1, &describe(Some(&[0])))), [(-1, -1, 0)]);
-    assert_eq!(offsets(&rig.ask_and_wait(1, &describe(None))), []);
+    assert_eq!(offsets(&rig.request_and_wait(1, &describe(Some(&[0])))), [(-1, -1, 0)]);
+    assert_eq!(offsets(&rig.request_and_wait(1, &describe(None))), []);
 }
 
 #[test]
@@ -156,29 +156,32 @@ fn the_share_lag_of_another_brokers_partition_comes_from_list_offsets() {
         };
         rig.reply(&call, Some(&body));
     }
-    assert_eq!(offsets(&rig.answer(sent).unwrap()), [(0, 0, 0), (2, 7, 0)]);
+    assert_eq!(offsets(&rig.take_response(sent).unwrap()), [(0, 0, 0), (2, 7, 0)]);
 }
 
 #[test]
 fn a_topology_with_an_internal_or_illegal_topic_name_is_invalid() {
     let mut rig = rig();
     for name in ["__consumer_offsets", "a b", ""] {
-        assert_eq!(rig.ask(1, &streams_join(name, 1)).error_code, ErrorCode::StreamsInvalidTopology.code());
+        assert_eq!(
+            rig.request(1, &streams_join(name, 1)).error_code,
+            ErrorCode::StreamsInvalidTopology.code()
+        );
     }
 }
 
 #[test]
 fn a_streams_heartbeat_creates_internal_topics_or_reports_the_failure() {
     let mut rig = Rig::node(Shape { shards: 2, ..Shape::default() });
-    rig.ask(6, &FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() });
+    rig.request(6, &FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() });
     rig.pass(1_000);
     let mut details = |replication_factor| {
         let request = streams_join("source", replication_factor);
         let topics = Some(vec![MetadataRequestTopic { name: Some("source".into()), ..Default::default() }]);
-        rig.ask(12, &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() });
+        rig.request(12, &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() });
         [(); 2].map(|()| {
             rig.pass(4_000);
-            let status = rig.ask_and_wait(1, &request).status.unwrap();
+            let status = rig.request_and_wait(1, &request).status.unwrap();
             let missing = status.into_iter().filter(|status| status.status_code == 3);
             missing.map(|status| status.status_detail).collect::<String>()
         })
@@ -199,10 +202,13 @@ fn a_join_counts_as_a_rebalance_of_its_group_type_and_a_leave_does_not() {
         };
         [0, 1, 2].map(|kind| of_shard(0)[kind] + of_shard(1)[kind])
     };
-    rig.ask(1, &share_join());
-    assert_eq!(rig.ask(1, &ShareGroupHeartbeatRequest { member_epoch: -1, ..share_join() }).error_code, 0);
+    rig.request(1, &share_join());
+    assert_eq!(
+        rig.request(1, &ShareGroupHeartbeatRequest { member_epoch: -1, ..share_join() }).error_code,
+        0
+    );
     assert_eq!(rebalances(&rig), [0, 1, 0]);
-    rig.ask(1, &streams_join("missing", 1));
+    rig.request(1, &streams_join("missing", 1));
     assert_eq!(rebalances(&rig), [0, 1, 1]);
     let join = ConsumerGroupHeartbeatRequest {
         group_id: "c".into(),
@@ -212,7 +218,7 @@ fn a_join_counts_as_a_rebalance_of_its_group_type_and_a_leave_does_not() {
         topic_partitions: Some(vec![]),
         ..Default::default()
     };
-    assert_eq!(rig.ask(1, &join).error_code, 0);
+    assert_eq!(rig.request(1, &join).error_code, 0);
     assert_eq!(rebalances(&rig), [1, 1, 1]);
 }
 

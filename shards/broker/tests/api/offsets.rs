@@ -27,8 +27,8 @@ fn of(topics: &[(&'static str, &[(i32, i64)])]) -> ListOffsetsRequest<'static> {
 }
 
 /// `topic: partition=code/timestamp/offset/epoch ...`
-fn shown(answer: &ListOffsetsResponse<'_>) -> String {
-    let topics = answer.topics.iter().map(|topic| {
+fn shown(response: &ListOffsetsResponse<'_>) -> String {
+    let topics = response.topics.iter().map(|topic| {
         let rows = topic.partitions.iter().map(|p| {
             format!(" {}={}/{}/{}/{}", p.partition_index, p.error_code, p.timestamp, p.offset, p.leader_epoch)
         });
@@ -52,8 +52,8 @@ fn every_list_offsets_version_returns_the_earliest_and_latest_offsets() {
     for version in 1..=11 {
         let mut rig = filled();
         let epoch = if version >= 4 { 5 } else { -1 };
-        let answer = rig.ask(version, &of(&[("t", &[(0, -1), (1, -2)])]));
-        assert_eq!(shown(&answer), format!("t: 1=0/-1/0/{epoch} 0=0/-1/3/{epoch}"));
+        let response = rig.request(version, &of(&[("t", &[(0, -1), (1, -2)])]));
+        assert_eq!(shown(&response), format!("t: 1=0/-1/0/{epoch} 0=0/-1/3/{epoch}"));
     }
 }
 
@@ -71,11 +71,11 @@ fn list_offsets_finds_the_first_record_at_or_after_a_timestamp() {
         (-6, "0=0/-1/-1/-1"),
         (-7, "0=35/-1/-1/-1"),
     ] {
-        let answer = rig.ask(11, &of(&[("t", &[(0, timestamp)])]));
-        assert_eq!(shown(&answer), format!("t: {expected}"), "{timestamp}");
+        let response = rig.request(11, &of(&[("t", &[(0, timestamp)])]));
+        assert_eq!(shown(&response), format!("t: {expected}"), "{timestamp}");
     }
-    let answer = rig.ask(11, &of(&[("t", &[(1, -3)])]));
-    assert_eq!(shown(&answer), "t: 1=0/-1/-1/-1");
+    let response = rig.request(11, &of(&[("t", &[(1, -3)])]));
+    assert_eq!(shown(&response), "t: 1=0/-1/-1/-1");
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn each_special_timestamp_requires_its_list_offsets_version() {
     let mut rig = filled();
     for (timestamp, first) in [(-3, 7), (-4, 8), (-5, 9), (-6, 11)] {
         for version in [first - 1, first] {
-            let answer = rig.ask(version, &of(&[("t", &[(0, timestamp)])]));
-            let code = answer.topics[0].partitions[0].error_code;
+            let response = rig.request(version, &of(&[("t", &[(0, timestamp)])]));
+            let code = response.topics[0].partitions[0].error_code;
             assert_eq!(code, if version < first { 35 } else { 0 }, "{timestamp} in version {version}");
         }
     }
@@ -99,8 +99,8 @@ fn unknown_and_duplicate_partitions_get_partition_errors() {
         ("empty", &[]),
         ("t", &[(1, -1), (9, -1)]),
     ]);
-    let answer = rig.ask(5, &request);
-    assert_eq!(shown(&answer), "t: 1=0/-1/0/5 0=42/-1/-1/-1 9=42/-1/-1/-1 none: 0=3/-1/-1/-1");
+    let response = rig.request(5, &request);
+    assert_eq!(shown(&response), "t: 1=0/-1/0/5 0=42/-1/-1/-1 9=42/-1/-1/-1 none: 0=3/-1/-1/-1");
 }
 
 #[test]
@@ -109,8 +109,8 @@ fn list_offsets_rejects_a_fenced_or_unknown_leader_epoch() {
     for (believed, code) in [(-1, 0), (5, 0), (4, 74), (6, 75)] {
         let mut request = of(&[("t", &[(0, -1)])]);
         request.topics[0].partitions[0].current_leader_epoch = believed;
-        let answer = rig.ask(4, &request);
-        assert_eq!(answer.topics[0].partitions[0].error_code, code, "{believed}");
+        let response = rig.request(4, &request);
+        assert_eq!(response.topics[0].partitions[0].error_code, code, "{believed}");
     }
 }
 
@@ -118,9 +118,9 @@ fn list_offsets_rejects_a_fenced_or_unknown_leader_epoch() {
 fn an_invalid_isolation_level_fails_all_partitions() {
     let mut rig = filled();
     let request = ListOffsetsRequest { isolation_level: 2, ..of(&[("t", &[(0, -1)])]) };
-    assert_eq!(shown(&rig.ask(2, &request)), "t: 0=-1/-1/-1/-1");
+    assert_eq!(shown(&rig.request(2, &request)), "t: 0=-1/-1/-1/-1");
     let request = ListOffsetsRequest { isolation_level: 1, ..of(&[("t", &[(0, -1)])]) };
-    assert_eq!(shown(&rig.ask(2, &request)), "t: 0=0/-1/3/-1");
+    assert_eq!(shown(&rig.request(2, &request)), "t: 0=0/-1/3/-1");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn a_follower_serves_list_offsets_only_to_debugging_consumers() {
     rig.apply(&[partition(1, 0, &[1, 2], &[1, 2], 2)]);
     for (replica_id, expected) in [(-1, "t: 0=6/-1/-1/-1"), (3, "t: 0=6/-1/-1/-1"), (-2, "t: 0=0/-1/3/5")] {
         let request = ListOffsetsRequest { replica_id, ..of(&[("t", &[(0, -1)])]) };
-        assert_eq!(shown(&rig.ask(4, &request)), expected);
+        assert_eq!(shown(&rig.request(4, &request)), expected);
     }
 }
 
@@ -152,9 +152,9 @@ fn offset_for_leader_epoch_returns_the_end_offset_of_an_epoch() {
                 OffsetForLeaderTopic { topic: "none".into(), partitions: vec![row(0, -1, 0)] },
             ],
         };
-        let answer = rig.ask(version, &request);
+        let response = rig.request(version, &request);
         let rows = |at: usize| {
-            let rows = answer.topics[at].partitions.iter();
+            let rows = response.topics[at].partitions.iter();
             rows.map(|p| (p.partition, p.error_code, p.leader_epoch, p.end_offset)).collect::<Vec<_>>()
         };
         assert_eq!(rows(0), [(0, 0, 5, 3), (0, 0, 4, 0), (0, 74, -1, -1), (0, 0, -1, -1), (7, 3, -1, -1)]);
@@ -171,12 +171,12 @@ fn list_offsets_runs_one_timestamp_search_job_at_a_time() {
     rig.seen().reads.clear();
     let sent = rig.send(11, &of(&[("t", &[(0, 5), (1, 5), (2, 5)])]));
     for _ in 0..3 {
-        assert_eq!(rig.answer(sent), None);
+        assert_eq!(rig.take_response(sent), None);
         assert_eq!(rig.running().held_jobs(), 1, "what else is to be computed stands behind one of them");
         rig.run_job(0);
     }
-    let answer = rig.answer(sent).expect("all are searched");
-    assert!(answer.topics[0].partitions.iter().all(|row| (row.timestamp, row.offset) == (1000, 0)));
+    let response = rig.take_response(sent).expect("all are searched");
+    assert!(response.topics[0].partitions.iter().all(|row| (row.timestamp, row.offset) == (1000, 0)));
 }
 
 #[test]
@@ -196,6 +196,6 @@ fn a_timestamp_lookup_continues_after_retention_deletes_its_segment() {
     // The same error occurs if the file was closed for being idle.
     rig.fail_next(sim::faults::Kind::Read, "t-0", sim::faults::Reason::Missing);
     rig.run_jobs();
-    let row = rig.answer(sent).expect("it is found").topics.remove(0).partitions.remove(0);
+    let row = rig.take_response(sent).expect("it is found").topics.remove(0).partitions.remove(0);
     assert_eq!((row.error_code, row.timestamp, row.offset), (0, 2000, 1));
 }

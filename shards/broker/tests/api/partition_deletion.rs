@@ -46,12 +46,12 @@ fn no_log_is_created_in_a_failed_log_dir() {
 #[test]
 fn a_failed_directory_rename_is_retried_and_logged_once() {
     let mut rig = with_topic(&[]);
-    rig.refuse(Kind::Change, "");
+    rig.fail_always(Kind::Change, "");
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.topic("t", 2, 1);
     rig.pass(10_000);
-    let said = ["failed to rename the directory of a deleted partition", IN_THE_WAY];
-    assert_eq!(said.map(|line| rig.lines(line)), [1, 1]);
+    let logged = ["failed to rename the directory of a deleted partition", IN_THE_WAY];
+    assert_eq!(logged.map(|line| rig.lines(line)), [1, 1]);
     rig.heal();
     rig.pass(2_000);
     let sent = produce(&mut rig, 1, 1_000);
@@ -79,7 +79,7 @@ fn a_directory_with_an_unreadable_topic_id_is_deleted_with_its_topic() {
 #[test]
 fn shutdown_does_not_wait_for_a_directory_retry() {
     let mut rig = with_topic(&[]);
-    rig.refuse(Kind::Change, "");
+    rig.fail_always(Kind::Change, "");
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.pass(10_000);
     rig.heal();
@@ -91,7 +91,7 @@ fn shutdown_does_not_wait_for_a_directory_retry() {
 fn topic_deletion_takes_one_job_and_survives_a_full_disk_at_sync() {
     let mut rig = Rig::shards(&[]);
     rig.topic("t", 1, 100);
-    rig.refuse(Kind::Sync, "");
+    rig.fail_always(Kind::Sync, "");
     rig.hold().jobs = true;
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     assert_eq!(rig.running().held_jobs(), 1);
@@ -120,5 +120,5 @@ fn a_fetch_in_flight_reads_nothing_from_a_recreated_topic() {
     rig.topic("t", 2, 2);
     (0..16).for_each(|_| rig.produce_sized("t", 1, 50_000));
     rig.release();
-    assert!(rig.answer(sent).is_none() && rig.is_closed(sent));
+    assert!(rig.take_response(sent).is_none() && rig.is_closed(sent));
 }

@@ -179,9 +179,9 @@ fn a_metrics_scrape_assigns_no_partition_to_a_shard() {
     let identity = &rig.running().identity;
     let mut broker = Broker::new(4, 1);
     let id = broker.create(8, &[1]);
-    let questions = partition_report_requests(&broker.image, identity);
+    let pending_requests = partition_report_requests(&broker.image, identity);
     assert!(keys(id, 8).all(|key| identity.owners.assigned(key).is_none()));
-    assert!(questions.is_empty());
+    assert!(pending_requests.is_empty());
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn partitions_are_spread_evenly_over_63_shards_before_and_after_a_restart() {
     for number in 0..20 {
         let name = format!("t{number}").into();
         let topic = CreatableTopic { name, num_partitions: 10, replication_factor: 1, ..Default::default() };
-        rig.ask(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
+        rig.request(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
     }
     let open = |rig: &Rig| {
         let shards = (0..63).map(|core| rig.running().shard(core).expect("a shard"));

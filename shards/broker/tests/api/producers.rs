@@ -19,58 +19,58 @@ fn start(rig: &mut Rig) -> Started {
 }
 
 fn block(rig: &mut Rig, first: i64) {
-    let (question, sent) = rig.asked().pop().expect("a block is asked for");
+    let (pending, sent) = rig.take_controller_requests().pop().expect("a block is asked for");
     assert_eq!(sent.key, ApiKey::AllocateProducerIds.code());
     assert!(sent.client.is_none(), "the broker asks for itself");
     let request: AllocateProducerIdsRequest = decode(&sent.body, 0);
     assert_eq!(request.broker_id, 1);
-    let answer =
+    let response =
         AllocateProducerIdsResponse { producer_id_start: first, producer_id_len: 1000, ..Default::default() };
-    rig.controller_answers(question, 0, &answer);
+    rig.respond_as_controller(pending, 0, &response);
 }
 
-fn answer(rig: &mut Rig, sent: Started) -> Option<(i16, i64, i16)> {
-    let answer = rig.answer(sent)?;
-    Some((answer.error_code, answer.producer_id, answer.producer_epoch))
+fn outcome_of(rig: &mut Rig, sent: Started) -> Option<(i16, i64, i16)> {
+    let response = rig.take_response(sent)?;
+    Some((response.error_code, response.producer_id, response.producer_epoch))
 }
 
 #[test]
 fn init_producer_id_prefetches_the_next_producer_id_block() {
     let mut rig = Rig::shards(&[]);
     let (first, second) = (start(&mut rig), start(&mut rig));
-    assert_eq!(answer(&mut rig, first), None, "it waits for a block");
+    assert_eq!(outcome_of(&mut rig, first), None, "it waits for a block");
     block(&mut rig, 5000);
-    assert_eq!(answer(&mut rig, first), Some((0, 5000, 0)));
-    assert_eq!(answer(&mut rig, second), Some((0, 5001, 0)));
+    assert_eq!(outcome_of(&mut rig, first), Some((0, 5000, 0)));
+    assert_eq!(outcome_of(&mut rig, second), Some((0, 5001, 0)));
     for version in 0..=5 {
-        let id = rig.ask(version, &init()).producer_id;
+        let id = rig.request(version, &init()).producer_id;
         assert_eq!(id, 5002 + i64::from(version));
     }
     for id in 5008..5900 {
-        assert_eq!(rig.ask(5, &init()).producer_id, id);
+        assert_eq!(rig.request(5, &init()).producer_id, id);
     }
-    assert!(rig.asked().is_empty());
-    rig.ask(5, &init());
+    assert!(rig.take_controller_requests().is_empty());
+    rig.request(5, &init());
     block(&mut rig, 9000);
     for id in (5901..6000).chain(9000..9900) {
-        assert_eq!(rig.ask(5, &init()).producer_id, id);
+        assert_eq!(rig.request(5, &init()).producer_id, id);
     }
-    assert!(rig.asked().is_empty());
+    assert!(rig.take_controller_requests().is_empty());
 }
 
 #[test]
 fn init_producer_id_returns_a_retriable_error_without_a_controller() {
     let mut rig = Rig::shards(&[]);
     let sent = start(&mut rig);
-    let (question, _) = rig.asked().pop().expect("a block is asked for");
-    rig.controller_fails(question, PeerError::Unreachable);
-    assert_eq!(answer(&mut rig, sent), Some((14, -1, -1)));
+    let (pending, _) = rig.take_controller_requests().pop().expect("a block is asked for");
+    rig.controller_fails(pending, PeerError::Unreachable);
+    assert_eq!(outcome_of(&mut rig, sent), Some((14, -1, -1)));
     let sent = start(&mut rig);
-    assert_eq!(answer(&mut rig, sent), Some((14, -1, -1)), "a controller is not asked at once again");
+    assert_eq!(outcome_of(&mut rig, sent), Some((14, -1, -1)), "a controller is not asked at once again");
     rig.pass(60);
     let sent = start(&mut rig);
     block(&mut rig, 0);
-    assert_eq!(answer(&mut rig, sent), Some((0, 0, 0)));
+    assert_eq!(outcome_of(&mut rig, sent), Some((0, 0, 0)));
 }
 
 #[test]
@@ -85,12 +85,12 @@ fn init_producer_id_rejects_transactions_and_incomplete_producer_identities() {
     ];
     let mut rig = Rig::shards(&[]);
     for (request, code) in cases {
-        let answer = rig.ask(3, &request.clone());
+        let response = rig.request(3, &request.clone());
         assert_eq!(
-            (answer.error_code, answer.producer_id, answer.producer_epoch),
+            (response.error_code, response.producer_id, response.producer_epoch),
             (code, -1, -1),
             "{request:?}"
         );
-        assert!(rig.asked().is_empty(), "nothing is made");
+        assert!(rig.take_controller_requests().is_empty(), "nothing is made");
     }
 }

@@ -32,7 +32,7 @@ pub fn record(size: usize) -> ProduceRequest<'static> {
 /// Produces a record and returns the throttle time.
 pub fn produce(rig: &mut Rig, conn: ConnRef, size: usize) -> Option<i32> {
     let sent = rig.send_over(conn, 9, &record(size));
-    rig.answer(sent).map(|answer| answer.throttle_time_ms)
+    rig.take_response(sent).map(|response| response.throttle_time_ms)
 }
 
 #[test]
@@ -48,9 +48,9 @@ fn a_producer_over_its_quota_is_muted_for_the_throttle_time() {
     assert!((1000..1500).contains(&waits), "{waits}");
     let sent = rig.send_over(conn, 9, &MetadataRequest::default());
     rig.pass(waits as u64 - 1);
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.pass(1);
-    assert!(rig.answer(sent).is_some());
+    assert!(rig.take_response(sent).is_some());
 }
 
 #[test]
@@ -64,9 +64,9 @@ fn a_consumer_over_its_quota_gets_no_records_while_throttled() {
         rig.pass(wait_ms);
         let request: FetchRequest<'_> = fetch_from(offset, 1 << 20);
         let sent = rig.send_over(conn, 11, &request);
-        let answer: FetchResponse<'_> = rig.answer(sent).expect("it is answered at once");
-        let size = answer.responses[0].partitions[0].records.as_ref().map_or(0, |records| records.len());
-        (size, answer.throttle_time_ms as u64)
+        let response: FetchResponse<'_> = rig.take_response(sent).expect("it is answered at once");
+        let size = response.responses[0].partitions[0].records.as_ref().map_or(0, |records| records.len());
+        (size, response.throttle_time_ms as u64)
     };
     let (size, waits) = fetch(0, 0);
     assert!(size <= 5_000 && size > 3_000 && waits == 0, "{size} {waits}");
@@ -83,11 +83,11 @@ fn quota_usage_is_shared_between_shards() {
     let mut rig = Rig::node(Shape { shards: 4, ..Shape::default() });
     let topic =
         CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
-    rig.ask(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
+    rig.request(7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false });
     let ops = vec![OpData { key: "producer_byte_rate".into(), value: 10_000.0, remove: false }];
     let entity = vec![EntityData { entity_type: "client-id".into(), entity_name: Some("rig".into()) }];
     let entries = vec![RequestEntryData { entity, ops }];
-    rig.ask(1, &AlterClientQuotasRequest { entries, validate_only: false });
+    rig.request(1, &AlterClientQuotasRequest { entries, validate_only: false });
     rig.pass(1000);
     let request = record(1_000);
     let size = encode(9, &request).len() as f64;
@@ -99,7 +99,7 @@ fn quota_usage_is_shared_between_shards() {
     for (seconds, sent) in [20, 60].into_iter().zip(&mut sizes) {
         for _ in 0..seconds * 100 {
             for (conn, in_flight) in &mut clients {
-                if rig.answer(*in_flight).is_some() {
+                if rig.take_response(*in_flight).is_some() {
                     *sent += size;
                     *in_flight = rig.send_over(*conn, 9, &request);
                 }

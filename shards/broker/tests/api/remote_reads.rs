@@ -16,8 +16,8 @@ use protocol::client::write_txn_markers::{
 };
 use protocol::records::{BatchBuilder, Batches};
 use protocol::{ApiKey, Offset, ProducerEpoch, ProducerId, Uuid};
-use sim::asker::list_offsets;
 use sim::disk::Crash;
+use sim::offset_checker::list_offsets;
 use sim::queue::WALL_BEGIN;
 use sim::rig::Rig;
 use sim::rig::clients::encode;
@@ -84,7 +84,7 @@ fn offloaded(partitions: i32) -> Rig {
 
 /// The error code and offset that ListOffsets returns.
 fn listed(rig: &mut Rig, timestamp: i64) -> (i16, i64) {
-    let row = rig.ask_and_wait(11, &list_offsets("t", 0, timestamp)).topics[0].partitions[0];
+    let row = rig.request_and_wait(11, &list_offsets("t", 0, timestamp)).topics[0].partitions[0];
     (row.error_code, row.offset)
 }
 
@@ -107,11 +107,11 @@ fn show(response: &FetchResponse<'_>) -> String {
 }
 
 fn fetch(rig: &mut Rig, offset: i64) -> String {
-    show(&rig.ask_and_wait(11, &fetch_from(offset, 1 << 20)))
+    show(&rig.request_and_wait(11, &fetch_from(offset, 1 << 20)))
 }
 
 fn fetch_committed(rig: &mut Rig, offset: i64) -> String {
-    show(&rig.ask_and_wait(11, &FetchRequest { isolation_level: 1, ..fetch_from(offset, 1 << 20) }))
+    show(&rig.request_and_wait(11, &FetchRequest { isolation_level: 1, ..fetch_from(offset, 1 << 20) }))
 }
 
 fn of_partitions(offsets: &[i64], max_bytes: i32) -> FetchRequest<'static> {
@@ -130,13 +130,13 @@ pub fn produce_in_transaction(rig: &mut Rig, producer: i64) {
     let topic_data = vec![TopicProduceData { name: "t".into(), topic_id: Uuid::ZERO, partition_data }];
     let request =
         ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
-    assert_eq!(rig.ask_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
+    assert_eq!(rig.request_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
 }
 
 pub fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
     let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
     let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
-    rig.ask_and_wait(1, &WriteTxnMarkersRequest { markers });
+    rig.request_and_wait(1, &WriteTxnMarkersRequest { markers });
 }
 
 fn produce(rig: &mut Rig, count: usize) {
@@ -147,10 +147,10 @@ fn produce(rig: &mut Rig, count: usize) {
 fn fetch_reads_one_remote_segment_and_passes_its_successors_to_the_store() {
     let mut rig = offloaded(1);
     assert_eq!([0, 1, 2, 5, 6, 8].map(|offset| fetch(&mut rig, offset)), ["0 1", "1", "2 3", "5", "6", "!1"]);
-    assert_eq!(show(&rig.ask_and_wait(11, &fetch_from(0, 1))), "0", "the first batch comes whole");
+    assert_eq!(show(&rig.request_and_wait(11, &fetch_from(0, 1))), "0", "the first batch comes whole");
     let following = Vec::from_iter(rig.bucket().reads[0].following.iter().map(|segment| segment.base.0));
     assert_eq!(following, [2, 4]);
-    let response = rig.ask_and_wait(11, &fetch_from(0, 1 << 20));
+    let response = rig.request_and_wait(11, &fetch_from(0, 1 << 20));
     let row = &response.responses[0].partitions[0];
     assert_eq!((row.log_start_offset, row.high_watermark), (0, 7));
 }
@@ -161,9 +161,9 @@ fn fetch_reads_partitions_in_parallel_and_only_those_that_fit_the_response() {
     rig.bucket().faults.delay_ms = 200;
     let sent = rig.send(11, &of_partitions(&[0, 6, 2, 4], 1 << 20));
     rig.pass(201);
-    assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("0 1|6|2 3|4 5"));
+    assert_eq!(rig.take_response(sent).as_ref().map(show).as_deref(), Some("0 1|6|2 3|4 5"));
     rig.bucket().reads.clear();
-    assert_eq!(show(&rig.ask_and_wait(11, &of_partitions(&[0, 0, 0, 0], 292))), "0 1|0 1||");
+    assert_eq!(show(&rig.request_and_wait(11, &of_partitions(&[0, 0, 0, 0], 292))), "0 1|0 1||");
     assert_eq!(rig.bucket().reads.len(), 2);
 }
 
@@ -174,10 +174,10 @@ fn fetch_from_a_slow_store_completes_without_records_after_remote_fetch_max_wait
     let sent = rig
         .send(11, &FetchRequest { max_wait_ms: 30_000, min_bytes: 1_000, ..of_partitions(&[0, 6], 1 << 20) });
     rig.pass(490);
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     produce(&mut rig, 1);
     rig.pass(20);
-    assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("|6"));
+    assert_eq!(rig.take_response(sent).as_ref().map(show).as_deref(), Some("|6"));
     // The late result of the remote read is dropped, as is the result for a disconnected client. Neither read
     // delays shutdown.
     let sent = rig.send(11, &fetch_from(0, 1 << 20));
@@ -256,14 +256,14 @@ fn list_offsets_describes_both_tiers() {
     assert_eq!([0, 1, 30, 51, 61].map(|ms| listed(&mut rig, WALL_BEGIN + ms).1), [0, 1, 3, 6, -1]);
     rig.bucket().faults.delay_ms = 2_000;
     assert_eq!(listed(&mut rig, WALL_BEGIN), (7, -1), "the request's timeout is a second");
-    let row = rig.ask_and_wait(9, &list_offsets("t", 0, WALL_BEGIN + 5)).topics[0].partitions[0];
+    let row = rig.request_and_wait(9, &list_offsets("t", 0, WALL_BEGIN + 5)).topics[0].partitions[0];
     assert_eq!((row.offset, row.timestamp, row.leader_epoch), (1, WALL_BEGIN + 10, 5));
 }
 
 #[test]
 fn list_offsets_keeps_the_latest_tiered_offset_after_all_remote_segments_are_deleted() {
     let mut rig = offloaded(1);
-    rig.ask_and_wait(2, &delete_records::request("t", &[(0, 6)]));
+    rig.request_and_wait(2, &delete_records::request("t", &[(0, 6)]));
     rig.pass(2_000);
     assert!(rig.bucket().objects.is_empty());
     assert_eq!([-5, -6].map(|it| listed(&mut rig, it).1), [5, 6]);
@@ -272,7 +272,7 @@ fn list_offsets_keeps_the_latest_tiered_offset_after_all_remote_segments_are_del
 #[test]
 fn delete_records_inside_a_remote_segment_moves_only_the_log_start() {
     let mut rig = offloaded(1);
-    rig.ask_and_wait(2, &delete_records::request("t", &[(0, 3)]));
+    rig.request_and_wait(2, &delete_records::request("t", &[(0, 3)]));
     for _ in 0..2 {
         rig.pass(2_000);
         assert_eq!((starts(&mut rig), listed(&mut rig, 0).1), ((3, 6), 3));
@@ -406,9 +406,9 @@ fn a_throttled_remote_fetch_waits_even_if_max_bytes_excluded_some_partitions() {
     let sent =
         rig.send(11, &FetchRequest { max_wait_ms: 300, min_bytes: 1, ..of_partitions(&[0, 0, 0], 146) });
     rig.pass(290);
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.pass(20);
-    assert_eq!(rig.answer(sent).as_ref().map(show).as_deref(), Some("||"));
+    assert_eq!(rig.take_response(sent).as_ref().map(show).as_deref(), Some("||"));
 }
 
 #[test]
@@ -543,18 +543,21 @@ fn a_deleted_topic_keeps_both_tiers_until_the_controller_closes_the_undelete_win
     // The controller reports an open undelete window, then NOT_CONTROLLER, then UNKNOWN_TOPIC_ID.
     for (error_code, expected) in [(0, (3, true)), (41, (3, true)), (100, (0, false))] {
         rig.pass(3_000);
-        for (question, request) in
-            rig.asked().into_iter().filter(|it| it.1.key == ApiKey::CreateTopics.code())
+        for (pending, request) in
+            rig.take_controller_requests().into_iter().filter(|it| it.1.key == ApiKey::CreateTopics.code())
         {
             let topics = vec![CreatableTopicResult { error_code, ..Default::default() }];
-            rig.controller_answers(
-                question,
+            rig.respond_as_controller(
+                pending,
                 request.version,
                 &CreateTopicsResponse { topics, ..Default::default() },
             );
         }
         for core in 0..2 {
-            rig.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::MetadataCurrent(rig.now().mono) });
+            rig.deliver(
+                core,
+                Event::Mesh { from: CoreId(0), message: Mesh::MetadataCurrent(rig.now().mono) },
+            );
         }
         rig.pass(3_000);
         let has_dir = rig.names("").iter().any(|name| name.ends_with("-delete"));
@@ -565,7 +568,7 @@ fn a_deleted_topic_keeps_both_tiers_until_the_controller_closes_the_undelete_win
 /// Starts to tier a partition with a second replica. The batch at `corrupt` in its first segment is corrupt.
 fn replicated_with_corruption(corrupt: usize, log_start: i64) -> Rig {
     tiered_after(|rig| {
-        rig.ask_and_wait(2, &delete_records::request("t", &[(0, log_start)]));
+        rig.request_and_wait(2, &delete_records::request("t", &[(0, log_start)]));
         rig.disk().rot(&rig.path("t-0/00000000000000000000.log"), |bytes| bytes[73 * corrupt + 70] ^= 1);
         rig.apply(&[broker(2, false), partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
         rig.join();
@@ -602,7 +605,7 @@ fn a_corrupt_segment_is_copied_to_remote_storage_once_the_other_replica_lacks_th
         }
         assert_eq!(rig.bucket().objects.len(), copies_count);
     }
-    assert_eq!([0, 2].map(|offset| show(&rig.ask_and_wait(11, &fetch_from(offset, 1)))), ["0", "2"]);
+    assert_eq!([0, 2].map(|offset| show(&rig.request_and_wait(11, &fetch_from(offset, 1)))), ["0", "2"]);
 }
 
 #[test]

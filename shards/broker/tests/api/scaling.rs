@@ -92,7 +92,7 @@ fn catch_up(isr: &[i32], rate: Option<u32>) -> (u64, usize) {
     let before = rig.running().turns;
     let served = conns.iter().cycle().take(100).filter(|conn| {
         let sent = rig.send_over(**conn, 11, &request);
-        let response = rig.answer(sent).expect("it does not wait");
+        let response = rig.take_response(sent).expect("it does not wait");
         let partition = &response.responses[0].partitions[0];
         assert_eq!(partition.error_code, 0);
         partition.records.as_ref().is_some_and(|records| !records.is_empty())

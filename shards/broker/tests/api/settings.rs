@@ -29,9 +29,9 @@ fn max_incremental_fetch_session_cache_slots_limits_fetch_sessions() {
         rig.topic("t", 1, 1);
         let mut opened = 0;
         for _ in 0..4 {
-            let answer = rig.ask(11, &first());
-            assert_eq!(answer.error_code, 0, "without a session it is answered all the same");
-            opened += i32::from(answer.session_id != 0);
+            let response = rig.request(11, &first());
+            assert_eq!(response.error_code, 0, "without a session it is answered all the same");
+            opened += i32::from(response.session_id != 0);
         }
         assert_eq!(opened, slots);
     }
@@ -39,7 +39,7 @@ fn max_incremental_fetch_session_cache_slots_limits_fetch_sessions() {
 
 #[test]
 fn high_watermarks_are_checkpointed_at_the_shortest_configured_checkpoint_interval() {
-    let said = |rig: &Rig| rig.text("replication-offset-checkpoint");
+    let checkpoint = |rig: &Rig| rig.text("replication-offset-checkpoint");
     for (settings, wait) in [
         (&[][..], 5_000),
         (&[("replica.high.watermark.checkpoint.interval.ms", "1000")][..], 1_000),
@@ -51,9 +51,9 @@ fn high_watermarks_are_checkpointed_at_the_shortest_configured_checkpoint_interv
         rig.pass(wait);
         rig.produce("t", 0, 1_700_000_000_000);
         rig.pass(wait - 500);
-        assert!(!said(&rig).contains("t 0 1"), "{settings:?}: {}", said(&rig));
+        assert!(!checkpoint(&rig).contains("t 0 1"), "{settings:?}: {}", checkpoint(&rig));
         rig.pass(500);
-        assert!(said(&rig).contains("t 0 1"), "{settings:?}: {}", said(&rig));
+        assert!(checkpoint(&rig).contains("t 0 1"), "{settings:?}: {}", checkpoint(&rig));
     }
 }
 

@@ -43,7 +43,7 @@ fn initialize(rig: &mut Rig, partition: i32, state_epoch: i32, start_offset: i64
     let partitions = vec![initialize::PartitionData { partition, state_epoch, start_offset }];
     let topics = vec![initialize::InitializeStateData { topic_id: uuid(TOPIC), partitions }];
     let request = InitializeShareGroupStateRequest { group_id: "g".into(), topics };
-    rig.ask(0, &request).results[0].partitions[0].error_code
+    rig.request(0, &request).results[0].partitions[0].error_code
 }
 
 /// Sends WriteShareGroupState for partition 0. A state batch is its first and last offset, delivery state and
@@ -64,7 +64,7 @@ fn write(rig: &mut Rig, epochs: (i32, i32), start: (i64, i32), batches: &[(i64, 
         state_batches: batches.iter().map(batch).collect(),
     }];
     let topics = vec![write::WriteStateData { topic_id: uuid(TOPIC), partitions }];
-    rig.ask(1, &WriteShareGroupStateRequest { group_id: "g".into(), topics }).results[0].partitions[0]
+    rig.request(1, &WriteShareGroupStateRequest { group_id: "g".into(), topics }).results[0].partitions[0]
         .error_code
 }
 
@@ -72,7 +72,7 @@ fn write(rig: &mut Rig, epochs: (i32, i32), start: (i64, i32), batches: &[(i64, 
 fn read(rig: &mut Rig, leader_epoch: i32) -> String {
     let partitions = vec![read::PartitionData { partition: 0, leader_epoch }];
     let topics = vec![read::ReadStateData { topic_id: uuid(TOPIC), partitions }];
-    let response = rig.ask(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics });
+    let response = rig.request(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics });
     let row = &response.results[0].partitions[0];
     if row.error_code != 0 {
         return format!("error {}", row.error_code);
@@ -87,7 +87,7 @@ fn read(rig: &mut Rig, leader_epoch: i32) -> String {
 fn summary(rig: &mut Rig, partition: i32) -> (i16, i32, i32, i64, i32) {
     let partitions = vec![summary::PartitionData { partition, leader_epoch: 0 }];
     let topics = vec![summary::ReadStateSummaryData { topic_id: uuid(TOPIC), partitions }];
-    let response = rig.ask(1, &ReadShareGroupStateSummaryRequest { group_id: "g".into(), topics });
+    let response = rig.request(1, &ReadShareGroupStateSummaryRequest { group_id: "g".into(), topics });
     let row = &response.results[0].partitions[0];
     (row.error_code, row.state_epoch, row.leader_epoch, row.start_offset, row.delivery_complete_count)
 }
@@ -95,7 +95,7 @@ fn summary(rig: &mut Rig, partition: i32) -> (i16, i32, i32, i64, i32) {
 fn delete(rig: &mut Rig, partition: i32) -> i16 {
     let partitions = vec![delete::PartitionData { partition }];
     let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];
-    rig.ask(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics }).results[0].partitions[0]
+    rig.request(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics }).results[0].partitions[0]
         .error_code
 }
 
@@ -122,7 +122,7 @@ fn log_start(rig: &mut Rig) -> i64 {
     let partitions = vec![ListOffsetsPartition { timestamp: -2, ..Default::default() }];
     let topics = vec![ListOffsetsTopic { name: "__share_group_state".into(), partitions }];
     let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-    rig.ask(7, &request).topics[0].partitions[0].offset
+    rig.request(7, &request).topics[0].partitions[0].offset
 }
 
 /// Gives shard 0's persister an InitializeShareGroupState request, whose response is ignored.
@@ -131,7 +131,7 @@ fn persist(rig: &mut Rig, group: &str, partition: i32) {
     let request =
         Box::new(Request { key, operation: Operation::Initialize { state_epoch: 3, start_offset: 7 } });
     let requester = Requester { kind: RequesterKind::Internal(Token::NONE), row: 0, core: CoreId(0) };
-    rig.tell(0, Event::Mesh { from: CoreId(0), message: Mesh::ShareStateRequest { requester, request } });
+    rig.deliver(0, Event::Mesh { from: CoreId(0), message: Mesh::ShareStateRequest { requester, request } });
 }
 
 /// Acts as the remote share coordinator, and responds to each request with the next error code. Returns each
@@ -208,14 +208,14 @@ fn stale_epochs_and_unknown_share_partitions_get_kafkas_error_codes() {
     assert_eq!(read(&mut rig, 4), "error 74");
     assert_eq!((delete(&mut rig, 0), read(&mut rig, 5)), (0, "error 42".to_owned()));
     assert_eq!(log(&rig), "S0 U0 U0 S1 T");
-    assert!(rig.ask(0, &ReadShareGroupStateRequest::default()).results.is_empty());
+    assert!(rig.request(0, &ReadShareGroupStateRequest::default()).results.is_empty());
 }
 
 #[test]
 fn a_failed_append_is_rolled_back() {
     let mut rig = rig(&[]);
     assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
-    rig.refuse(Kind::Write, SEGMENT);
+    rig.fail_always(Kind::Write, SEGMENT);
     assert_eq!(write(&mut rig, (1, 0), (5, 1), &[(6, 6, 2, 1)]), 16);
     rig.heal();
     rig.pass(1_000);
@@ -264,10 +264,10 @@ fn find_coordinator_and_the_persister_each_create_the_share_group_state_topic() 
         if by_persister {
             persist(&mut rig, "g", 0);
         } else {
-            assert_eq!(rig.ask(6, &request.clone()).coordinators[0].error_code, 15);
+            assert_eq!(rig.request(6, &request.clone()).coordinators[0].error_code, 15);
         }
         rig.pass(1_000);
-        let found = &rig.ask(6, &request.clone()).coordinators[0];
+        let found = &rig.request(6, &request.clone()).coordinators[0];
         assert_eq!((found.error_code, found.node_id), (0, 1));
     }
 }
@@ -311,7 +311,8 @@ fn read_share_group_state_rejects_a_duplicate_partition() {
     let mut rig = rig(&[]);
     assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
     let topic = read::ReadStateData { topic_id: uuid(TOPIC), partitions: vec![Default::default(); 2] };
-    let response = rig.ask(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics: vec![topic; 2] });
+    let response =
+        rig.request(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics: vec![topic; 2] });
     let rows = response.results.iter().flat_map(|topic| &topic.partitions);
     assert_eq!(Vec::from_iter(rows.map(|row| row.error_code)), [0, 42, 42, 42]);
 }

@@ -5,12 +5,12 @@ use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{broker, config, partition, partition_in, uuid};
 
-use crate::disk_faults::{LOG, answers, produce, with_topic};
+use crate::disk_faults::{LOG, outcomes_of, produce, with_topic};
 
 /// The responses to batches of two records each.
 fn send(rig: &mut Rig, acks: i16, sequences: &[i32]) -> String {
     let sent = Vec::from_iter(sequences.iter().map(|sequence| produce(rig, acks, *sequence)));
-    answers(rig, &sent)
+    outcomes_of(rig, &sent)
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn failed_removal_of_a_deleted_partition_directory_is_logged_once_and_retried() 
     let is_left = |rig: &Rig| rig.names("").iter().any(|name| name.ends_with("-delete"));
     rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
     rig.pass(100);
-    rig.refuse(Kind::Change, "");
+    rig.fail_always(Kind::Change, "");
     rig.pass(20_000);
     assert_eq!((is_left(&rig), rig.lines("failed to remove deleted files")), (true, 1));
     rig.heal();

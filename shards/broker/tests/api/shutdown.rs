@@ -39,7 +39,7 @@ fn shutdown_completes_once_a_corruption_scan_ends() {
     let topics = vec![FetchTopic { topic: "t".into(), partitions: vec![partition], ..Default::default() }];
     let fetch = FetchRequest { replica_id: -1, max_bytes: 1 << 20, topics, ..Default::default() };
     let sent = rig.send(11, &fetch);
-    assert_eq!(rig.answer(sent), None, "the damage is being measured");
+    assert_eq!(rig.take_response(sent), None, "the damage is being measured");
     rig.close();
     rig.run_jobs();
     assert!(rig.read(MARKER).is_some());
@@ -62,7 +62,7 @@ fn shutdown_does_not_mark_a_dir_with_an_unrecovered_log_clean() {
     let mut rig = with_records();
     rig.hold().jobs = true;
     rig.restart();
-    rig.refuse(Kind::Change, "t-0");
+    rig.fail_always(Kind::Change, "t-0");
     rig.run_jobs();
     assert_eq!(rig.lines("failed to open log for lack of a resource"), 1);
     rig.close();

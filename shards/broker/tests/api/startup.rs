@@ -116,7 +116,7 @@ fn a_pending_produce_fails_if_log_creation_hits_a_full_disk() {
     rig.hold().jobs = true;
     rig.topic("t", 1, 1);
     let sent = produce(&mut rig, 1, 30_000);
-    rig.refuse(Kind::NewDir, "");
+    rig.fail_always(Kind::NewDir, "");
     rig.run_jobs();
     assert_eq!(code(&mut rig, sent), Some(56));
     let sent = produce(&mut rig, 1, 30_000);

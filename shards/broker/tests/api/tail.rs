@@ -29,7 +29,7 @@ fn small_ranges_come_from_the_tail_on_every_shard_and_large_ones_from_the_file()
     for shard in 0..3 {
         let conn = rig.connect(shard, PLAIN);
         let sent = rig.send_over(conn, 11, &fetch_from(0, ALL));
-        let response = rig.answer(sent).expect("there are records");
+        let response = rig.take_response(sent).expect("there are records");
         assert_eq!(response.responses[0].partitions[0].records.as_deref(), rig.read(LOG).as_deref());
     }
     assert_eq!(fetch(&mut rig, 1, 400), "0: 1");
@@ -63,7 +63,7 @@ fn tail_never_serves_a_write_that_was_rolled_back() {
     rig.produce_sized("t", 0, 100);
     assert_eq!(fetch(&mut rig, 1, ALL), "0:");
     rig.fail_next(Kind::Write, LOG, Reason::NoRoom);
-    assert_eq!(rig.ask(9, &record(500)).responses[0].partition_responses[0].error_code, 56);
+    assert_eq!(rig.request(9, &record(500)).responses[0].partition_responses[0].error_code, 56);
     assert_eq!(fetch(&mut rig, 1, ALL), "0:");
     rig.produce_sized("t", 0, 200);
     assert_eq!(fetch(&mut rig, 1, ALL), "0: 1");
@@ -93,9 +93,9 @@ fn tail_serves_no_record_below_the_log_start_offset() {
     let mut rig = with_topic(&[]);
     assert_eq!(fetch(&mut rig, 0, ALL), "0:");
     (0..3).for_each(|_| rig.produce_sized("t", 0, 100));
-    rig.ask(2, &delete_records::request("t", &[(0, 2)]));
+    rig.request(2, &delete_records::request("t", &[(0, 2)]));
     assert_eq!([1, 2, 3].map(|offset| fetch(&mut rig, offset, ALL)), ["1:", "0: 2", "0:"]);
-    rig.ask(2, &delete_records::request("t", &[(0, 3)]));
+    rig.request(2, &delete_records::request("t", &[(0, 3)]));
     rig.produce_sized("t", 0, 100);
     assert_eq!([2, 3].map(|offset| fetch(&mut rig, offset, ALL)), ["1:", "0: 3"]);
     assert_eq!(rig.seen().tail_ranges_count, 2);

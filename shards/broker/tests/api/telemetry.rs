@@ -18,22 +18,26 @@ fn subscription(name: &str, key: &str, value: &str) -> ::metadata::records::Reco
     config(Resource { kind: ResourceKind::CLIENT_METRICS, name: name.to_owned() }, key, value)
 }
 
-fn ask(rig: &mut Rig, conn: ConnRef, client_instance_id: Uuid) -> GetTelemetrySubscriptionsResponse<'static> {
+fn get_subscriptions(
+    rig: &mut Rig,
+    conn: ConnRef,
+    client_instance_id: Uuid,
+) -> GetTelemetrySubscriptionsResponse<'static> {
     let sent = rig.send_over(conn, 0, &GetTelemetrySubscriptionsRequest { client_instance_id });
-    rig.answer(sent).expect("it is answered at once")
+    rig.take_response(sent).expect("it is answered at once")
 }
 
-fn tell(rig: &mut Rig, conn: ConnRef, subscription_id: i32, more: PushTelemetryRequest<'static>) -> i16 {
+fn push_with(rig: &mut Rig, conn: ConnRef, subscription_id: i32, more: PushTelemetryRequest<'static>) -> i16 {
     let request = PushTelemetryRequest { client_instance_id: uuid(1), subscription_id, ..more };
     let sent = rig.send_over(conn, 0, &request);
-    rig.answer(sent).expect("it is answered at once").error_code
+    rig.take_response(sent).expect("it is answered at once").error_code
 }
 
 #[test]
 fn a_client_gets_the_union_of_its_matching_subscriptions() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, PLAIN);
-    let none = ask(&mut rig, conn, Uuid::ZERO);
+    let none = get_subscriptions(&mut rig, conn, Uuid::ZERO);
     assert!(none.requested_metrics.is_empty() && !none.client_instance_id.is_zero());
     assert_eq!(none.push_interval_ms, 300_000);
     rig.apply(&[
@@ -44,11 +48,11 @@ fn a_client_gets_the_union_of_its_matching_subscriptions() {
         subscription("c", "metrics", "*"),
         subscription("c", "match", "client_id=absent"),
     ]);
-    let found = ask(&mut rig, conn, uuid(1));
+    let found = get_subscriptions(&mut rig, conn, uuid(1));
     assert_eq!(found.requested_metrics, ["org.apache.kafka.consumer", "org.apache.kafka.producer"]);
     assert_eq!((found.push_interval_ms, found.error_code), (60_000, 0));
     rig.apply(&[subscription("c", "match", "client_id=rig")]);
-    let all = ask(&mut rig, conn, uuid(1));
+    let all = get_subscriptions(&mut rig, conn, uuid(1));
     assert_eq!(
         (all.requested_metrics, all.error_code),
         (vec!["*".into()], 0),
@@ -62,22 +66,22 @@ fn early_telemetry_requests_are_throttled() {
     let mut rig = Rig::shards(&[]);
     let conn = rig.connect(0, PLAIN);
     let plain = PushTelemetryRequest::default;
-    let id = ask(&mut rig, conn, uuid(1)).subscription_id;
-    assert_eq!(ask(&mut rig, conn, uuid(1)).error_code, 89);
-    assert_eq!(tell(&mut rig, conn, id, plain()), 0, "the first one comes when it wants");
-    assert_eq!(tell(&mut rig, conn, id, plain()), 89);
+    let id = get_subscriptions(&mut rig, conn, uuid(1)).subscription_id;
+    assert_eq!(get_subscriptions(&mut rig, conn, uuid(1)).error_code, 89);
+    assert_eq!(push_with(&mut rig, conn, id, plain()), 0, "the first one comes when it wants");
+    assert_eq!(push_with(&mut rig, conn, id, plain()), 89);
     rig.pass(300_000);
-    assert_eq!(tell(&mut rig, conn, id + 1, plain()), 117);
-    assert_eq!(ask(&mut rig, conn, uuid(1)).subscription_id, id, "it has to ask again");
-    assert_eq!(tell(&mut rig, conn, id, plain()), 89, "and to wait as before");
+    assert_eq!(push_with(&mut rig, conn, id + 1, plain()), 117);
+    assert_eq!(get_subscriptions(&mut rig, conn, uuid(1)).subscription_id, id, "it has to ask again");
+    assert_eq!(push_with(&mut rig, conn, id, plain()), 89, "and to wait as before");
     rig.pass(300_000);
-    assert_eq!(tell(&mut rig, conn, id, PushTelemetryRequest { compression_type: 9, ..plain() }), 76);
+    assert_eq!(push_with(&mut rig, conn, id, PushTelemetryRequest { compression_type: 9, ..plain() }), 76);
     rig.pass(300_000);
     let large = PushTelemetryRequest { metrics: vec![0; (1 << 20) + 1].into(), ..plain() };
-    assert_eq!(tell(&mut rig, conn, id, large), 118);
-    assert_eq!(tell(&mut rig, conn, id, PushTelemetryRequest { terminating: true, ..plain() }), 0);
+    assert_eq!(push_with(&mut rig, conn, id, large), 118);
+    assert_eq!(push_with(&mut rig, conn, id, PushTelemetryRequest { terminating: true, ..plain() }), 0);
     rig.pass(300_000);
-    assert_eq!(tell(&mut rig, conn, id, plain()), 42, "it has said that it is over");
+    assert_eq!(push_with(&mut rig, conn, id, plain()), 42, "it has said that it is over");
 }
 
 fn measured(metrics: &[Vec<u8>]) -> Vec<u8> {
@@ -115,7 +119,7 @@ fn eager(memory_bytes: u64) -> (Rig, ConnRef, i32) {
     let mut rig = Rig::shards_of(Shape { memory_bytes, ..Shape::with(&settings) });
     rig.apply(&[subscription("a", "metrics", "org.,com."), subscription("a", "interval.ms", "1000")]);
     let conn = rig.connect(0, PLAIN);
-    let id = ask(&mut rig, conn, uuid(1)).subscription_id;
+    let id = get_subscriptions(&mut rig, conn, uuid(1)).subscription_id;
     (rig, conn, id)
 }
 
@@ -124,7 +128,7 @@ fn push(rig: &mut Rig, conn: ConnRef, id: i32, codec: Codec, data: &[u8]) -> i16
     compress(Compression::new(codec), data, &mut metrics);
     rig.pass(1000);
     let compression_type = codec as i8;
-    tell(
+    push_with(
         rig,
         conn,
         id,
@@ -198,11 +202,11 @@ fn a_hostile_client_stays_within_the_telemetry_memory_budget() {
     assert_eq!(dropped(&rig), (0, 30));
     // A client that uses the whole budget yields memory to a smaller client, and does not regain it.
     let other = rig.connect(0, PLAIN);
-    let other_id = ask(&mut rig, other, uuid(1)).subscription_id;
-    for (conn, id, told, expected) in
+    let other_id = get_subscriptions(&mut rig, other, uuid(1)).subscription_id;
+    for (conn, id, pushed, expected) in
         [(conn, id, 19, 19), (other, other_id, 5, 5), (conn, id, 19, 5), (conn, id, 9, 14)]
     {
-        assert_eq!(push(&mut rig, conn, id, Codec::None, &many(&names[..told])), 0);
+        assert_eq!(push(&mut rig, conn, id, Codec::None, &many(&names[..pushed])), 0);
         assert_eq!(shown(&rig).len(), expected);
     }
     assert_eq!(dropped(&rig), (0, 30 + 2 * 19));

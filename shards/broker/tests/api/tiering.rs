@@ -52,7 +52,7 @@ fn create(rig: &mut Rig, name: &'static str, num_partitions: i32, configs: Confi
         ..Default::default()
     };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
-    assert_eq!(rig.ask(7, &request).topics[0].error_code, 0);
+    assert_eq!(rig.request(7, &request).topics[0].error_code, 0);
     rig.pass(100);
 }
 
@@ -86,7 +86,7 @@ fn alter_resource(rig: &mut Rig, resource_type: i8, name: &str, configs: Configs
     });
     let resources =
         vec![AlterConfigsResource { resource_type, resource_name: name.into(), configs: configs.collect() }];
-    let response = rig.ask(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
+    let response = rig.request(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
     assert_eq!(response.responses[0].error_code, 0, "{response:?}");
     rig.pass(ROUNDS_MS);
 }
@@ -94,7 +94,7 @@ fn alter_resource(rig: &mut Rig, resource_type: i8, name: &str, configs: Configs
 fn delete_topic(rig: &mut Rig) {
     let request =
         DeleteTopicsRequest { topic_names: vec!["t".into()], timeout_ms: 1000, ..Default::default() };
-    assert_eq!(rig.ask(5, &request).responses[0].error_code, 0);
+    assert_eq!(rig.request(5, &request).responses[0].error_code, 0);
 }
 
 /// The base offsets of the segments in the store.
@@ -119,7 +119,7 @@ fn histories(rig: &mut Rig) -> Vec<String> {
     loop {
         let mut request = fetch_from(next, 1 << 20);
         request.topics[0].topic = METADATA_TOPIC.into();
-        let response = rig.ask_and_wait(11, &request);
+        let response = rig.request_and_wait(11, &request);
         let row = &response.responses[0].partitions[0];
         if next == row.high_watermark {
             return segments.into_iter().map(|(_, history)| history).collect();
@@ -207,7 +207,7 @@ fn a_copy_or_a_deletion_that_a_kill_interrupts_is_cleaned_up() {
     let mut rig = tiered(&[]);
     rig.bucket().faults.delay_ms = 60_000;
     produce(&mut rig, "t", 1);
-    rig.ask(2, &delete_records::request("t", &[(0, 1)]));
+    rig.request(2, &delete_records::request("t", &[(0, 1)]));
     rig.pass(ROUNDS_MS);
     assert_eq!(histories(&mut rig), ["0: 012", "1: 01", "2: 01", "3: 01", "4: 0"]);
     rig.bucket().faults.delay_ms = 0;
@@ -297,7 +297,7 @@ fn reenabling_remote_storage_after_delete_on_disable_copies_the_local_segments_a
 fn reenabling_remote_storage_during_remote_deletion_loses_no_local_segment() {
     let mut rig = tiered(&[("local.retention.bytes", &(3 * SEGMENT_BYTES).to_string())]);
     // The broker writes the records, and cannot read them back.
-    rig.refuse(Kind::Read, &format!("{METADATA_TOPIC}-0"));
+    rig.fail_always(Kind::Read, &format!("{METADATA_TOPIC}-0"));
     alter(&mut rig, &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")]);
     alter(&mut rig, &[("remote.storage.enable", "true"), ("local.retention.bytes", "1")]);
     produce(&mut rig, "t", 1);
@@ -378,7 +378,7 @@ fn a_topic_is_tiered_from_when_it_is_enabled_and_so_are_its_new_partitions() {
     alter(&mut rig, &[("remote.storage.enable", "true")]);
     assert_eq!(remote(&rig), [0, 1]);
     let topics = vec![CreatePartitionsTopic { name: "t".into(), count: 2, assignments: None }];
-    rig.ask(3, &CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false });
+    rig.request(3, &CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false });
     rig.pass(100);
     (0..2).for_each(|_| rig.produce_sized("t", 1, VALUE_BYTES));
     rig.pass(ROUNDS_MS);
@@ -460,10 +460,11 @@ fn the_metadata_topic_is_neither_grown_nor_deleted_while_a_topic_is_tiered() {
     let mut rig = tiered(&[]);
     let errors = |rig: &mut Rig| {
         let topics = vec![CreatePartitionsTopic { name: METADATA_TOPIC.into(), count: 7, assignments: None }];
-        let grown = rig.ask(3, &CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false });
+        let grown =
+            rig.request(3, &CreatePartitionsRequest { topics, timeout_ms: 1000, validate_only: false });
         let topic_names = vec![METADATA_TOPIC.into()];
         let deleted =
-            rig.ask(5, &DeleteTopicsRequest { topic_names, timeout_ms: 1000, ..Default::default() });
+            rig.request(5, &DeleteTopicsRequest { topic_names, timeout_ms: 1000, ..Default::default() });
         [grown.results[0].error_code, deleted.responses[0].error_code]
     };
     assert_eq!(errors(&mut rig), [44, 44]);
@@ -475,11 +476,11 @@ fn the_metadata_topic_is_neither_grown_nor_deleted_while_a_topic_is_tiered() {
 fn the_controller_reports_a_topic_as_restorable_until_its_delete_delay_has_passed() {
     let mut rig = tiered(&[]);
     let request = window_request(rig.bucket().objects.values().next().unwrap().segment.topic_id);
-    assert!(!is_window_closed(&rig.ask(7, &request)));
+    assert!(!is_window_closed(&rig.request(7, &request)));
     delete_topic(&mut rig);
     for is_closed in [false, true] {
         rig.pass(30_000);
-        assert_eq!(is_window_closed(&rig.ask(7, &request)), is_closed);
+        assert_eq!(is_window_closed(&rig.request(7, &request)), is_closed);
     }
 }
 
@@ -524,7 +525,7 @@ fn after_a_restart_local_retention_waits_for_the_deletion_records_of_a_disabled_
 #[test]
 fn a_local_segment_that_the_metadata_no_longer_lists_is_copied_again() {
     let mut rig = tiered(&[]);
-    rig.ask(2, &delete_records::request(METADATA_TOPIC, &[(0, 4)]));
+    rig.request(2, &delete_records::request(METADATA_TOPIC, &[(0, 4)]));
     rig.restart();
     alter(&mut rig, &[("local.retention.bytes", "1")]);
     rig.pass(ROUNDS_MS);

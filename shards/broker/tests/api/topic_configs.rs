@@ -40,7 +40,7 @@ const CONFIGS: [(&str, Shown); 38] = [
         In(include_str!("share/dead_letters.rs"), "an_unusable_dead_letter_topic_does_not_block_the_group"),
     ),
     ("file.delete.delay.ms", By(given_up_files_stay_for_a_while)),
-    ("flush.messages", By(a_write_is_answered_when_it_is_durable)),
+    ("flush.messages", By(a_write_is_acknowledged_when_it_is_durable)),
     ("flush.ms", By(what_was_written_is_durable_after_a_while)),
     (
         "follower.replication.throttled.replicas",
@@ -57,21 +57,21 @@ const CONFIGS: [(&str, Shown); 38] = [
     ("max.compaction.lag.ms", By(old_records_are_compacted)),
     (
         "max.decompressed.message.bytes",
-        By(|rig| refuses(rig, "max.decompressed.message.bytes", "1000", Codec::Gzip)),
+        By(|rig| rejects(rig, "max.decompressed.message.bytes", "1000", Codec::Gzip)),
     ),
-    ("max.message.bytes", By(|rig| refuses(rig, "max.message.bytes", "1000", Codec::None))),
+    ("max.message.bytes", By(|rig| rejects(rig, "max.message.bytes", "1000", Codec::None))),
     (
         "message.timestamp.after.max.ms",
-        By(|rig| refuses_time(rig, "message.timestamp.after.max.ms", 1_800_000)),
+        By(|rig| rejects_time(rig, "message.timestamp.after.max.ms", 1_800_000)),
     ),
     (
         "message.timestamp.before.max.ms",
-        By(|rig| refuses_time(rig, "message.timestamp.before.max.ms", -1_800_000)),
+        By(|rig| rejects_time(rig, "message.timestamp.before.max.ms", -1_800_000)),
     ),
     ("message.timestamp.type", By(timestamps_are_the_brokers)),
     ("min.cleanable.dirty.ratio", By(|rig| holds_the_cleaner_back(rig, "min.cleanable.dirty.ratio", "1.0"))),
     ("min.compaction.lag.ms", By(|rig| holds_the_cleaner_back(rig, "min.compaction.lag.ms", "3600000"))),
-    ("min.insync.replicas", By(too_few_replicas_refuse_a_write)),
+    ("min.insync.replicas", By(too_few_replicas_reject_a_write)),
     ("preallocate", In(PREALLOCATION, "preallocate_reserves_a_whole_segment")),
     ("remote.copy.lag.bytes", In(TIERING, "a_segment_is_copied_once_it_reaches_remote_copy_lag_ms_or_bytes")),
     ("remote.copy.lag.ms", In(TIERING, "a_segment_is_copied_once_it_reaches_remote_copy_lag_ms_or_bytes")),
@@ -139,8 +139,9 @@ fn send(rig: &mut Rig, value: &[u8], timestamp: Timestamp, codec: Codec) -> (i16
 fn send_batch(rig: &mut Rig, batch: BatchBuilder) -> (i16, i64) {
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
     let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
-    let answer = rig.ask(9, &ProduceRequest { acks: -1, timeout_ms: 1000, topic_data, ..Default::default() });
-    let row = &answer.responses[0].partition_responses[0];
+    let response =
+        rig.request(9, &ProduceRequest { acks: -1, timeout_ms: 1000, topic_data, ..Default::default() });
+    let row = &response.responses[0].partition_responses[0];
     (row.error_code, row.log_append_time_ms)
 }
 
@@ -224,7 +225,7 @@ fn given_up_files_stay_for_a_while(rig: &mut Rig) {
     assert_eq!(given_up(rig), 0);
 }
 
-fn a_write_is_answered_when_it_is_durable(rig: &mut Rig) {
+fn a_write_is_acknowledged_when_it_is_durable(rig: &mut Rig) {
     rig.hold().syncs = true;
     let sent = produce(rig, 1, 1000);
     assert_eq!(code(rig, sent), Some(0));
@@ -261,7 +262,7 @@ fn what_was_written_is_durable_after_a_while(rig: &mut Rig) {
 }
 
 /// Checks that a record is accepted until the config is set.
-fn refuses(rig: &mut Rig, key: &str, value: &str, codec: Codec) {
+fn rejects(rig: &mut Rig, key: &str, value: &str, codec: Codec) {
     let now = rig.now().wall;
     assert_eq!(send(rig, &[b'x'; 5000], now, codec).0, 0);
     set(rig, key, value);
@@ -269,7 +270,7 @@ fn refuses(rig: &mut Rig, key: &str, value: &str, codec: Codec) {
     assert_eq!(send(rig, b"x", now, codec).0, 0);
 }
 
-fn refuses_time(rig: &mut Rig, key: &str, from_now: i64) {
+fn rejects_time(rig: &mut Rig, key: &str, from_now: i64) {
     const INVALID_TIMESTAMP: i16 = 32;
     let (now, other) = (rig.now().wall, Timestamp(rig.now().wall.0 + from_now));
     assert_eq!(send(rig, b"x", other, Codec::None).0, 0);
@@ -285,7 +286,7 @@ fn timestamps_are_the_brokers(rig: &mut Rig) {
     assert_eq!(send(rig, b"x", Timestamp(5), Codec::None), (0, now));
 }
 
-fn too_few_replicas_refuse_a_write(rig: &mut Rig) {
+fn too_few_replicas_reject_a_write(rig: &mut Rig) {
     const NOT_ENOUGH_REPLICAS: i16 = 19;
     rig.apply(&[partition(1, 0, &[1, 2], &[1], 1)]);
     assert_eq!(send(rig, b"x", Timestamp(5), Codec::None).0, 0);

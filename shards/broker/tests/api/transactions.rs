@@ -42,8 +42,8 @@ fn part(rig: &Rig, version: i16, producer: (i64, i16), sequence: i32) -> Produce
 /// Returns the error code and base offset.
 fn produce(rig: &mut Rig, version: i16, producer: (i64, i16), sequence: i32) -> (i16, i64) {
     let request = part(rig, version, producer, sequence);
-    let answer = rig.ask(version, &request);
-    let row = &answer.responses[0].partition_responses[0];
+    let response = rig.request(version, &request);
+    let row = &response.responses[0].partition_responses[0];
     (row.error_code, row.base_offset)
 }
 
@@ -62,9 +62,9 @@ fn marker(producer: (i64, i16), coordinator_epoch: i32, commit: bool) -> WriteTx
 
 /// Ends a transaction and returns the error code.
 fn end(rig: &mut Rig, producer: (i64, i16), commit: bool) -> i16 {
-    let answer = rig.ask(1, &marker(producer, 0, commit));
-    assert_eq!(answer.markers[0].producer_id, producer.0);
-    answer.markers[0].topics[0].partitions[0].error_code
+    let response = rig.request(1, &marker(producer, 0, commit));
+    assert_eq!(response.markers[0].producer_id, producer.0);
+    response.markers[0].topics[0].partitions[0].error_code
 }
 
 fn fetch(version: i16, offset: i64, is_committed: bool) -> FetchRequest<'static> {
@@ -94,8 +94,8 @@ fn fetch(version: i16, offset: i64, is_committed: bool) -> FetchRequest<'static>
 }
 
 /// `batch offsets | high watermark, last stable offset | producer@first offset of aborted transactions`
-fn shown(answer: &FetchResponse<'_>) -> String {
-    let row = &answer.responses[0].partitions[0];
+fn shown(response: &FetchResponse<'_>) -> String {
+    let row = &response.responses[0].partitions[0];
     assert_eq!(row.error_code, 0);
     let records = row.records.as_deref().unwrap_or_default();
     let batches =
@@ -112,12 +112,12 @@ fn shown(answer: &FetchResponse<'_>) -> String {
 }
 
 fn read(rig: &mut Rig, offset: i64, is_committed: bool) -> String {
-    let answer = rig.ask(11, &fetch(11, offset, is_committed));
-    shown(&answer)
+    let response = rig.request(11, &fetch(11, offset, is_committed));
+    shown(&response)
 }
 
 fn later(rig: &mut Rig, sent: Sent<FetchResponse<'static>>) -> Option<String> {
-    rig.answer(sent).map(|answer| shown(&answer))
+    rig.take_response(sent).map(|response| shown(&response))
 }
 
 #[test]
@@ -144,12 +144,12 @@ fn every_fetch_version_lists_aborted_transactions() {
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     assert_eq!(end(&mut rig, (7, 0), false), 0);
     for version in 4..=18 {
-        let answer = rig.ask(version, &fetch(version, 0, true));
-        assert_eq!(shown(&answer), "0 1 | 2 2 | 7@0", "version {version}");
+        let response = rig.request(version, &fetch(version, 0, true));
+        assert_eq!(shown(&response), "0 1 | 2 2 | 7@0", "version {version}");
     }
     rig.restart();
-    let answer = rig.ask(11, &fetch(11, 0, true));
-    assert_eq!(shown(&answer), "0 1 | 2 2 | 7@0", "read from the disk");
+    let response = rig.request(11, &fetch(11, 0, true));
+    assert_eq!(shown(&response), "0 1 | 2 2 | 7@0", "read from the disk");
 }
 
 #[test]
@@ -175,10 +175,10 @@ fn read_committed_fetches_wake_when_the_start_of_an_open_transaction_is_deleted(
     let waiting = rig.send(11, &fetch(11, 0, true));
     let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 2 }];
     let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
-    let answer = rig.ask(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
-    assert_eq!(answer.topics[0].partitions[0].low_watermark, 2);
-    let answer = rig.answer(waiting).expect("its records are gone");
-    assert_eq!(answer.responses[0].partitions[0].error_code, 1);
+    let response = rig.request(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
+    assert_eq!(response.topics[0].partitions[0].low_watermark, 2);
+    let response = rig.take_response(waiting).expect("its records are gone");
+    assert_eq!(response.responses[0].partitions[0].error_code, 1);
 }
 
 #[test]
@@ -195,8 +195,8 @@ fn read_committed_list_offsets_returns_the_last_stable_offset() {
                 topics: vec![ListOffsetsTopic { name: "t".into(), partitions: vec![latest_of] }],
                 ..Default::default()
             };
-            let answer = rig.ask(version, &request);
-            let row = &answer.topics[0].partitions[0];
+            let response = rig.request(version, &request);
+            let row = &response.topics[0].partitions[0];
             assert_eq!((row.error_code, row.offset), (0, latest), "version {version}");
         }
     }
@@ -206,7 +206,7 @@ fn read_committed_list_offsets_returns_the_last_stable_offset() {
 fn markers_are_fenced_by_the_epochs_of_producer_and_coordinator() {
     let mut rig = node(&[UNVERIFIED]);
     let code = |rig: &mut Rig, version, request: &WriteTxnMarkersRequest<'static>| {
-        rig.ask(version, request).markers[0].topics[0].partitions[0].error_code
+        rig.request(version, request).markers[0].topics[0].partitions[0].error_code
     };
     let of_version = |version, epoch| {
         let mut request = marker((7, epoch), 3, true);
@@ -221,10 +221,11 @@ fn markers_are_fenced_by_the_epochs_of_producer_and_coordinator() {
     assert_eq!(code(&mut rig, 1, &marker((7, 5), 2, true)), 52, "by a coordinator that has been replaced");
     let mut elsewhere = marker((7, 5), 3, true);
     elsewhere.markers[0].topics[0].partition_indexes = vec![0, 1];
-    let answer = rig.ask(2, &elsewhere);
-    let rows = answer.markers[0].topics[0].partitions.iter().map(|row| (row.partition_index, row.error_code));
+    let response = rig.request(2, &elsewhere);
+    let rows =
+        response.markers[0].topics[0].partitions.iter().map(|row| (row.partition_index, row.error_code));
     assert_eq!(rows.collect::<Vec<_>>(), [(1, 3), (0, 0)], "in the order of Kafka's map");
-    assert!(rig.ask(1, &WriteTxnMarkersRequest::default()).markers.is_empty());
+    assert!(rig.request(1, &WriteTxnMarkersRequest::default()).markers.is_empty());
 }
 
 #[test]
@@ -237,18 +238,18 @@ fn describe_producers_shows_open_transactions() {
     let topics = topics
         .into_iter()
         .map(|(name, partition_indexes)| TopicRequest { name: name.into(), partition_indexes });
-    let answer = rig.ask(0, &DescribeProducersRequest { topics: topics.collect() });
-    let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
+    let response = rig.request(0, &DescribeProducersRequest { topics: topics.collect() });
+    let rows = response.topics.iter().flat_map(|topic| &topic.partitions);
     let codes: Vec<i16> = rows.map(|row| row.error_code).collect();
     assert_eq!(codes, [0, 3, 3, 17]);
-    let producers = &answer.topics[0].partitions[0].active_producers;
+    let producers = &response.topics[0].partitions[0].active_producers;
     assert_eq!(producers.len(), 1);
     let known = &producers[0];
     assert_eq!((known.producer_id, known.producer_epoch, known.last_sequence), (7, 2, 1));
     assert_eq!((known.coordinator_epoch, known.current_txn_start_offset), (0, 2));
     let long = TopicRequest { name: "x".repeat(30_000).into(), partition_indexes: (0..200).collect() };
-    let answer = rig.ask(0, &DescribeProducersRequest { topics: vec![long] });
-    let rows = &answer.topics[0].partitions;
+    let response = rig.request(0, &DescribeProducersRequest { topics: vec![long] });
+    let rows = &response.topics[0].partitions;
     assert!(rows.iter().all(|row| row.error_code == 17));
     assert!(rows[0].error_message.is_some() && rows[199].error_message.is_none());
     let again = TopicRequest { name: "t".into(), partition_indexes: vec![0; 12] };
@@ -267,9 +268,9 @@ fn the_producer_limit_evicts_producers_without_a_transaction() {
     }
     assert!(rig.lines("corelog.producers.max exceeded") > 0);
     let topics = vec![TopicRequest { name: "t".into(), partition_indexes: vec![0] }];
-    let answer = rig.ask(0, &DescribeProducersRequest { topics });
+    let response = rig.request(0, &DescribeProducersRequest { topics });
     let known: Vec<i64> =
-        answer.topics[0].partitions[0].active_producers.iter().map(|known| known.producer_id).collect();
+        response.topics[0].partitions[0].active_producers.iter().map(|known| known.producer_id).collect();
     assert!(known.len() <= 8 && known.contains(&1) && known.contains(&39), "{known:?}");
 }
 
@@ -278,11 +279,11 @@ fn without_a_coordinator_a_transaction_does_not_begin() {
     let mut rig = node(&[]);
     for version in 3..=13 {
         let request = part(&rig, version, (7, 0), 0);
-        let answer = rig.ask(version, &request);
-        let row = &answer.responses[0].partition_responses[0];
+        let response = rig.request(version, &request);
+        let row = &response.responses[0].partition_responses[0];
         assert_eq!((row.error_code, row.base_offset), (19, -1), "version {version}");
-        let said = row.error_message.as_deref().unwrap_or_default();
-        assert!(version < 8 || said.ends_with("Underlying error: COORDINATOR_NOT_AVAILABLE"), "{said}");
+        let message = row.error_message.as_deref().unwrap_or_default();
+        assert!(version < 8 || message.ends_with("Underlying error: COORDINATOR_NOT_AVAILABLE"), "{message}");
     }
     rig.produce("t", 0, 1_700_000_000_000);
     assert_eq!(read(&mut rig, 0, false), "0 | 1 1 | -", "nothing else is there");
@@ -294,9 +295,12 @@ fn write_txn_markers_succeeds_only_for_a_committed_marker() {
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     rig.hold().appends = true;
     let sent = rig.send(1, &marker((7, 0), 0, true));
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.release();
-    assert!(rig.answer(sent).is_some_and(|answer| answer.markers[0].topics[0].partitions[0].error_code == 0));
+    assert!(
+        rig.take_response(sent)
+            .is_some_and(|response| response.markers[0].topics[0].partitions[0].error_code == 0)
+    );
     assert_eq!(produce(&mut rig, 11, (7, 0), 1), (0, 2));
     rig.fill();
     assert_eq!(end(&mut rig, (7, 0), true), 56);
@@ -313,7 +317,10 @@ fn a_marker_waits_for_replication_until_leadership_is_lost() {
     assert_eq!(produce(&mut rig, 11, (7, 0), 0), (0, 0));
     rig.apply(&[partition_in(6, 1, 0, &[1, 2], &[1, 2], 1)]);
     let sent = rig.send(1, &marker((7, 0), 0, true));
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.apply(&[partition_in(7, 1, 0, &[1, 2], &[1, 2], 2)]);
-    assert!(rig.answer(sent).is_some_and(|answer| answer.markers[0].topics[0].partitions[0].error_code == 6));
+    assert!(
+        rig.take_response(sent)
+            .is_some_and(|response| response.markers[0].topics[0].partitions[0].error_code == 6)
+    );
 }

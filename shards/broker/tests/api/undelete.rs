@@ -25,7 +25,7 @@ fn request(key: &'static str, value: &str) -> CreateTopicsRequest<'static> {
 }
 
 fn create(rig: &mut Rig, key: &'static str, value: &str) -> Result<Uuid, i16> {
-    let topic = rig.ask(7, &request(key, value)).topics.remove(0);
+    let topic = rig.request(7, &request(key, value)).topics.remove(0);
     rig.pass(100);
     if topic.error_code != 0 {
         return Err(topic.error_code);
@@ -38,7 +38,7 @@ fn create(rig: &mut Rig, key: &'static str, value: &str) -> Result<Uuid, i16> {
 fn delete(rig: &mut Rig) {
     let request =
         DeleteTopicsRequest { topic_names: vec!["t".into()], timeout_ms: 1000, ..Default::default() };
-    assert_eq!(rig.ask(5, &request).responses[0].error_code, 0);
+    assert_eq!(rig.request(5, &request).responses[0].error_code, 0);
 }
 
 /// `t` has the records 2 to 4.
@@ -46,7 +46,7 @@ fn filled(dirs: Vec<u16>) -> (Rig, Uuid) {
     let mut rig = Rig::node(Shape { shards: 2, dirs, ..Shape::default() });
     let id = create(&mut rig, "flush.messages", "1").expect("it is made");
     (0..5).for_each(|_| rig.produce_sized("t", 0, 100));
-    rig.ask(2, &delete_records::request("t", &[(0, 2)]));
+    rig.request(2, &delete_records::request("t", &[(0, 2)]));
     (rig, id)
 }
 
@@ -116,7 +116,7 @@ fn a_directory_being_undeleted_survives_its_delete_delay_and_a_crash() {
         rig.pass(100);
         let deleted =
             rig.names("").into_iter().find(|name| name.ends_with("-delete")).expect("it lies there");
-        [&*deleted, "t-0"].into_iter().for_each(|name| rig.refuse(Kind::Change, name));
+        [&*deleted, "t-0"].into_iter().for_each(|name| rig.fail_always(Kind::Change, name));
         assert_eq!(create(&mut rig, UNDELETE, ""), Ok(id));
         rig.pass(70_000);
         assert!(rig.names("").contains(&deleted));

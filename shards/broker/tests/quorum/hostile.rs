@@ -43,10 +43,10 @@ fn no_extreme_request_stops_the_quorum_or_gets_an_oversized_response() {
                     let body = limits::body(table, version, limits::Shape::ANY, 1 << 20, known, &mut rng);
                     let conn = rig.connect(0, CONTROLLER);
                     let sent = rig.send_body(conn, info.key, version, &body);
-                    let answer = rig.body(sent).map_or(0, |body| body.len());
+                    let response = rig.body(sent).map_or(0, |body| body.len());
                     assert!(
-                        answer <= 16 * body.len() + (1 << 20),
-                        "{:?} version {version}: {answer} bytes for {}",
+                        response <= 16 * body.len() + (1 << 20),
+                        "{:?} version {version}: {response} bytes for {}",
                         info.key,
                         body.len()
                     );
@@ -69,15 +69,15 @@ fn queued_controller_requests_run_in_turn_without_starving_others() {
     let list = ListPartitionReassignmentsRequest { timeout_ms: 1000, ..Default::default() };
     let key = ApiKey::ListPartitionReassignments;
     let behind = rig.send_together(conn, key, 0, &encode(0, &list), 20_000);
-    assert!(rig.answer(change).is_none());
+    assert!(rig.take_response(change).is_none());
     rig.release();
-    assert!(rig.answer(change).is_some());
-    let answered = |rig: &mut Rig| behind.iter().filter(|sent| rig.body(**sent).is_some()).count();
-    let first = answered(&mut rig);
+    assert!(rig.take_response(change).is_some());
+    let count_responses = |rig: &mut Rig| behind.iter().filter(|sent| rig.body(**sent).is_some()).count();
+    let first = count_responses(&mut rig);
     assert!((1..behind.len()).contains(&first), "{first}");
-    let _ = rig.ask(0, &list);
+    let _ = rig.request(0, &list);
     rig.pass(1_000);
-    assert_eq!(first + answered(&mut rig), behind.len());
+    assert_eq!(first + count_responses(&mut rig), behind.len());
 }
 
 /// Applies the operation to the key of each resource. Returns the first resource's error code.
@@ -95,7 +95,7 @@ fn alter(rig: &mut Rig, kind: i8, names: &[String], (key, op): (&str, i8), value
         resources: names.iter().map(resource).collect(),
         validate_only: false,
     };
-    rig.ask_controller(1, &request).responses[0].error_code
+    rig.request_controller(1, &request).responses[0].error_code
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub fn create(name: &str) -> CreateTopicsRequest<'static> {
 
 pub fn created(rig: &mut Rig, name: &str) -> bool {
     let sent = rig.forward(7, &create(name));
-    rig.answer(sent).is_some_and(|answer| answer.topics[0].error_code == 0)
+    rig.take_response(sent).is_some_and(|response| response.topics[0].error_code == 0)
 }
 
 fn has_topic(rig: &Rig, name: &str) -> bool {
@@ -46,7 +46,7 @@ fn metadata_changes_wait_on_a_full_disk_and_commit_once_space_is_free() {
     let tokens = ["one", "two"].map(|name| rig.forward(7, &create(name)));
     rig.pass(5_000);
     assert!(!has_topic(&rig, "one"), "nothing is published that is not on the disk");
-    assert!(tokens.iter().all(|token| rig.answer(*token).is_none()));
+    assert!(tokens.iter().all(|token| rig.take_response(*token).is_none()));
     assert_eq!(
         rig.seen().lines.iter().filter(|line| line.contains("is full")).count(),
         1,
@@ -55,8 +55,8 @@ fn metadata_changes_wait_on_a_full_disk_and_commit_once_space_is_free() {
     rig.heal();
     rig.pass(1_000);
     for token in tokens {
-        let answer = rig.answer(token).expect("it is answered");
-        assert_eq!(answer.topics[0].error_code, 0);
+        let response = rig.take_response(token).expect("it is answered");
+        assert_eq!(response.topics[0].error_code, 0);
     }
     assert!(has_topic(&rig, "one") && has_topic(&rig, "two"));
     rig.restart();
@@ -69,9 +69,9 @@ fn a_sync_without_a_descriptor_is_retried() {
     register(&mut rig);
     rig.fail_next(Kind::Sync, "__cluster_metadata-0", Reason::NoDescriptor);
     let sent = rig.forward(7, &create("late"));
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.pass(1_000);
-    assert_eq!(rig.answer(sent).expect("it is answered").topics[0].error_code, 0);
+    assert_eq!(rig.take_response(sent).expect("it is answered").topics[0].error_code, 0);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn shutdown_on_a_full_disk_drops_unwritten_records() {
     rig.heal();
     rig.pass(1_000);
     assert!(rig.running().is_stopped(), "it does not wait for space to stop");
-    assert!(rig.answer(token).is_none());
+    assert!(rig.take_response(token).is_none());
     assert_eq!(log_end(&rig), end);
 }
 
@@ -115,7 +115,7 @@ fn the_metadata_log_is_preallocated_in_steps() {
         let request =
             CreateTopicsRequest { topics: topics.collect(), timeout_ms: 1000, validate_only: false };
         let token = rig.forward(7, &request);
-        assert!(rig.answer(token).is_some());
+        assert!(rig.take_response(token).is_some());
     }
     assert_eq!(kept(&rig), (0, 8 << 20), "the next step is kept once half is used");
 }
@@ -151,8 +151,8 @@ fn snapshots_are_taken_by_bytes_and_time_and_startup_loads_the_newest() {
     let names = vec!["t".into()];
     let token =
         rig.forward(5, &DeleteTopicsRequest { topic_names: names, timeout_ms: 1000, ..Default::default() });
-    let answer = rig.answer(token).expect("it is answered");
-    assert_eq!(answer.responses[0].error_code, 0);
+    let response = rig.take_response(token).expect("it is answered");
+    assert_eq!(response.responses[0].error_code, 0);
     rig.restart();
     assert!(!has_topic(&rig, "t"), "what is behind the snapshot counts too");
     assert!(rig.published().expect("an image").image.brokers.len() == 1);
@@ -203,7 +203,7 @@ fn a_snapshot_is_retried_after_a_full_disk() {
     rig.pass(1_000);
     rig.heal();
     rig.pass(1_000);
-    assert!(rig.answer(token).is_some());
+    assert!(rig.take_response(token).is_some());
     for n in 2..12 {
         assert!(created(&mut rig, &format!("t{n}")));
     }
@@ -245,10 +245,10 @@ fn mid_log_corruption_fails_startup_and_a_torn_tail_is_truncated_and_logged() {
     for n in 0..5 {
         assert!(created(&mut rig, &format!("t{n}")));
     }
-    let sound = rig.read(LOG).expect("it is there");
+    let intact = rig.read(LOG).expect("it is there");
     let flipped = |name: &[u8]| {
-        let at = sound.windows(name.len()).position(|bytes| bytes == name).expect("it was written");
-        let mut bytes = sound.clone();
+        let at = intact.windows(name.len()).position(|bytes| bytes == name).expect("it was written");
+        let mut bytes = intact.clone();
         bytes[at] ^= 1;
         bytes
     };
@@ -256,8 +256,8 @@ fn mid_log_corruption_fails_startup_and_a_torn_tail_is_truncated_and_logged() {
     rig.restart();
     let why = rig.running().fatal.clone().expect("it does not start");
     assert!(why.contains("the metadata log is corrupt: offsets"), "{why}");
-    assert_eq!(rig.read(LOG).map(|bytes| bytes.len()), Some(sound.len()));
-    rig.write(LOG, &sound[..sound.len() - 1]);
+    assert_eq!(rig.read(LOG).map(|bytes| bytes.len()), Some(intact.len()));
+    rig.write(LOG, &intact[..intact.len() - 1]);
     rig.restart();
     let lines = &rig.seen().lines;
     assert!(lines.iter().any(|line| line.contains("truncated the corrupt tail")), "{lines:?}");
@@ -322,11 +322,11 @@ fn a_metadata_log_that_lost_its_tail_resumes_from_its_snapshot() {
 #[test]
 fn a_corrupt_snapshot_is_skipped_while_the_log_has_its_records() {
     let mut rig = thirty_topics();
-    for is_cut in [true, false] {
+    for is_truncated in [true, false] {
         let name = files(&rig).into_iter().rfind(|name| name.ends_with(".checkpoint"));
         let path = format!("__cluster_metadata-0/{}", name.expect("there are snapshots"));
         let mut bytes = rig.read(&path).expect("it is there");
-        if is_cut {
+        if is_truncated {
             // Truncates at a batch boundary, as a power loss may do to Kafka's snapshot.
             let sizes = Batches::new(&bytes).map(|batch| batch.expect("a sound one").total_len());
             let last = sizes.last().expect("it has an end");
@@ -337,7 +337,7 @@ fn a_corrupt_snapshot_is_skipped_while_the_log_has_its_records() {
         }
         rig.write(&path, &bytes);
         rig.restart();
-        assert_eq!(rig.lines("metadata snapshot is corrupt"), 1, "cut: {is_cut}");
+        assert_eq!(rig.lines("metadata snapshot is corrupt"), 1, "cut: {is_truncated}");
         assert!((0..30).all(|n| has_topic(&rig, &format!("t{n}"))));
     }
 }

@@ -27,10 +27,11 @@ use crate::log::created;
 pub fn register(rig: &mut Rig) -> i64 {
     let dir = directory_id(rig);
     let incarnation_id = rig.running().identity.incarnation;
-    let answer = rig.ask_controller(4, &BrokerRegistrationRequest { incarnation_id, ..registration(1, dir) });
-    assert_eq!(answer.error_code, 0);
-    beat(rig, answer.broker_epoch);
-    answer.broker_epoch
+    let response =
+        rig.request_controller(4, &BrokerRegistrationRequest { incarnation_id, ..registration(1, dir) });
+    assert_eq!(response.error_code, 0);
+    beat(rig, response.broker_epoch);
+    response.broker_epoch
 }
 
 fn registration(broker_id: i32, log_dir: Uuid) -> BrokerRegistrationRequest<'static> {
@@ -61,7 +62,7 @@ fn registration(broker_id: i32, log_dir: Uuid) -> BrokerRegistrationRequest<'sta
 /// Sends a heartbeat of broker 1, which is caught up.
 pub fn beat(rig: &mut Rig, epoch: i64) {
     let request = BrokerHeartbeatRequest { current_metadata_offset: i64::MAX, ..heartbeat(1, epoch) };
-    assert!(!rig.ask_controller(2, &request).is_fenced);
+    assert!(!rig.request_controller(2, &request).is_fenced);
 }
 
 fn heartbeat(broker_id: i32, epoch: i64) -> BrokerHeartbeatRequest {
@@ -77,11 +78,11 @@ fn heartbeat(broker_id: i32, epoch: i64) -> BrokerHeartbeatRequest {
 fn a_broker_of_another_node_registers_and_is_unfenced() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
-    let registered = rig.ask_controller(4, &registration(2, Uuid([2; 16])));
+    let registered = rig.request_controller(4, &registration(2, Uuid([2; 16])));
     assert_eq!(registered.error_code, 0);
     for _ in 0..2 {
-        let answer = rig.ask_controller(2, &heartbeat(2, registered.broker_epoch));
-        assert!(answer.is_caught_up && !answer.is_fenced && answer.error_code == 0);
+        let response = rig.request_controller(2, &heartbeat(2, registered.broker_epoch));
+        assert!(response.is_caught_up && !response.is_fenced && response.error_code == 0);
     }
 }
 
@@ -89,10 +90,10 @@ fn a_broker_of_another_node_registers_and_is_unfenced() {
 fn no_client_can_impersonate_the_broker_of_a_combined_node() {
     let mut rig = Rig::quorum(Shape::default());
     let dir = directory_id(&rig);
-    assert_eq!(rig.ask(4, &registration(1, dir)).error_code, 31);
+    assert_eq!(rig.request(4, &registration(1, dir)).error_code, 31);
     let epoch = register(&mut rig);
     let gone = BrokerHeartbeatRequest { want_fence: true, want_shut_down: true, ..heartbeat(1, epoch) };
-    assert_eq!(rig.ask(2, &gone).error_code, 31);
+    assert_eq!(rig.request(2, &gone).error_code, 31);
     beat(&mut rig, epoch);
 }
 
@@ -121,8 +122,8 @@ fn fetch(offset: i64, epoch: i32, wait_ms: i32, bytes_max: i32) -> FetchRequest<
 
 /// Sends Fetch v18. Returns the partition's error code, high watermark, snapshot end offset and records.
 fn fetched(rig: &mut Rig, request: &FetchRequest<'_>) -> (i16, i64, i64, Vec<u8>) {
-    let answer = rig.ask(18, request);
-    let row = &answer.responses[0].partitions[0];
+    let response = rig.request(18, request);
+    let row = &response.responses[0].partitions[0];
     let records = row.records.as_ref().map(|records| records.to_vec()).unwrap_or_default();
     (row.error_code, row.high_watermark, row.snapshot_id.end_offset, records)
 }
@@ -167,9 +168,9 @@ fn a_fetch_at_the_log_end_waits_for_a_record_or_its_timeout() {
     register(&mut rig);
     let (_, end, _, _) = fetched(&mut rig, &fetch(0, 0, 0, 1));
     let sent = rig.send(18, &fetch(end, 1, 400, i32::MAX));
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.pass(1_000);
-    let _ = rig.answer(sent).expect("time or a record ends the wait");
+    let _ = rig.take_response(sent).expect("time or a record ends the wait");
 }
 
 #[test]
@@ -181,11 +182,11 @@ fn a_fetch_returns_only_written_records() {
     let sent = rig.send(18, &fetch(end, 1, 30_000, i32::MAX));
     rig.fill();
     rig.pass(3_000);
-    assert!(rig.answer(sent).is_none(), "the record lies in memory only");
+    assert!(rig.take_response(sent).is_none(), "the record lies in memory only");
     rig.heal();
     rig.pass(1_000);
-    let answer = rig.answer(sent).expect("it is written");
-    assert!(answer.responses[0].partitions[0].records.as_ref().is_some_and(|records| !records.is_empty()));
+    let response = rig.take_response(sent).expect("it is written");
+    assert!(response.responses[0].partitions[0].records.as_ref().is_some_and(|records| !records.is_empty()));
 }
 
 #[test]
@@ -220,8 +221,8 @@ fn a_replica_behind_the_log_start_fetches_the_snapshot_in_chunks() {
     };
     let mut bytes = Vec::new();
     loop {
-        let answer = rig.ask(1, &request(bytes.len() as i64, newest));
-        let piece = &answer.topics[0].partitions[0];
+        let response = rig.request(1, &request(bytes.len() as i64, newest));
+        let piece = &response.topics[0].partitions[0];
         assert_eq!(piece.error_code, 0);
         bytes.extend_from_slice(&piece.unaligned_records);
         if bytes.len() as i64 == piece.size {
@@ -231,8 +232,8 @@ fn a_replica_behind_the_log_start_fetches_the_snapshot_in_chunks() {
     }
     let name = format!("__cluster_metadata-0/{newest:020}-0000000001.checkpoint");
     assert_eq!(Some(bytes), rig.read(&name));
-    let answer = rig.ask(1, &request(0, newest + 1));
-    assert_eq!(answer.topics[0].partitions[0].error_code, 98, "no such snapshot");
+    let response = rig.request(1, &request(0, newest + 1));
+    assert_eq!(response.topics[0].partitions[0].error_code, 98, "no such snapshot");
 }
 
 #[test]
@@ -241,18 +242,18 @@ fn describe_quorum_lists_observers_whether_forwarded_or_sent_to_the_controller()
     register(&mut rig);
     fetched(&mut rig, &fetch(0, 0, 0, 1));
     for version in 0..=2 {
-        let answer = rig.ask(version, &description());
-        assert_eq!(rig.ask_controller(version, &description()), answer);
-        let row = &answer.topics[0].partitions[0];
+        let response = rig.request(version, &description());
+        assert_eq!(rig.request_controller(version, &description()), response);
+        let row = &response.topics[0].partitions[0];
         assert_eq!((row.leader_id, row.leader_epoch, row.error_code), (1, 1, 0));
         assert_eq!((row.current_voters.len(), row.observers.len()), (1, 1));
         assert_eq!(row.current_voters[0].log_end_offset, row.high_watermark);
-        assert_eq!(answer.nodes.len(), usize::from(version >= 2));
+        assert_eq!(response.nodes.len(), usize::from(version >= 2));
     }
 }
 
 /// Sends a Vote request from node 2, which claims the longest log.
-fn ask_for_vote(rig: &mut Rig, epoch: i32, pre_vote: bool) -> VoteResponse<'static> {
+fn request_vote(rig: &mut Rig, epoch: i32, pre_vote: bool) -> VoteResponse<'static> {
     let request = VoteRequest {
         cluster_id: Some(CLUSTER.into()),
         voter_id: 1,
@@ -269,24 +270,24 @@ fn ask_for_vote(rig: &mut Rig, epoch: i32, pre_vote: bool) -> VoteResponse<'stat
             }],
         }],
     };
-    rig.ask(2, &request)
+    rig.request(2, &request)
 }
 
 #[test]
 fn no_vote_is_granted_in_an_epoch_that_has_a_leader() {
     let mut rig = Rig::quorum(Shape::default());
-    let answer = ask_for_vote(&mut rig, 1, true);
-    let row = &answer.topics[0].partitions[0];
+    let response = request_vote(&mut rig, 1, true);
+    let row = &response.topics[0].partitions[0];
     assert_eq!((row.vote_granted, row.leader_id, row.leader_epoch), (false, 1, 1));
-    assert_eq!(answer.node_endpoints.len(), 1, "the leader is named with where it listens");
+    assert_eq!(response.node_endpoints.len(), 1, "the leader is named with where it listens");
 }
 
 #[test]
 fn an_unknown_node_with_the_maximum_epoch_does_not_depose_the_controller() {
     for dynamic in [false, true] {
         let mut rig = Rig::quorum(Shape { dynamic, ..Shape::default() });
-        let answer = ask_for_vote(&mut rig, i32::MAX, false);
-        let row = &answer.topics[0].partitions[0];
+        let response = request_vote(&mut rig, i32::MAX, false);
+        let row = &response.topics[0].partitions[0];
         assert_eq!((row.error_code, row.vote_granted, row.leader_epoch), (94, false, 1));
         register(&mut rig);
         // A maximum epoch that was stored before the restart is discarded.
@@ -308,8 +309,8 @@ fn add_raft_voter_is_rejected_at_kraft_version_0() {
         voter_directory_id: Uuid([3; 16]),
         ..Default::default()
     };
-    let answer = rig.ask_controller(1, &request);
-    assert_ne!(answer.error_code, 0);
+    let response = rig.request_controller(1, &request);
+    assert_ne!(response.error_code, 0);
 }
 
 #[test]
@@ -330,11 +331,11 @@ fn a_dynamic_quorum_starts_from_its_snapshot_and_rejects_an_unreachable_voter() 
     };
     let sent = rig.forward(1, &request);
     rig.pass(2_000);
-    let answer = rig.answer(sent).expect("it is answered");
-    assert_ne!(answer.error_code, 0);
+    let response = rig.take_response(sent).expect("it is answered");
+    assert_ne!(response.error_code, 0);
     rig.restart();
-    let answer = rig.ask_controller(2, &description());
-    let row = &answer.topics[0].partitions[0];
+    let response = rig.request_controller(2, &description());
+    let row = &response.topics[0].partitions[0];
     assert_eq!(row.current_voters.len(), 1);
     assert_eq!(row.current_voters[0].replica_directory_id, directory_id(&rig));
 }
@@ -356,7 +357,7 @@ fn update_voter(rig: &mut Rig, port: u16) -> i16 {
             max_supported_version: 1,
         },
     };
-    rig.ask(0, &request).error_code
+    rig.request(0, &request).error_code
 }
 
 #[test]
@@ -412,13 +413,13 @@ fn envelope(key: ApiKey, version: i16, body: &[u8]) -> EnvelopeRequest<'static> 
 fn an_envelope_response_wraps_the_inner_response() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
-    let outer = rig.ask(0, &envelope(ApiKey::DescribeQuorum, 2, &encode(2, &description())));
+    let outer = rig.request(0, &envelope(ApiKey::DescribeQuorum, 2, &encode(2, &description())));
     assert_eq!(outer.error_code, 0);
     let data: &'static [u8] = outer.response_data.expect("there is an answer").to_vec().leak();
     let mut reader = Reader::new(data);
     assert_eq!(read_response_header(&mut reader, ApiKey::DescribeQuorum, 2), Ok(99));
-    let answer: DescribeQuorumResponse<'_> = decode(reader.rest(), 2);
-    assert_eq!(answer.topics[0].partitions[0].leader_id, 1);
+    let response: DescribeQuorumResponse<'_> = decode(reader.rest(), 2);
+    assert_eq!(response.topics[0].partitions[0].leader_id, 1);
 }
 
 #[test]
@@ -432,7 +433,7 @@ fn envelope_rejects_invalid_and_non_forwardable_requests() {
         (EnvelopeRequest { request_principal: None, ..envelope(ApiKey::CreateTopics, 7, &[]) }, 97),
     ];
     for (request, code) in cases {
-        let outer = rig.ask(0, &request);
+        let outer = rig.request(0, &request);
         assert_eq!((outer.error_code, outer.response_data.is_none()), (code, true));
     }
 }
@@ -464,9 +465,9 @@ fn requests_of_unknown_nodes_do_not_flood_the_log() {
     let mut rig = Rig::quorum(Shape::default());
     register(&mut rig);
     for id in 2..102 {
-        assert_eq!(rig.ask(1, &begin(id, 1)).topics[0].partitions[0].error_code, 42);
+        assert_eq!(rig.request(1, &begin(id, 1)).topics[0].partitions[0].error_code, 42);
         let log_dir = Uuid(u128::from(id as u32 + 1_000).to_be_bytes());
-        assert_eq!(rig.ask_controller(4, &registration(id, log_dir)).error_code, 0);
+        assert_eq!(rig.request_controller(4, &registration(id, log_dir)).error_code, 0);
     }
     let lines = rig.seen().lines.len();
     assert!((1..20).contains(&lines), "{lines}");
@@ -479,9 +480,9 @@ fn a_raft_fetch_has_a_capped_max_wait() {
     register(&mut rig);
     let (_, end, _, _) = fetched(&mut rig, &fetch(0, 0, 0, 1));
     let sent = rig.send(18, &fetch(end, 1, i32::MAX, i32::MAX));
-    assert!(rig.answer(sent).is_none());
+    assert!(rig.take_response(sent).is_none());
     rig.pass(1_000);
-    assert!(rig.answer(sent).is_some());
+    assert!(rig.take_response(sent).is_some());
 }
 
 #[test]
@@ -490,12 +491,12 @@ fn thousands_of_fake_replicas_do_not_exclude_a_real_one() {
     register(&mut rig);
     for id in 100..4_200 {
         let replica_state = ReplicaState { replica_id: id, replica_epoch: -1 };
-        rig.ask(18, &FetchRequest { replica_state, ..fetch(0, 0, 0, 1) });
+        rig.request(18, &FetchRequest { replica_state, ..fetch(0, 0, 0, 1) });
     }
     rig.pass(10);
     fetched(&mut rig, &fetch(0, 0, 0, 1));
-    let answer = rig.ask_controller(2, &description());
-    assert!(answer.topics[0].partitions[0].observers.iter().any(|observer| observer.replica_id == 2));
+    let response = rig.request_controller(2, &description());
+    assert!(response.topics[0].partitions[0].observers.iter().any(|observer| observer.replica_id == 2));
 }
 
 #[test]
@@ -518,12 +519,12 @@ fn an_unknown_node_with_a_higher_epoch_causes_only_an_election() {
         }],
     };
     let sent = rig.send(2, &vote);
-    assert!(rig.answer(sent).is_some());
+    assert!(rig.take_response(sent).is_some());
     rig.pass(5_000);
     let sent = rig.send(1, &begin(7, 60));
-    assert!(rig.answer(sent).is_some());
+    assert!(rig.take_response(sent).is_some());
     rig.pass(10_000);
-    let answer = rig.ask_controller(2, &description());
-    assert_eq!(answer.topics[0].partitions[0].leader_id, 1);
+    let response = rig.request_controller(2, &description());
+    assert_eq!(response.topics[0].partitions[0].leader_id, 1);
     beat(&mut rig, epoch);
 }

@@ -65,10 +65,10 @@ fn tiered_topics_are_found_from_the_metadata_snapshot_and_later_log_segments() {
     assert_eq!(found(&[segment(0, &both), snapshot(6, &[topic(1)]), segment(4, &gone)]), "");
     assert_eq!(found(&[snapshot(4, &both), segment(4, &gone)]), "");
     // A snapshot that is truncated after its header is skipped.
-    let mut cut = snapshot(6, &both);
-    cut.1.truncate(BatchView::parse(&cut.1).expect("it begins with a batch").total_len());
-    assert_eq!(found(&[segment(0, &both), segment(4, &[topic(3), topic(4)]), cut.clone()]), "t1 t2");
-    assert_eq!(found(&[snapshot(4, &both), segment(4, &gone), cut]), "");
+    let mut truncated = snapshot(6, &both);
+    truncated.1.truncate(BatchView::parse(&truncated.1).expect("it begins with a batch").total_len());
+    assert_eq!(found(&[segment(0, &both), segment(4, &[topic(3), topic(4)]), truncated.clone()]), "t1 t2");
+    assert_eq!(found(&[snapshot(4, &both), segment(4, &gone), truncated]), "");
     // Records after corruption are ignored. Recovery reports the corruption.
     let mut damaged = segment(4, &gone);
     damaged.1[20] ^= 1;

@@ -28,7 +28,7 @@ fn a_follower_has_the_leaders_bytes_and_serves_committed_records() {
     pair.two.apply(&[set("internal.segment.bytes", "100")]);
     let waiting = pair.two.send(18, &FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..fetch(0) });
     write(&mut pair.one, "a b+c+d+e+f g h");
-    assert!(is_replicated(&mut pair, 0, 0) && pair.two.answer(waiting).is_some());
+    assert!(is_replicated(&mut pair, 0, 0) && pair.two.take_response(waiting).is_some());
     pair.pass(51);
     assert_eq!(row(&mut pair.two, &fetch(0)).high_watermark, 9, "without waiting for the next fetch");
     pair.agree_on("0@5 1@5 6@5 7@5 8@5");
@@ -269,7 +269,7 @@ fn an_abort_above_the_high_watermark_holds_the_cleaner_back_after_a_restart_too(
     pair.two.close();
     pair.restart_two(Crash::Process);
     pair.two.pass(20_000);
-    let said = row(&mut pair.two, &fetch(0));
-    assert_eq!((said.high_watermark, said.last_stable_offset), (4, 1));
+    let entry = row(&mut pair.two, &fetch(0));
+    assert_eq!((entry.high_watermark, entry.last_stable_offset), (4, 1));
     assert_eq!(batches(&log(&pair.two)), "0@6 1@6 2@6 3@6 4@6");
 }

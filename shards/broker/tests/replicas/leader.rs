@@ -8,7 +8,7 @@ use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, L
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
-use sim::rig::controller::Question;
+use sim::rig::controller::PendingRequest;
 use sim::rig::records::{partition_in, uuid};
 
 use crate::script::{
@@ -31,7 +31,7 @@ fn reach(rig: &mut Rig, follower: i32, offset: i64) -> i64 {
     row(rig, &fetch_of(follower, offset)).high_watermark
 }
 
-fn answer(rig: &mut Rig, question: Question, error: ErrorCode, isr: &[i32], partition_epoch: i32) {
+fn respond(rig: &mut Rig, pending: PendingRequest, error: ErrorCode, isr: &[i32], partition_epoch: i32) {
     let (error_code, isr) = (error.code(), isr.to_vec());
     let partitions = vec![ResponsePartitionData {
         error_code,
@@ -42,14 +42,14 @@ fn answer(rig: &mut Rig, question: Question, error: ErrorCode, isr: &[i32], part
         ..Default::default()
     }];
     let topics = vec![ResponseTopicData { topic_id: uuid(1), partitions }];
-    rig.controller_answers(question, 3, &AlterPartitionResponse { topics, ..Default::default() });
+    rig.respond_as_controller(pending, 3, &AlterPartitionResponse { topics, ..Default::default() });
 }
 
 #[track_caller]
-fn proposes(rig: &mut Rig, expected: &str) -> Question {
-    let (question, members) = proposed(rig).expect("a proposal");
+fn proposes(rig: &mut Rig, expected: &str) -> PendingRequest {
+    let (pending, members) = proposed(rig).expect("a proposal");
     assert_eq!(members, expected);
-    question
+    pending
 }
 
 #[test]
@@ -96,19 +96,19 @@ fn a_pending_follower_fetch_wakes_on_records_and_optionally_on_the_high_watermar
         let mut request = FetchRequest { min_bytes: 1, max_wait_ms: 500, ..fetch_of(2, offset) };
         request.topics[0].partitions[0].high_watermark = hw;
         let sent = rig.send(18, &request);
-        assert!(rig.answer(sent).is_none());
+        assert!(rig.take_response(sent).is_none());
         sent
     };
     let sent = park(&mut rig, 0, 0);
     write(&mut rig, "a");
-    assert!(rig.answer(sent).is_some());
+    assert!(rig.take_response(sent).is_some());
     let both = [park(&mut rig, 1, 0), park(&mut rig, 1, i64::MAX)];
     reach(&mut rig, 3, 1);
     rig.pass(49);
-    assert!(both.iter().all(|sent| rig.answer(*sent).is_none()), "records may still come");
+    assert!(both.iter().all(|sent| rig.take_response(*sent).is_none()), "records may still come");
     rig.pass(2);
     assert_eq!(
-        both.map(|sent| rig.answer(sent).map(|it| it.responses[0].partitions[0].high_watermark)),
+        both.map(|sent| rig.take_response(sent).map(|it| it.responses[0].partitions[0].high_watermark)),
         [Some(1), None]
     );
 }
@@ -124,7 +124,7 @@ fn a_new_high_watermark_completes_a_follower_fetch_immediately_only_with_a_repli
         let sent = rig.send(18, &request);
         reach(&mut rig, 3, 1);
         write(&mut rig, "b");
-        let response = rig.answer(sent).expect("there is news");
+        let response = rig.take_response(sent).expect("there is news");
         let row = &response.responses[0].partitions[0];
         let has_records = row.records.as_ref().is_some_and(|records| !records.is_empty());
         assert_eq!((row.high_watermark, has_records), (1, !has_selector));
@@ -150,7 +150,8 @@ fn a_new_high_watermark_reaches_a_follower_in_time_on_every_shard() {
             let sent = rig.send_over(conn, 18, &request);
             reach(&mut rig, 3, 1);
             rig.pass(wait_ms);
-            let hw = rig.answer(sent).map(|response| response.responses[0].partitions[0].high_watermark);
+            let hw =
+                rig.take_response(sent).map(|response| response.responses[0].partitions[0].high_watermark);
             assert_eq!(hw, Some(1), "shard {core}, pending: {is_pending}, after {wait_ms} ms");
         }
     }
@@ -164,9 +165,9 @@ fn acks_all_waits_for_a_lagging_follower_until_the_controller_shrinks_the_isr() 
     rig.pass(29_000);
     assert!(proposed(&mut rig).is_none());
     rig.pass(17_000);
-    let question = proposes(&mut rig, "1@1 2@2");
+    let pending = proposes(&mut rig, "1@1 2@2");
     assert_eq!(code(&mut rig, sent), None);
-    answer(&mut rig, question, ErrorCode::None, &[1, 2], 6);
+    respond(&mut rig, pending, ErrorCode::None, &[1, 2], 6);
     assert_eq!((code(&mut rig, sent), rig.lines("shrank ISR")), (Some(0), 1));
     let line = "shrank ISR partition=t-0 was=1,2,3 isr=1,2 epoch=5 reason=follower not caught up within replica.lag.time.max.ms";
     assert_eq!(rig.lines(line), 1);
@@ -179,11 +180,11 @@ fn isr_changes_are_logged_with_their_reason() {
     reach(&mut rig, 2, 1);
     reach(&mut rig, 3, 1);
     reach(&mut rig, 3, 0);
-    let question = proposes(&mut rig, "1@1 2@2");
-    answer(&mut rig, question, ErrorCode::None, &[1, 2], 6);
+    let pending = proposes(&mut rig, "1@1 2@2");
+    respond(&mut rig, pending, ErrorCode::None, &[1, 2], 6);
     reach(&mut rig, 3, 1);
-    let question = proposes(&mut rig, "1@1 2@2 3@3");
-    answer(&mut rig, question, ErrorCode::None, &[1, 2, 3], 7);
+    let pending = proposes(&mut rig, "1@1 2@2 3@3");
+    respond(&mut rig, pending, ErrorCode::None, &[1, 2, 3], 7);
     for line in [
         "shrank ISR partition=t-0 was=1,2,3 isr=1,2 epoch=5 reason=follower lacks committed records",
         "expanded ISR partition=t-0 was=1,2 isr=1,2,3 epoch=5 reason=follower caught up",
@@ -207,11 +208,11 @@ fn a_follower_that_is_always_one_fetch_behind_stays_in_sync() {
 fn alter_partition_is_batched_and_retried() {
     let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 3);
     rig.pass(46_000);
-    let question = proposes(&mut rig, "1@1 | 1@1 | 1@1");
-    rig.controller_fails(question, PeerError::Disconnected);
+    let pending = proposes(&mut rig, "1@1 | 1@1 | 1@1");
+    rig.controller_fails(pending, PeerError::Disconnected);
     rig.pass(100);
-    let question = proposes(&mut rig, "1@1 | 1@1 | 1@1");
-    answer(&mut rig, question, ErrorCode::None, &[1], 6);
+    let pending = proposes(&mut rig, "1@1 | 1@1 | 1@1");
+    respond(&mut rig, pending, ErrorCode::None, &[1], 6);
     rig.pass(100);
     proposes(&mut rig, "1@1 | 1@1");
 }
@@ -232,11 +233,11 @@ fn acks_all_waits_for_a_proposed_isr_member_until_alter_partition_has_definitely
         let mut rig = leader();
         rig.apply(&[isr(&[1])]);
         reach(&mut rig, 2, 0);
-        let question = proposes(&mut rig, "1@1 2@2");
+        let pending = proposes(&mut rig, "1@1 2@2");
         rig.apply(&[fenced(2, true)]);
         let sent = produce(&mut rig, 0);
         assert_eq!(code(&mut rig, sent), None);
-        answer(&mut rig, question, error, &[], 0);
+        respond(&mut rig, pending, error, &[], 0);
         rig.pass(100);
         assert_eq!(
             (code(&mut rig, sent).is_some(), proposed(&mut rig).is_some()),
@@ -253,8 +254,8 @@ fn stale_metadata_does_not_shrink_the_isr() {
     let mut rig = leader();
     rig.apply(&[isr(&[1])]);
     reach(&mut rig, 2, 0);
-    let question = proposes(&mut rig, "1@1 2@2");
-    answer(&mut rig, question, ErrorCode::None, &[1, 2], 7);
+    let pending = proposes(&mut rig, "1@1 2@2");
+    respond(&mut rig, pending, ErrorCode::None, &[1, 2], 7);
     rig.apply(&[set("retention.ms", "-1")]);
     let sent = produce(&mut rig, 0);
     assert_eq!(code(&mut rig, sent), None);
@@ -297,8 +298,8 @@ fn list_offsets_returns_offset_not_available_until_the_high_watermark_reaches_th
         [(-1, -1), (-1, 0), (-1, -2), (2, -1)].map(|(replica_id, timestamp)| {
             let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
             let topics = vec![ListOffsetsTopic { name: "t".into(), partitions }];
-            let answer = rig.ask(7, &ListOffsetsRequest { replica_id, topics, ..Default::default() });
-            (answer.topics[0].partitions[0].error_code, answer.topics[0].partitions[0].offset)
+            let response = rig.request(7, &ListOffsetsRequest { replica_id, topics, ..Default::default() });
+            (response.topics[0].partitions[0].error_code, response.topics[0].partitions[0].offset)
         })
     };
     assert_eq!(listed(&mut rig), [(78, -1), (78, -1), (0, 0), (0, 1)]);
@@ -311,20 +312,23 @@ fn pending_requests_get_the_new_leader_after_a_leader_change() {
     let mut rig = leader();
     let (sent, deletion) = (produce(&mut rig, 0), delete_records(&mut rig, 0));
     rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2, 3], 2)]);
-    let answer = rig.answer(sent).expect("it is answered");
-    let (said, at) = (&answer.responses[0].partition_responses[0], &answer.node_endpoints[0]);
-    assert_eq!((said.error_code, said.current_leader.leader_id, said.current_leader.leader_epoch), (6, 2, 6));
+    let response = rig.take_response(sent).expect("it is answered");
+    let (entry, at) = (&response.responses[0].partition_responses[0], &response.node_endpoints[0]);
+    assert_eq!(
+        (entry.error_code, entry.current_leader.leader_id, entry.current_leader.leader_epoch),
+        (6, 2, 6)
+    );
     assert_eq!(
         (at.node_id, &*at.host, at.port, at.rack.as_deref()),
         (2, "plain-2.example", 9092, Some("r2"))
     );
     assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
-    assert!(rig.ask(18, &fetch_of(3, 0)).node_endpoints.is_empty(), "a follower has the metadata");
+    assert!(rig.request(18, &fetch_of(3, 0)).node_endpoints.is_empty(), "a follower has the metadata");
     let mut of_consumer = fetch_of(-1, 0);
     of_consumer.topics[0].partitions[0].current_leader_epoch = 0;
-    let answer = rig.ask(18, &of_consumer);
+    let response = rig.request(18, &of_consumer);
     assert_eq!(
-        (answer.responses[0].partitions[0].current_leader.leader_id, answer.node_endpoints[0].node_id),
+        (response.responses[0].partitions[0].current_leader.leader_id, response.node_endpoints[0].node_id),
         (2, 2)
     );
 }

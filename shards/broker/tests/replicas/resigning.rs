@@ -59,18 +59,18 @@ fn reported(rig: &mut Rig, ms: u64) -> Option<Uuid> {
     let mut last = None;
     for _ in 0..=ms / 10 {
         rig.pass(10);
-        for (question, request) in rig.asked() {
+        for (pending, request) in rig.take_controller_requests() {
             if request.key != ApiKey::AssignReplicasToDirs.code() {
                 continue;
             }
-            let asked: AssignReplicasToDirsRequest =
+            let requested: AssignReplicasToDirsRequest =
                 sim::rig::clients::decode(&request.body, request.version);
-            let id = asked.directories[0].id;
+            let id = requested.directories[0].id;
             let partitions = vec![ResponsePartitionData::default()];
             let topics = vec![ResponseTopicData { topic_id: uuid(1), partitions }];
             let directories = vec![ResponseDirectoryData { id, topics }];
-            rig.controller_answers(
-                question,
+            rig.respond_as_controller(
+                pending,
                 0,
                 &AssignReplicasToDirsResponse { directories, ..Default::default() },
             );
@@ -134,8 +134,8 @@ fn a_failed_write_does_not_fail_the_produce_before_it() {
 fn an_unwritable_follower_is_truncated_only_after_its_queued_writes() {
     let mut pair = Pair::new(&[]);
     pair.apply(&[isr(&[1])]);
-    pair.one.refuse(Kind::Write, ".probe-0.tmp");
-    pair.one.refuse(Kind::Write, ".probe-1.tmp");
+    pair.one.fail_always(Kind::Write, ".probe-0.tmp");
+    pair.one.fail_always(Kind::Write, ".probe-1.tmp");
     pair.one.fail_next(Kind::Write, "t-0/00000000000000000000.log", Reason::NoRoom);
     assert_eq!(acks_1(&mut pair.one), STORAGE_ERROR);
     pair.one.hold().appends = true;
@@ -155,7 +155,7 @@ fn an_unwritable_follower_is_truncated_only_after_its_queued_writes() {
 fn a_leader_without_descriptors_resigns_only_to_a_follower_that_has_its_records() {
     let mut rig = leader();
     write(&mut rig, "a");
-    rig.refuse(Kind::NewFile, "");
+    rig.fail_always(Kind::NewFile, "");
     rig.fail_next(Kind::Write, "t-0", Reason::NoDescriptor);
     assert_eq!(acks_1(&mut rig), STORAGE_ERROR);
     assert_eq!(reported(&mut rig, 3_000), None);
@@ -231,10 +231,10 @@ fn a_follower_with_a_full_disk_leaves_the_isr_at_once_and_rejoins_only_when_it_c
     pair.two.fill();
     produce(&mut pair.one, 0);
     pair.pass(100);
-    let (question, members) = proposed(&mut pair.one).expect("a proposal");
+    let (pending, members) = proposed(&mut pair.one).expect("a proposal");
     assert_eq!(members, "1@1");
     pair.apply(&[isr(&[1])]);
-    pair.one.controller_fails(question, broker::messages::peer::PeerError::Unreachable);
+    pair.one.controller_fails(pending, broker::messages::peer::PeerError::Unreachable);
     // The high watermark equals the follower's log end offset, so a normal fetch would add it back to the
     // ISR.
     pair.pass(5_000);

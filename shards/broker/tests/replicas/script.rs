@@ -18,7 +18,7 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::rig::Rig;
 use sim::rig::clients::{PLAIN, Raw, Sent, decode, encode};
-use sim::rig::controller::Question;
+use sim::rig::controller::PendingRequest;
 use sim::rig::peers::Call;
 use sim::rig::records::{broker, config, partition, partition_in, uuid};
 use storage::Disk;
@@ -102,7 +102,7 @@ pub fn write(rig: &mut Rig, words: &str) {
 }
 
 pub fn code(rig: &mut Rig, sent: Produced) -> Option<i16> {
-    rig.answer(sent).map(|answer| answer.responses[0].partition_responses[0].error_code)
+    rig.take_response(sent).map(|response| response.responses[0].partition_responses[0].error_code)
 }
 
 /// A consumer's Fetch request for partition 0.
@@ -116,7 +116,7 @@ pub fn fetch(fetch_offset: i64) -> FetchRequest<'static> {
 }
 
 pub fn row(rig: &mut Rig, request: &FetchRequest<'_>) -> PartitionData<'static> {
-    rig.ask(18, request).responses.remove(0).partitions.remove(0)
+    rig.request(18, request).responses.remove(0).partitions.remove(0)
 }
 
 pub fn delete_records(rig: &mut Rig, offset: i64) -> Sent<DeleteRecordsResponse<'static>> {
@@ -132,17 +132,17 @@ pub fn delete_records(rig: &mut Rig, offset: i64) -> Sent<DeleteRecordsResponse<
 
 /// The error code and low watermark, or `None` while the request is pending.
 pub fn deleted(rig: &mut Rig, sent: Sent<DeleteRecordsResponse<'static>>) -> Option<(i16, i64)> {
-    let row = rig.answer(sent)?.topics.remove(0).partitions.remove(0);
+    let row = rig.take_response(sent)?.topics.remove(0).partitions.remove(0);
     Some((row.error_code, row.low_watermark))
 }
 
 /// The AlterPartition request since the last call: `id@broker epoch` of each ISR member, with `|` between
 /// partitions.
-pub fn proposed(rig: &mut Rig) -> Option<(Question, String)> {
-    let mut asked = rig.asked();
-    asked.retain(|(_, request)| request.key == ApiKey::AlterPartition.code());
-    assert!(asked.len() <= 1, "one is in flight at a time");
-    let (question, request) = asked.pop()?;
+pub fn proposed(rig: &mut Rig) -> Option<(PendingRequest, String)> {
+    let mut requested = rig.take_controller_requests();
+    requested.retain(|(_, request)| request.key == ApiKey::AlterPartition.code());
+    assert!(requested.len() <= 1, "one is in flight at a time");
+    let (pending, request) = requested.pop()?;
     let request: AlterPartitionRequest = decode(&request.body, request.version);
     let rows = request.topics[0].partitions.iter().map(|row| {
         assert_eq!(row.leader_recovery_state, 0);
@@ -150,7 +150,7 @@ pub fn proposed(rig: &mut Rig) -> Option<(Question, String)> {
             row.new_isr_with_epochs.iter().map(|it| format!("{}@{}", it.broker_id, it.broker_epoch));
         members.collect::<Vec<_>>().join(" ")
     });
-    Some((question, rows.collect::<Vec<_>>().join(" | ")))
+    Some((pending, rows.collect::<Vec<_>>().join(" | ")))
 }
 
 /// The concatenated segments of partition 0.

@@ -90,7 +90,7 @@ fn truncation_completes_despite_concurrent_events() {
             pair.agree_on("0@5 1@7");
         },
         |pair| {
-            pair.two.refuse(Kind::NewFile, "t-0");
+            pair.two.fail_always(Kind::NewFile, "t-0");
             pair.two.run_jobs();
             pair.pass(500);
             pair.two.heal();
@@ -151,9 +151,9 @@ fn a_follower_behind_the_leaders_log_start_restarts_there_even_within_a_batch() 
         delete_records(&mut pair.one, start);
         for _ in 0..2 {
             pair.pass(500);
-            let said = row(&mut pair.two, &fetch(start));
+            let entry = row(&mut pair.two, &fetch(start));
             assert_eq!(
-                (&*batches(&log(&pair.two)), said.log_start_offset, said.high_watermark),
+                (&*batches(&log(&pair.two)), entry.log_start_offset, entry.high_watermark),
                 (expected, start, 6)
             );
             pair.restart_two(Crash::Machine);
@@ -307,7 +307,7 @@ fn a_diverged_replica_is_truncated_even_if_it_joins_the_isr_while_refetching_a_c
 #[test]
 fn a_truncated_log_takes_no_append_before_its_checkpoints_are_written() {
     let mut pair = diverge(Pair::new(&[]));
-    pair.two.refuse(Kind::Write, "recovery-point-offset-checkpoint.tmp");
+    pair.two.fail_always(Kind::Write, "recovery-point-offset-checkpoint.tmp");
     pair.pass(500);
     assert_eq!(batches(&log(&pair.two)), "0@5");
     pair.two.heal();
@@ -373,11 +373,11 @@ fn truncation_of_synced_records_is_durable_before_the_next_segment() {
 fn startup_removes_truncated_records_that_are_still_in_their_file() {
     for torn_size in [0, 30] {
         let mut pair = diverge(Pair::new(&[]));
-        let mut uncut = log(&pair.two);
+        let mut untruncated = log(&pair.two);
         pair.agree_on("0@5 1@7");
         let kept_size = pair.two.read(FIRST).expect("it is there").len();
-        uncut[kept_size..][..torn_size].fill(0);
-        pair.two.write(FIRST, &uncut);
+        untruncated[kept_size..][..torn_size].fill(0);
+        pair.two.write(FIRST, &untruncated);
         pair.two.write("recovery-point-offset-checkpoint", b"0\n1\nt 0 0\n");
         pair.restart_two(Crash::Process);
         pair.agree_on("0@5 1@7");

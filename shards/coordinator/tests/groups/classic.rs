@@ -545,11 +545,11 @@ fn members_can_commit_join_and_leave_during_a_rebalance() {
 
 #[test]
 fn join_group_protocol_count_is_bounded() {
-    for (count, is_refused) in [(1_000, false), (1_001, true)] {
+    for (count, is_rejected) in [(1_000, false), (1_001, true)] {
         let speaks: Vec<_> = (0..count).map(|number| number.to_string()).collect();
         let mut host = Host::new(1);
         host.run(&format!("a join g speaks={}", speaks.join("+")));
-        assert_eq!(host.shown().contains("INCONSISTENT_GROUP_PROTOCOL"), is_refused, "{count}");
+        assert_eq!(host.shown().contains("INCONSISTENT_GROUP_PROTOCOL"), is_rejected, "{count}");
     }
 }
 

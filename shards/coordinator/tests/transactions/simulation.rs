@@ -70,7 +70,7 @@ struct Simulation {
     pending_markers: Vec<PendingMarker>,
     partitions: Vec<Partition>,
     producers: Vec<Producer>,
-    asked_count: u64,
+    request_count: u64,
     next_producer: i64,
     transactions_count: usize,
     /// The transaction outcomes reported to producers.
@@ -93,7 +93,7 @@ impl Simulation {
             pending_markers: Vec::new(),
             partitions: (0..PARTITIONS_COUNT).map(|_| Partition::default()).collect(),
             producers: Vec::new(),
-            asked_count: 0,
+            request_count: 0,
             next_producer: 1000,
             transactions_count: 0,
             reported: BTreeMap::new(),
@@ -199,8 +199,8 @@ impl Simulation {
     }
 
     fn send_request(&mut self, version: i16, request: Request) -> RequestId {
-        self.asked_count += 1;
-        let request_id = RequestId(self.asked_count);
+        self.request_count += 1;
+        let request_id = RequestId(self.request_count);
         let client = Client { version, ..Client::default() };
         self.act(|transactions, world, out| transactions.request(world, request_id, &client, request, out));
         request_id

@@ -298,7 +298,7 @@ impl Traffic {
         }
         for group in [PREFIX, TRANSACTIONAL_GROUP] {
             let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
-            let response = broker.question(7, &request);
+            let response = broker.round_trip(7, &request);
             let seen = response.topics.first().map(|topic| topic.partitions[0].committed_offset);
             assert_eq!(seen, self.committed.get(group).copied(), "the offset of group {group}");
         }
@@ -310,7 +310,7 @@ impl Traffic {
                 resource_name: CUT.into(),
                 configuration_keys,
             }];
-            let response = broker.question(4, &DescribeConfigsRequest { resources, ..Default::default() });
+            let response = broker.round_trip(4, &DescribeConfigsRequest { resources, ..Default::default() });
             let topics = broker.partitions().into_iter().map(|(topic, _)| topic);
             response.results[0].configs[0].value.as_deref()
                 == Some(&self.config.unwrap_or(i64::MAX).to_string())

@@ -62,7 +62,7 @@ impl Workload {
         for key_type in [0, 1] {
             with_retries(|| {
                 let request = FindCoordinatorRequest { key: "x".into(), key_type, ..Default::default() };
-                broker.question(3, &request).error_code
+                broker.round_trip(3, &request).error_code
             });
         }
     }
@@ -89,10 +89,10 @@ impl Workload {
         let value = 86_400_000 + self.rng.below(1_000_000) as i64;
         let key = self.one_of(&["retention.ms", "segment.ms", "max.message.bytes", "flush.ms"]);
         for request in [configure(2, "plain", key, value), configure(4, "1", "max.connections", value)] {
-            assert_eq!(broker.question(1, &request).responses[0].error_code, 0);
+            assert_eq!(broker.round_trip(1, &request).responses[0].error_code, 0);
         }
         if let Some(end) = self.open.take() {
-            assert_eq!(broker.question(3, &end).error_code, 0, "what the other broker has begun");
+            assert_eq!(broker.round_trip(3, &end).error_code, 0, "what the other broker has begun");
         }
         if let Some((target, batch, offset)) = self.last.take() {
             assert_eq!(
@@ -129,7 +129,7 @@ impl Workload {
             let target = self.target(Some("plain"));
             let end = broker.offset(target.0, target.1, -1).expect("the broker is the leader");
             let request = delete_records(target, self.rng.below(1 + end as u64 / 2) as i64);
-            assert_eq!(broker.question(2, &request).topics[0].partitions[0].error_code, 0);
+            assert_eq!(broker.round_trip(2, &request).topics[0].partitions[0].error_code, 0);
         }
     }
 
@@ -166,7 +166,7 @@ impl Workload {
         for index in 0..2 {
             let request = add_partition(&id, &self.producers[which], ("tx", index));
             let code = with_retries(|| {
-                let response = broker.question(3, &request);
+                let response = broker.round_trip(3, &request);
                 response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
             });
             assert_eq!(code, 0, "{id}");
@@ -178,7 +178,7 @@ impl Workload {
         let end = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
         match stays_open {
             true => self.open = Some(end),
-            false => assert_eq!(broker.question(3, &end).error_code, 0),
+            false => assert_eq!(broker.round_trip(3, &end).error_code, 0),
         }
     }
 
@@ -197,13 +197,13 @@ impl Workload {
         const MEMBER_ID_REQUIRED: i16 = 79;
         let mut named = None;
         let code = with_retries(|| {
-            let response = broker.question(5, &join);
+            let response = broker.round_trip(5, &join);
             named = Some(response.member_id);
             response.error_code
         });
         assert_eq!(code, MEMBER_ID_REQUIRED);
         join.member_id = named.expect("a response arrived");
-        let joined = broker.question(5, &join);
+        let joined = broker.round_trip(5, &join);
         assert_eq!(joined.error_code, 0);
         let assignment =
             SyncGroupRequestAssignment { member_id: joined.member_id.clone(), assignment: ASSIGNMENT.into() };
@@ -214,7 +214,7 @@ impl Workload {
             assignments: vec![assignment],
             ..SyncGroupRequest::default()
         };
-        assert_eq!(broker.question(3, &sync).error_code, 0);
+        assert_eq!(broker.round_trip(3, &sync).error_code, 0);
         self.commit(broker, &name, joined.generation_id, &joined.member_id);
         if !self.has_consumer_groups {
             return;
@@ -234,7 +234,7 @@ impl Workload {
                 ..ConsumerGroupHeartbeatRequest::default()
             };
             let code = with_retries(|| {
-                let response = broker.question(1, &request);
+                let response = broker.round_trip(1, &request);
                 epoch = response.member_epoch;
                 response.error_code
             });
@@ -249,7 +249,7 @@ impl Workload {
             member_id: member.into(),
             ..commit(group, self.target(Some("plain")), self.rng.below(100) as i64)
         };
-        let code = with_retries(|| broker.question(9, &request).topics[0].partitions[0].error_code);
+        let code = with_retries(|| broker.round_trip(9, &request).topics[0].partitions[0].error_code);
         assert_eq!(code, 0, "{group}");
     }
 }
@@ -337,7 +337,7 @@ pub fn producer(broker: &mut Client, id: Option<&str>) -> Producer {
             producer_epoch: -1,
             ..InitProducerIdRequest::default()
         };
-        let response = broker.question(4, &request);
+        let response = broker.round_trip(4, &request);
         given = Some((ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch)));
         response.error_code
     });
@@ -352,7 +352,7 @@ fn produce(broker: &mut Client, id: Option<&str>, target: (&'static str, i32), b
     let topic_data = vec![TopicProduceData { name: target.0.into(), partition_data, ..Default::default() }];
     let transactional_id = id.map(|id| id.to_owned().into());
     let request = ProduceRequest { transactional_id, acks: -1, timeout_ms: 30_000, topic_data };
-    let response = broker.question(9, &request);
+    let response = broker.round_trip(9, &request);
     let row = &response.responses[0].partition_responses[0];
     assert_eq!(row.error_code, 0, "{target:?}");
     row.base_offset

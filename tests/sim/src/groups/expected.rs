@@ -17,7 +17,7 @@ const LATE_MS: u64 = 2_000;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
     Granted,
-    Refused,
+    Rejected,
     /// The commit may or may not have been applied.
     Unknown,
 }
@@ -84,25 +84,26 @@ impl ExpectedState {
         commit.ended_at =
             if outcome == Outcome::Unknown { now + (LATE_MS + self.held_ms_max) * MS } else { now };
         self.commits += u64::from(outcome == Outcome::Granted);
-        commits.retain(|commit| commit.outcome != Outcome::Refused);
+        commits.retain(|commit| commit.outcome != Outcome::Rejected);
     }
 
     /// Checks a fetched offset, given the times of the request and the response.
-    pub fn finds(&mut self, part: Part, offset: i64, (asked_at, answered_at): (u64, u64)) {
+    pub fn finds(&mut self, part: Part, offset: i64, (requested_at, responded_at): (u64, u64)) {
         let commits = self.committed.entry(part).or_default();
-        let is_granted = |commit: &&Commit| commit.outcome == Outcome::Granted && commit.ended_at < asked_at;
+        let is_granted =
+            |commit: &&Commit| commit.outcome == Outcome::Granted && commit.ended_at < requested_at;
         let newest = commits.iter().filter(is_granted).max_by_key(|commit| commit.sent_at);
         let newest = newest.filter(|_| !self.may_be_stale);
         // A commit older than the newest confirmed commit must not reappear.
         let may_hold = |commit: &&Commit| {
-            commit.sent_at <= answered_at && newest.is_none_or(|newest| commit.ended_at >= newest.sent_at)
+            commit.sent_at <= responded_at && newest.is_none_or(|newest| commit.ended_at >= newest.sent_at)
         };
         let candidates: Vec<&Commit> = commits.iter().filter(may_hold).collect();
-        let is_sound = match offset {
+        let is_valid = match offset {
             -1 => newest.is_none(),
             _ => candidates.iter().any(|commit| commit.offset == offset),
         };
-        assert!(is_sound, "{part:?}: {offset} is committed, asked at {asked_at}: {candidates:?}");
+        assert!(is_valid, "{part:?}: {offset} is committed, asked at {requested_at}: {candidates:?}");
     }
 }
 
@@ -113,25 +114,25 @@ mod tests {
     const PART: Part = (0, 0);
 
     /// Commits two offsets in sequence, which are acknowledged at times 10 and 30.
-    fn book() -> ExpectedState {
-        let mut book = ExpectedState::default();
+    fn expected() -> ExpectedState {
+        let mut expected = ExpectedState::default();
         for sent_at in [0, 20] {
-            let offset = book.commits(PART, sent_at);
-            book.is_committed(PART, offset, Outcome::Granted, sent_at + 10);
+            let offset = expected.commits(PART, sent_at);
+            expected.is_committed(PART, offset, Outcome::Granted, sent_at + 10);
         }
-        book
+        expected
     }
 
     #[test]
     fn offset_fetch_responses_may_be_read_out_of_order() {
-        let mut book = book();
-        book.finds(PART, 2, (31, 32));
-        book.finds(PART, 1, (15, 40));
+        let mut expected = expected();
+        expected.finds(PART, 2, (31, 32));
+        expected.finds(PART, 1, (15, 40));
     }
 
     #[test]
     #[should_panic(expected = "1 is committed")]
     fn a_committed_offset_does_not_regress() {
-        book().finds(PART, 1, (31, 32));
+        expected().finds(PART, 1, (31, 32));
     }
 }

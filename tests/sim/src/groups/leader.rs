@@ -62,18 +62,20 @@ pub fn assignment(bytes: &[u8]) -> BTreeSet<Part> {
 pub fn assign(joined: &JoinGroupResponse<'_>) -> Vec<SyncGroupRequestAssignment<'static>> {
     let mut subscribers = [const { Vec::new() }; TOPICS.len()];
     let mut owners = Map::<Part, (i32, usize)>::default();
-    for (member, said) in joined.members.iter().enumerate() {
-        let mut reader = Reader::new(&said.metadata);
+    for (member, subscription) in joined.members.iter().enumerate() {
+        let mut reader = Reader::new(&subscription.metadata);
         let version = reader.i16().expect("a version");
-        let said = ConsumerProtocolSubscription::decode(&mut reader, version).expect("a subscription");
-        said.topics.iter().for_each(|topic| subscribers[part(topic, 0).0].push(member));
-        for owned in &said.owned_partitions {
+        let subscription =
+            ConsumerProtocolSubscription::decode(&mut reader, version).expect("a subscription");
+        subscription.topics.iter().for_each(|topic| subscribers[part(topic, 0).0].push(member));
+        for owned in &subscription.owned_partitions {
             for partition in &owned.partitions {
                 // If several members claim to own a partition, the member with the latest generation keeps
                 // it.
-                let owner =
-                    owners.entry(part(&owned.topic, *partition)).or_insert((said.generation_id, member));
-                *owner = (*owner).max((said.generation_id, member));
+                let owner = owners
+                    .entry(part(&owned.topic, *partition))
+                    .or_insert((subscription.generation_id, member));
+                *owner = (*owner).max((subscription.generation_id, member));
             }
         }
     }

@@ -93,17 +93,17 @@ pub struct Member {
     /// The subscription has changed since the member joined.
     has_wish: bool,
     /// The last request was an OffsetCommit or OffsetFetch, which does not extend the member's session.
-    owes_heartbeat: bool,
+    is_heartbeat_due: bool,
     /// The send time of the last successful request.
-    heard_at: u64,
+    session_renewed_at: u64,
     timer_at: u64,
     news: Option<String>,
 }
 
 impl std::fmt::Debug for Member {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { number, speech, phase, id, epoch, owned, heard_at, topics, .. } = self;
-        let at = heard_at / MS;
+        let Self { number, speech, phase, id, epoch, owned, session_renewed_at, topics, .. } = self;
+        let at = session_renewed_at / MS;
         write!(
             f,
             "{number} {speech:?} {phase:?} {id} epoch {epoch} owns {owned:?} of {topics:?}, heard at {at}"
@@ -133,8 +133,8 @@ impl Member {
             is_curious: false,
             is_full: true,
             has_wish: false,
-            owes_heartbeat: false,
-            heard_at: 0,
+            is_heartbeat_due: false,
+            session_renewed_at: 0,
             timer_at: 0,
             news: None,
         }
@@ -145,7 +145,7 @@ impl Member {
     }
 
     /// Whether the member is stable in the group.
-    pub fn is_at_rest(&self) -> bool {
+    pub fn is_stable(&self) -> bool {
         self.phase == Phase::In && !self.has_wish
     }
 
@@ -159,7 +159,7 @@ impl Member {
 
     /// Whether the member's session is certainly alive.
     pub fn is_in_touch(&self, now: u64) -> bool {
-        self.is_wanted() && self.paused_until <= now && now < self.heard_at + TOUCH_MS * MS
+        self.is_wanted() && self.paused_until <= now && now < self.session_renewed_at + TOUCH_MS * MS
     }
 
     /// The partitions assigned since the last call.
@@ -171,7 +171,7 @@ impl Member {
         self.news.take()
     }
 
-    fn say(&mut self, what: &str) {
+    fn note(&mut self, what: &str) {
         self.news = Some(format!("{what}: {self:?}"));
     }
 
@@ -185,20 +185,20 @@ impl Member {
     }
 
     /// Injects a random fault into the member.
-    pub fn is_disturbed(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
+    pub fn is_disturbed(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState) {
         let now = cx.queue.now();
         match cx.rng.below(10) {
             _ if self.phase == Phase::Out => self.begin(cx),
             _ if self.phase == Phase::Leaving => {}
             0..3 => {
                 self.paused_until = now + cx.rng.below(15_000) * MS;
-                self.say("pauses");
+                self.note("pauses");
             }
             3..6 => {
                 // The member dies without leaving, and restarts soon or never.
-                self.forget(cx, book);
+                self.forget(cx, expected);
                 self.phase = Phase::Out;
-                self.say("dies");
+                self.note("dies");
                 if cx.rng.one_in(2) {
                     self.begin(cx);
                 }
@@ -206,14 +206,14 @@ impl Member {
             6..8 => {
                 self.lose_all();
                 self.phase = Phase::Leaving;
-                self.say("leaves");
+                self.note("leaves");
             }
             // The member changes its subscription.
             _ => {
                 self.choose_topics(cx);
                 self.is_full = true;
                 self.has_wish = self.speech != Speech::Consumer;
-                self.say("wants others");
+                self.note("wants others");
             }
         }
         self.again(cx, 1);
@@ -228,7 +228,7 @@ impl Member {
         self.choose_topics(cx);
         self.has_wish = false;
         self.lose_all();
-        self.say("begins");
+        self.note("begins");
     }
 
     fn choose_topics(&mut self, cx: &mut Cx<'_>) {
@@ -256,51 +256,51 @@ impl Member {
     }
 
     /// Whether the member is disconnected or a response is `ms` late.
-    pub fn is_cut_off(&self, now: u64, ms: u64) -> bool {
+    pub fn is_unreachable(&self, now: u64, ms: u64) -> bool {
         self.link.conn().is_none() || self.link.is_late(now, ms)
     }
 
     /// Closes the connection and abandons its requests.
-    pub fn forget(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
+    pub fn forget(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState) {
         let lost = self.link.hang_up(cx);
         let now = cx.queue.now();
-        self.are_lost(book, lost, now);
+        self.are_lost(expected, lost, now);
     }
 
-    fn are_lost(&mut self, book: &mut ExpectedState, lost: Vec<(u64, What)>, now: u64) {
+    fn are_lost(&mut self, expected: &mut ExpectedState, lost: Vec<(u64, What)>, now: u64) {
         self.is_full = true;
         for (_, what) in lost {
             if let What::Commit(commits) = what {
                 commits
                     .iter()
-                    .for_each(|(part, offset)| book.is_committed(*part, *offset, Outcome::Unknown, now));
+                    .for_each(|(part, offset)| expected.is_committed(*part, *offset, Outcome::Unknown, now));
             }
         }
     }
 
     /// Handles a disconnect.
-    pub fn loses(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState, conn: usize) {
+    pub fn loses(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState, conn: usize) {
         let now = cx.queue.now();
         if let Some(lost) = self.link.gone(conn) {
-            self.are_lost(book, lost, now);
+            self.are_lost(expected, lost, now);
         }
         self.again(cx, 50);
     }
 
     /// Handles received bytes. A paused member processes them later.
-    pub fn hears(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState, conn: usize, bytes: &[u8]) {
+    pub fn on_bytes(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
-        self.wakes(cx, book);
+        self.wakes(cx, expected);
     }
 
     /// Takes the member's next step.
-    pub fn wakes(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
+    pub fn wakes(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState) {
         let now = cx.queue.now();
         if self.paused_until > now {
             return self.again(cx, (self.paused_until - now) / MS + 1);
         }
-        while let Some((version, body, (sent_at, what))) = self.link.next_answer() {
-            self.is_answered(cx, book, (version, &body), sent_at, what);
+        while let Some((version, body, (sent_at, what))) = self.link.next_response() {
+            self.on_response(cx, expected, (version, &body), sent_at, what);
         }
         if self.phase == Phase::Out {
             return;
@@ -315,11 +315,11 @@ impl Member {
         if !self.link.connect(cx, ListenerKind::Broker) {
             return self.again(cx, 50);
         }
-        self.acts(cx, book);
+        self.acts(cx, expected);
         self.again(cx, 1_000);
     }
 
-    fn acts(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
+    fn acts(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState) {
         if self.phase == Phase::In && self.has_wish {
             self.join_again();
         }
@@ -337,10 +337,10 @@ impl Member {
                 self.send(cx, 9, &request, 0, What::Fetch);
                 self.is_curious = false;
             }
-            (Phase::In, _) if !self.owned.is_empty() && !self.owes_heartbeat && cx.rng.one_in(2) => {
-                self.commits(cx, book);
+            (Phase::In, _) if !self.owned.is_empty() && !self.is_heartbeat_due && cx.rng.one_in(2) => {
+                self.commits(cx, expected);
             }
-            (_, Speech::Consumer) => self.heartbeats(cx, book),
+            (_, Speech::Consumer) => self.heartbeats(cx, expected),
             (Phase::Joining, _) => self.joins(cx),
             (Phase::Syncing(_), _) => self.syncs(cx),
             (Phase::In, _) => {
@@ -364,7 +364,7 @@ impl Member {
         what: What,
     ) {
         let now = cx.queue.now();
-        self.owes_heartbeat = matches!(what, What::Commit(_) | What::Fetch);
+        self.is_heartbeat_due = matches!(what, What::Commit(_) | What::Fetch);
         self.link.send(cx, version, request, wait_ms, Some((now, what)));
     }
 
@@ -407,12 +407,12 @@ impl Member {
         self.send(cx, 5, &request, REBALANCE_MS + SESSION_MS, What::Sync);
     }
 
-    fn heartbeats(&mut self, cx: &mut Cx<'_>, book: &ExpectedState) {
+    fn heartbeats(&mut self, cx: &mut Cx<'_>, expected: &ExpectedState) {
         let is_joining = self.epoch == 0;
         let is_full = std::mem::take(&mut self.is_full) || is_joining;
         let owned = || {
             let topic = |topic: usize| TopicPartitions {
-                topic_id: book.ids[topic],
+                topic_id: expected.ids[topic],
                 partitions: self.owned.iter().filter(|part| part.0 == topic).map(|part| part.1).collect(),
             };
             (0..TOPICS.len()).map(topic).filter(|topic| !topic.partitions.is_empty()).collect()
@@ -456,9 +456,9 @@ impl Member {
         }
     }
 
-    fn commits(&mut self, cx: &mut Cx<'_>, book: &mut ExpectedState) {
+    fn commits(&mut self, cx: &mut Cx<'_>, expected: &mut ExpectedState) {
         let now = cx.queue.now();
-        let commits: Vec<_> = self.owned.iter().map(|part| (*part, book.commits(*part, now))).collect();
+        let commits: Vec<_> = self.owned.iter().map(|part| (*part, expected.commits(*part, now))).collect();
         let topic = |((topic, partition), offset): &(Part, i64)| OffsetCommitRequestTopic {
             name: TOPICS[*topic].0.into(),
             partitions: vec![OffsetCommitRequestPartition {
@@ -480,49 +480,49 @@ impl Member {
         self.send(cx, 9, &request, 0, What::Commit(commits));
     }
 
-    fn is_answered(
+    fn on_response(
         &mut self,
         cx: &mut Cx<'_>,
-        book: &mut ExpectedState,
+        expected: &mut ExpectedState,
         (version, body): (i16, &[u8]),
         sent_at: u64,
         what: What,
     ) {
         let mut reader = Reader::new(body);
         let code = |code: i16| ErrorCode::try_from(code).expect("a known error");
-        const SOUND: &str = "a sound answer";
+        const WELL_FORMED: &str = "a sound answer";
         if self.phase == Phase::Leaving && !matches!(what, What::Commit(_) | What::Fetch | What::Leave) {
             // A leaving member ignores the response, except for the member id from JoinGroup, which it needs
             // in order to leave (seed 1701).
             if let What::Join = what {
-                let answer = JoinGroupResponse::decode(&mut reader, version).expect(SOUND);
-                if matches!(code(answer.error_code), ErrorCode::None | ErrorCode::MemberIdRequired) {
-                    self.id = answer.member_id.to_string();
+                let response = JoinGroupResponse::decode(&mut reader, version).expect(WELL_FORMED);
+                if matches!(code(response.error_code), ErrorCode::None | ErrorCode::MemberIdRequired) {
+                    self.id = response.member_id.to_string();
                 }
             }
             return self.again(cx, 1);
         }
         let error = match what {
             What::Join => {
-                let answer = JoinGroupResponse::decode(&mut reader, version).expect(SOUND);
-                let error = code(answer.error_code);
+                let response = JoinGroupResponse::decode(&mut reader, version).expect(WELL_FORMED);
+                let error = code(response.error_code);
                 if matches!(error, ErrorCode::None | ErrorCode::MemberIdRequired) {
-                    self.id = answer.member_id.to_string();
+                    self.id = response.member_id.to_string();
                 }
                 if error.is_none() {
-                    self.epoch = answer.generation_id;
-                    let leads = !answer.members.is_empty() && !answer.skip_assignment;
-                    let given = if leads { leader::assign(&answer) } else { Vec::new() };
+                    self.epoch = response.generation_id;
+                    let leads = !response.members.is_empty() && !response.skip_assignment;
+                    let given = if leads { leader::assign(&response) } else { Vec::new() };
                     self.phase = Phase::Syncing(given);
                 }
                 error
             }
             What::Sync => {
-                let answer = SyncGroupResponse::decode(&mut reader, version).expect(SOUND);
-                let error = code(answer.error_code);
+                let response = SyncGroupResponse::decode(&mut reader, version).expect(WELL_FORMED);
+                let error = code(response.error_code);
                 if error.is_none() {
                     self.phase = Phase::In;
-                    let gives_up = self.is_given(book, leader::assignment(&answer.assignment));
+                    let gives_up = self.is_given(expected, leader::assignment(&response.assignment));
                     if gives_up && self.speech == Speech::Cooperative {
                         // Other members wait for the revoked partitions.
                         self.join_again();
@@ -530,47 +530,51 @@ impl Member {
                 }
                 error
             }
-            What::Heartbeat => code(HeartbeatResponse::decode(&mut reader, version).expect(SOUND).error_code),
+            What::Heartbeat => {
+                code(HeartbeatResponse::decode(&mut reader, version).expect(WELL_FORMED).error_code)
+            }
             What::Consumer => {
-                let answer = ConsumerGroupHeartbeatResponse::decode(&mut reader, version).expect(SOUND);
-                let error = code(answer.error_code);
+                let response =
+                    ConsumerGroupHeartbeatResponse::decode(&mut reader, version).expect(WELL_FORMED);
+                let error = code(response.error_code);
                 if error.is_none() {
-                    self.epoch = answer.member_epoch;
+                    self.epoch = response.member_epoch;
                     self.phase = Phase::In;
-                    if let Some(given) = answer.assignment {
-                        let topic = |id| book.ids.iter().position(|other| *other == id).expect("it is read");
+                    if let Some(given) = response.assignment {
+                        let topic =
+                            |id| expected.ids.iter().position(|other| *other == id).expect("it is read");
                         let parts = given.topic_partitions.into_iter().flat_map(|given| {
                             given.partitions.into_iter().map(move |index| (given.topic_id, index))
                         });
                         let parts = parts.map(|(id, index)| (topic(id), index)).collect();
-                        self.is_given(book, parts);
+                        self.is_given(expected, parts);
                         self.again(cx, 1);
                     }
                 }
                 error
             }
             What::Commit(commits) => {
-                let answer = OffsetCommitResponse::decode(&mut reader, version).expect(SOUND);
-                let rows = answer.topics.iter().flat_map(|topic| &topic.partitions);
+                let response = OffsetCommitResponse::decode(&mut reader, version).expect(WELL_FORMED);
+                let rows = response.topics.iter().flat_map(|topic| &topic.partitions);
                 let mut last = ErrorCode::None;
                 for (row, (part, offset)) in rows.zip(commits) {
                     last = code(row.error_code);
                     let outcome = match last {
                         ErrorCode::None => Outcome::Granted,
                         _ if is_passing(last) => Outcome::Unknown,
-                        _ => Outcome::Refused,
+                        _ => Outcome::Rejected,
                     };
-                    book.is_committed(part, offset, outcome, cx.queue.now());
+                    expected.is_committed(part, offset, outcome, cx.queue.now());
                 }
                 // The next heartbeat reports the error.
                 return self.again(cx, if is_passing(last) { 100 } else { 1 });
             }
             What::Fetch => {
-                let answer = OffsetFetchResponse::decode(&mut reader, version).expect(SOUND);
-                let group = &answer.groups[0];
+                let response = OffsetFetchResponse::decode(&mut reader, version).expect(WELL_FORMED);
+                let group = &response.groups[0];
                 if code(group.error_code).is_none() {
                     for (part, offset) in offsets_of(group) {
-                        book.finds(part, offset, (sent_at, cx.queue.now()));
+                        expected.finds(part, offset, (sent_at, cx.queue.now()));
                     }
                 }
                 return self.again(cx, 1);
@@ -581,7 +585,7 @@ impl Member {
             }
         };
         if error.is_none() {
-            self.heard_at = sent_at;
+            self.session_renewed_at = sent_at;
         }
         let is_busy = matches!(self.phase, Phase::Joining | Phase::Syncing(_)) || !error.is_none();
         self.again(
@@ -594,13 +598,13 @@ impl Member {
                 HEARTBEAT_MS
             },
         );
-        self.is_told(error);
+        self.on_error(error);
     }
 
     /// Handles an error code.
-    fn is_told(&mut self, error: ErrorCode) {
+    fn on_error(&mut self, error: ErrorCode) {
         if !error.is_none() && !is_passing(error) && error != ErrorCode::MemberIdRequired {
-            self.say(&format!("is told {error:?}"));
+            self.note(&format!("is told {error:?}"));
         }
         match error {
             ErrorCode::None | ErrorCode::MemberIdRequired => return,
@@ -627,18 +631,18 @@ impl Member {
     }
 
     /// Applies an assignment. Returns whether any partition was revoked.
-    fn is_given(&mut self, book: &mut ExpectedState, parts: BTreeSet<Part>) -> bool {
+    fn is_given(&mut self, expected: &mut ExpectedState, parts: BTreeSet<Part>) -> bool {
         if self.is_new && !parts.is_empty() {
-            book.begins(self.epoch);
+            expected.begins(self.epoch);
             self.is_new = false;
         }
-        parts.iter().for_each(|part| book.gives(self.number, *part, self.epoch));
+        parts.iter().for_each(|part| expected.gives(self.number, *part, self.epoch));
         let gives_up = self.owned.difference(&parts).next().is_some();
         self.gained.extend(parts.difference(&self.owned));
         self.is_curious |= !self.gained.is_empty();
-        book.assignments += u64::from(!self.gained.is_empty());
+        expected.assignments += u64::from(!self.gained.is_empty());
         self.owned = parts;
-        self.say("is given");
+        self.note("is given");
         gives_up
     }
 }

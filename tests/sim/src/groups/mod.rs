@@ -4,10 +4,10 @@
 //! A run injects faults in quick succession, with occasional pauses in which the group must stabilize. The
 //! offsets log has small segments and is compacted continuously, so coordinators load from compacted logs.
 //!
-//! Invariants (`book`):
+//! Invariants (`expected`):
 //! - a partition has one owner per epoch, and no second owner with a live session;
 //! - a committed offset stays until a newer commit;
-//! - the group is stable, with every partition owned, after its timeouts and [`REST_MS`].
+//! - the group is stable, with every partition owned, after its timeouts and [`STABILIZE_MS`].
 
 pub mod expected;
 mod leader;
@@ -22,7 +22,7 @@ use protocol::{ErrorCode, Rng, Uuid};
 use crate::assemble::Shape;
 use crate::client::{Cx, Destination};
 use crate::disk::Crash;
-use crate::operator::{Heard, Operator, Simulation as _};
+use crate::operator::{ClientEvent, Operator, Simulation as _};
 use crate::queue::MS;
 use expected::ExpectedState;
 use member::{Member, Speech};
@@ -31,7 +31,7 @@ use member::{Member, Speech};
 pub const SESSION_MS: u64 = 6_000;
 const REBALANCE_MS: u64 = 5_000;
 /// The time that a group may take to stabilize beyond both timeouts.
-const REST_MS: u64 = 5_000;
+const STABILIZE_MS: u64 = 5_000;
 pub const HEARTBEAT_MS: u64 = 1_000;
 pub const GROUP: &str = "g";
 /// Topic names and partition counts.
@@ -47,7 +47,7 @@ pub struct Report {
     /// Commits that were acknowledged.
     pub commits: u64,
     /// How often the group was stable.
-    pub rests: u32,
+    pub stabilizations: u32,
     /// How often a log was compacted.
     pub compactions: u64,
     pub deferred: DeferredCounts,
@@ -55,37 +55,37 @@ pub struct Report {
 
 struct Simulation {
     operator: Operator,
-    book: ExpectedState,
+    expected: ExpectedState,
     members: Vec<Member>,
-    rests: u32,
+    stabilizations: u32,
 }
 
 /// Runs one seed. Panics if an invariant is violated.
 #[must_use]
 pub fn run(seed: u64) -> Report {
-    let mut life = Simulation::new(seed);
-    life.prepare();
-    for _ in 0..4 + life.operator.rng.below(10) {
-        for _ in 0..=life.operator.rng.below(2) {
-            life.disturb();
+    let mut simulation = Simulation::new(seed);
+    simulation.prepare();
+    for _ in 0..4 + simulation.operator.rng.below(10) {
+        for _ in 0..=simulation.operator.rng.below(2) {
+            simulation.disturb();
         }
-        if life.operator.rng.one_in(4) {
-            life.rest();
+        if simulation.operator.rng.one_in(4) {
+            simulation.stabilize();
         } else {
-            let most = [300, 3_000, 9_000][life.operator.rng.below(3) as usize];
-            let ms = life.operator.rng.below(most);
-            life.pass(ms);
+            let most = [300, 3_000, 9_000][simulation.operator.rng.below(3) as usize];
+            let ms = simulation.operator.rng.below(most);
+            simulation.pass(ms);
         }
     }
-    life.rest();
-    life.operator.kill(Crash::Process);
-    let Simulation { operator, book, rests, .. } = life;
+    simulation.stabilize();
+    simulation.operator.kill(Crash::Process);
+    let Simulation { operator, expected, stabilizations, .. } = simulation;
     let Operator { stage, compactions, deferred, .. } = operator;
     Report {
         starts: stage.run,
-        assignments: book.assignments,
-        commits: book.commits,
-        rests,
+        assignments: expected.assignments,
+        commits: expected.commits,
+        stabilizations,
         compactions,
         deferred,
     }
@@ -93,14 +93,14 @@ pub fn run(seed: u64) -> Report {
 
 /// Whether all members are stable and every subscribed partition has exactly one owner.
 #[must_use]
-pub fn is_at_rest(members: &[Member]) -> bool {
+pub fn is_stable(members: &[Member]) -> bool {
     let members = || members.iter().filter(|member| member.is_wanted());
     let is_shared_out = |(topic, (_, count)): (usize, &(&str, i32))| {
         let is_wanted = members().any(|member| member.wants(topic));
         let owners = |partition| members().filter(|member| member.owns((topic, partition))).count();
         (0..*count).all(|partition| owners(partition) == usize::from(is_wanted))
     };
-    members().all(Member::is_at_rest) && TOPICS.iter().enumerate().all(is_shared_out)
+    members().all(Member::is_stable) && TOPICS.iter().enumerate().all(is_shared_out)
 }
 
 impl crate::operator::Simulation for Simulation {
@@ -108,11 +108,11 @@ impl crate::operator::Simulation for Simulation {
         &mut self.operator
     }
 
-    fn hears(&mut self, member: usize, heard: Heard) {
-        self.with_member(member, |member, cx, book| match heard {
-            Heard::Timer => member.wakes(cx, book),
-            Heard::Bytes(conn, bytes) => member.hears(cx, book, conn, &bytes),
-            Heard::Gone(conn) => member.loses(cx, book, conn),
+    fn on_event(&mut self, member: usize, event: ClientEvent) {
+        self.with_member(member, |member, cx, expected| match event {
+            ClientEvent::Timer => member.wakes(cx, expected),
+            ClientEvent::Bytes(conn, bytes) => member.on_bytes(cx, expected, conn, &bytes),
+            ClientEvent::Gone(conn) => member.loses(cx, expected, conn),
         });
     }
 }
@@ -143,7 +143,7 @@ impl Simulation {
         let members = (0..2 + rng.below(4) as usize)
             .map(|number| Member::new(number, eager_or_not, classic_in_ten, rng.one_in(3)))
             .collect();
-        Self { operator, book: ExpectedState::default(), members, rests: 0 }
+        Self { operator, expected: ExpectedState::default(), members, stabilizations: 0 }
     }
 
     /// Starts the node and creates the topics. The offsets topic has segments of a few records.
@@ -157,14 +157,15 @@ impl Simulation {
             ("delete.retention.ms", "1000"),
         ];
         let [t, u] = TOPICS.map(|(name, count)| (name, count, &[][..]));
-        let ids = self.make_topics(&[("__consumer_offsets", 2, offsets), t, u], |answer| {
-            let ids = answer.topics.iter().map(|topic| (topic.name.to_string(), topic.topic_id));
+        let ids = self.make_topics(&[("__consumer_offsets", 2, offsets), t, u], |response| {
+            let ids = response.topics.iter().map(|topic| (topic.name.to_string(), topic.topic_id));
             ids.collect::<Vec<(String, Uuid)>>()
         });
-        self.book.ids =
+        self.expected.ids =
             TOPICS.map(|(name, _)| ids.iter().find(|(other, _)| other == name).expect("it was made").1);
         let find = FindCoordinatorRequest { coordinator_keys: vec![GROUP.into()], ..Default::default() };
-        while self.ask(Destination::Broker, 4, &find, |answer| answer.coordinators[0].error_code) != 0 {
+        while self.request(Destination::Broker, 4, &find, |response| response.coordinators[0].error_code) != 0
+        {
             self.pass(100);
         }
     }
@@ -172,9 +173,9 @@ impl Simulation {
     fn with_member(&mut self, number: usize, act: impl FnOnce(&mut Member, &mut Cx<'_>, &mut ExpectedState)) {
         let mut member =
             std::mem::replace(&mut self.members[number], Member::new(number, Speech::Eager, 0, false));
-        let mut book = std::mem::take(&mut self.book);
-        act(&mut member, &mut self.operator.cx(number), &mut book);
-        self.book = book;
+        let mut expected = std::mem::take(&mut self.expected);
+        act(&mut member, &mut self.operator.cx(number), &mut expected);
+        self.expected = expected;
         let now = self.operator.stage.queue.now();
         // A member that reads a response late may have been removed since (seed 1108).
         let is_owner = member.is_in_touch(now);
@@ -188,7 +189,7 @@ impl Simulation {
             }
         }
         if let Some(news) = member.take_news() {
-            self.operator.say(format_args!("member {number} {news}"));
+            self.operator.log(format_args!("member {number} {news}"));
         }
         self.members[number] = member;
     }
@@ -198,9 +199,9 @@ impl Simulation {
         match self.operator.rng.below(14) {
             0 => self.operator.kill(Crash::Process),
             1 if self.operator.stage.node.is_some() => self.operator.stop(),
-            2 => self.operator.cut(),
+            2 => self.operator.disconnect(),
             3 => self.operator.freeze(),
-            4 => self.operator.refuse_write("__consumer_offsets", 2),
+            4 => self.operator.fail_write("__consumer_offsets", 2),
             _ => {
                 let member = self.operator.rng.below(self.members.len() as u64) as usize;
                 self.with_member(member, Member::is_disturbed);
@@ -209,7 +210,7 @@ impl Simulation {
     }
 
     /// Stops the faults, and checks that the group becomes and stays stable.
-    fn rest(&mut self) {
+    fn stabilize(&mut self) {
         self.operator.stage.disk.heal();
         self.until_ready();
         let now = self.operator.stage.queue.now();
@@ -217,12 +218,12 @@ impl Simulation {
         self.pass((awake_at - now) / MS + 1);
         // The group waits three times for a dead static member: for its join, for its rejoin after others
         // have revoked partitions, and for its SyncGroup (seeds 417, 8485).
-        self.pass(SESSION_MS + 3 * REBALANCE_MS + REST_MS);
+        self.pass(SESSION_MS + 3 * REBALANCE_MS + STABILIZE_MS);
         for _ in 0..20 {
-            assert!(is_at_rest(&self.members), "not at rest: {:#?}", self.members);
+            assert!(is_stable(&self.members), "not at rest: {:#?}", self.members);
             self.pass(100);
         }
-        self.rests += 1;
+        self.stabilizations += 1;
         self.check_commits();
         self.check_overview();
     }
@@ -230,16 +231,16 @@ impl Simulation {
     /// ListGroups shows the group once while it has members, and DescribeGroups keeps the order of its
     /// request.
     fn check_overview(&mut self) {
-        let listed = self.ask(Destination::Broker, 5, &ListGroupsRequest::default(), |answer| {
-            assert_eq!(answer.error_code, 0, "groups are listed");
-            Vec::from_iter(answer.groups.iter().map(|group| group.group_id.to_string()))
+        let listed = self.request(Destination::Broker, 5, &ListGroupsRequest::default(), |response| {
+            assert_eq!(response.error_code, 0, "groups are listed");
+            Vec::from_iter(response.groups.iter().map(|group| group.group_id.to_string()))
         });
         let has_members = self.members.iter().any(Member::is_wanted);
         assert!(listed == [GROUP] || listed.is_empty() && !has_members, "listed: {listed:?}");
         let names = ["no-such-group", GROUP, "neither"];
         let request = DescribeGroupsRequest { groups: names.map(Into::into).into(), ..Default::default() };
-        self.ask(Destination::Broker, 5, &request, |answer| {
-            let described = answer.groups.iter().map(|group| (&*group.group_id, group.error_code));
+        self.request(Destination::Broker, 5, &request, |response| {
+            let described = response.groups.iter().map(|group| (&*group.group_id, group.error_code));
             assert_eq!(Vec::from_iter(described), names.map(|name| (name, 0)));
         });
     }
@@ -247,14 +248,14 @@ impl Simulation {
     /// Checks the committed offsets with an OffsetFetch from outside the group.
     fn check_commits(&mut self) {
         let sent_at = self.operator.stage.queue.now();
-        let found = self.ask(Destination::Broker, 9, &member::fetch_all(), |answer| {
-            let group = &answer.groups[0];
+        let found = self.request(Destination::Broker, 9, &member::fetch_all(), |response| {
+            let group = &response.groups[0];
             assert_eq!(ErrorCode::try_from(group.error_code), Ok(ErrorCode::None), "offsets are told");
             member::offsets_of(group)
         });
         let now = self.operator.stage.queue.now();
         for (part, offset) in found {
-            self.book.finds(part, offset, (sent_at, now));
+            self.expected.finds(part, offset, (sent_at, now));
         }
     }
 }

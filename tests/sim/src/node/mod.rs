@@ -25,9 +25,9 @@ use broker::{CoreId, Effects, Identity, Quorum, Shard, turn};
 use protocol::{Map, Mono, Now, PartitionIndex, Rng, Uuid};
 
 use crate::clock::Clock;
+use crate::coordinator_host::CoordinatorHost;
 use crate::dice::Dice;
 use crate::disk::SimDisk;
-use crate::guest::CoordinatorHost;
 use crate::net::{Net, Piece, SLOTS_COUNT};
 use crate::node::files::{Append, FileOp, Files, Hold};
 use crate::node::watched::{BeforeImage, Watched};
@@ -81,7 +81,7 @@ pub struct RunningNode {
     cores: Vec<Core>,
     lanes: Map<(u16, u16), u64>,
     /// The partition queries in flight between cores.
-    pub questions: Vec<Requester>,
+    pub pending_requests: Vec<Requester>,
     /// Empty between turns. The field only preserves the allocation.
     effects: Effects,
     disk: SimDisk,
@@ -145,7 +145,7 @@ impl Core {
         match &self.seat {
             Seat::Shard(shard) => shard.deadline(),
             Seat::Quorum(quorum) => quorum.deadline(),
-            Seat::CoordinatorHost(guests) => guests.deadline(),
+            Seat::CoordinatorHost(coordinator_host) => coordinator_host.deadline(),
             Seat::Test => Mono::NEVER,
         }
     }
@@ -154,7 +154,9 @@ impl Core {
         match &mut self.seat {
             Seat::Shard(shard) => turn::run(&mut Watched { shard, look }, now, events, effects),
             Seat::Quorum(quorum) => turn::run(&mut **quorum, now, events, effects),
-            Seat::CoordinatorHost(guests) => turn::run(&mut **guests, now, events, effects),
+            Seat::CoordinatorHost(coordinator_host) => {
+                turn::run(&mut **coordinator_host, now, events, effects)
+            }
             Seat::Test => {}
         }
     }
@@ -207,7 +209,7 @@ impl RunningNode {
             shards,
             cores,
             lanes: Map::default(),
-            questions: Vec::new(),
+            pending_requests: Vec::new(),
             effects: Effects::default(),
             disk,
             dice,
@@ -248,27 +250,23 @@ impl RunningNode {
     pub fn coordinate(&mut self, queue: &mut Queue, topic: Uuid, partition: i32) {
         let core = CoreId(self.shards + 1);
         let key = PartitionKey { topic, partition: PartitionIndex(partition) };
-        let asker = Requester { kind: RequesterKind::Internal(Token::NONE), row: 0, core };
+        let requester = Requester { kind: RequesterKind::Internal(Token::NONE), row: 0, core };
         self.deliver(
             queue,
             core.0,
             Event::Mesh {
                 from: core,
-                message: Mesh::PartitionRequest {
-                    requester: asker,
-                    key,
-                    request: PartitionRequest::Subscribe,
-                },
+                message: Mesh::PartitionRequest { requester, key, request: PartitionRequest::Subscribe },
             },
         );
     }
 
     /// A core's result for a monitoring query.
     #[must_use]
-    pub fn look(&self, core: u16, question: &ReportRequest) -> Option<Report> {
+    pub fn look(&self, core: u16, pending: &ReportRequest) -> Option<Report> {
         match &self.cores[usize::from(core)].seat {
-            Seat::Shard(shard) => shard.report(question),
-            Seat::Quorum(quorum) => quorum.report(question),
+            Seat::Shard(shard) => shard.report(pending),
+            Seat::Quorum(quorum) => quorum.report(pending),
             Seat::CoordinatorHost(_) | Seat::Test => None,
         }
     }
@@ -293,9 +291,9 @@ impl RunningNode {
 
     /// The host of the test coordinators.
     #[must_use]
-    pub fn guests(&self) -> &CoordinatorHost {
+    pub fn coordinator_host(&self) -> &CoordinatorHost {
         match &self.cores[usize::from(self.shards) + 1].seat {
-            Seat::CoordinatorHost(guests) => guests,
+            Seat::CoordinatorHost(coordinator_host) => coordinator_host,
             _ => unreachable!("they have the last core"),
         }
     }
@@ -549,7 +547,7 @@ impl RunningNode {
                 self.remote.send(queue, &mut self.dice, (self.run, core), token, request)
             }
             Effect::Mesh { to, message } => {
-                self.note_question(&message);
+                self.track_request(&message);
                 self.seen.messages_count += 1;
                 self.lane(queue, core, to, events, Event::Mesh { from: CoreId(core), message });
             }
@@ -595,37 +593,40 @@ impl RunningNode {
     }
 
     /// Checks that a query to another core gets one result before it is repeated.
-    fn note_question(&mut self, message: &Mesh) {
-        let (asker, is_asked) = match message {
+    fn track_request(&mut self, message: &Mesh) {
+        let (requester, is_request) = match message {
             // DeleteRecords is not tracked. The core that owns the log start offset checkpoint responds to
             // it, so either the query or its result may stay within one core.
             Mesh::PartitionRequest { request: PartitionRequest::DeleteRecords { .. }, .. }
             | Mesh::Response { response: ShardResponse::DeleteRecords { .. }, .. } => return,
-            Mesh::PartitionRequest { requester: asker, request: ask, .. }
-                if !matches!(ask, PartitionRequest::Subscribe) =>
+            Mesh::PartitionRequest { requester, request, .. }
+                if !matches!(request, PartitionRequest::Subscribe) =>
             {
-                (asker, true)
+                (requester, true)
             }
-            Mesh::CoordinatorRequest { requester: asker, .. }
-            | Mesh::LogSizesRequest { requester: asker, .. } => (asker, true),
+            Mesh::CoordinatorRequest { requester, .. } | Mesh::LogSizesRequest { requester, .. } => {
+                (requester, true)
+            }
             Mesh::Share(message) => match &**message {
-                ShareMessage::Session(asker, _)
-                | ShareMessage::Fetch(asker, _)
-                | ShareMessage::Acknowledge { requester: asker, .. } => (asker, true),
+                ShareMessage::Session(requester, _)
+                | ShareMessage::Fetch(requester, _)
+                | ShareMessage::Acknowledge { requester, .. } => (requester, true),
                 _ => return,
             },
-            Mesh::Response { requester: asker, response: answer }
-                if !matches!(answer, ShardResponse::Notification(_)) =>
-            {
-                (asker, false)
+            Mesh::Response { requester, response } if !matches!(response, ShardResponse::Notification(_)) => {
+                (requester, false)
             }
             _ => return,
         };
-        let at = self.questions.iter().position(|other| other == asker);
-        assert_eq!(at.is_none(), is_asked, "{asker:?}: an answer without a question, or a question twice");
+        let at = self.pending_requests.iter().position(|other| other == requester);
+        assert_eq!(
+            at.is_none(),
+            is_request,
+            "{requester:?}: an answer without a question, or a question twice"
+        );
         match at {
-            Some(at) => drop(self.questions.swap_remove(at)),
-            None => self.questions.push(*asker),
+            Some(at) => drop(self.pending_requests.swap_remove(at)),
+            None => self.pending_requests.push(*requester),
         }
     }
 

@@ -17,7 +17,7 @@ use protocol::records::BatchBuilder;
 use protocol::{ApiKey, Map, Message, Offset, Reader, Request, Timestamp, Uuid};
 
 use crate::assemble::{BROKER_LISTENER, CONTROLLER_LISTENER, OTHER_LISTENER};
-use crate::guest::PRODUCE_VERSION;
+use crate::coordinator_host::PRODUCE_VERSION;
 use crate::node::Cast;
 use crate::payload::pack;
 use crate::rig::{Rig, SETTLE_TIMEOUT_MS};
@@ -34,7 +34,7 @@ pub const CONTROLLER: ListenerId = ListenerId(CONTROLLER_LISTENER);
 #[derive(Default)]
 pub(super) struct Client {
     buffer: Vec<u8>,
-    answers: Map<i32, Vec<u8>>,
+    responses: Map<i32, Vec<u8>>,
     next: i32,
     pub(super) is_gone: bool,
 }
@@ -48,7 +48,7 @@ impl Client {
             }
             let frame: Vec<u8> = self.buffer.drain(..4 + len).skip(4).collect();
             let id = i32::from_be_bytes(*frame.first_chunk().expect("an answer begins with its number"));
-            assert!(self.answers.insert(id, frame).is_none(), "request {id} is answered twice");
+            assert!(self.responses.insert(id, frame).is_none(), "request {id} is answered twice");
         }
     }
 }
@@ -56,17 +56,17 @@ impl Client {
 /// The messages that the test receives from the quorum while it acts as a shard.
 #[derive(Default)]
 pub(super) struct Seam {
-    answers: Map<Token, Result<Bytes, PeerError>>,
+    responses: Map<Token, Result<Bytes, PeerError>>,
     published: Option<Arc<MetadataUpdate>>,
     next: u64,
 }
 
 impl Seam {
-    pub(super) fn is_answered(&mut self, token: Token, result: Result<Bytes, PeerError>) {
-        assert!(self.answers.insert(token, result).is_none(), "{token:?} is answered twice");
+    pub(super) fn on_response(&mut self, token: Token, result: Result<Bytes, PeerError>) {
+        assert!(self.responses.insert(token, result).is_none(), "{token:?} is answered twice");
     }
 
-    pub(super) fn hears(&mut self, message: Mesh) {
+    pub(super) fn on_message(&mut self, message: Mesh) {
         if let Mesh::MetadataPublished(published) = message {
             self.published = Some(published);
         }
@@ -184,25 +184,29 @@ impl Rig {
         let body = encode(version, request).into();
         let request = PeerRequest { key: Q::KEY.code(), version, body, client: None };
         let quorum = self.running().shards();
-        self.tell(quorum, Event::PeerRequest { from: CoreId(0), token, request: Box::new(request) });
+        self.deliver(quorum, Event::PeerRequest { from: CoreId(0), token, request: Box::new(request) });
         Sent { way: Way::Seam(token), key: Q::KEY, version, response: PhantomData }
     }
 
     /// Like `forward`, and returns the response, which must be immediate.
-    pub fn ask_controller<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
+    pub fn request_controller<'m, Q: Request<'m>>(
+        &mut self,
+        version: i16,
+        request: &Q,
+    ) -> Q::Response<'static> {
         let sent = self.forward(version, request);
-        self.answer(sent).unwrap_or_else(|| panic!("{:?} version {version} is not answered", Q::KEY))
+        self.take_response(sent).unwrap_or_else(|| panic!("{:?} version {version} is not answered", Q::KEY))
     }
 
     /// Takes the response body, if it has arrived.
     pub fn body<R>(&mut self, sent: Sent<R>) -> Option<Vec<u8>> {
         match sent.way {
             Way::Seam(token) => {
-                let answer = self.seam.answers.remove(&token)?;
-                Some(answer.expect("the controller knows the request").to_vec())
+                let response = self.seam.responses.remove(&token)?;
+                Some(response.expect("the controller knows the request").to_vec())
             }
             Way::Conn(conn, id) => {
-                let frame = self.clients[conn.0].answers.remove(&id)?;
+                let frame = self.clients[conn.0].responses.remove(&id)?;
                 let mut reader = Reader::new(&frame);
                 assert_eq!(read_response_header(&mut reader, sent.key, sent.version), Ok(id));
                 Some(reader.rest().to_vec())
@@ -211,22 +215,26 @@ impl Rig {
     }
 
     /// Takes the response, if it has arrived.
-    pub fn answer<R: Message<'static>>(&mut self, sent: Sent<R>) -> Option<R> {
+    pub fn take_response<R: Message<'static>>(&mut self, sent: Sent<R>) -> Option<R> {
         self.body(sent).map(|body| decode(&body, sent.version))
     }
 
     /// Sends a request on a new connection and returns the response, which must be immediate.
-    pub fn ask<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
+    pub fn request<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
         let sent = self.send(version, request);
-        self.answer(sent).unwrap_or_else(|| panic!("{:?} version {version} is not answered", Q::KEY))
+        self.take_response(sent).unwrap_or_else(|| panic!("{:?} version {version} is not answered", Q::KEY))
     }
 
     /// Sends a request and waits for the response, which may need a disk read.
-    pub fn ask_and_wait<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
+    pub fn request_and_wait<'m, Q: Request<'m>>(
+        &mut self,
+        version: i16,
+        request: &Q,
+    ) -> Q::Response<'static> {
         let sent = self.send(version, request);
         for _ in 0..SETTLE_TIMEOUT_MS {
-            if let Some(answer) = self.answer(sent) {
-                return answer;
+            if let Some(response) = self.take_response(sent) {
+                return response;
             }
             self.pass(1);
         }
@@ -262,8 +270,8 @@ impl Rig {
             timeout_ms: 1000,
             topic_data: vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }],
         };
-        let answer = self.ask(9, &request);
-        assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+        let response = self.request(9, &request);
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     }
 
     /// Closes the connection of a request.

@@ -19,23 +19,23 @@ use crate::rig::records::{partition, uuid};
 
 /// A pending request to the controller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Question(CoreId, Token);
+pub struct PendingRequest(CoreId, Token);
 
 #[derive(Default)]
 pub(super) struct Controller {
     records: Vec<Record>,
     replay: Option<Replay>,
-    asked: Vec<(Question, PeerRequest)>,
-    registration: Option<Question>,
+    requests: Vec<(PendingRequest, PeerRequest)>,
+    registration: Option<PendingRequest>,
 }
 
 impl Controller {
-    pub(super) fn is_asked(&mut self, from: CoreId, token: Token, request: PeerRequest) {
+    pub(super) fn on_request(&mut self, from: CoreId, token: Token, request: PeerRequest) {
         // Broker lifecycle requests are hidden from tests.
         if request.key == ApiKey::BrokerRegistration.code() {
-            self.registration = Some(Question(from, token));
+            self.registration = Some(PendingRequest(from, token));
         } else if request.key != ApiKey::BrokerHeartbeat.code() {
-            self.asked.push((Question(from, token), request));
+            self.requests.push((PendingRequest(from, token), request));
         }
     }
 }
@@ -56,7 +56,7 @@ impl Rig {
         let from = CoreId(self.running().shards());
         for core in 0..from.0 {
             let message = Mesh::MetadataPublished(Arc::clone(&published));
-            self.tell(core, Event::Mesh { from, message });
+            self.deliver(core, Event::Mesh { from, message });
         }
     }
 
@@ -69,7 +69,7 @@ impl Rig {
     /// Publishes the whole image to the shards after a restart.
     pub(super) fn publish_again(&mut self) {
         self.controller.replay = None;
-        self.controller.asked.clear();
+        self.controller.requests.clear();
         self.controller.registration = None;
         let records = std::mem::take(&mut self.controller.records);
         if self.cast == Cast::Shards && !records.is_empty() {
@@ -85,49 +85,58 @@ impl Rig {
     }
 
     /// The requests to the controller since the last call, except broker lifecycle requests.
-    pub fn asked(&mut self) -> Vec<(Question, PeerRequest)> {
-        std::mem::take(&mut self.controller.asked)
+    pub fn take_controller_requests(&mut self) -> Vec<(PendingRequest, PeerRequest)> {
+        std::mem::take(&mut self.controller.requests)
     }
 
     /// Responds as the controller.
-    pub fn controller_answers<'m, M: Message<'m>>(&mut self, question: Question, version: i16, answer: &M) {
+    pub fn respond_as_controller<'m, M: Message<'m>>(
+        &mut self,
+        pending: PendingRequest,
+        version: i16,
+        response: &M,
+    ) {
         let mut body = Vec::new();
-        answer.encode(&mut body, version).expect("the answer can be encoded");
-        self.settle_question(question, Ok(Bytes::from(body)));
+        response.encode(&mut body, version).expect("the answer can be encoded");
+        self.complete_request(pending, Ok(Bytes::from(body)));
     }
 
     /// Accepts the broker's registration, with its id as the broker epoch. From then on it reports the log
     /// dirs of its replicas.
     pub fn register(&mut self) {
         self.until("the broker registers", |rig| rig.controller.registration.is_some());
-        let question = self.controller.registration.take().expect("it was waited for");
+        let pending = self.controller.registration.take().expect("it was waited for");
         let broker_epoch = self.running().identity.id.0.into();
-        self.controller_answers(
-            question,
+        self.respond_as_controller(
+            pending,
             4,
             &BrokerRegistrationResponse { broker_epoch, ..Default::default() },
         );
     }
 
     /// Fails a request to the controller.
-    pub fn controller_fails(&mut self, question: Question, error: PeerError) {
-        self.settle_question(question, Err(error));
+    pub fn controller_fails(&mut self, pending: PendingRequest, error: PeerError) {
+        self.complete_request(pending, Err(error));
     }
 
-    fn settle_question(&mut self, Question(core, token): Question, result: Result<Bytes, PeerError>) {
-        self.tell(core.0, Event::PeerResponse { token, result });
+    fn complete_request(
+        &mut self,
+        PendingRequest(core, token): PendingRequest,
+        result: Result<Bytes, PeerError>,
+    ) {
+        self.deliver(core.0, Event::PeerResponse { token, result });
     }
 
     /// Stops the quorum's core, as after the shards have stopped.
     pub fn stop_quorum(&mut self) {
         let quorum = self.running().shards();
-        self.tell(quorum, Event::Mesh { from: CoreId(0), message: Mesh::Stop });
+        self.deliver(quorum, Event::Mesh { from: CoreId(0), message: Mesh::Stop });
     }
 
     /// Advances the controlled shutdown to closing logs and log dirs.
     pub fn close(&mut self) {
         for message in [Mesh::CloseLogs, Mesh::CloseDirs(BrokerEpoch(1))] {
-            self.tell(0, Event::Mesh { from: CoreId(0), message });
+            self.deliver(0, Event::Mesh { from: CoreId(0), message });
         }
     }
 }

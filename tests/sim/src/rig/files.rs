@@ -27,14 +27,14 @@ impl Rig {
     }
 
     /// Operations of a kind on a file, or below a directory, fail with ENOSPC until [`Rig::heal`].
-    pub fn refuse(&self, kind: Kind, name: &str) {
-        self.stage.disk.refuse(kind, self.path(name));
+    pub fn fail_always(&self, kind: Kind, name: &str) {
+        self.stage.disk.fail_always(kind, self.path(name));
     }
 
     /// Fills the disk until [`Rig::heal`], so that no file can be created or extended.
     pub fn fill(&self) {
         self.stage.disk.set_full(Some(self.path("")));
-        self.refuse(Kind::NewFile, "");
+        self.fail_always(Kind::NewFile, "");
     }
 
     /// Clears all disk faults.

@@ -97,7 +97,7 @@ impl Rig {
         let stage = Stage::new(disk, Net::new(Dice::for_script()));
         let stage = Stage { queue: Queue::at(wall), run, system_run, ..stage };
         let mut rig = Self::idle(Cast::Whole, shape, stage);
-        rig.try_start().map_err(|refusal| refusal.to_string())?;
+        rig.try_start().map_err(|error| error.to_string())?;
         for _ in 0..SETTLE_TIMEOUT_MS {
             let node = rig.running();
             if let Some(why) = &node.fatal {
@@ -322,10 +322,10 @@ impl Rig {
             for event in self.running_mut().take_events(core) {
                 match event {
                     Event::PeerRequest { from, token, request } => {
-                        self.controller.is_asked(from, token, *request)
+                        self.controller.on_request(from, token, *request)
                     }
-                    Event::PeerResponse { token, result } => self.seam.is_answered(token, result),
-                    Event::Mesh { message, .. } => self.seam.hears(message),
+                    Event::PeerResponse { token, result } => self.seam.on_response(token, result),
+                    Event::Mesh { message, .. } => self.seam.on_message(message),
                     _ => {}
                 }
             }
@@ -333,7 +333,7 @@ impl Rig {
     }
 
     /// Delivers an event to a core.
-    pub fn tell(&mut self, core: u16, event: Event) {
+    pub fn deliver(&mut self, core: u16, event: Event) {
         let Stage { node, queue, .. } = &mut self.stage;
         node.as_mut().expect("it runs").deliver(queue, core, event);
         self.settle();

@@ -28,7 +28,7 @@ impl Rig {
         self.running_mut().outgoing = Some(Vec::new());
         let epoch = BrokerEpoch(self.running().identity.id.0.into());
         for core in 0..self.running().shards() {
-            self.tell(core, Event::Mesh { from: CoreId(0), message: Mesh::BrokerRegistered(epoch) });
+            self.deliver(core, Event::Mesh { from: CoreId(0), message: Mesh::BrokerRegistered(epoch) });
         }
     }
 
@@ -39,9 +39,9 @@ impl Rig {
             match outgoing.remove(0) {
                 (core, Effect::Dial { token, .. }) => {
                     let conn = ConnId(self.running().turns << 32 | SLOTS_COUNT);
-                    self.tell(core, Event::Dialed { token, result: Ok(conn) });
+                    self.deliver(core, Event::Dialed { token, result: Ok(conn) });
                 }
-                (core, Effect::Close { conn }) => self.tell(core, Event::Closed { conn }),
+                (core, Effect::Close { conn }) => self.deliver(core, Event::Closed { conn }),
                 (core, Effect::SendBytes { conn, bytes }) => {
                     let mut reader = Reader::new(&bytes[4..]);
                     let RequestHeader { key, version, correlation_id, .. } =
@@ -63,10 +63,10 @@ impl Rig {
 
     /// Responds with `body`, or closes the connection if it is `None`.
     pub fn reply(&mut self, call: &Call, body: Option<&[u8]>) {
-        let Some(body) = body else { return self.tell(call.core, Event::InputClosed { conn: call.conn }) };
+        let Some(body) = body else { return self.deliver(call.core, Event::InputClosed { conn: call.conn }) };
         let mut frame = Vec::new();
         put_response_header(&mut frame, call.key, call.version, call.correlation_id);
         frame.extend_from_slice(body);
-        self.tell(call.core, Event::Frame { conn: call.conn, frame: frame[..].into() });
+        self.deliver(call.core, Event::Frame { conn: call.conn, frame: frame[..].into() });
     }
 }

@@ -54,14 +54,14 @@ impl Plan {
         self.keep_voters();
         let target = Target::Node(rng.below(self.nodes.len() as u64) as usize);
         for _ in 0..2 + rng.below(3) {
-            let (at_ms, harm) =
+            let (at_ms, kind) =
                 (rng.below(self.length_ms), FaultKind::NewAddress { is_hidden: rng.one_in(2) });
-            self.faults.push(Fault { at_ms, for_ms: 0, target, harm });
+            self.faults.push(Fault { at_ms, for_ms: 0, target, kind });
             self.faults.push(Fault {
                 at_ms: at_ms + 1,
                 for_ms: rng.below(3_000),
                 target,
-                harm: FaultKind::Stop,
+                kind: FaultKind::Stop,
             });
         }
         self.faults.sort_by_key(|fault| fault.at_ms);

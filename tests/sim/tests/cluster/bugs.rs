@@ -8,7 +8,7 @@ use crate::plan::{FaultProfile, Plan};
 use crate::shrink::{shrink, violation};
 
 /// A bug must be found within this many rough seeds: about a CPU minute in the profile `lives`.
-const LIVES_MAX: u64 = 300;
+const SEEDS_MAX: u64 = 300;
 
 /// Keyed by the issue or KIP that fixed the bug.
 const BUGS: &[(&str, &str)] = &[
@@ -55,7 +55,7 @@ fn the_simulator_detects_every_bug_that_is_injected() {
         };
         // A seed that also fails without the bug proves nothing.
         let shows = |seed| Some((seed, with(bug, seed).filter(|_| with("", seed).is_none())?));
-        let finds: Vec<_> = (0..LIVES_MAX).filter_map(shows).take(finds_count).collect();
+        let finds: Vec<_> = (0..SEEDS_MAX).filter_map(shows).take(finds_count).collect();
         println!("{bug}, {what}: found by the lives {finds:?}");
         if finds.len() < finds_count {
             missed.push(bug);
@@ -68,7 +68,7 @@ fn the_simulator_detects_every_bug_that_is_injected() {
 fn a_failing_seed_shrinks_to_a_few_clients_and_faults() {
     for bug in ["KIP-101", "KIP-966"] {
         raft::bugs::INJECTED.set(bug);
-        let mut plans = (0..LIVES_MAX).map(|seed| Plan::new(seed, FaultProfile::Rough));
+        let mut plans = (0..SEEDS_MAX).map(|seed| Plan::new(seed, FaultProfile::Rough));
         let plan =
             plans.find(|plan| plan.parts_count() >= 20 && violation(plan).is_some()).expect("it is found");
         let (out, timing) = shrink(&plan).expect("it fails");

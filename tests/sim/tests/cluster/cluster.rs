@@ -12,7 +12,7 @@ use sim::dice::Dice;
 use sim::disk::{Crash, SimDisk};
 use sim::net::Net;
 use sim::node::{Cast, RunningNode};
-use sim::operator::Heard;
+use sim::operator::ClientEvent;
 use sim::queue::{MS, Queue, SimEvent};
 use sim::trace::Trace;
 use storage::store::StoreRequest;
@@ -54,7 +54,7 @@ pub enum Step {
     /// Kills the incarnation if it is still running.
     Kill(u32),
     /// A machine's disk is no longer full or slow.
-    MendDisk(usize),
+    RepairDisk(usize),
     Dial(Dial),
     /// Retransmits a connection's delayed data.
     Resend(usize, Way),
@@ -69,7 +69,7 @@ pub struct Cluster {
     pub hosts: Vec<Host>,
     pub audit: Audit,
     /// Pending client events.
-    pub heard: VecDeque<(usize, Heard)>,
+    pub client_events: VecDeque<(usize, ClientEvent)>,
     /// Faults that wait for their trigger.
     pub armed: Vec<(Cue, Fault)>,
     /// The number of faults that took effect.
@@ -108,7 +108,7 @@ impl Cluster {
             net,
             wires: Wires::default(),
             hosts,
-            heard: VecDeque::new(),
+            client_events: VecDeque::new(),
             armed: Vec::new(),
             faults_count: 0,
             faults_end: 0,
@@ -142,8 +142,8 @@ impl Cluster {
     }
 
     /// Runs until the next client event or until `limit`.
-    pub fn next(&mut self, limit: u64) -> Option<(usize, Heard)> {
-        while self.heard.is_empty() {
+    pub fn next(&mut self, limit: u64) -> Option<(usize, ClientEvent)> {
+        while self.client_events.is_empty() {
             let Self { queue, hosts, runs, .. } = self;
             let Some((run, thing)) = queue.pop_of(|run| hosts[runs[run as usize - 1]].runs(run), limit)
             else {
@@ -152,7 +152,7 @@ impl Cluster {
             };
             self.audit.now = self.queue.now();
             match thing {
-                SimEvent::Timer(client) => return Some((client, Heard::Timer)),
+                SimEvent::Timer(client) => return Some((client, ClientEvent::Timer)),
                 SimEvent::Fault(number) => self.step(number),
                 SimEvent::Opened(conn, _) | SimEvent::Frame(conn, _) | SimEvent::Hangup(conn) => {
                     self.carry(conn, Way::Up, thing)
@@ -161,7 +161,7 @@ impl Cluster {
                 thing => self.happens(run, thing),
             }
         }
-        self.heard.pop_front()
+        self.client_events.pop_front()
     }
 
     fn step(&mut self, number: usize) {
@@ -170,7 +170,7 @@ impl Cluster {
             Step::Fault(fault) => self.fault(fault),
             Step::Kill(run) if self.is_running(run) => self.crash(self.host_of(run)),
             Step::Kill(_) => {}
-            Step::MendDisk(host) => self.mend_disk(host),
+            Step::RepairDisk(host) => self.repair_disk(host),
             Step::Dial(dial) => self.dial(dial),
             Step::Resend(conn, way) => self.resend(conn, way),
         }
@@ -209,7 +209,7 @@ impl Cluster {
         if let Some(why) = &node.fatal {
             let has_reason = host.disk.is_stopped() || host.disk.faults_met() > 0;
             assert!(has_reason, "a node gives up though its disk is whole: {number}, {why}");
-            self.audit.say(format_args!("node {number} gives up: {why}"));
+            self.audit.log(format_args!("node {number} gives up: {why}"));
         }
         if node.seen.tail_ranges_count > tail_ranges_count {
             self.audit.mark("a fetch is served from the tail");
@@ -254,7 +254,7 @@ impl Cluster {
         let found = host.shape.identity(&host.disk, self.rng.next_u64(), host.system_run);
         let (identity, is_clean) = found.unwrap_or_else(|why| panic!("a start is refused: {number}, {why}"));
         self.audit
-            .say(format_args!("node {number} starts with {} shards, clean: {is_clean}", identity.shards));
+            .log(format_args!("node {number} starts with {} shards, clean: {is_clean}", identity.shards));
         self.runs.push(number);
         let (run, dice) = (self.runs.len() as u32, Dice::new(Rng::new(self.rng.next_u64())));
         let mut node = RunningNode::new(run, identity, Cast::Whole, host.disk.clone(), dice, &mut self.queue);
@@ -278,7 +278,7 @@ impl Cluster {
         let host = &mut self.hosts[number];
         let Some(node) = host.node.take() else { return };
         let ((crash, away_ms), run) = (host.doom.take().unwrap_or((Crash::Process, 500)), node.run);
-        self.audit.say(format_args!("node {number} is gone for {away_ms} ms: {crash:?}"));
+        self.audit.log(format_args!("node {number} is gone for {away_ms} ms: {crash:?}"));
         self.audit.ends(number);
         if host.disk.faults_met() == 0 && !host.disk.is_stopped() {
             node.seen.errors.iter().for_each(|message| self.audit.mark(message));

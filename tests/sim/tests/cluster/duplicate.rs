@@ -38,7 +38,7 @@ impl Plan {
             shape.props.push(("broker.session.timeout.ms", SESSION_MS.to_string()));
         }
         let target = Target::Node(pick(rng, &ids) as usize);
-        vec![Fault { at_ms: rng.below(1_000), for_ms: LIFETIME_MS_MAX, target, harm: FaultKind::Duplicate }]
+        vec![Fault { at_ms: rng.below(1_000), for_ms: LIFETIME_MS_MAX, target, kind: FaultKind::Duplicate }]
     }
 }
 

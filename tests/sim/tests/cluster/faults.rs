@@ -36,9 +36,9 @@ impl Cluster {
         let mut has_met = false;
         for number in targets {
             if self.hosts[number].node.is_some() {
-                let milder = [fault.harm, FaultKind::Crash(Crash::Process, 0), FaultKind::Freeze(None)];
-                let harm = milder.into_iter().find(|harm| self.admits(number, *harm));
-                self.harm(number, harm.expect("any node may freeze"), fault.for_ms);
+                let milder = [fault.kind, FaultKind::Crash(Crash::Process, 0), FaultKind::Freeze(None)];
+                let kind = milder.into_iter().find(|kind| self.admits(number, *kind));
+                self.inject_fault(number, kind.expect("any node may freeze"), fault.for_ms);
                 has_met = true;
             }
         }
@@ -58,10 +58,10 @@ impl Cluster {
     }
 
     /// Whether the guarantee survives this fault. If so, records the node's possible loss.
-    fn admits(&mut self, number: usize, harm: FaultKind) -> bool {
+    fn admits(&mut self, number: usize, kind: FaultKind) -> bool {
         let is_broker = |number: usize| self.plan.brokers.contains(&(number as i32));
         let host = &self.hosts[number];
-        let cost = match harm {
+        let cost = match kind {
             FaultKind::Wipe if number < self.plan.voters.len() => return false,
             FaultKind::Wipe | FaultKind::BrokenDisk(..) => Health::Lossy,
             FaultKind::Crash(Crash::Machine, _) if !self.plan.is_synced => Health::Lossy,
@@ -80,8 +80,8 @@ impl Cluster {
         true
     }
 
-    fn harm(&mut self, number: usize, harm: FaultKind, ms: u64) {
-        self.audit.say(format_args!("FAULT node {number} for {ms} ms: {harm:?}"));
+    fn inject_fault(&mut self, number: usize, fault: FaultKind, ms: u64) {
+        self.audit.log(format_args!("FAULT node {number} for {ms} ms: {fault:?}"));
         let until = self.queue.now() + ms * MS;
         self.faults_end = self.faults_end.max(until);
         let host = &mut self.hosts[number];
@@ -89,7 +89,7 @@ impl Cluster {
         let (run, mut dirs) = (node.run, host.shape.log_dirs());
         dirs.push(host.shape.metadata_dir());
         let dir = dirs.swap_remove(self.rng.below(dirs.len() as u64) as usize);
-        match harm {
+        match fault {
             FaultKind::Crash(crash, count) => {
                 host.doom = Some((crash, ms));
                 host.disk.stop_after(count);
@@ -122,7 +122,7 @@ impl Cluster {
             FaultKind::Late(key) => self.wires.obstacles.push((until, Obstacle::Late(number, key))),
             FaultKind::Reset => {
                 for conn in self.some_connections(number) {
-                    self.net.cut(&mut self.queue, conn);
+                    self.net.disconnect(&mut self.queue, conn);
                 }
             }
             FaultKind::Jump(by_ms) => {
@@ -133,11 +133,11 @@ impl Cluster {
             FaultKind::NewAddress { is_hidden } => self.move_node(number, is_hidden),
             FaultKind::SlowDisk => {
                 node.hold = Hold { appends: self.rng.one_in(2), syncs: true, ..Hold::default() };
-                self.after(ms * MS, Step::MendDisk(number));
+                self.after(ms * MS, Step::RepairDisk(number));
             }
             FaultKind::FullDisk => {
                 host.disk.set_full(Some(dir));
-                self.after(ms * MS, Step::MendDisk(number));
+                self.after(ms * MS, Step::RepairDisk(number));
             }
             FaultKind::BrokenDisk(kind, count) => {
                 host.doom.get_or_insert((Crash::Process, 100));
@@ -153,7 +153,7 @@ impl Cluster {
         open
     }
 
-    pub fn mend_disk(&mut self, number: usize) {
+    pub fn repair_disk(&mut self, number: usize) {
         let host = &mut self.hosts[number];
         host.disk.set_full(None);
         if let Some(node) = &mut host.node {
@@ -165,10 +165,10 @@ impl Cluster {
     /// Heals the network and corrects the clocks, only forward since transaction timeouts depend on them.
     /// Other faults expire by themselves.
     pub fn heal(&mut self) {
-        self.audit.say(format_args!("FAULTS are over"));
+        self.audit.log(format_args!("FAULTS are over"));
         self.wires.obstacles.clear();
         for host in &mut self.hosts {
-            if self.plan.faults.iter().any(|fault| matches!(fault.harm, FaultKind::Jump(_))) {
+            if self.plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Jump(_))) {
                 host.clock.ahead_ms = AHEAD_MS_MAX;
             }
             host.node.iter_mut().for_each(|node| node.clock = host.clock);

@@ -38,7 +38,7 @@ enum Remedy {
 
 #[test]
 fn seeded_disks_that_were_full_for_days_can_be_freed() {
-    sum_up(seeds::live("DAYS", 3, |seed| {
+    sum_up(seeds::run("DAYS", 3, |seed| {
         let remedy = [Remedy::RestoreStore, Remedy::DeleteTopic, Remedy::LowerRetention][seed as usize % 3];
         run(Plan::offloading(seed, [ONE_NODE, THREE_NODES][seed as usize / 3 % 2]), remedy)
     }));
@@ -50,49 +50,50 @@ fn run(mut plan: Plan, remedy: Remedy) -> Report {
         (node.dirs, node.own_metadata_dir) = (vec![0], false);
         node.metadata_segment_bytes = is_abridged.then_some(ABRIDGED_SEGMENT_BYTES);
     }
-    let mut life = Simulation::new(&plan);
-    life.on(|cluster| cluster.hosts.iter().for_each(|host| host.disk.set_free_bytes(1 << 40)));
-    life.settle();
-    life.add(Client::make_topics);
-    life.settle();
-    life.produce(8);
-    life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
-    life.add(|client| client.produce_loosely(8));
-    life.produce(8);
-    life.on(Cluster::add_ballast);
+    let mut simulation = Simulation::new(&plan);
+    simulation.on(|cluster| cluster.hosts.iter().for_each(|host| host.disk.set_free_bytes(1 << 40)));
+    simulation.settle();
+    simulation.add(Client::make_topics);
+    simulation.settle();
+    simulation.produce(8);
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
+    simulation.add(|client| client.produce_loosely(8));
+    simulation.produce(8);
+    simulation.on(Cluster::add_ballast);
 
     for _ in 0..DAYS_COUNT {
-        life.on(|cluster| cluster.hosts.iter().for_each(|host| host.disk.set_free_bytes(0)));
-        life.add(|client| client.produce_loosely(8));
-        life.pass(ABRIDGED_DAY_MS);
+        simulation.on(|cluster| cluster.hosts.iter().for_each(|host| host.disk.set_free_bytes(0)));
+        simulation.add(|client| client.produce_loosely(8));
+        simulation.pass(ABRIDGED_DAY_MS);
         let for_ms = DAY_MS - ABRIDGED_DAY_MS;
         if is_abridged {
-            life.on(|cluster| {
-                cluster.fault(Fault { at_ms: 0, for_ms, target: Target::All, harm: FaultKind::Freeze(None) })
+            simulation.on(|cluster| {
+                cluster.fault(Fault { at_ms: 0, for_ms, target: Target::All, kind: FaultKind::Freeze(None) })
             });
         }
-        life.pass(for_ms);
-        life.on(|cluster| cluster.audit.check_readable(&cluster.hosts));
+        simulation.pass(for_ms);
+        simulation.on(|cluster| cluster.audit.check_readable(&cluster.hosts));
     }
-    life.pass(20_000);
+    simulation.pass(20_000);
     assert!(
-        life.on(|cluster| cluster.hosts.iter().all(|host| !is_freed(host) && host.disk.faults_met() > 0))
+        simulation
+            .on(|cluster| cluster.hosts.iter().all(|host| !is_freed(host) && host.disk.faults_met() > 0))
     );
 
     match remedy {
-        Remedy::RestoreStore => life.on(|cluster| cluster.audit.store.bucket().faults.outage = None),
-        Remedy::DeleteTopic => life.add(async |mut client| client.delete_loose_topic().await),
-        Remedy::LowerRetention => life.add(|client| client.set_config(LOOSE, "retention.ms", "2000")),
+        Remedy::RestoreStore => simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = None),
+        Remedy::DeleteTopic => simulation.add(async |mut client| client.delete_loose_topic().await),
+        Remedy::LowerRetention => simulation.add(|client| client.set_config(LOOSE, "retention.ms", "2000")),
     }
     for waited_s in 0.. {
-        if life.on(|cluster| cluster.hosts.iter().all(is_freed)) {
+        if simulation.on(|cluster| cluster.hosts.iter().all(is_freed)) {
             break;
         }
         assert!(waited_s < FREED_S_MAX, "L7 a disk stays full: after {remedy:?}");
-        life.pass(1_000);
+        simulation.pass(1_000);
     }
-    life.produce(2);
-    life.drain_tiers()
+    simulation.produce(2);
+    simulation.drain_tiers()
 }
 
 fn is_freed(host: &Host) -> bool {

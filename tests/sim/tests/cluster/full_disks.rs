@@ -67,7 +67,7 @@ impl Simulation {
         }
         let mut world = self.world.borrow_mut();
         world.cluster.audit.mark("disks stay full");
-        world.cluster.audit.say(format_args!("FULL disks have space again"));
+        world.cluster.audit.log(format_args!("FULL disks have space again"));
         world.cluster.hosts.iter().for_each(|host| host.disk.set_full(None));
         drop(world);
         self.settle();
@@ -87,7 +87,7 @@ impl Cluster {
             dirs.retain(|dir| *dir != host.shape.metadata_dir());
             if filled_count < count && !dirs.is_empty() {
                 let dir = dirs.swap_remove(self.rng.below(dirs.len() as u64) as usize);
-                self.audit.say(format_args!("FULL for good: node {id}, {}", dir.display()));
+                self.audit.log(format_args!("FULL for good: node {id}, {}", dir.display()));
                 host.disk.set_full(Some(dir));
                 filled_count += 1;
             }

@@ -58,11 +58,11 @@ const MARKS: [(usize, &str); 22] = [
 ];
 
 /// Runs a seed without the clients and faults in `SIM_WITHOUT`. `SIM_SHRINK` minimizes a failure.
-fn live(seed: u64, weather: FaultProfile) -> Report {
-    live_by(Plan::new(seed, weather))
+fn run_seed(seed: u64, profile: FaultProfile) -> Report {
+    run_plan(Plan::new(seed, profile))
 }
 
-fn live_by(plan: Plan) -> Report {
+fn run_plan(plan: Plan) -> Report {
     let seed = plan.seed;
     let without = std::env::var("SIM_WITHOUT").unwrap_or_default();
     let mut without: Vec<usize> = without.split(',').filter_map(|part| part.parse().ok()).collect();
@@ -95,7 +95,7 @@ fn sum_up(Outcome { reports, failed }: Outcome<Report>) -> Marks {
 
 #[test]
 fn seeded_clusters_under_faults_keep_their_invariants() {
-    let outcome = seeds::live("ROUGH", COUNT as u64, |seed| live(seed, FaultProfile::Rough));
+    let outcome = seeds::run("ROUGH", COUNT as u64, |seed| run_seed(seed, FaultProfile::Rough));
     let (count, marks) = (outcome.reports.len(), sum_up(outcome));
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {
         assert!(marks.get(what).is_some_and(|times| *times > 0), "in {count} lives not once: {what}");
@@ -104,7 +104,7 @@ fn seeded_clusters_under_faults_keep_their_invariants() {
 
 #[test]
 fn seeded_clusters_stay_writable_despite_full_disks() {
-    let marks = sum_up(seeds::live("FULL", 4, |seed| {
+    let marks = sum_up(seeds::run("FULL", 4, |seed| {
         let mut plan = Plan::new(seed, FaultProfile::Rough);
         (plan.faults, plan.length_ms, plan.has_lasting_full_disks) = (Vec::new(), 1_000, true);
         plan.nodes.iter_mut().for_each(|node| node.own_metadata_dir = true);
@@ -115,14 +115,14 @@ fn seeded_clusters_stay_writable_despite_full_disks() {
 
 #[test]
 fn seeded_calm_clusters_keep_their_invariants() {
-    sum_up(seeds::live("CALM", 1, |seed| live(seed, FaultProfile::Calm)));
+    sum_up(seeds::run("CALM", 1, |seed| run_seed(seed, FaultProfile::Calm)));
 }
 
 #[test]
 fn a_seed_run_twice_leaves_the_same_trace() {
-    sum_up(seeds::live("TWICE", 1, |seed| {
-        let report = live(seed, FaultProfile::Rough);
-        assert_eq!(report, live(seed, FaultProfile::Rough));
+    sum_up(seeds::run("TWICE", 1, |seed| {
+        let report = run_seed(seed, FaultProfile::Rough);
+        assert_eq!(report, run_seed(seed, FaultProfile::Rough));
         report
     }));
 }

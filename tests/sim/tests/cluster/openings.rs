@@ -15,7 +15,7 @@ impl Plan {
                 leaders_take_turns(rng)
             }
             4 | 5 => responses_come_late(rng, &self.brokers),
-            6 => controller_is_cut_off(rng),
+            6 => controller_is_isolated(rng),
             7 => self.duplicate_a_broker(rng),
             8 | 9 => return self.add_moves(rng),
             _ => return,
@@ -35,10 +35,10 @@ fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
         faults.push(restart(rng, at_ms, Target::LeaderOf(LOOSE)));
         at_ms += 1_000 + rng.below(1_500);
     }
-    let reach = Reach { others: 0x7f, is_deaf: true, is_mute: true, port: Some(BROKER_PORT) };
+    let reach = Reach { others: 0x7f, blocks_inbound: true, blocks_outbound: true, port: Some(BROKER_PORT) };
     faults.insert(
         0,
-        Fault { at_ms: 500, for_ms: at_ms, target: Target::All, harm: FaultKind::Partition(reach) },
+        Fault { at_ms: 500, for_ms: at_ms, target: Target::All, kind: FaultKind::Partition(reach) },
     );
     faults
 }
@@ -48,16 +48,17 @@ fn leaders_take_turns(rng: &mut Rng) -> Vec<Fault> {
 fn responses_come_late(rng: &mut Rng, brokers: &[i32]) -> Vec<Fault> {
     let (target, again_ms) = (Target::Node(pick(rng, brokers) as usize), 1_500 + rng.below(2_000));
     let for_ms = again_ms + 200 + rng.below(1_000);
-    let late = Fault { at_ms: 0, for_ms, target: Target::All, harm: FaultKind::Late(ApiKey::AlterPartition) };
+    let late = Fault { at_ms: 0, for_ms, target: Target::All, kind: FaultKind::Late(ApiKey::AlterPartition) };
     vec![late, restart(rng, 200, target), restart(rng, again_ms, target)]
 }
 
 /// The controller stays isolated long after its successor is elected.
-fn controller_is_cut_off(rng: &mut Rng) -> Vec<Fault> {
-    let harm = FaultKind::Partition(Reach { others: 0x7f, is_deaf: true, is_mute: true, port: None });
-    vec![Fault { at_ms: 200, for_ms: 15_000 + rng.below(3_000), target: Target::Controller, harm }]
+fn controller_is_isolated(rng: &mut Rng) -> Vec<Fault> {
+    let kind =
+        FaultKind::Partition(Reach { others: 0x7f, blocks_inbound: true, blocks_outbound: true, port: None });
+    vec![Fault { at_ms: 200, for_ms: 15_000 + rng.below(3_000), target: Target::Controller, kind }]
 }
 
 fn restart(rng: &mut Rng, at_ms: u64, target: Target) -> Fault {
-    Fault { at_ms, for_ms: rng.below(200), target, harm: FaultKind::Stop }
+    Fault { at_ms, for_ms: rng.below(200), target, kind: FaultKind::Stop }
 }

@@ -33,19 +33,19 @@ pub fn plan(controllers_count: usize, nodes_count: usize, is_dynamic: bool) -> P
 
 impl Simulation {
     pub fn with_topics(plan: &Plan) -> Self {
-        let mut life = Self::new(plan);
-        life.settle();
-        life.add(Client::make_topics);
-        life.settle();
-        life
+        let mut simulation = Self::new(plan);
+        simulation.settle();
+        simulation.add(Client::make_topics);
+        simulation.settle();
+        simulation
     }
 
     pub fn on<T>(&self, act: impl FnOnce(&mut Cluster) -> T) -> T {
         act(&mut self.world.borrow_mut().cluster)
     }
 
-    pub fn inflict(&self, number: usize, harm: FaultKind, for_ms: u64) {
-        self.on(|cluster| cluster.fault(Fault { at_ms: 0, for_ms, target: Target::Node(number), harm }));
+    pub fn inflict(&self, number: usize, kind: FaultKind, for_ms: u64) {
+        self.on(|cluster| cluster.fault(Fault { at_ms: 0, for_ms, target: Target::Node(number), kind }));
     }
 
     fn controller(&self) -> usize {
@@ -89,99 +89,105 @@ impl Simulation {
 #[test]
 fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
     for has_election in [false, true] {
-        let mut life = Simulation::with_topics(&plan(3, 3, has_election));
-        let full = life.some_leader();
-        life.on(|cluster| cluster.hosts[full].disk.set_full(Some(cluster.hosts[full].shape.metadata_dir())));
+        let mut simulation = Simulation::with_topics(&plan(3, 3, has_election));
+        let full = simulation.some_leader();
+        simulation
+            .on(|cluster| cluster.hosts[full].disk.set_full(Some(cluster.hosts[full].shape.metadata_dir())));
         if has_election {
-            life.inflict(life.controller(), FaultKind::Stop, 0);
+            simulation.inflict(simulation.controller(), FaultKind::Stop, 0);
         }
-        life.pass(3_000);
-        assert_eq!(life.led_count(full), 0, "election: {has_election}");
-        life.pass(if has_election { 2 * SESSION_MS } else { 0 });
-        assert!(life.is_fenced(full), "election: {has_election}");
-        life.on(|cluster| cluster.mend_disk(full));
-        life.settle();
+        simulation.pass(3_000);
+        assert_eq!(simulation.led_count(full), 0, "election: {has_election}");
+        simulation.pass(if has_election { 2 * SESSION_MS } else { 0 });
+        assert!(simulation.is_fenced(full), "election: {has_election}");
+        simulation.on(|cluster| cluster.repair_disk(full));
+        simulation.settle();
     }
 }
 
 #[test]
 fn a_broker_only_node_whose_disk_hangs_gives_up_leadership_and_rejoins() {
-    let mut life = Simulation::with_topics(&plan(3, 6, false));
-    let hung = life.some_leader();
+    let mut simulation = Simulation::with_topics(&plan(3, 6, false));
+    let hung = simulation.some_leader();
     // The election makes the node write `quorum-state`.
-    life.on(|cluster| {
+    simulation.on(|cluster| {
         cluster.hosts[hung].node.as_mut().expect("it runs").hold = Hold { jobs: true, ..Hold::default() }
     });
-    life.inflict(life.controller(), FaultKind::Stop, 0);
-    life.pass(SESSION_MS - 1_000);
-    assert_ne!(life.led_count(hung), 0, "a slow disk is tolerated for a session");
-    life.pass(4_000);
-    assert_eq!((life.led_count(hung), life.is_fenced(hung)), (0, true));
-    life.on(|cluster| {
-        cluster.mend_disk(hung);
+    simulation.inflict(simulation.controller(), FaultKind::Stop, 0);
+    simulation.pass(SESSION_MS - 1_000);
+    assert_ne!(simulation.led_count(hung), 0, "a slow disk is tolerated for a session");
+    simulation.pass(4_000);
+    assert_eq!((simulation.led_count(hung), simulation.is_fenced(hung)), (0, true));
+    simulation.on(|cluster| {
+        cluster.repair_disk(hung);
         let node = cluster.hosts[hung].node.as_mut().expect("it runs");
         while node.held_jobs() > 0 {
             node.run_held_job(&mut cluster.queue, 0);
         }
     });
-    life.settle();
+    simulation.settle();
 }
 
 #[test]
 fn brokers_keep_leading_while_the_only_voter_has_a_full_metadata_disk() {
-    let mut life = Simulation::with_topics(&plan(1, 3, false));
-    let before = [0, 1, 2].map(|number| life.led_count(number));
-    life.on(|cluster| cluster.hosts[0].disk.set_full(Some(cluster.hosts[0].shape.metadata_dir())));
-    life.pass(2 * SESSION_MS);
-    assert_eq!([0, 1, 2].map(|number| life.led_count(number)), before);
+    let mut simulation = Simulation::with_topics(&plan(1, 3, false));
+    let before = [0, 1, 2].map(|number| simulation.led_count(number));
+    simulation.on(|cluster| cluster.hosts[0].disk.set_full(Some(cluster.hosts[0].shape.metadata_dir())));
+    simulation.pass(2 * SESSION_MS);
+    assert_eq!([0, 1, 2].map(|number| simulation.led_count(number)), before);
 }
 
 #[test]
 fn connection_refused_fences_a_dead_broker_but_not_a_live_broker_behind_a_proxy() {
-    let mut life = Simulation::with_topics(&plan(3, 6, false));
-    let partitions = |life: &Simulation| {
-        life.on(|cluster| {
+    let mut simulation = Simulation::with_topics(&plan(3, 6, false));
+    let partitions = |simulation: &Simulation| {
+        simulation.on(|cluster| {
             cluster.audit.image.partitions().map(|(.., it)| it.partition_epoch).collect::<Vec<_>>()
         })
     };
-    life.inflict(3, FaultKind::Crash(Crash::Process, 0), 1_000);
-    life.pass(500);
-    assert!(life.is_fenced(3));
-    life.settle();
-    let before = partitions(&life);
-    life.on(|cluster| cluster.wires.are_proxies_down = true);
+    simulation.inflict(3, FaultKind::Crash(Crash::Process, 0), 1_000);
+    simulation.pass(500);
+    assert!(simulation.is_fenced(3));
+    simulation.settle();
+    let before = partitions(&simulation);
+    simulation.on(|cluster| cluster.wires.are_proxies_down = true);
     // A controller that restarts never reaches the brokers, so the freeze comes first.
-    for harm in [FaultKind::Freeze(None), FaultKind::Stop] {
-        life.inflict(life.controller(), harm, 4_000);
-        life.pass(8_000);
-        assert_eq!(partitions(&life), before, "after {harm:?}");
+    for kind in [FaultKind::Freeze(None), FaultKind::Stop] {
+        simulation.inflict(simulation.controller(), kind, 4_000);
+        simulation.pass(8_000);
+        assert_eq!(partitions(&simulation), before, "after {kind:?}");
     }
 }
 
 #[test]
 fn a_start_that_is_killed_before_it_opens_a_log_keeps_the_clean_shutdown_marker() {
-    let mut life = Simulation::with_topics(&plan(1, 4, false));
-    let cut_off = FaultKind::Partition(Reach { others: 1 << 3, is_deaf: true, is_mute: true, port: None });
-    life.inflict(3, FaultKind::Stop, 3_000);
-    life.pass(2_000);
-    assert!(life.has_markers(3));
-    life.inflict(0, cut_off, 5_000);
-    life.pass(3_000);
-    assert!(life.on(|cluster| cluster.hosts[3].node.is_some()));
-    life.on(|cluster| cluster.crash(3));
-    assert!(life.has_markers(3));
-    life.settle();
-    assert!(!life.has_markers(3));
+    let mut simulation = Simulation::with_topics(&plan(1, 4, false));
+    let isolation = FaultKind::Partition(Reach {
+        others: 1 << 3,
+        blocks_inbound: true,
+        blocks_outbound: true,
+        port: None,
+    });
+    simulation.inflict(3, FaultKind::Stop, 3_000);
+    simulation.pass(2_000);
+    assert!(simulation.has_markers(3));
+    simulation.inflict(0, isolation, 5_000);
+    simulation.pass(3_000);
+    assert!(simulation.on(|cluster| cluster.hosts[3].node.is_some()));
+    simulation.on(|cluster| cluster.crash(3));
+    assert!(simulation.has_markers(3));
+    simulation.settle();
+    assert!(!simulation.has_markers(3));
 }
 
 #[test]
 fn a_broker_only_node_fetches_a_corrupt_metadata_log_again() {
     let mut plan = plan(1, 4, false);
     plan.nodes[3].props.push(("metadata.log.max.record.bytes.between.snapshots", "1000000".to_owned()));
-    let mut life = Simulation::with_topics(&plan);
-    life.inflict(3, FaultKind::Stop, 3_000);
-    life.pass(2_000);
-    life.on(|cluster| {
+    let mut simulation = Simulation::with_topics(&plan);
+    simulation.inflict(3, FaultKind::Stop, 3_000);
+    simulation.pass(2_000);
+    simulation.on(|cluster| {
         let (disk, dir) =
             (&cluster.hosts[3].disk, cluster.hosts[3].shape.metadata_dir().join("__cluster_metadata-0"));
         let segments =
@@ -190,7 +196,7 @@ fn a_broker_only_node_fetches_a_corrupt_metadata_log_again() {
         let file = disk.open(&dir.join(largest.name), OpenMode::Write).expect("it exists");
         file.write_at(b"corrupt", largest.len / 2).expect("it has room");
     });
-    life.settle();
+    simulation.settle();
 }
 
 #[test]
@@ -206,13 +212,17 @@ fn a_duplicate_of_any_broker_exits_without_taking_its_id() {
 #[test]
 fn brokers_reach_a_controller_that_moves_or_advertises_an_unreachable_address() {
     for is_dynamic in [false, true] {
-        let mut life = Simulation::with_topics(&plan(1, 4, is_dynamic));
+        let mut simulation = Simulation::with_topics(&plan(1, 4, is_dynamic));
         for is_hidden in [false, true] {
-            life.inflict(0, FaultKind::NewAddress { is_hidden }, 0);
-            life.inflict(0, FaultKind::Stop, 100);
-            life.settle();
-            life.pass(2 * SESSION_MS);
-            assert_eq!([1, 2, 3].map(|number| life.is_fenced(number)), [false; 3], "dynamic: {is_dynamic}");
+            simulation.inflict(0, FaultKind::NewAddress { is_hidden }, 0);
+            simulation.inflict(0, FaultKind::Stop, 100);
+            simulation.settle();
+            simulation.pass(2 * SESSION_MS);
+            assert_eq!(
+                [1, 2, 3].map(|number| simulation.is_fenced(number)),
+                [false; 3],
+                "dynamic: {is_dynamic}"
+            );
         }
     }
 }

@@ -75,8 +75,8 @@ const CUES: [Cue; 8] = [
 pub struct Reach {
     /// The affected peers, with one bit per node. The highest bit stands for all clients.
     pub others: u8,
-    pub is_deaf: bool,
-    pub is_mute: bool,
+    pub blocks_inbound: bool,
+    pub blocks_outbound: bool,
     /// Only connections to this port.
     pub port: Option<u16>,
 }
@@ -120,7 +120,7 @@ pub struct Fault {
     pub at_ms: u64,
     pub for_ms: u64,
     pub target: Target,
-    pub harm: FaultKind,
+    pub kind: FaultKind,
 }
 
 /// A client's workload.
@@ -145,7 +145,7 @@ pub enum Work {
 pub struct Plan {
     /// Seeds the remaining choices: latencies, client behaviour and data loss.
     pub seed: u64,
-    pub weather: FaultProfile,
+    pub profile: FaultProfile,
     /// Indexed by node id.
     pub nodes: Vec<Shape>,
     pub brokers: Vec<i32>,
@@ -179,20 +179,20 @@ pub fn host_of(id: i32) -> String {
 }
 
 impl Plan {
-    pub fn new(seed: u64, weather: FaultProfile) -> Self {
+    pub fn new(seed: u64, profile: FaultProfile) -> Self {
         let layouts =
             [(3, 0, 3), (3, 0, 3), (3, 0, 3), (3, 0, 4), (1, 1, 4), (1, 0, 3), (3, 3, 6), (5, 1, 5)];
-        Self::with_layouts(seed, weather, &layouts)
+        Self::with_layouts(seed, profile, &layouts)
     }
 
     /// Each layout has the number of controllers, the index of the first broker, and the number of nodes.
     /// Controllers have the lowest indexes.
-    pub fn with_layouts(seed: u64, weather: FaultProfile, layouts: &[(i32, i32, i32)]) -> Self {
+    pub fn with_layouts(seed: u64, profile: FaultProfile, layouts: &[(i32, i32, i32)]) -> Self {
         let rng = &mut Rng::new(seed);
         let (controllers, first_broker, count) = pick(rng, layouts);
         let voters: Vec<Voter> = (0..controllers).map(|id| voter(rng, id)).collect();
         let (is_synced, dynamic) = (rng.one_in(3), rng.one_in(2));
-        let mut props = settings(rng, weather);
+        let mut props = settings(rng, profile);
         props.extend(is_synced.then(|| ("log.flush.interval.messages", "1".to_owned())));
         let all = |each: fn(i32) -> String| (0..controllers).map(each).collect::<Vec<_>>().join(",");
         props.push(match dynamic {
@@ -216,7 +216,7 @@ impl Plan {
             ..Shape::default()
         };
         let nodes: Vec<Shape> = (0..count).map(node).collect();
-        let (length_ms, apart_ms) = match weather {
+        let (length_ms, apart_ms) = match profile {
             FaultProfile::Rough => (10_000 + rng.below(35_000), pick(rng, &[2_000, 4_000, 8_000])),
             FaultProfile::Calm => (900_000, 80_000),
         };
@@ -224,7 +224,7 @@ impl Plan {
         let brokers = (first_broker..count).collect();
         let mut plan = Self {
             seed,
-            weather,
+            profile,
             nodes,
             brokers,
             voters,
@@ -236,7 +236,7 @@ impl Plan {
             share_group: None,
             tiers: None,
         };
-        if weather == FaultProfile::Rough && count > 1 {
+        if profile == FaultProfile::Rough && count > 1 {
             plan.maybe_add_opening(rng);
             plan.has_lasting_full_disks = rng.one_in(3);
         }
@@ -290,7 +290,7 @@ fn roles(id: i32, is_broker: bool, is_controller: bool) -> Vec<(&'static str, St
 }
 
 /// The `server.properties` entries common to all nodes.
-fn settings(rng: &mut Rng, weather: FaultProfile) -> Vec<(&'static str, String)> {
+fn settings(rng: &mut Rng, profile: FaultProfile) -> Vec<(&'static str, String)> {
     let always: &[(&str, &[u64])] = &[
         ("group.initial.rebalance.delay.ms", &[0]),
         ("group.consumer.min.session.timeout.ms", &[SESSION_MS]),
@@ -324,7 +324,7 @@ fn settings(rng: &mut Rng, weather: FaultProfile) -> Vec<(&'static str, String)>
         ("metadata.max.idle.interval.ms", &[5_000, 20_000]),
         ("replica.fetch.wait.max.ms", &[5_000, 10_000]),
     ];
-    let all = always.iter().chain(match weather {
+    let all = always.iter().chain(match profile {
         FaultProfile::Rough => rough,
         FaultProfile::Calm if rng.one_in(10) => &[],
         FaultProfile::Calm => quiet,
@@ -367,13 +367,13 @@ fn faults(rng: &mut Rng, nodes: usize, length_ms: u64, apart_ms: u64) -> Vec<Fau
         };
         let kind = pick(rng, &kinds);
         let for_ms = below_any(rng, &[300, 3_000, 6_000, apart_ms.clamp(16_000, 60_000)]);
-        faults.push(Fault { at_ms, for_ms, target, harm: harm(rng, kind) });
+        faults.push(Fault { at_ms, for_ms, target, kind: random_fault_kind(rng, kind) });
         at_ms += below_any(rng, &[100, 2_500, apart_ms, apart_ms]);
     }
     faults
 }
 
-fn harm(rng: &mut Rng, kind: u64) -> FaultKind {
+fn random_fault_kind(rng: &mut Rng, kind: u64) -> FaultKind {
     match kind {
         0 | 1 => FaultKind::Crash(Crash::Process, below_any(rng, &[1, 40])),
         2 | 3 => FaultKind::Crash(Crash::Machine, below_any(rng, &[1, 40])),
@@ -381,13 +381,13 @@ fn harm(rng: &mut Rng, kind: u64) -> FaultKind {
         6 => FaultKind::Wipe,
         7 => FaultKind::Freeze(rng.one_in(2).then(|| rng.below(4) as u16)),
         8..11 => {
-            let (is_deaf, is_mute) = pick(rng, &[(true, true), (true, false), (false, true)]);
+            let (blocks_inbound, blocks_outbound) = pick(rng, &[(true, true), (true, false), (false, true)]);
             let some = rng.next_u64() as u8;
             let port = pick(rng, &[None, None, Some(BROKER_PORT), Some(CONTROLLER_PORT)]);
             FaultKind::Partition(Reach {
                 others: pick(rng, &[0xff, 0x7f, 0x7f, some]),
-                is_deaf,
-                is_mute,
+                blocks_inbound,
+                blocks_outbound,
                 port,
             })
         }

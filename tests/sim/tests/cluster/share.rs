@@ -12,7 +12,7 @@ use sim::seeds;
 use crate::clients::{Client, KEPT, World, partitions_of};
 use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Target, Work, pick};
 use crate::simulation::Simulation;
-use crate::{live_by, sum_up};
+use crate::{run_plan, sum_up};
 
 pub const GROUP: &str = "queue";
 
@@ -84,8 +84,8 @@ impl Simulation {
     pub fn finish_share_group(&mut self, group: ShareGroup) {
         self.add(Client::drain_share_group);
         self.settle();
-        let harm = FaultKind::Crash(Crash::Process, 0);
-        self.world.borrow_mut().cluster.fault(Fault { at_ms: 0, for_ms: 100, target: Target::All, harm });
+        let kind = FaultKind::Crash(Crash::Process, 0);
+        self.world.borrow_mut().cluster.fault(Fault { at_ms: 0, for_ms: 100, target: Target::All, kind });
         self.settle();
         self.add(Client::drain_share_group);
         self.settle();
@@ -160,7 +160,7 @@ fn visible_records(world: &World, group: ShareGroup) -> BTreeSet<Record> {
 impl World {
     /// A partition of [`KEPT`].
     pub fn kept(&self, partition: i32) -> PartitionKey {
-        PartitionKey { topic: self.book.ids[0], partition: PartitionIndex(partition) }
+        PartitionKey { topic: self.expected.ids[0], partition: PartitionIndex(partition) }
     }
 
     pub fn now_ms(&self) -> i64 {
@@ -183,12 +183,12 @@ const MARKS: [(usize, &str); 8] = [
 /// Even seeds have one node.
 #[test]
 fn seeded_share_groups_lose_and_repeat_nothing() {
-    let outcome = seeds::live("SHARE", 2, |seed| {
+    let outcome = seeds::run("SHARE", 2, |seed| {
         let plan = match seed % 2 {
             0 => Plan::with_layouts(seed, FaultProfile::Rough, &[(1, 0, 1)]),
             _ => Plan::new(seed, FaultProfile::Rough),
         };
-        live_by(plan.with_share_group())
+        run_plan(plan.with_share_group())
     });
     let (count, marks) = (outcome.reports.len(), sum_up(outcome));
     for (_, what) in MARKS.iter().filter(|(within, _)| *within <= count) {

@@ -35,42 +35,42 @@ pub struct Simulation {
 
 /// Panics if an invariant is violated.
 pub fn run(plan: &Plan) -> Report {
-    let mut life = Simulation::new(plan);
-    life.settle();
-    life.add(Client::make_topics);
+    let mut simulation = Simulation::new(plan);
+    simulation.settle();
+    simulation.add(Client::make_topics);
     if let Some(group) = plan.share_group {
-        life.add(|client| client.configure_share_group(group));
+        simulation.add(|client| client.configure_share_group(group));
     }
-    life.settle();
+    simulation.settle();
 
-    life.schedule(plan);
-    plan.clients.iter().for_each(|work| life.add(|client| client.work(*work)));
-    life.pass(plan.length_ms);
-    life.world.borrow_mut().cluster.armed.clear();
+    simulation.schedule(plan);
+    plan.clients.iter().for_each(|work| simulation.add(|client| client.work(*work)));
+    simulation.pass(plan.length_ms);
+    simulation.world.borrow_mut().cluster.armed.clear();
     // Faults that were already triggered still fire.
-    life.pass(500);
-    life.world.borrow_mut().cluster.heal();
-    life.settle();
+    simulation.pass(500);
+    simulation.world.borrow_mut().cluster.heal();
+    simulation.settle();
     if plan.has_lasting_full_disks {
-        life.outlive_full_disks();
+        simulation.outlive_full_disks();
     }
 
     if plan.tiers.is_some() {
-        life.settle_tiers();
+        simulation.settle_tiers();
     }
 
-    life.check_idle();
-    life.add(async |mut client| {
+    simulation.check_idle();
+    simulation.add(async |mut client| {
         client.drain().await;
         client.check_group_offsets().await;
         client.check_transactional_offsets().await;
         client.check_transaction_states().await;
     });
-    life.settle();
+    simulation.settle();
     if let Some(group) = plan.share_group {
-        life.finish_share_group(group);
+        simulation.finish_share_group(group);
     }
-    life.end()
+    simulation.end()
 }
 
 impl Simulation {
@@ -81,7 +81,7 @@ impl Simulation {
 
     pub fn new(plan: &Plan) -> Self {
         let cluster = Cluster::new(plan.clone());
-        cluster.audit.say(format_args!(
+        cluster.audit.log(format_args!(
             "brokers {:?}, clients {:?}, {:?}",
             plan.brokers, plan.clients, plan.nodes[0].props
         ));
@@ -101,9 +101,9 @@ impl Simulation {
     pub fn pass(&mut self, ms: u64) {
         let limit = self.world.borrow().cluster.queue.now() + ms * MS;
         loop {
-            let Some((number, heard)) = self.world.borrow_mut().cluster.next(limit) else { return };
+            let Some((number, event)) = self.world.borrow_mut().cluster.next(limit) else { return };
             let Some(client) = &mut self.clients[number] else { continue };
-            self.world.borrow_mut().inboxes[number].push_back(heard);
+            self.world.borrow_mut().inboxes[number].push_back(event);
             if client.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
                 self.clients[number] = None;
             }
@@ -118,8 +118,10 @@ impl Simulation {
             let World { cluster, members, .. } = &*self.world.borrow();
             let busy = self.clients.iter().position(Option::is_some);
             let busy = busy.map(|number| format!("L3 a client is not done: {number}, {members:?}"));
-            let Some(unrest) = cluster.audit.unrest(&cluster.hosts).or(busy) else { return };
-            assert!(waited_ms < SETTLE_TIMEOUT_MS, "{unrest}");
+            let Some(why_unconverged) = cluster.audit.why_unconverged(&cluster.hosts).or(busy) else {
+                return;
+            };
+            assert!(waited_ms < SETTLE_TIMEOUT_MS, "{why_unconverged}");
         }
     }
 
@@ -136,14 +138,14 @@ impl Simulation {
     }
 
     pub fn end(self) -> Report {
-        let World { cluster, notes, book, .. } = &mut *self.world.borrow_mut();
+        let World { cluster, notes, expected, .. } = &mut *self.world.borrow_mut();
         cluster.audit.check_files(&cluster.hosts);
         cluster.audit.check_readable(&cluster.hosts);
         let found = history::check(&notes.events);
         assert!(found.is_empty(), "T2 the history cannot be: {:?}", &found[..found.len().min(10)]);
         (0..cluster.hosts.len()).for_each(|number| cluster.end(number));
         let mut marks = std::mem::take(&mut cluster.audit.marks);
-        marks.insert("a member commits", book.commits);
+        marks.insert("a member commits", expected.commits);
         Report {
             digest: cluster.trace.digest(),
             length_ms: cluster.queue.now() / MS,

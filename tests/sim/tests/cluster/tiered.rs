@@ -14,7 +14,7 @@ use crate::audit::replica_on;
 use crate::clients::{KEPT, LOOSE, TRIMMED};
 use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Target, Work, pick};
 use crate::simulation::{Report, Simulation};
-use crate::{live_by, outages, sum_up};
+use crate::{outages, run_plan, sum_up};
 
 /// The tiered storage settings of the three client topics.
 #[derive(Clone, Copy, Debug)]
@@ -83,10 +83,12 @@ impl Simulation {
     pub fn settle_tiers(&mut self) {
         self.on(|cluster| cluster.audit.store.bucket().faults = StoreFaults::default());
         for waited_s in 0.. {
-            let Some(unrest) = self.on(|cluster| cluster.audit.unrest_of_tiers(&cluster.hosts)) else {
+            let Some(why_unconverged) =
+                self.on(|cluster| cluster.audit.why_tiers_unconverged(&cluster.hosts))
+            else {
                 break;
             };
-            assert!(waited_s < 300, "{unrest}");
+            assert!(waited_s < 300, "{why_unconverged}");
             self.pass(1_000);
         }
         self.settle();
@@ -180,7 +182,7 @@ fn rough_plan(seed: u64) -> Plan {
     if plan.loses_remote_metadata() {
         let at_ms = rng.below(plan.length_ms);
         // No other fault may come before a duplicate broker has exited.
-        let overlaps = |it: &Fault| matches!(it.harm, FaultKind::Duplicate) && at_ms <= it.at_ms + it.for_ms;
+        let overlaps = |it: &Fault| matches!(it.kind, FaultKind::Duplicate) && at_ms <= it.at_ms + it.for_ms;
         if !plan.faults.iter().any(overlaps) {
             plan.faults.push(Fault { at_ms, ..POWER_LOSS });
         }
@@ -190,59 +192,62 @@ fn rough_plan(seed: u64) -> Plan {
 }
 
 const POWER_LOSS: Fault =
-    Fault { at_ms: 0, for_ms: 100, target: Target::All, harm: FaultKind::Crash(Crash::Machine, 0) };
+    Fault { at_ms: 0, for_ms: 100, target: Target::All, kind: FaultKind::Crash(Crash::Machine, 0) };
 pub const ONE_NODE: (i32, i32, i32) = (1, 0, 1);
 pub const THREE_NODES: (i32, i32, i32) = (3, 0, 3);
 
 #[test]
 fn seeded_power_loss_after_local_retention_leaves_every_offset_readable() {
-    sum_up(seeds::live("POWER", 2, |seed| {
+    sum_up(seeds::run("POWER", 2, |seed| {
         let plan = Plan::offloading(seed, [ONE_NODE, THREE_NODES][seed as usize % 2]);
-        let mut life = Simulation::with_topics(&Plan { is_synced: true, ..plan });
+        let mut simulation = Simulation::with_topics(&Plan { is_synced: true, ..plan });
         for _ in 0..3 {
-            life.produce(8);
-            life.on(|cluster| cluster.fault(POWER_LOSS));
-            life.settle();
-            life.on(|cluster| cluster.audit.check_readable(&cluster.hosts));
+            simulation.produce(8);
+            simulation.on(|cluster| cluster.fault(POWER_LOSS));
+            simulation.settle();
+            simulation.on(|cluster| cluster.audit.check_readable(&cluster.hosts));
         }
-        life.drain_tiers()
+        simulation.drain_tiers()
     }));
 }
 
 #[test]
 fn changed_broker_defaults_leave_every_offset_readable() {
-    let mut life = Simulation::with_topics(&Plan::offloading(0, ONE_NODE));
+    let mut simulation = Simulation::with_topics(&Plan::offloading(0, ONE_NODE));
     for broker in [None, Some(0)] {
-        life.produce(8);
-        life.add(|client| client.change_each_default(broker));
-        life.settle();
+        simulation.produce(8);
+        simulation.add(|client| client.change_each_default(broker));
+        simulation.settle();
     }
-    assert!(life.drain_tiers().marks.contains_key("a broker default changes"));
+    assert!(simulation.drain_tiers().marks.contains_key("a broker default changes"));
 }
 
 #[test]
 fn seeded_tiered_topics_lose_no_record_and_leak_no_object() {
-    let marks = sum_up(seeds::live("TIERED", 2, |seed| live_by(rough_plan(seed))));
+    let marks = sum_up(seeds::run("TIERED", 2, |seed| run_plan(rough_plan(seed))));
     assert!(marks.contains_key("local segments are deleted"));
 }
 
 #[test]
 fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
     for starts_at_last_tiered in [false, true] {
-        let mut life = Simulation::tiered("3000", starts_at_last_tiered);
-        life.produce(50);
-        let (leader, follower) = life.roles();
-        life.inflict(follower, FaultKind::Wipe, 100);
-        life.pass(1_000);
-        life.settle();
+        let mut simulation = Simulation::tiered("3000", starts_at_last_tiered);
+        simulation.produce(50);
+        let (leader, follower) = simulation.roles();
+        simulation.inflict(follower, FaultKind::Wipe, 100);
+        simulation.pass(1_000);
+        simulation.settle();
         let (local_start, active_base) =
-            life.replica(leader, |it| (it.log.local_start(), it.log.active_base()));
+            simulation.replica(leader, |it| (it.log.local_start(), it.log.active_base()));
         assert!(0 < local_start.0 && local_start < active_base);
         let expected = if starts_at_last_tiered { active_base } else { local_start };
-        assert_eq!(life.replica(follower, |it| (it.log.log_start().0, it.log.local_start())), (0, expected));
+        assert_eq!(
+            simulation.replica(follower, |it| (it.log.log_start().0, it.log.local_start())),
+            (0, expected)
+        );
         let state = |it: &Partition| (it.log.epochs().entries()[0], it.log.producers().count(), it.log.end());
-        assert_eq!(life.replica(follower, state), life.replica(leader, state));
-        life.check_all_served_and_offloaded(4_000);
+        assert_eq!(simulation.replica(follower, state), simulation.replica(leader, state));
+        simulation.check_all_served_and_offloaded(4_000);
     }
 }
 
@@ -250,88 +255,89 @@ fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
 /// for ever.
 #[test]
 fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
-    let mut life = Simulation::tiered("1", false);
+    let mut simulation = Simulation::tiered("1", false);
     // A follower that is down while `segment.bytes` changes rolls the same batches at the new size.
-    life.produce(4);
-    let (leader, follower) = life.roles();
-    life.inflict(follower, FaultKind::Stop, 9_000);
-    life.pass(1_000);
-    life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
-    life.produce(20);
-    life.add(|client| client.set_config(KEPT, "internal.segment.bytes", "650"));
-    life.settle();
-    life.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
-    life.pass(30_000);
-    let bases = |number| life.replica(number, |it| Vec::from_iter(it.log.segments().map(|(base, ..)| base)));
+    simulation.produce(4);
+    let (leader, follower) = simulation.roles();
+    simulation.inflict(follower, FaultKind::Stop, 9_000);
+    simulation.pass(1_000);
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
+    simulation.produce(20);
+    simulation.add(|client| client.set_config(KEPT, "internal.segment.bytes", "650"));
+    simulation.settle();
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
+    simulation.pass(30_000);
+    let bases =
+        |number| simulation.replica(number, |it| Vec::from_iter(it.log.segments().map(|(base, ..)| base)));
     assert_ne!(bases(leader), bases(follower));
     // Each broker leads once.
     for _ in 0..3 {
-        life.inflict(life.roles().0, FaultKind::Crash(Crash::Process, 0), 3_000);
-        life.pass(500);
-        life.produce(8);
-        life.settle();
+        simulation.inflict(simulation.roles().0, FaultKind::Crash(Crash::Process, 0), 3_000);
+        simulation.pass(500);
+        simulation.produce(8);
+        simulation.settle();
     }
-    let has_overlap = life.on(|cluster| {
+    let has_overlap = simulation.on(|cluster| {
         let bucket = cluster.audit.store.bucket();
         let ranges = Vec::from_iter(bucket.objects.values().map(|it| it.segment.base..=it.segment.last));
         ranges.iter().any(|one| ranges.iter().any(|other| one != other && one.contains(other.start())))
     });
     assert!(has_overlap);
-    life.check_all_served_and_offloaded(1_000);
+    simulation.check_all_served_and_offloaded(1_000);
 }
 
 /// KAFKA-16711: the copier's state was stale after the move, and nothing more was deleted.
 #[test]
 fn remote_copy_and_local_retention_continue_after_a_log_dir_move() {
-    let mut life = Simulation::tiered("1", false);
-    life.produce(20);
+    let mut simulation = Simulation::tiered("1", false);
+    simulation.produce(20);
     for number in 1..=3 {
-        let to = 1 - life.replica(number, |it| it.dir);
-        life.add(move |client| client.move_to(number as i32, KEPT, to));
-        life.pass(3_000);
-        assert_eq!(life.replica(number, |it| it.dir), to);
+        let to = 1 - simulation.replica(number, |it| it.dir);
+        simulation.add(move |client| client.move_to(number as i32, KEPT, to));
+        simulation.pass(3_000);
+        assert_eq!(simulation.replica(number, |it| it.dir), to);
     }
-    life.produce(20);
-    let (leader, _) = life.roles();
-    life.inflict(leader, FaultKind::Crash(Crash::Process, 0), 100);
-    life.pass(1_000);
-    life.check_all_served_and_offloaded(1_000);
+    simulation.produce(20);
+    let (leader, _) = simulation.roles();
+    simulation.inflict(leader, FaultKind::Crash(Crash::Process, 0), 100);
+    simulation.pass(1_000);
+    simulation.check_all_served_and_offloaded(1_000);
 }
 
 /// The remote copy is the first to read the corrupt batch.
 #[test]
 fn a_leader_with_a_corrupt_segment_resigns_and_another_replica_copies_it() {
-    let mut life = Simulation::tiered("1", false);
-    life.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
-    life.produce(20);
-    let (leader, _) = life.roles();
+    let mut simulation = Simulation::tiered("1", false);
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
+    simulation.produce(20);
+    let (leader, _) = simulation.roles();
     let second = |it: &Partition| it.log.segments().nth(1).expect("it has rolled").0;
-    let path = life.replica(leader, |it| names::segment_path(it.log.dir(), second(it), names::LOG));
-    life.on(|cluster| cluster.hosts[leader].disk.rot(&path, |bytes| bytes[65] ^= 1));
-    life.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
-    life.pass(20_000);
-    assert_ne!(life.roles().0, leader);
-    life.check_all_served_and_offloaded(1_000);
+    let path = simulation.replica(leader, |it| names::segment_path(it.log.dir(), second(it), names::LOG));
+    simulation.on(|cluster| cluster.hosts[leader].disk.rot(&path, |bytes| bytes[65] ^= 1));
+    simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
+    simulation.pass(20_000);
+    assert_ne!(simulation.roles().0, leader);
+    simulation.check_all_served_and_offloaded(1_000);
 }
 
 /// The corrupt batch could be a transaction marker, without which the last stable offset never advances.
 #[test]
 fn a_follower_whose_corrupt_batch_is_only_remote_restores_its_producer_state() {
-    let mut life = Simulation::tiered("3000", false);
-    life.produce(5);
-    let (leader, follower) = life.roles();
-    let path =
-        life.replica(follower, |it| names::segment_path(it.log.dir(), it.log.active_base(), names::LOG));
-    life.inflict(follower, FaultKind::Crash(Crash::Process, 0), 25_000);
-    life.pass(1_000);
-    life.on(|cluster| cluster.hosts[follower].disk.rot(&path, |bytes| bytes[65] ^= 1));
-    life.add(|client| client.set_config(KEPT, "local.retention.ms", "1"));
-    life.pass(20_000);
-    assert!(life.replica(leader, |it| it.log.local_start() == it.log.end()));
-    life.settle();
+    let mut simulation = Simulation::tiered("3000", false);
+    simulation.produce(5);
+    let (leader, follower) = simulation.roles();
+    let path = simulation
+        .replica(follower, |it| names::segment_path(it.log.dir(), it.log.active_base(), names::LOG));
+    simulation.inflict(follower, FaultKind::Crash(Crash::Process, 0), 25_000);
+    simulation.pass(1_000);
+    simulation.on(|cluster| cluster.hosts[follower].disk.rot(&path, |bytes| bytes[65] ^= 1));
+    simulation.add(|client| client.set_config(KEPT, "local.retention.ms", "1"));
+    simulation.pass(20_000);
+    assert!(simulation.replica(leader, |it| it.log.local_start() == it.log.end()));
+    simulation.settle();
     let state = |it: &Partition| (it.log.producers().count(), it.log.last_stable_offset());
-    assert_eq!(life.replica(follower, state), life.replica(leader, state));
-    let marks = life.drain_tiers().marks;
+    assert_eq!(simulation.replica(follower, state), simulation.replica(leader, state));
+    let marks = simulation.drain_tiers().marks;
     assert!(marks.contains_key("found corrupt batches; fetches of these offsets fail"));
     assert!(marks.contains_key("a follower begins in the remote tier"));
 }

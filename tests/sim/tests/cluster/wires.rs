@@ -14,7 +14,7 @@ use broker::node::ListenerKind;
 use bytes::{Buf, BytesMut};
 use protocol::{ApiKey, Map};
 use sim::net::SLOTS_COUNT;
-use sim::operator::Heard;
+use sim::operator::ClientEvent;
 use sim::queue::{MS, SimEvent};
 
 use crate::cluster::{Cluster, Step};
@@ -111,9 +111,9 @@ impl Cluster {
         let now = self.queue.now();
         self.wires.obstacles.retain(|(until, _)| *until > now);
         let is_in_the_way = |(_, obstacle): &(u64, Obstacle)| match *obstacle {
-            Obstacle::Partition(host, Reach { others, is_deaf, is_mute, port: only }) => {
-                let is_out = is_mute && from == host && others >> to & 1 == 1;
-                let is_in = is_deaf && to == host && others >> from & 1 == 1;
+            Obstacle::Partition(host, Reach { others, blocks_inbound, blocks_outbound, port: only }) => {
+                let is_out = blocks_outbound && from == host && others >> to & 1 == 1;
+                let is_in = blocks_inbound && to == host && others >> from & 1 == 1;
                 from != to && (is_out || is_in) && only.is_none_or(|only| only == port)
             }
             Obstacle::Loss(host) => (from == host || to == host) && self.rng.one_in(5),
@@ -161,9 +161,11 @@ impl Cluster {
             SimEvent::Bytes(..) if !self.net.takes_bytes(conn) => {}
             SimEvent::Gone(_) if !self.net.gone(conn) => {}
             SimEvent::Bytes(_, bytes) if client < DIALERS => {
-                self.heard.push_back((client, Heard::Bytes(conn, bytes)))
+                self.client_events.push_back((client, ClientEvent::Bytes(conn, bytes)))
             }
-            SimEvent::Gone(_) if client < DIALERS => self.heard.push_back((client, Heard::Gone(conn))),
+            SimEvent::Gone(_) if client < DIALERS => {
+                self.client_events.push_back((client, ClientEvent::Gone(conn)))
+            }
             SimEvent::Bytes(_, bytes) => {
                 let ends = self.ends_of(conn);
                 let dialer = self.wires.dialers.get_mut(&conn).expect("it takes bytes");

@@ -20,15 +20,19 @@ const PAGE_BYTES: usize = 4096;
 
 /// Runs the corruption cases of one seed and counts them.
 pub fn damage_often(seed: u64) -> Counts {
-    let life = simulation::live(seed, Scale { segment_bytes: 12_000, value_bytes: 3_000 });
+    let simulation = simulation::run(seed, Scale { segment_bytes: 12_000, value_bytes: 3_000 });
     let mut rng = Rng::new(seed);
-    let stopped =
-        Moment { operation: u64::MAX, path: PathBuf::new(), wall: life.wall, disk: life.disk.fork(seed) };
+    let stopped = Moment {
+        operation: u64::MAX,
+        path: PathBuf::new(),
+        wall: simulation.wall,
+        disk: simulation.disk.fork(seed),
+    };
     let mut counts = Counts::new();
     for number in 0..EACH + EACH / 2 {
-        let place = life.moments.len() - 1 - rng.below(life.moments.len() as u64 / 4) as usize;
-        let moment = if rng.one_in(2) { &stopped } else { &life.moments[place] };
-        *counts.entry(damage(&life, moment, number >= EACH, &mut rng)).or_default() += 1;
+        let place = simulation.moments.len() - 1 - rng.below(simulation.moments.len() as u64 / 4) as usize;
+        let moment = if rng.one_in(2) { &stopped } else { &simulation.moments[place] };
+        *counts.entry(damage(&simulation, moment, number >= EACH, &mut rng)).or_default() += 1;
     }
     counts
 }
@@ -124,7 +128,7 @@ fn moved_last(before: &[u8], after: &[u8]) -> Range<i64> {
     raised.map_or(0..0, |(_, new)| new.base_offset().0..new.next_offset().0)
 }
 
-fn damage(life: &Simulation, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'static str {
+fn damage(simulation: &Simulation, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> &'static str {
     let disk = moment.disk.fork(rng.next_u64());
     disk.crash(Crash::Process);
     let mut kinds = BTreeMap::new();
@@ -140,7 +144,7 @@ fn damage(life: &Simulation, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> 
     if std::env::var_os("SIM_LOG").is_some() {
         eprintln!("{shown}");
     }
-    let mut rig = match Rig::try_on(disk, life.shape.clone(), moment.wall, (1, 1)) {
+    let mut rig = match Rig::try_on(disk, simulation.shape.clone(), moment.wall, (1, 1)) {
         Ok(rig) => rig,
         Err(why) => {
             let is_of_node = path.ends_with(names::META_PROPERTIES)
@@ -158,7 +162,7 @@ fn damage(life: &Simulation, moment: &Moment, is_aimed: bool, rng: &mut Rng) -> 
     if !touched.is_empty() && kind.iter().all(|other| other.parent() != path.parent() || *other <= path) {
         touched.extend(moved_last(&before, &after));
     }
-    for topic in life.topics.iter().filter(|topic| topic.name != BRIEF) {
+    for topic in simulation.topics.iter().filter(|topic| topic.name != BRIEF) {
         if !reader::is_there(&mut rig, topic.name) {
             let is_told =
                 rig.lines("partition is not assigned to this broker; renaming its directory as stray") > 0;
@@ -183,13 +187,13 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
         let known = topic.records.get(offset).map(|record| record.id);
         assert_eq!(known, Some(found.id), "{shown}: {name} at {offset}");
     }
-    let mut owed = topic.owed(moment, Crash::Process);
+    let mut required = topic.required(moment, Crash::Process);
     if topic.goes == Goes::Older {
         // Each key's newest record is required, unless a newer unacknowledged record exists.
-        let all: BTreeSet<i64> = owed.iter().chain(seen.records.keys()).chain(touched).copied().collect();
+        let all: BTreeSet<i64> = required.iter().chain(seen.records.keys()).chain(touched).copied().collect();
         let newest: BTreeMap<u64, i64> =
             all.iter().filter_map(|offset| Some((topic.records.get(offset)?.key, *offset))).collect();
-        owed = newest.into_values().collect();
+        required = newest.into_values().collect();
     }
     if path.ends_with(Checkpoint::LogStart.file_name()) && topic.goes == Goes::Deleted {
         // The log start offset checkpoint has no checksum. A corrupt value that is too low loses nothing, and
@@ -200,7 +204,7 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
     } else {
         promises::check_start(topic, moment, &seen);
     }
-    owed.retain(|offset| *offset >= seen.start && !touched.contains(offset));
-    let lost: Vec<_> = owed.iter().filter(|offset| !seen.records.contains_key(offset)).collect();
-    assert!(lost.is_empty(), "{shown}: {name}: {lost:?} are gone, {:?} refused", seen.refused);
+    required.retain(|offset| *offset >= seen.start && !touched.contains(offset));
+    let lost: Vec<_> = required.iter().filter(|offset| !seen.records.contains_key(offset)).collect();
+    assert!(lost.is_empty(), "{shown}: {name}: {lost:?} are gone, {:?} refused", seen.rejected);
 }

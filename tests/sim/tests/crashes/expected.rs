@@ -25,17 +25,17 @@ pub enum Goes {
 
 /// The timing of a request.
 #[derive(Clone, Copy, Debug)]
-pub struct Asked {
+pub struct Timing {
     /// The disk operation count when the request was sent.
     pub at: u64,
     /// The disk operation count when the response arrived.
-    pub answered: u64,
+    pub completed: u64,
 }
 
-impl Asked {
+impl Timing {
     /// Whether the response arrived before `moment`.
     pub fn holds_at(self, moment: &Moment) -> bool {
-        self.answered < moment.operation
+        self.completed < moment.operation
     }
 
     /// Whether the request may have been applied before `moment`.
@@ -49,7 +49,7 @@ pub struct Batch {
     pub base: i64,
     pub next: i64,
     pub bytes: Vec<u8>,
-    pub asked: Asked,
+    pub timing: Timing,
 }
 
 /// A record of an acknowledged batch.
@@ -75,21 +75,21 @@ pub struct Topic {
     pub batches: Vec<Batch>,
     pub records: BTreeMap<i64, Record>,
     /// The log start offsets that clients requested.
-    pub starts: Vec<(i64, Asked)>,
+    pub starts: Vec<(i64, Timing)>,
 }
 
 /// A transaction's record offsets and requested outcome.
 pub struct Transaction {
     pub offsets: Vec<i64>,
     pub commits: bool,
-    pub ended: Option<Asked>,
+    pub ended: Option<Timing>,
 }
 
 impl Topic {
     /// The offsets that must survive a crash, unless the topic's policy deletes them.
-    pub fn owed(&self, moment: &Moment, crash: Crash) -> BTreeSet<i64> {
+    pub fn required(&self, moment: &Moment, crash: Crash) -> BTreeSet<i64> {
         let acked =
-            self.records.iter().filter(|(_, record)| self.batches[record.batch].asked.holds_at(moment));
+            self.records.iter().filter(|(_, record)| self.batches[record.batch].timing.holds_at(moment));
         let acked = acked.map(|(offset, _)| *offset);
         if crash == Crash::Process || self.is_synced {
             return acked.collect();
@@ -114,15 +114,15 @@ impl Topic {
     /// The possible log start offsets after a crash.
     pub fn starts_at(&self, moment: &Moment) -> BTreeSet<i64> {
         let held =
-            self.starts.iter().rfind(|(_, asked)| asked.holds_at(moment)).map_or(0, |(start, _)| *start);
-        let in_flight = self.starts.iter().filter(|(_, asked)| asked.is_known_at(moment));
+            self.starts.iter().rfind(|(_, timing)| timing.holds_at(moment)).map_or(0, |(start, _)| *start);
+        let in_flight = self.starts.iter().filter(|(_, timing)| timing.is_known_at(moment));
         in_flight.map(|(start, _)| *start).filter(|start| *start >= held).chain([held]).collect()
     }
 
     /// The size of the batches from offset `start` that were sent before `moment`.
     pub fn bytes_from(&self, start: i64, moment: &Moment) -> usize {
         let there =
-            self.batches.iter().filter(|batch| batch.base >= start && batch.asked.is_known_at(moment));
+            self.batches.iter().filter(|batch| batch.base >= start && batch.timing.is_known_at(moment));
         there.map(|batch| batch.bytes.len()).sum()
     }
 }

@@ -43,14 +43,14 @@ type Counts = BTreeMap<&'static str, usize>;
 
 /// Runs the crashes of one seed, and counts them by kind of operation.
 fn crash_often(seed: u64) -> Counts {
-    let life = simulation::live(seed, Scale { segment_bytes: 900, value_bytes: 120 });
+    let simulation = simulation::run(seed, Scale { segment_bytes: 900, value_bytes: 120 });
     let mut rng = Rng::new(seed);
     let mut steps: BTreeMap<&'static str, Vec<&Moment>> = BTreeMap::new();
-    life.moments.iter().for_each(|moment| steps.entry(step_of(&moment.path)).or_default().push(moment));
+    simulation.moments.iter().for_each(|moment| steps.entry(step_of(&moment.path)).or_default().push(moment));
     let mut counts = Counts::new();
     for (&step, moments) in steps.iter().cycle().take(EACH) {
         let moment = moments[rng.below(moments.len() as u64) as usize];
-        crash(&life, moment, &mut rng);
+        crash(&simulation, moment, &mut rng);
         *counts.entry(step).or_default() += 1;
     }
     counts
@@ -61,7 +61,7 @@ fn any(rng: &mut Rng) -> Crash {
 }
 
 /// Crashes at `moment` and recovers, and also crashes during that recovery.
-fn crash(life: &Simulation, moment: &Moment, rng: &mut Rng) {
+fn crash(simulation: &Simulation, moment: &Moment, rng: &mut Rng) {
     let (first, second) = (any(rng), any(rng));
     if std::env::var_os("SIM_LOG").is_some() {
         eprintln!("{first:?} at {} within {}", moment.operation, moment.path.display());
@@ -71,39 +71,39 @@ fn crash(life: &Simulation, moment: &Moment, rng: &mut Rng) {
     disk.keep_moments();
     let system_run = 1 + u32::from(first == Crash::Machine);
     let start = |disk, runs| {
-        Rig::try_on(disk, life.shape.clone(), moment.wall, runs).expect("it starts after a crash")
+        Rig::try_on(disk, simulation.shape.clone(), moment.wall, runs).expect("it starts after a crash")
     };
     let mut rig = start(disk.clone(), (1, system_run));
     let recovery = disk.take_moments();
-    let mut all = promises::check(life, moment, first, &mut rig);
+    let mut all = promises::check(simulation, moment, first, &mut rig);
 
     let within = &recovery[rng.below(recovery.len() as u64) as usize];
     let disk = within.disk.fork(rng.next_u64());
     disk.crash(second);
     let worst = if first == Crash::Machine { first } else { second };
     let mut again = start(disk, (2, system_run + u32::from(second == Crash::Machine)));
-    let others = promises::check(life, moment, worst, &mut again);
+    let others = promises::check(simulation, moment, worst, &mut again);
     if first == worst {
         // Both recoveries must give the same data: either the first found only durable data, or the second
         // crash was a process kill, which loses nothing.
-        promises::compare(life, &all, &others);
+        promises::compare(simulation, &all, &others);
     }
 
-    promises::go_on(life, &mut rig, &mut all);
-    let before = promises::read(life, &mut rig);
+    promises::go_on(simulation, &mut rig, &mut all);
+    let before = promises::read(simulation, &mut rig);
     rig.stop();
     sidecars::check(rig.disk());
     rig.restart();
     rig.until("loaded logs", |rig| rig.running().logs_open);
-    let is_whole = all.values().all(|seen| seen.refused.is_empty());
+    let is_whole = all.values().all(|seen| seen.rejected.is_empty());
     let repaired = &rig.running().repaired;
     assert!(repaired.is_empty() || !is_whole, "after a clean stop: {repaired:?}");
-    promises::compare(life, &before, &promises::read(life, &mut rig));
+    promises::compare(simulation, &before, &promises::read(simulation, &mut rig));
 }
 
 #[test]
 fn seeded_crashes_at_any_step_lose_nothing_durable() {
-    let outcome = seeds::live("CRASHES", COUNT, crash_often);
+    let outcome = seeds::run("CRASHES", COUNT, crash_often);
     let mut counts = Counts::new();
     for (&step, count) in outcome.reports.iter().flatten() {
         *counts.entry(step).or_default() += count;
@@ -116,7 +116,7 @@ fn seeded_crashes_at_any_step_lose_nothing_durable() {
 
 #[test]
 fn seeded_corruption_loses_only_the_corrupt_data() {
-    let outcome = seeds::live("DAMAGES", COUNT, corruption::damage_often);
+    let outcome = seeds::run("DAMAGES", COUNT, corruption::damage_often);
     let mut counts = Counts::new();
     for (&what, count) in outcome.reports.iter().flatten() {
         *counts.entry(what).or_default() += count;

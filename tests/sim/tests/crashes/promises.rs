@@ -27,13 +27,13 @@ const MARKER_WAITS: usize = 500;
 pub type All = BTreeMap<&'static str, Seen>;
 
 /// Checks all data that a node serves against the acknowledgements.
-pub fn check(life: &Simulation, moment: &Moment, crash: Crash, rig: &mut Rig) -> All {
+pub fn check(simulation: &Simulation, moment: &Moment, crash: Crash, rig: &mut Rig) -> All {
     let mut all = All::new();
-    for topic in &life.topics {
+    for topic in &simulation.topics {
         if topic.name == BRIEF {
             let is_there = reader::is_there(rig, BRIEF);
-            assert!(!(is_there && life.removal.holds_at(moment)), "a deleted topic is there again");
-            assert!(is_there || life.removal.is_known_at(moment), "a topic is gone");
+            assert!(!(is_there && simulation.removal.holds_at(moment)), "a deleted topic is there again");
+            assert!(is_there || simulation.removal.is_known_at(moment), "a topic is gone");
             if !is_there {
                 continue;
             }
@@ -46,7 +46,7 @@ pub fn check(life: &Simulation, moment: &Moment, crash: Crash, rig: &mut Rig) ->
         }
         all.insert(topic.name, seen);
     }
-    check_transactions(life, moment, rig);
+    check_transactions(simulation, moment, rig);
     all
 }
 
@@ -56,30 +56,30 @@ fn check_records(topic: &Topic, moment: &Moment, crash: Crash, seen: &Seen) {
         let known = topic.records.get(offset).unwrap_or_else(|| panic!("{name}: no client sent {found:?}"));
         assert_eq!((found.id, found.at), (known.id, known.timestamp), "{name} at {offset}");
     }
-    assert!(crash == Crash::Machine || seen.refused.is_empty(), "{name}: a kill damages nothing");
-    let mut owed = topic.owed(moment, crash);
-    owed.retain(|offset| *offset >= seen.start);
+    assert!(crash == Crash::Machine || seen.rejected.is_empty(), "{name}: a kill damages nothing");
+    let mut required = topic.required(moment, crash);
+    required.retain(|offset| *offset >= seen.start);
     let missing = |offset: &i64| !seen.records.contains_key(offset);
     if topic.goes == Goes::Older {
-        return check_keys(topic, moment, &owed, seen);
+        return check_keys(topic, moment, &required, seen);
     }
-    let lost: Vec<i64> = owed.iter().copied().filter(missing).collect();
+    let lost: Vec<i64> = required.iter().copied().filter(missing).collect();
     assert!(lost.is_empty(), "{name}: {lost:?} are gone, of {}..{}", seen.start, seen.end);
     // A marker that the original run had not written may follow the last record.
     let last = seen.records.keys().next_back().filter(|_| topic.is_transactional);
     let end = last.map_or(seen.end, |last| last + 1);
     let between = topic.records.range(seen.start..end).map(|(offset, _)| *offset);
-    let silent: Vec<i64> = between.filter(missing).filter(|offset| !seen.refused.contains(offset)).collect();
+    let silent: Vec<i64> = between.filter(missing).filter(|offset| !seen.rejected.contains(offset)).collect();
     assert!(silent.is_empty(), "{name}: {silent:?} are passed over in silence");
 }
 
-fn check_keys(topic: &Topic, moment: &Moment, owed: &BTreeSet<i64>, seen: &Seen) {
+fn check_keys(topic: &Topic, moment: &Moment, required: &BTreeSet<i64>, seen: &Seen) {
     let name = topic.name;
     let newest = |offsets: &mut dyn Iterator<Item = i64>| -> BTreeMap<u64, i64> {
         offsets.map(|offset| (topic.records[&offset].key, offset)).collect()
     };
     let there = newest(&mut seen.records.keys().copied());
-    for (key, offset) in newest(&mut owed.iter().copied()) {
+    for (key, offset) in newest(&mut required.iter().copied()) {
         let newest = there.get(&key);
         assert!(newest >= Some(&offset), "{name}: of key {key} {offset} is gone, {newest:?} is there");
     }
@@ -87,7 +87,7 @@ fn check_keys(topic: &Topic, moment: &Moment, owed: &BTreeSet<i64>, seen: &Seen)
     let of_topic = files.keys().filter(|path| path.starts_with(format!("/d0/{name}-0")));
     let bases = of_topic.filter_map(|path| names::offset_of(path.file_name()?.to_str()?, names::LOG));
     let active = bases.max().map_or(0, |base| base.0);
-    let lost: Vec<_> = owed.range(active..).filter(|offset| !seen.records.contains_key(offset)).collect();
+    let lost: Vec<_> = required.range(active..).filter(|offset| !seen.records.contains_key(offset)).collect();
     assert!(lost.is_empty(), "{name}: {lost:?} are gone from the newest segment, which begins at {active}");
 }
 
@@ -110,7 +110,7 @@ pub fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
 
 /// Checks timestamp lookups against a scan of all records.
 fn check_times(rig: &mut Rig, topic: &Topic, seen: &Seen) {
-    if !seen.refused.is_empty() {
+    if !seen.rejected.is_empty() {
         return;
     }
     let times: Vec<i64> = seen.records.values().map(|found| found.at).collect();
@@ -128,11 +128,11 @@ fn check_times(rig: &mut Rig, topic: &Topic, seen: &Seen) {
     }
 }
 
-fn check_transactions(life: &Simulation, moment: &Moment, rig: &mut Rig) {
-    let topic = life.topics.iter().find(|topic| topic.is_transactional).expect("there is one");
-    let committed = life.transactions.iter().filter(|one| one.commits);
-    let owed = committed.filter(|one| one.ended.is_some_and(|ended| ended.holds_at(moment)));
-    let last = owed.flat_map(|one| &one.offsets).max().copied();
+fn check_transactions(simulation: &Simulation, moment: &Moment, rig: &mut Rig) {
+    let topic = simulation.topics.iter().find(|topic| topic.is_transactional).expect("there is one");
+    let committed = simulation.transactions.iter().filter(|one| one.commits);
+    let required = committed.filter(|one| one.ended.is_some_and(|ended| ended.holds_at(moment)));
+    let last = required.flat_map(|one| &one.offsets).max().copied();
     let mut seen = reader::read(rig, topic.name, true);
     for _ in 0..MARKER_WAITS {
         if last.is_none_or(|last| last < seen.end) {
@@ -141,7 +141,7 @@ fn check_transactions(life: &Simulation, moment: &Moment, rig: &mut Rig) {
         rig.pass(10);
         seen = reader::read(rig, topic.name, true);
     }
-    for one in &life.transactions {
+    for one in &simulation.transactions {
         let count = one.offsets.iter().filter(|offset| seen.records.contains_key(offset)).count();
         let ended = one.ended.filter(|_| one.commits);
         let is_whole = count == one.offsets.len();
@@ -155,8 +155,8 @@ fn check_transactions(life: &Simulation, moment: &Moment, rig: &mut Rig) {
 }
 
 /// Reads every topic that only clients change.
-pub fn read(life: &Simulation, rig: &mut Rig) -> All {
-    let kept = life.topics.iter().filter(|topic| is_kept(topic)).map(|topic| topic.name);
+pub fn read(simulation: &Simulation, rig: &mut Rig) -> All {
+    let kept = simulation.topics.iter().filter(|topic| is_kept(topic)).map(|topic| topic.name);
     let there: Vec<_> = kept.filter(|name| *name != BRIEF || reader::is_there(rig, name)).collect();
     there.into_iter().map(|name| (name, reader::read(rig, name, false))).collect()
 }
@@ -166,16 +166,16 @@ fn is_kept(topic: &Topic) -> bool {
 }
 
 /// Checks that two recoveries gave the same result.
-pub fn compare(life: &Simulation, one: &All, other: &All) {
-    for topic in life.topics.iter().filter(|topic| is_kept(topic)) {
+pub fn compare(simulation: &Simulation, one: &All, other: &All) {
+    for topic in simulation.topics.iter().filter(|topic| is_kept(topic)) {
         let shown = |all: &All| all.get(topic.name).map(Seen::shown);
         assert_eq!(shown(one), shown(other), "{}", topic.name);
     }
 }
 
 /// Each producer resends its last batch, which must keep its offset, and then sends a new batch.
-pub fn go_on(life: &Simulation, rig: &mut Rig, all: &mut All) {
-    for topic in life.topics.iter().filter(|topic| !topic.is_transactional) {
+pub fn go_on(simulation: &Simulation, rig: &mut Rig, all: &mut All) {
+    for topic in simulation.topics.iter().filter(|topic| !topic.is_transactional) {
         let Some(seen) = all.get_mut(topic.name) else { continue };
         let Some(offset) = seen.records.keys().next_back() else { continue };
         let last = &topic.batches[topic.records[offset].batch];

@@ -28,7 +28,7 @@ pub struct Seen {
     /// By offset.
     pub records: BTreeMap<i64, Found>,
     /// The offsets that the node reported as corrupt.
-    pub refused: Vec<i64>,
+    pub rejected: Vec<i64>,
 }
 
 impl Seen {
@@ -61,7 +61,7 @@ pub fn read(rig: &mut Rig, topic: &str, is_committed: bool) -> Seen {
                 seen.records.extend(found.into_iter().map(|found| (found.offset, found)));
             }
             Piece::Refused => {
-                seen.refused.push(at);
+                seen.rejected.push(at);
                 at += 1;
             }
             Piece::Cut => {}
@@ -79,8 +79,8 @@ pub fn is_there(rig: &mut Rig, topic: &str) -> bool {
 
 /// The offset and timestamp that ListOffsets returns for `timestamp`.
 pub fn offset_at(rig: &mut Rig, topic: &str, timestamp: i64, is_committed: bool) -> (i64, i64) {
-    let answer = list_offset(rig, topic, timestamp, is_committed);
-    answer.unwrap_or_else(|code| panic!("{topic} at {timestamp}: code {code}"))
+    let response = list_offset(rig, topic, timestamp, is_committed);
+    response.unwrap_or_else(|code| panic!("{topic} at {timestamp}: code {code}"))
 }
 
 fn list_offset(rig: &mut Rig, topic: &str, timestamp: i64, is_committed: bool) -> Result<(i64, i64), i16> {
@@ -92,8 +92,8 @@ fn list_offset(rig: &mut Rig, topic: &str, timestamp: i64, is_committed: bool) -
         ..ListOffsetsRequest::default()
     };
     for _ in 0..SETTLE_TIMEOUT_MS {
-        let answer = rig.ask_and_wait(8, &request);
-        let row = &answer.topics[0].partitions[0];
+        let response = rig.request_and_wait(8, &request);
+        let row = &response.topics[0].partitions[0];
         match row.error_code {
             0 => return Ok((row.offset, row.timestamp)),
             // After a loss of metadata, the broker must register again.
@@ -127,9 +127,9 @@ fn fetch(rig: &mut Rig, topic: &str, from: i64, is_committed: bool) -> Piece {
     let sent = rig.send(FETCH_VERSION, &request);
     for _ in 0..SETTLE_TIMEOUT_MS {
         if let Some(body) = rig.body(sent) {
-            let answer =
+            let response =
                 FetchResponse::decode(&mut Reader::new(&body), FETCH_VERSION).expect("a sound answer");
-            return piece(topic, from, &answer.responses[0].partitions[0]);
+            return piece(topic, from, &response.responses[0].partitions[0]);
         }
         if rig.is_closed(sent) {
             return Piece::Cut;

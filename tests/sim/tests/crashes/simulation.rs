@@ -18,7 +18,7 @@ use sim::disk::{Moment, SimDisk};
 use sim::payload::value_of;
 use sim::rig::Rig;
 
-use crate::expected::{Asked, Batch, Goes, Record, Topic, Transaction};
+use crate::expected::{Batch, Goes, Record, Timing, Topic, Transaction};
 
 /// The number of client operations in a run.
 const STEPS: usize = 70;
@@ -52,14 +52,14 @@ pub struct Simulation {
     pub topics: Vec<Topic>,
     pub transactions: Vec<Transaction>,
     /// The deletion of [`BRIEF`].
-    pub removal: Asked,
+    pub removal: Timing,
     pub moments: Vec<Moment>,
     /// The disk after the clean shutdown.
     pub disk: SimDisk,
     pub wall: Timestamp,
 }
 
-struct Living {
+struct Workload {
     rig: Rig,
     rng: Rng,
     scale: Scale,
@@ -70,10 +70,10 @@ struct Living {
 }
 
 /// Runs one seed.
-pub fn live(seed: u64, scale: Scale) -> Simulation {
+pub fn run(seed: u64, scale: Scale) -> Simulation {
     let mut rng = Rng::new(seed);
     let shape = shape(&mut rng);
-    let mut living = Living {
+    let mut workload = Workload {
         rig: Rig::node(shape.clone()),
         rng,
         scale,
@@ -82,18 +82,18 @@ pub fn live(seed: u64, scale: Scale) -> Simulation {
         transactions: Vec::new(),
         last_id: 0,
     };
-    living.begin();
-    living.rig.disk().keep_moments();
+    workload.begin();
+    workload.rig.disk().keep_moments();
     let mut removal = None;
     for step in 0..STEPS {
         if step == STEPS / 2 {
-            removal = Some(living.remove_brief());
+            removal = Some(workload.remove_brief());
         }
-        living.step();
+        workload.step();
     }
-    let wall = living.rig.now().wall;
-    living.rig.stop();
-    let Living { rig, topics, transactions, .. } = living;
+    let wall = workload.rig.now().wall;
+    workload.rig.stop();
+    let Workload { rig, topics, transactions, .. } = workload;
     Simulation {
         shape,
         topics,
@@ -151,12 +151,12 @@ pub fn send(rig: &mut Rig, topic: &'static str, is_transactional: bool, bytes: &
         timeout_ms: 1_000,
         topic_data: vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }],
     };
-    let answer = rig.ask_and_wait(12, &request);
-    let row = &answer.responses[0].partition_responses[0];
+    let response = rig.request_and_wait(12, &request);
+    let row = &response.responses[0].partition_responses[0];
     if row.error_code == 0 { Ok(row.base_offset) } else { Err(row.error_code) }
 }
 
-impl Living {
+impl Workload {
     fn begin(&mut self) {
         let segment = self.scale.segment_bytes.to_string();
         let synced = ("flush.messages", "1".to_owned());
@@ -218,9 +218,9 @@ impl Living {
             ..Default::default()
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, validate_only: false };
-        let answer = self.rig.ask_and_wait(7, &request);
-        assert_eq!(answer.topics[0].error_code, 0, "{name}");
-        answer.topics[0].topic_id
+        let response = self.rig.request_and_wait(7, &request);
+        assert_eq!(response.topics[0].error_code, 0, "{name}");
+        response.topics[0].topic_id
     }
 
     fn init_producer(&mut self, is_transactional: bool) -> Producer {
@@ -232,9 +232,9 @@ impl Living {
             ..Default::default()
         };
         for _ in 0..1_000 {
-            let answer = self.rig.ask_and_wait(5, &request);
-            if answer.error_code == 0 {
-                return Producer { id: answer.producer_id, epoch: answer.producer_epoch, sequence: 0 };
+            let response = self.rig.request_and_wait(5, &request);
+            if response.error_code == 0 {
+                return Producer { id: response.producer_id, epoch: response.producer_epoch, sequence: 0 };
             }
             self.rig.pass(10);
         }
@@ -260,10 +260,10 @@ impl Living {
         }
     }
 
-    fn asked<T>(&mut self, ask: impl FnOnce(&mut Rig) -> T) -> (T, Asked) {
+    fn timed<T>(&mut self, action: impl FnOnce(&mut Rig) -> T) -> (T, Timing) {
         let at = self.rig.disk().operations();
-        let answer = ask(&mut self.rig);
-        (answer, Asked { at, answered: self.rig.disk().operations() })
+        let response = action(&mut self.rig);
+        (response, Timing { at, completed: self.rig.disk().operations() })
     }
 
     fn produce(&mut self, place: usize) {
@@ -281,7 +281,7 @@ impl Living {
             .collect();
         let Topic { name, is_transactional, .. } = self.topics[place];
         let bytes = batch(self.producers[place], at, is_transactional, &values);
-        let (sent, asked) = self.asked(|rig| send(rig, name, is_transactional, &bytes));
+        let (sent, timing) = self.timed(|rig| send(rig, name, is_transactional, &bytes));
         let base = sent.unwrap_or_else(|code| panic!("{name}: code {code}"));
         self.producers[place].sequence += records.len() as i32;
         let next = base + records.len() as i64;
@@ -294,7 +294,7 @@ impl Living {
         }
         let topic = &mut self.topics[place];
         let number = topic.batches.len();
-        topic.batches.push(Batch { base, next, bytes, asked });
+        topic.batches.push(Batch { base, next, bytes, timing });
         let records = (base..).zip(records);
         topic.records.extend(
             records
@@ -313,11 +313,11 @@ impl Living {
             producer_epoch: epoch,
             committed,
         };
-        let (answer, asked) = self.asked(|rig| rig.ask_and_wait(5, &request));
-        assert_eq!(answer.error_code, 0);
+        let (response, timing) = self.timed(|rig| rig.request_and_wait(5, &request));
+        assert_eq!(response.error_code, 0);
         self.producers[place] =
-            Producer { id: answer.producer_id, epoch: answer.producer_epoch, sequence: 0 };
-        self.transactions.last_mut().expect("it is there").ended = Some(asked);
+            Producer { id: response.producer_id, epoch: response.producer_epoch, sequence: 0 };
+        self.transactions.last_mut().expect("it is there").ended = Some(timing);
     }
 
     fn delete_records(&mut self) {
@@ -329,16 +329,16 @@ impl Living {
         let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];
         let topics = vec![DeleteRecordsTopic { name: name.into(), partitions }];
         let request = DeleteRecordsRequest { topics, timeout_ms: 1_000 };
-        let (answer, asked) = self.asked(|rig| rig.ask_and_wait(2, &request));
-        assert_eq!(answer.topics[0].partitions[0].error_code, 0);
-        self.topics[place].starts.push((offset, asked));
+        let (response, timing) = self.timed(|rig| rig.request_and_wait(2, &request));
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
+        self.topics[place].starts.push((offset, timing));
     }
 
-    fn remove_brief(&mut self) -> Asked {
+    fn remove_brief(&mut self) -> Timing {
         let topics = vec![DeleteTopicState { name: Some(BRIEF.into()), ..Default::default() }];
         let request = DeleteTopicsRequest { topics, timeout_ms: 1_000, ..Default::default() };
-        let (answer, asked) = self.asked(|rig| rig.ask_and_wait(6, &request));
-        assert_eq!(answer.responses[0].error_code, 0);
-        asked
+        let (response, timing) = self.timed(|rig| rig.request_and_wait(6, &request));
+        assert_eq!(response.responses[0].error_code, 0);
+        timing
     }
 }

@@ -186,11 +186,11 @@ fn a_corrupt_directory_matches_kafkas_recovery_or_its_earlier_state() {
             let (table, columns) = row.split_once(": ").expect("a table and its row");
             let was_there = base.get(table).is_some_and(|rows| rows.iter().any(|row| row == columns));
             // In these tables each of Kafka's rows has a counterpart from Corelog, which is checked instead.
-            let is_answered = sign == "- "
+            let on_response = sign == "- "
                 && (has_started || was_there)
                 && ["offsets", "times", "records"].contains(&table);
             let row = format!("{name} {row}");
-            if !(is_answered || OTHERWISE.contains(&&*row) || sign == "+ " && was_there) {
+            if !(on_response || OTHERWISE.contains(&&*row) || sign == "+ " && was_there) {
                 differ.push(format!("{sign}{row}"));
             }
         }

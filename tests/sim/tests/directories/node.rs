@@ -108,7 +108,7 @@ fn shape(tables: &Tables, dirs: usize) -> Shape {
 }
 
 impl Peer for Rig {
-    fn question<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
-        self.ask_and_wait(version, request)
+    fn round_trip<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static> {
+        self.request_and_wait(version, request)
     }
 }

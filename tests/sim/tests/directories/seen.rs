@@ -30,11 +30,11 @@ use super::tables::{Digest, Tables};
 
 /// A broker to query.
 pub trait Peer {
-    fn question<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static>;
+    fn round_trip<'m, Q: Request<'m>>(&mut self, version: i16, request: &Q) -> Q::Response<'static>;
 }
 
-fn ask<'m, Q: Request<'m>>(peer: &mut impl Peer, version: i16, request: &Q) -> Q::Response<'static> {
-    peer.question(version, request)
+fn call<'m, Q: Request<'m>>(peer: &mut impl Peer, version: i16, request: &Q) -> Q::Response<'static> {
+    peer.round_trip(version, request)
 }
 
 /// Builds all tables. Only the partitions in `holes`, named like `topic-0`, may have unreadable offsets.
@@ -73,8 +73,8 @@ fn number(value: impl Into<i64>) -> String {
 }
 
 fn metadata(peer: &mut impl Peer, seen: &mut Tables) {
-    let answer = ask(peer, 12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
-    for topic in &answer.topics {
+    let response = call(peer, 12, &MetadataRequest { topics: None, ..MetadataRequest::default() });
+    for topic in &response.topics {
         let name = topic.name.as_deref().expect("all are named");
         let set = dynamic(peer, 2, name, 1).into_iter().map(|(key, value, _)| format!("{key}={value}"));
         let set = set.collect::<Vec<_>>().join(";");
@@ -98,10 +98,10 @@ fn dynamic(peer: &mut impl Peer, kind: i8, name: &str, source: i8) -> Vec<(Strin
         configuration_keys: None,
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..DescribeConfigsRequest::default() };
-    let answer = ask(peer, 4, &request);
-    assert_eq!(answer.results[0].error_code, 0, "{name}");
+    let response = call(peer, 4, &request);
+    assert_eq!(response.results[0].error_code, 0, "{name}");
     let is_set = |of: i8| if source == 1 { of == 1 } else { !matches!(of, 4 | 5) };
-    let set = answer.results[0].configs.iter().filter(|config| is_set(config.config_source));
+    let set = response.results[0].configs.iter().filter(|config| is_set(config.config_source));
     let mut set: Vec<_> = set
         .map(|config| {
             (config.name.to_string(), config.value.as_deref().unwrap_or("-").to_owned(), config.config_source)
@@ -135,8 +135,8 @@ fn configs(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
 }
 
 fn quotas(peer: &mut impl Peer, seen: &mut Tables) {
-    let answer = ask(peer, 1, &DescribeClientQuotasRequest::default());
-    for entry in answer.entries.iter().flatten() {
+    let response = call(peer, 1, &DescribeClientQuotasRequest::default());
+    for entry in response.entries.iter().flatten() {
         let mut parts: Vec<String> = (entry.entity.iter())
             .map(|part| {
                 format!("{}={}", part.entity_type, part.entity_name.as_deref().unwrap_or("<default>"))
@@ -157,8 +157,8 @@ fn list_offset(peer: &mut impl Peer, topic: &str, index: i32, timestamp: i64, co
         topics: vec![ListOffsetsTopic { name: topic.to_owned().into(), partitions: vec![partition] }],
         ..ListOffsetsRequest::default()
     };
-    let answer = ask(peer, 8, &request);
-    let row = &answer.topics[0].partitions[0];
+    let response = call(peer, 8, &request);
+    let row = &response.topics[0].partitions[0];
     assert_eq!(row.error_code, 0, "{topic}-{index}");
     (row.offset, row.timestamp)
 }
@@ -201,7 +201,7 @@ fn fetch(
         topics: vec![FetchTopic { topic: topic.to_owned().into(), partitions, ..FetchTopic::default() }],
         ..FetchRequest::default()
     };
-    let row = ask(peer, 12, &request).responses.remove(0).partitions.remove(0);
+    let row = call(peer, 12, &request).responses.remove(0).partitions.remove(0);
     assert!([0, KAFKA_STORAGE_ERROR].contains(&row.error_code), "{topic}-{partition} at {from}: {row:?}");
     row
 }
@@ -304,8 +304,8 @@ fn producers(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
     for row in expected.rows("offsets") {
         let (topic, index) = (row[0], row[1].parse().expect("a number"));
         let topics = vec![TopicRequest { name: topic.to_owned().into(), partition_indexes: vec![index] }];
-        let answer = ask(peer, 0, &DescribeProducersRequest { topics });
-        let partition = &answer.topics[0].partitions[0];
+        let response = call(peer, 0, &DescribeProducersRequest { topics });
+        let partition = &response.topics[0].partitions[0];
         assert_eq!(partition.error_code, 0, "{topic}-{index}");
         for of in &partition.active_producers {
             let (id, epoch, sequence, time) =
@@ -319,10 +319,10 @@ fn producers(peer: &mut impl Peer, expected: &Tables, seen: &mut Tables) {
 
 fn transactions(peer: &mut impl Peer, seen: &mut Tables) {
     let all =
-        ask(peer, 1, &ListTransactionsRequest { duration_filter: -1, ..ListTransactionsRequest::default() });
+        call(peer, 1, &ListTransactionsRequest { duration_filter: -1, ..ListTransactionsRequest::default() });
     let transactional_ids =
         all.transaction_states.iter().map(|state| state.transactional_id.clone()).collect();
-    for state in ask(peer, 0, &DescribeTransactionsRequest { transactional_ids }).transaction_states {
+    for state in call(peer, 0, &DescribeTransactionsRequest { transactional_ids }).transaction_states {
         assert_eq!(state.error_code, 0, "{}", state.transactional_id);
         let mut partitions: Vec<String> = (state.topics.iter())
             .flat_map(|of| of.partitions.iter().map(|index| format!("{}-{index}", of.topic)))
@@ -342,7 +342,7 @@ fn transactions(peer: &mut impl Peer, seen: &mut Tables) {
 }
 
 fn groups(peer: &mut impl Peer, seen: &mut Tables) {
-    let all = ask(peer, 5, &ListGroupsRequest::default());
+    let all = call(peer, 5, &ListGroupsRequest::default());
     for group in &all.groups {
         let (name, (initial, rest)) = (&*group.group_id, group.group_type.split_at(1));
         let kind = initial.to_uppercase() + rest;
@@ -369,10 +369,10 @@ fn committed_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32)
         topics: None,
         ..Default::default()
     };
-    let answer = ask(peer, 9, &OffsetFetchRequest { groups: vec![of], ..OffsetFetchRequest::default() });
-    assert_eq!(answer.groups[0].error_code, 0, "{name}");
+    let response = call(peer, 9, &OffsetFetchRequest { groups: vec![of], ..OffsetFetchRequest::default() });
+    assert_eq!(response.groups[0].error_code, 0, "{name}");
     let mut rows = BTreeMap::new();
-    for topic in &answer.groups[0].topics {
+    for topic in &response.groups[0].topics {
         for row in &topic.partitions {
             let (epoch, metadata) = (number(row.committed_leader_epoch), word(row.metadata.as_deref()));
             let text = format!("{}\t{epoch}\t{metadata}", row.committed_offset);
@@ -386,10 +386,10 @@ fn committed_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32)
 /// without a start offset.
 fn share_offsets(peer: &mut impl Peer, name: &str) -> BTreeMap<(String, i32), String> {
     let of = DescribeShareGroupOffsetsRequestGroup { group_id: name.to_owned().into(), topics: None };
-    let answer = ask(peer, 1, &DescribeShareGroupOffsetsRequest { groups: vec![of] });
-    assert_eq!(answer.groups[0].error_code, 0, "{name}");
+    let response = call(peer, 1, &DescribeShareGroupOffsetsRequest { groups: vec![of] });
+    assert_eq!(response.groups[0].error_code, 0, "{name}");
     let mut rows = BTreeMap::new();
-    for topic in &answer.groups[0].topics {
+    for topic in &response.groups[0].topics {
         for row in &topic.partitions {
             assert_eq!(row.error_code, 0, "{name}");
             let epoch = if row.start_offset < 0 { -1 } else { row.leader_epoch };
@@ -407,8 +407,8 @@ fn assigned(mut partitions: Vec<(String, i32)>) -> String {
 
 fn consumer_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
     let group_ids = vec![name.to_owned().into()];
-    let answer = ask(peer, 1, &ConsumerGroupDescribeRequest { group_ids, ..Default::default() });
-    let group = &answer.groups[0];
+    let response = call(peer, 1, &ConsumerGroupDescribeRequest { group_ids, ..Default::default() });
+    let group = &response.groups[0];
     for member in &group.members {
         let topics = member.assignment.topic_partitions.iter();
         let partitions = topics
@@ -423,8 +423,8 @@ fn consumer_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
 
 fn share_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
     let group_ids = vec![name.to_owned().into()];
-    let answer = ask(peer, 1, &ShareGroupDescribeRequest { group_ids, ..Default::default() });
-    let group = &answer.groups[0];
+    let response = call(peer, 1, &ShareGroupDescribeRequest { group_ids, ..Default::default() });
+    let group = &response.groups[0];
     for member in &group.members {
         let topics = member.assignment.topic_partitions.iter();
         let partitions = topics
@@ -438,8 +438,8 @@ fn share_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
 
 fn streams_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
     let group_ids = vec![name.to_owned().into()];
-    let answer = ask(peer, 1, &StreamsGroupDescribeRequest { group_ids, ..Default::default() });
-    let group = &answer.groups[0];
+    let response = call(peer, 1, &StreamsGroupDescribeRequest { group_ids, ..Default::default() });
+    let group = &response.groups[0];
     for member in &group.members {
         let subtopologies = member.assignment.active_tasks.iter().map(|of| {
             let tasks = of.partitions.iter().map(|index| format!("{}_{index}", of.subtopology_id));
@@ -454,8 +454,8 @@ fn streams_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
 
 fn classic_members(peer: &mut impl Peer, name: &str, seen: &mut Tables) {
     let groups = vec![name.to_owned().into()];
-    let answer = ask(peer, 5, &DescribeGroupsRequest { groups, ..Default::default() });
-    for member in &answer.groups[0].members {
+    let response = call(peer, 5, &DescribeGroupsRequest { groups, ..Default::default() });
+    for member in &response.groups[0].members {
         let mut reader = Reader::new(&member.member_assignment);
         let version = reader.i16().expect("a version");
         let assignment = ConsumerProtocolAssignment::decode(&mut reader, version).expect("an assignment");

@@ -1,5 +1,5 @@
 //! SASL, sessions, delegation tokens and ACLs on a whole simulated node: seeded runs against a model
-//! (`life`), and scripts.
+//! (`simulation`), and scripts.
 
 mod requests;
 mod scripts;
@@ -23,7 +23,7 @@ const MARKS: [&str; 9] = [
 
 #[test]
 fn seeded_requests_are_never_served_unauthenticated_or_unauthorized() {
-    let outcome = sim::seeds::live("SECURITY", 6, simulation::run);
+    let outcome = sim::seeds::run("SECURITY", 6, simulation::run);
     assert!(outcome.failed.is_empty(), "seeds that fail: {:?}", outcome.failed);
     if outcome.reports.len() >= 6 {
         assert_eq!(outcome.reports.into_iter().flatten().collect::<BTreeSet<_>>(), BTreeSet::from(MARKS));

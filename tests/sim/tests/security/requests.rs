@@ -60,7 +60,7 @@ pub fn node(shards: u16) -> Rig {
     };
     let request =
         CreateTopicsRequest { topics: TOPICS.map(topic).into(), timeout_ms: 1_000, ..Default::default() };
-    assert!(rig.ask_and_wait(7, &request).topics.iter().all(|topic| topic.error_code == 0));
+    assert!(rig.request_and_wait(7, &request).topics.iter().all(|topic| topic.error_code == 0));
     rig
 }
 
@@ -73,7 +73,7 @@ pub fn call<'m, Q: Request<'m>>(
 ) -> Option<Q::Response<'static>> {
     let sent = rig.send_over(conn, version, request);
     for _ in 0..1_000 {
-        match rig.answer(sent) {
+        match rig.take_response(sent) {
             None if !rig.is_closed(sent) => rig.pass(1),
             response => return response,
         }
@@ -148,7 +148,7 @@ pub fn create_acls(rig: &mut Rig, acls: &[Acl]) {
         operation: acl.operation,
         permission_type: acl.permission,
     });
-    let response = rig.ask_and_wait(3, &CreateAclsRequest { creations: creations.collect() });
+    let response = rig.request_and_wait(3, &CreateAclsRequest { creations: creations.collect() });
     assert!(response.results.iter().all(|result| result.error_code == 0));
 }
 

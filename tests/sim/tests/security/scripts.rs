@@ -44,12 +44,12 @@ fn token_authentications_share_one_derivation_job_and_block_later_requests() {
         let login = rig.send_over(conn, 2, &SaslAuthenticateRequest { auth_bytes: first.as_bytes().into() });
         (login, rig.send_over(conn, 9, &produce("a", 1)))
     });
-    assert_eq!((rig.running().held_jobs(), rig.answer(staying.0)), (1, None));
+    assert_eq!((rig.running().held_jobs(), rig.take_response(staying.0)), (1, None));
     rig.hang_up(leaving.0);
     rig.run_jobs();
-    assert_eq!(rig.answer(staying.0).map(|response| response.error_code), Some(0));
+    assert_eq!(rig.take_response(staying.0).map(|response| response.error_code), Some(0));
     rig.pass(100);
-    assert!(rig.is_closed(staying.1) && rig.answer(staying.1).is_none());
+    assert!(rig.is_closed(staying.1) && rig.take_response(staying.1).is_none());
     rig.hold().jobs = true;
     let conn = session(&mut rig, &token);
     rig.run_jobs();
@@ -89,7 +89,7 @@ fn a_user_quota_covers_the_user_and_its_delegation_tokens() {
         entity: vec![EntityData { entity_type: "user".into(), entity_name: Some("alice".into()) }],
         ops: vec![OpData { key: "producer_byte_rate".into(), value: 1_000.0, remove: false }],
     };
-    rig.ask_and_wait(1, &AlterClientQuotasRequest { entries: vec![entry], validate_only: false });
+    rig.request_and_wait(1, &AlterClientQuotasRequest { entries: vec![entry], validate_only: false });
     let token = token_of_alice(&mut rig);
     // The quota allows 10 kB at once, so only the owner's and the token's bytes together exceed it.
     let logins = [credentials(Plain, "alice", "alice"), credentials(Plain, "bob", "bob"), token];
@@ -118,22 +118,22 @@ fn many_acls_are_described_by_a_job_and_deleted_in_slices() {
         rig.hold().jobs = true;
         let conn = rig.connect(0, listener);
         let sent = rig.send_over(conn, 3, &all);
-        assert!(rig.answer(sent).is_none());
+        assert!(rig.take_response(sent).is_none());
         rig.run_jobs();
-        assert_eq!(rig.answer(sent).unwrap().resources.len(), 1_000);
+        assert_eq!(rig.take_response(sent).unwrap().resources.len(), 1_000);
     }
     let stranger = session(&mut rig, &credentials(Plain, "bob", "bob"));
     assert_eq!(call(&mut rig, stranger, 3, &all).unwrap().error_code, 31);
 
     let turns = rig.running().turns;
     let filters = acls[..400].iter().map(filter_of).collect();
-    let deleted = rig.ask_and_wait(3, &DeleteAclsRequest { filters }).filter_results;
+    let deleted = rig.request_and_wait(3, &DeleteAclsRequest { filters }).filter_results;
     assert!(rig.running().turns - turns > 12, "a hundred slices, at most eight in a turn");
     let names = deleted.iter().flat_map(|result| &result.matching_acls).map(|acl| &*acl.resource_name);
     assert!(names.eq(acls[..400].iter().map(|acl| &*acl.resource_name)));
 
     // The response would list 120,000 ACLs.
     let filters = vec![DeleteAclsFilter { resource_name_filter: None, ..filter_of(&acls[0]) }; 200];
-    assert_eq!(rig.ask_and_wait(3, &DeleteAclsRequest { filters }).filter_results[0].error_code, 44);
-    assert_eq!(rig.ask_and_wait(3, &all).resources.len(), 600);
+    assert_eq!(rig.request_and_wait(3, &DeleteAclsRequest { filters }).filter_results[0].error_code, 44);
+    assert_eq!(rig.request_and_wait(3, &all).resources.len(), 600);
 }

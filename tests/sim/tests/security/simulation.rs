@@ -63,7 +63,7 @@ struct Simulation {
 
 /// Returns the coverage events that occurred.
 pub fn run(seed: u64) -> BTreeSet<&'static str> {
-    let mut life = Simulation {
+    let mut simulation = Simulation {
         rig: requests::node(1 + (seed % 3) as u16),
         rng: Rng::new(seed),
         clients: [None; CLIENTS_COUNT],
@@ -74,14 +74,14 @@ pub fn run(seed: u64) -> BTreeSet<&'static str> {
         marks: BTreeSet::new(),
     };
     for _ in 0..STEPS_COUNT {
-        life.step();
+        simulation.step();
     }
     for topic in TOPICS {
-        let response = life.rig.ask_and_wait(12, &fetch(topic));
-        let count = life.records_counts.get(topic).copied().unwrap_or(0);
+        let response = simulation.rig.request_and_wait(12, &fetch(topic));
+        let count = simulation.records_counts.get(topic).copied().unwrap_or(0);
         assert_eq!(response.responses[0].partitions[0].high_watermark, count, "S4 {topic}");
     }
-    life.marks
+    simulation.marks
 }
 
 impl Simulation {
@@ -124,23 +124,27 @@ impl Simulation {
             }
             79..87 if !self.acls.is_empty() => {
                 let acl = self.acls[self.rng.below(self.acls.len() as u64) as usize].clone();
-                let response =
-                    self.rig.ask_and_wait(3, &DeleteAclsRequest { filters: vec![requests::filter_of(&acl)] });
+                let response = self
+                    .rig
+                    .request_and_wait(3, &DeleteAclsRequest { filters: vec![requests::filter_of(&acl)] });
                 assert_eq!(response.filter_results[0].matching_acls.len(), 1);
                 self.acls.retain(|known| *known != acl);
             }
             87..91 => {
                 let password = self.pick(&["one", "two"]);
                 assert_eq!(
-                    self.rig.ask_and_wait(0, &requests::set_password(user, password)).results[0].error_code,
+                    self.rig.request_and_wait(0, &requests::set_password(user, password)).results[0]
+                        .error_code,
                     0
                 );
                 self.passwords.insert(user, password.to_owned());
             }
             91 => {
                 let deletions = vec![ScramCredentialDeletion { name: user.into(), mechanism: 1 }];
-                self.rig
-                    .ask_and_wait(0, &AlterUserScramCredentialsRequest { deletions, upsertions: Vec::new() });
+                self.rig.request_and_wait(
+                    0,
+                    &AlterUserScramCredentialsRequest { deletions, upsertions: Vec::new() },
+                );
                 self.passwords.remove(user);
             }
             92 if self.rng.one_in(2) => {

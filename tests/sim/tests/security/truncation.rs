@@ -28,11 +28,11 @@ fn scram_credentials_of_a_truncated_log_tail_do_not_stay_valid() {
         SCRAM_ENTRY,
     ];
     let mut rig = Rig::quorum(Shape::with(&settings));
-    rig.ask_controller(0, &set_password("node", "kept"));
+    rig.request_controller(0, &set_password("node", "kept"));
     let end = committed_end(&mut rig);
     // The truncated tail is longer than the new leader's append.
     for _ in 0..5 {
-        rig.ask_controller(0, &set_password("node", "truncated"));
+        rig.request_controller(0, &set_password("node", "truncated"));
     }
     rig.shape.props.push(("controller.quorum.voters", "1@127.0.0.1:9093,2@127.0.0.2:9093".into()));
     rig.restart();
@@ -43,7 +43,7 @@ fn scram_credentials_of_a_truncated_log_tail_do_not_stay_valid() {
     let topics =
         vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions: vec![partition] }];
     let begin = BeginQuorumEpochRequest { cluster_id: Some(CLUSTER.into()), topics, ..Default::default() };
-    assert_eq!(rig.ask(0, &begin).topics[0].partitions[0].error_code, 0);
+    assert_eq!(rig.request(0, &begin).topics[0].partitions[0].error_code, 0);
     let diverging_epoch = EpochEndOffset { epoch: 1, end_offset: end };
     respond_to_fetch(&mut rig, PartitionData { diverging_epoch, high_watermark: -1, ..Default::default() });
     let records = Some(registration(&rig, end).into());
@@ -57,7 +57,7 @@ fn committed_end(rig: &mut Rig) -> i64 {
     use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
     let partitions = vec![RequestPartitionData { partition_index: 0 }];
     let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];
-    rig.ask(2, &DescribeQuorumRequest { topics }).topics[0].partitions[0].high_watermark
+    rig.request(2, &DescribeQuorumRequest { topics }).topics[0].partitions[0].high_watermark
 }
 
 fn valid_passwords(rig: &mut Rig) -> Vec<&'static str> {

@@ -15,7 +15,7 @@ const PARTITIONS: usize = 4;
 
 #[test]
 fn seeded_transactions_keep_their_invariants() {
-    let Outcome { reports, failed } = seeds::live("TRANSACTIONS", COUNT, simulation::run);
+    let Outcome { reports, failed } = seeds::run("TRANSACTIONS", COUNT, simulation::run);
     let sum = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
     let starts = sum(|report| report.starts.into());
     let losses_of_power = sum(|report| report.losses_of_power.into());

@@ -24,7 +24,7 @@ use protocol::compress::Codec;
 use protocol::{ErrorCode, ProducerEpoch, ProducerId, Reader};
 use sim::client::{Cx, Destination, Link};
 use sim::notes::{Notes, Protocol, Verdict, code, judge};
-use sim::operator::Heard;
+use sim::operator::ClientEvent;
 use sim::payload::pack;
 use sim::queue::{MS, SimEvent};
 
@@ -101,7 +101,7 @@ pub struct Producer {
     other: Link<()>,
     late: Vec<(u64, EndTxnRequest<'static>)>,
     /// The producer is idle until this time.
-    rests_until: u64,
+    backoff_until: u64,
     timer_at: u64,
     /// The producer starts no more transactions.
     is_leaving: bool,
@@ -120,7 +120,7 @@ impl Producer {
             link: Link::default(),
             other: Link::default(),
             late: Vec::new(),
-            rests_until: 0,
+            backoff_until: 0,
             timer_at: 0,
             is_leaving: false,
         }
@@ -143,30 +143,30 @@ impl Producer {
         format!("{number} as {id} {identity:?}, {protocol:?}, {} in flight: {phase:?}", link.in_flight())
     }
 
-    pub fn hears(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, heard: Heard) {
-        match heard {
-            Heard::Timer => {}
-            Heard::Bytes(conn, bytes) => {
+    pub fn on_event(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, event: ClientEvent) {
+        match event {
+            ClientEvent::Timer => {}
+            ClientEvent::Bytes(conn, bytes) => {
                 self.link.feed(conn, &bytes);
                 self.other.feed(conn, &bytes);
             }
-            Heard::Gone(conn) => {
+            ClientEvent::Gone(conn) => {
                 drop(self.other.gone(conn));
                 if let Some(lost) = self.link.gone(conn) {
                     self.loses(cx, lost);
                 }
             }
         }
-        while self.other.next_answer().is_some() {}
+        while self.other.next_response().is_some() {}
         let now = cx.queue.now();
-        if self.rests_until <= now {
-            while let Some((version, body, what)) = self.link.next_answer() {
-                self.is_answered(cx, notes, (version, &body), what);
+        if self.backoff_until <= now {
+            while let Some((version, body, what)) = self.link.next_response() {
+                self.on_response(cx, notes, (version, &body), what);
             }
         }
         self.link.check_time(cx);
         self.send_late(cx);
-        if self.rests_until <= now {
+        if self.backoff_until <= now {
             self.acts(cx, notes);
         }
         self.arm(cx);
@@ -176,7 +176,7 @@ impl Producer {
     fn arm(&mut self, cx: &mut Cx<'_>) {
         let now = cx.queue.now();
         let late = self.late.iter().map(|(at, _)| *at).min().unwrap_or(u64::MAX);
-        let at = if self.rests_until > now { self.rests_until } else { now + 100 * MS };
+        let at = if self.backoff_until > now { self.backoff_until } else { now + 100 * MS };
         let at = at.min(late).max(now + 1);
         if self.timer_at <= now || at < self.timer_at {
             self.timer_at = at;
@@ -184,8 +184,8 @@ impl Producer {
         }
     }
 
-    fn rest(&mut self, cx: &mut Cx<'_>, ms_max: u64) {
-        self.rests_until = cx.queue.now() + cx.rng.below(ms_max * MS);
+    fn back_off(&mut self, cx: &mut Cx<'_>, ms_max: u64) {
+        self.backoff_until = cx.queue.now() + cx.rng.below(ms_max * MS);
     }
 
     /// Handles requests without a response, which may still reach the broker.
@@ -196,7 +196,7 @@ impl Producer {
         if self.protocol == Protocol::First && lost.iter().any(is_unsafe) {
             self.phase = Phase::Begins;
         }
-        self.rest(cx, 50);
+        self.back_off(cx, 50);
     }
 
     /// Kills the producer and drops its state.
@@ -204,7 +204,7 @@ impl Producer {
         drop(self.link.hang_up(cx));
         self.phase = Phase::Dead;
         self.identity = NO_PRODUCER;
-        self.rest(cx, ms_max);
+        self.back_off(cx, ms_max);
     }
 
     fn send_late(&mut self, cx: &mut Cx<'_>) {
@@ -225,12 +225,12 @@ impl Producer {
             self.protocol = self.protocols[cx.rng.below(2) as usize];
         }
         if !self.link.connect_to(cx, Destination::Broker) {
-            return self.rest(cx, 100);
+            return self.back_off(cx, 100);
         }
         match cx.rng.below(400) {
             0..3 => return self.die(cx, 6_000),
             // The pause can outlast the transaction timeout.
-            3 => return self.rest(cx, 8_000),
+            3 => return self.back_off(cx, 8_000),
             _ => {}
         }
         if !matches!(self.phase, Phase::In(_)) {
@@ -284,7 +284,7 @@ impl Producer {
             decision: if cx.rng.one_in(4) { Decision::Abort } else { Decision::Commit },
             is_ending: false,
         });
-        self.rest(cx, 60);
+        self.back_off(cx, 60);
     }
 
     /// Sends the transaction's next request, if possible. Only batches are pipelined, and later requests wait
@@ -411,17 +411,17 @@ impl Producer {
         self.link.send(cx, version, &request, 10_000, Some(What::Produce(sent)));
     }
 
-    fn is_answered(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, (version, body): (i16, &[u8]), what: What) {
-        const SOUND: &str = "a sound answer";
+    fn on_response(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, (version, body): (i16, &[u8]), what: What) {
+        const WELL_FORMED: &str = "a sound answer";
         let mut body = Reader::new(body);
         if let What::Init = what {
-            let answer = InitProducerIdResponse::decode(&mut body, version).expect(SOUND);
-            return match judge(code(answer.error_code)) {
+            let response = InitProducerIdResponse::decode(&mut body, version).expect(WELL_FORMED);
+            return match judge(code(response.error_code)) {
                 Verdict::Good => {
-                    let identity = (ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch));
+                    let identity = (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
                     self.begins(cx, notes, identity);
                 }
-                Verdict::Again => self.rest(cx, 100),
+                Verdict::Again => self.back_off(cx, 100),
                 Verdict::Over => self.identity = NO_PRODUCER,
             };
         }
@@ -429,12 +429,12 @@ impl Producer {
         let Phase::In(transaction) = &mut self.phase else { return };
         let verdict = match what {
             What::Produce(sent) => {
-                let answer = ProduceResponse::decode(&mut body, version).expect(SOUND);
-                transaction.are_produced(notes, &answer, &sent)
+                let response = ProduceResponse::decode(&mut body, version).expect(WELL_FORMED);
+                transaction.are_produced(notes, &response, &sent)
             }
             What::AddPartitions => {
-                let answer = AddPartitionsToTxnResponse::decode(&mut body, version).expect(SOUND);
-                let rows = answer.results_by_topic_v3_and_below.iter();
+                let response = AddPartitionsToTxnResponse::decode(&mut body, version).expect(WELL_FORMED);
+                let rows = response.results_by_topic_v3_and_below.iter();
                 let row = rows.flat_map(|topic| &topic.results_by_partition).next();
                 let verdict = judge(code(row.expect("it was asked for").partition_error_code));
                 if verdict == Verdict::Good {
@@ -443,16 +443,16 @@ impl Producer {
                 verdict
             }
             What::AddGroup => {
-                let answer = AddOffsetsToTxnResponse::decode(&mut body, version).expect(SOUND);
-                let verdict = judge(code(answer.error_code));
+                let response = AddOffsetsToTxnResponse::decode(&mut body, version).expect(WELL_FORMED);
+                let verdict = judge(code(response.error_code));
                 if verdict == Verdict::Good {
                     transaction.group = Group::ToCommit;
                 }
                 verdict
             }
             What::CommitOffset => {
-                let answer = TxnOffsetCommitResponse::decode(&mut body, version).expect(SOUND);
-                let verdict = judge(code(answer.topics[0].partitions[0].error_code));
+                let response = TxnOffsetCommitResponse::decode(&mut body, version).expect(WELL_FORMED);
+                let verdict = judge(code(response.topics[0].partitions[0].error_code));
                 if verdict == Verdict::Good {
                     transaction.group = Group::Done;
                     notes.has_offset(self.number, transaction.number);
@@ -460,8 +460,8 @@ impl Producer {
                 verdict
             }
             What::End => {
-                let answer = EndTxnResponse::decode(&mut body, version).expect(SOUND);
-                let verdict = judge(code(answer.error_code));
+                let response = EndTxnResponse::decode(&mut body, version).expect(WELL_FORMED);
+                let verdict = judge(code(response.error_code));
                 if verdict == Verdict::Good {
                     let Transaction { number, decision, .. } = *transaction;
                     notes.events.push(Event::Ended { transaction: number, decision });
@@ -469,7 +469,7 @@ impl Producer {
                     let identity = match self.protocol {
                         Protocol::First => self.identity,
                         Protocol::Second => {
-                            (ProducerId(answer.producer_id), ProducerEpoch(answer.producer_epoch))
+                            (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch))
                         }
                     };
                     return self.begins(cx, notes, identity);
@@ -480,12 +480,12 @@ impl Producer {
         };
         match verdict {
             Verdict::Good => {}
-            Verdict::Again => self.rest(cx, 100),
+            Verdict::Again => self.back_off(cx, 100),
             Verdict::Over => {
                 notes.fenced += 1;
                 self.phase = Phase::Begins;
                 // Gives the fencing producer some time before it is fenced in turn.
-                self.rest(cx, 2_000);
+                self.back_off(cx, 2_000);
             }
         }
     }
@@ -493,8 +493,8 @@ impl Producer {
 
 impl Transaction {
     /// Handles the results of batches, which their first values identify.
-    fn are_produced(&mut self, notes: &mut Notes, answer: &ProduceResponse<'_>, sent: &[Value]) -> Verdict {
-        let rows: Vec<_> = answer.responses.iter().flat_map(|topic| &topic.partition_responses).collect();
+    fn are_produced(&mut self, notes: &mut Notes, response: &ProduceResponse<'_>, sent: &[Value]) -> Verdict {
+        let rows: Vec<_> = response.responses.iter().flat_map(|topic| &topic.partition_responses).collect();
         assert_eq!(rows.len(), sent.len(), "one row for each partition");
         let mut worst = Verdict::Good;
         for first in sent {

@@ -6,7 +6,7 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, Fetch
 use protocol::{ErrorCode, Offset, ProducerId, Reader as Bytes};
 use sim::client::{Cx, Destination, Link};
 use sim::notes::{Notes, Verdict, judge, number_of};
-use sim::operator::Heard;
+use sim::operator::ClientEvent;
 use sim::queue::{MS, SimEvent};
 
 use crate::{PARTITIONS, TOPIC};
@@ -54,22 +54,22 @@ impl Reader {
         (0..).zip(drained).map(|(partition, records)| Event::Drained { partition, records }).collect()
     }
 
-    pub fn hears(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, heard: Heard) {
-        match heard {
-            Heard::Timer => self.timer_at = 0,
-            Heard::Bytes(conn, bytes) => self.link.feed(conn, &bytes),
-            Heard::Gone(conn) => drop(self.link.gone(conn)),
+    pub fn on_event(&mut self, cx: &mut Cx<'_>, notes: &mut Notes, event: ClientEvent) {
+        match event {
+            ClientEvent::Timer => self.timer_at = 0,
+            ClientEvent::Bytes(conn, bytes) => self.link.feed(conn, &bytes),
+            ClientEvent::Gone(conn) => drop(self.link.gone(conn)),
         }
-        while let Some((version, body, ())) = self.link.next_answer() {
-            let answer = FetchResponse::decode(&mut Bytes::new(&body), version).expect("a sound answer");
-            assert_eq!(answer.error_code, 0, "there is no session");
-            for row in answer.responses.iter().flat_map(|topic| &topic.partitions) {
+        while let Some((version, body, ())) = self.link.next_response() {
+            let response = FetchResponse::decode(&mut Bytes::new(&body), version).expect("a sound answer");
+            assert_eq!(response.error_code, 0, "there is no session");
+            for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 self.takes(notes, row);
             }
         }
         self.link.check_time(cx);
         if self.link.in_flight() == 0 && self.link.connect_to(cx, Destination::Broker) {
-            self.asks(cx);
+            self.send_fetch(cx);
         }
         let now = cx.queue.now();
         if self.timer_at <= now {
@@ -78,7 +78,7 @@ impl Reader {
         }
     }
 
-    fn asks(&mut self, cx: &mut Cx<'_>) {
+    fn send_fetch(&mut self, cx: &mut Cx<'_>) {
         let partition = |(partition, next): (i32, &Offset)| FetchPartition {
             partition,
             fetch_offset: next.0,

@@ -7,7 +7,7 @@ use sim::assemble::Shape;
 use sim::client::Destination;
 use sim::disk::Crash;
 use sim::notes::{Notes, Protocol};
-use sim::operator::{Heard, Operator, Simulation as _};
+use sim::operator::{ClientEvent, Operator, Simulation as _};
 
 use crate::producer::Producer;
 use crate::reader::Reader;
@@ -42,20 +42,20 @@ struct Simulation {
 
 /// Runs one seed. Panics if an invariant is violated.
 pub fn run(seed: u64) -> Report {
-    let mut life = Simulation::new(seed);
-    life.prepare();
-    for _ in 0..3 + life.operator.rng.below(6) {
+    let mut simulation = Simulation::new(seed);
+    simulation.prepare();
+    for _ in 0..3 + simulation.operator.rng.below(6) {
         // A killed broker can register again once its session has expired.
-        life.until_ready();
-        let most = [100, 4_000][life.operator.rng.below(2) as usize];
-        let ms = life.operator.rng.below(most);
-        life.pass(ms);
-        for _ in 0..=life.operator.rng.below(2) {
-            life.disturb();
+        simulation.until_ready();
+        let most = [100, 4_000][simulation.operator.rng.below(2) as usize];
+        let ms = simulation.operator.rng.below(most);
+        simulation.pass(ms);
+        for _ in 0..=simulation.operator.rng.below(2) {
+            simulation.disturb();
         }
     }
-    life.settle();
-    let Simulation { operator, losses_of_power, notes, .. } = life;
+    simulation.settle();
+    let Simulation { operator, losses_of_power, notes, .. } = simulation;
     Report {
         starts: operator.stage.run,
         losses_of_power,
@@ -71,20 +71,20 @@ impl sim::operator::Simulation for Simulation {
         &mut self.operator
     }
 
-    fn hears(&mut self, client: usize, heard: Heard) {
+    fn on_event(&mut self, client: usize, client_event: ClientEvent) {
         let Self { operator, notes, producers, readers, .. } = self;
         let known_count = notes.events.len();
         let mut cx = operator.cx(client);
         match producers.len() {
-            count if client < count => producers[client].hears(&mut cx, notes, heard),
+            count if client < count => producers[client].on_event(&mut cx, notes, client_event),
             // Events for a consumer that has finished and was removed are ignored.
             count => {
                 if let Some(reader) = readers.get_mut(client - count) {
-                    reader.hears(&mut cx, notes, heard);
+                    reader.on_event(&mut cx, notes, client_event);
                 }
             }
         }
-        notes.events[known_count..].iter().for_each(|event| operator.say(format_args!("{event:?}")));
+        notes.events[known_count..].iter().for_each(|event| operator.log(format_args!("{event:?}")));
     }
 }
 
@@ -146,12 +146,14 @@ impl Simulation {
         for key_type in [0, 1] {
             let find =
                 FindCoordinatorRequest { key_type, coordinator_keys: vec!["x".into()], ..Default::default() };
-            while self.ask(Destination::Broker, 4, &find, |answer| answer.coordinators[0].error_code) != 0 {
+            while self.request(Destination::Broker, 4, &find, |response| response.coordinators[0].error_code)
+                != 0
+            {
                 self.pass(100);
             }
         }
         for client in 0..self.producers.len() + self.readers.len() {
-            self.hears(client, Heard::Timer);
+            self.on_event(client, ClientEvent::Timer);
         }
     }
 
@@ -172,11 +174,11 @@ impl Simulation {
                 }
             }
             5 => self.operator.stop(),
-            6 | 7 => self.operator.cut(),
+            6 | 7 => self.operator.disconnect(),
             8 => self.operator.freeze(),
-            9 => self.operator.refuse_write("__transaction_state", 3),
-            10 => self.operator.refuse_write("__consumer_offsets", 2),
-            _ => self.operator.refuse_write(TOPIC, PARTITIONS as u64),
+            9 => self.operator.fail_write("__transaction_state", 3),
+            10 => self.operator.fail_write("__consumer_offsets", 2),
+            _ => self.operator.fail_write(TOPIC, PARTITIONS as u64),
         }
     }
 
@@ -187,11 +189,11 @@ impl Simulation {
         for (client, producer) in self.producers.iter_mut().enumerate() {
             producer.leave(&mut self.operator.cx(client));
         }
-        self.until("producers have left", |life| life.producers.iter().all(Producer::has_left));
+        self.until("producers have left", |simulation| simulation.producers.iter().all(Producer::has_left));
         let place = self.producers.len() + self.readers.len();
         self.readers.push(Reader::new(0, true));
-        self.hears(place, Heard::Timer);
-        self.until("everything is read", |life| life.readers.iter().all(Reader::is_at_end));
+        self.on_event(place, ClientEvent::Timer);
+        self.until("everything is read", |simulation| simulation.readers.iter().all(Reader::is_at_end));
         let drained = self.readers.pop().expect("it was pushed a few lines ago");
         self.notes.events.extend(drained.into_events());
         // Without syncs a power loss may drop any record, including fencing records, so only liveness is
@@ -231,20 +233,20 @@ impl Simulation {
             };
             let request =
                 OffsetFetchRequest { groups: vec![group], require_stable: true, ..Default::default() };
-            let mut told = None;
+            let mut fetched = None;
             for _ in 0..SETTLE_TIMEOUT_MS / 100 {
                 // The coordinator may still be loading, or the last transaction still completing.
-                told = self.ask(Destination::Broker, 9, &request, |answer| {
-                    let row = answer.groups[0].topics.first().map(|topic| &topic.partitions[0]);
+                fetched = self.request(Destination::Broker, 9, &request, |response| {
+                    let row = response.groups[0].topics.first().map(|topic| &topic.partitions[0]);
                     row.filter(|row| row.error_code == 0).map(|row| row.committed_offset)
                 });
-                if told.is_some() {
+                if fetched.is_some() {
                     break;
                 }
                 self.pass(100);
             }
             let expected = self.notes.offset_of(number).unwrap_or(-1);
-            assert_eq!(told, Some(expected), "what group {number} has committed");
+            assert_eq!(fetched, Some(expected), "what group {number} has committed");
         }
     }
 }

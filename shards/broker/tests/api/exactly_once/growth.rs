@@ -47,7 +47,7 @@ fn codes(response: &ProduceResponse<'_>) -> Vec<i16> {
 fn one_produce_adds_the_partitions_of_all_shards_with_one_record() {
     let mut script = Script::wide();
     let (before, request) = (script.state_records_count(), script.wide_produce());
-    assert_eq!(codes(&script.ask(12, &request).expect("it lives")), [0; WIDTH as usize]);
+    assert_eq!(codes(&script.request(12, &request).expect("it lives")), [0; WIDTH as usize]);
     assert_eq!(script.state_records_count() - before, 1);
 }
 
@@ -60,10 +60,10 @@ fn a_produce_that_waits_for_the_previous_transaction_adds_its_partitions_with_on
     let (before, request) = (script.state_records_count(), script.wide_produce());
     script.rig.pass(70);
     let sent = script.rig.send(12, &request);
-    assert!(script.rig.answer(sent).is_none(), "a marker is missing");
+    assert!(script.rig.take_response(sent).is_none(), "a marker is missing");
     script.lead(TOPIC, 1, 1, 7);
     (0..20).for_each(|_| script.rig.pass(5));
-    assert_eq!(codes(&script.rig.answer(sent).expect("a response")), [0; WIDTH as usize]);
+    assert_eq!(codes(&script.rig.take_response(sent).expect("a response")), [0; WIDTH as usize]);
     assert_eq!(script.state_records_count() - before, 2, "CompleteCommit and Ongoing");
 }
 
@@ -72,8 +72,9 @@ fn a_produce_adds_no_partition_that_is_led_elsewhere() {
     let mut script = Script::wide();
     script.rig.apply(&[partition_in(6, WIDE, 0, &[2], &[2], 2)]);
     let request = script.wide_produce();
-    assert_eq!(codes(&script.ask(12, &request).expect("it lives"))[..2], [6, 0]);
-    let described = script.rig.ask(0, &DescribeTransactionsRequest { transactional_ids: vec!["tx".into()] });
+    assert_eq!(codes(&script.request(12, &request).expect("it lives"))[..2], [6, 0]);
+    let described =
+        script.rig.request(0, &DescribeTransactionsRequest { transactional_ids: vec!["tx".into()] });
     assert_eq!(described.transaction_states[0].topics[0].partitions, Vec::from_iter(1..WIDTH));
 }
 
@@ -92,7 +93,7 @@ fn respond_as_coordinator(rig: &mut Rig) -> Vec<Vec<i32>> {
     let mut named = Vec::new();
     while let Some(call) = rig.call() {
         if call.key == ApiKey::ApiVersions {
-            let versions = rig.ask(
+            let versions = rig.request(
                 call.version,
                 &ApiVersionsRequest {
                     client_software_name: "test".into(),
@@ -129,7 +130,7 @@ fn add_partitions_to_txn_to_a_remote_coordinator_lists_all_partitions_of_the_pro
     let named = respond_as_coordinator(&mut script.rig);
     assert!(named.iter().all(|partitions| *partitions == Vec::from_iter(0..WIDTH)), "{named:?}");
     assert!((1..10).contains(&named.len()), "{}", named.len());
-    assert_eq!(codes(&script.rig.answer(sent).expect("a response"))[..3], [0, 120, 0]);
+    assert_eq!(codes(&script.rig.take_response(sent).expect("a response"))[..3], [0, 120, 0]);
 }
 
 #[test]
@@ -155,7 +156,7 @@ fn separately_validated_batches_list_all_partitions_in_add_partitions_to_txn_onc
     assert_eq!(named.len(), WIDTH as usize);
     assert_eq!(named[0], Vec::from_iter(0..WIDTH));
     assert_eq!(named.iter().filter(|partitions| partitions.len() > 1).count(), 2, "one for each shard");
-    assert_eq!(codes(&script.rig.answer(sent).expect("a response"))[..3], [0, 120, 0]);
+    assert_eq!(codes(&script.rig.take_response(sent).expect("a response"))[..3], [0, 120, 0]);
 }
 
 /// For each partition of `t`: the first offsets in the response's aborted transactions, and the base offsets
@@ -172,7 +173,8 @@ fn fetch_aborted(rig: &mut Rig, offset: i64, partition_max_bytes: i32, max_bytes
         partitions: (0..2).map(partition).collect(),
         ..Default::default()
     }];
-    let response = rig.ask(11, &FetchRequest { max_bytes, isolation_level: 1, topics, ..Default::default() });
+    let response =
+        rig.request(11, &FetchRequest { max_bytes, isolation_level: 1, topics, ..Default::default() });
     let rows = response.responses[0].partitions.iter().map(|row| {
         let listed = row.aborted_transactions.iter().flatten().map(|txn| txn.first_offset);
         let batches = Batches::new(row.records.as_deref().unwrap_or_default()).map_while(Result::ok);

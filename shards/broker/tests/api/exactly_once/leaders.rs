@@ -62,7 +62,7 @@ fn a_reelected_coordinator_is_not_fenced_by_markers_of_an_epoch_that_it_missed()
         coordinator_epoch: 6,
         transaction_version: 2,
     };
-    script.rig.ask(2, &WriteTxnMarkersRequest { markers: vec![marker] });
+    script.rig.request(2, &WriteTxnMarkersRequest { markers: vec![marker] });
     script.rig.pass(1_000);
     assert_eq!(script.state(), "PrepareCommit");
     for index in [0, 1] {
@@ -80,7 +80,7 @@ fn any_broker_rejects_an_invalid_coordinator_request() {
         let transactional_id = Some("tx".into());
         let request =
             InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() };
-        rig.ask(5, &request).error_code
+        rig.request(5, &request).error_code
     });
     assert_eq!(begun, [16, 50, 50]);
     for (id, code) in [("tx", 16), ("", 42)] {
@@ -91,9 +91,10 @@ fn any_broker_rejects_an_invalid_coordinator_request() {
         };
         let describe = DescribeTransactionsRequest { transactional_ids: vec![id.into()] };
         let codes = [
-            rig.ask(3, &add).results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code,
-            rig.ask(5, &EndTxnRequest { transactional_id: id.into(), ..Default::default() }).error_code,
-            rig.ask(0, &describe).transaction_states[0].error_code,
+            rig.request(3, &add).results_by_topic_v3_and_below[0].results_by_partition[0]
+                .partition_error_code,
+            rig.request(5, &EndTxnRequest { transactional_id: id.into(), ..Default::default() }).error_code,
+            rig.request(0, &describe).transaction_states[0].error_code,
         ];
         assert_eq!(codes, [code; 3], "{id:?}");
     }
@@ -116,11 +117,11 @@ fn add_partitions_to_txn_fails_immediately_under_min_isr() {
     };
     let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
     let first = script.rig.send(5, &request);
-    assert!(script.rig.answer(first).is_none(), "the follower is silent");
+    assert!(script.rig.take_response(first).is_none(), "the follower is silent");
     script.rig.apply(&in_sync(7, &[1]));
-    let answer = script.rig.ask(5, &request);
+    let response = script.rig.request(5, &request);
     assert_eq!(
-        answer.results_by_transaction[0].topic_results[0].results_by_partition[0].partition_error_code,
+        response.results_by_transaction[0].topic_results[0].results_by_partition[0].partition_error_code,
         15
     );
 }
@@ -133,9 +134,9 @@ fn transactions_are_described_and_listed_as_committed_while_a_write_waits_for_a_
     script.rig.apply(&[0, 1].map(|index| partition_in(6, TRANSACTIONS, index, &[1, 2], &[1, 2], 1)));
     let request = script.ending(true);
     let end = script.rig.send(5, &request);
-    assert!(script.rig.answer(end).is_none(), "the follower is silent");
+    assert!(script.rig.take_response(end).is_none(), "the follower is silent");
     assert_eq!(script.state(), "Ongoing");
-    let listed = script.rig.ask(0, &ListTransactionsRequest::default()).transaction_states;
+    let listed = script.rig.request(0, &ListTransactionsRequest::default()).transaction_states;
     assert_eq!(Vec::from_iter(listed.iter().map(|row| &*row.transaction_state)), ["Ongoing"]);
     script.rig.apply(&[0, 1].map(|index| partition_in(7, TRANSACTIONS, index, &[1, 2], &[1], 1)));
     assert_eq!(script.state(), "CompleteCommit");

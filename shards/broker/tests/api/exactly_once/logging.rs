@@ -13,9 +13,9 @@ fn requests_of_a_fenced_producer_are_logged_and_rate_limited() {
     let (produce, offsets, end) = (script.batch(1, "b"), script.offsets(8), script.ending(true));
     script.begin().expect("it lives");
     assert_eq!(script.rig.lines("fenced a producer on InitProducerId"), 1);
-    assert_eq!(script.rig.ask(12, &produce).responses[0].partition_responses[0].error_code, 47);
-    assert_eq!(script.rig.ask(5, &offsets).topics[0].partitions[0].error_code, 47);
-    assert_eq!(script.rig.ask(5, &end).error_code, 90);
+    assert_eq!(script.rig.request(12, &produce).responses[0].partition_responses[0].error_code, 47);
+    assert_eq!(script.rig.request(5, &offsets).topics[0].partitions[0].error_code, 47);
+    assert_eq!(script.rig.request(5, &end).error_code, 90);
     let lines = script.rig.seen().lines.iter().filter(|line| line.starts_with(REJECTED));
     let lines: Vec<String> = lines.cloned().collect();
     let expected = [["Produce", "t-0"], ["TxnOffsetCommit", "group"], ["EndTxn", "current.epoch"]];
@@ -25,9 +25,9 @@ fn requests_of_a_fenced_producer_are_logged_and_rate_limited() {
         assert!(words.iter().chain(&ids).all(|word| line.contains(word)), "{line}");
     }
     for _ in 0..300 {
-        script.rig.ask(12, &produce);
-        script.rig.ask(5, &offsets);
-        script.rig.ask(5, &end);
+        script.rig.request(12, &produce);
+        script.rig.request(5, &offsets);
+        script.rig.request(5, &end);
     }
     assert!(script.rig.lines(REJECTED) <= 200 + 2 * 50, "the limits of a shard and of two coordinators");
 }

@@ -104,8 +104,8 @@ fn an_unusable_dead_letter_topic_does_not_block_the_group() {
 fn dead_letters_that_await_topic_creation_survive_a_restart() {
     let (mut rig, mut member) = holding(&[("errors.deadletterqueue.auto.create.topics.enable", "true")], 7);
     assert_eq!(member.acknowledge(&mut rig, &[(0, 1, &[REJECT])]), 0);
-    let (_, asked) = rig.asked().pop().expect("a request to the controller");
-    let request: CreateTopicsRequest<'_> = decode(&asked.body, asked.version);
+    let (_, requested) = rig.take_controller_requests().pop().expect("a request to the controller");
+    let request: CreateTopicsRequest<'_> = decode(&requested.body, requested.version);
     let topic = &request.topics[0];
     assert_eq!((&*topic.name, &*topic.configs[0].name), ("dlq.g", "errors.deadletterqueue.group.enable"));
     assert_eq!(stored(&mut rig), "0 0-1:3x1");
@@ -192,7 +192,7 @@ fn a_new_leader_dead_letters_a_rejected_record_once_its_high_watermark_has_caugh
         vec![write::StateBatch { first_offset: 1, last_offset: 1, delivery_state: 3, delivery_count: 1 }];
     let partitions = vec![write::PartitionData { state_epoch: 1, state_batches, ..Default::default() }];
     let topics = vec![write::WriteStateData { topic_id: uuid(TOPIC), partitions }];
-    rig.ask_and_wait(1, &WriteShareGroupStateRequest { group_id: "g".into(), topics });
+    rig.request_and_wait(1, &WriteShareGroupStateRequest { group_id: "g".into(), topics });
     assert_eq!(Member::new(&mut rig, "a").fetch(&mut rig), "");
     assert_eq!((written(&mut rig).len(), stored(&mut rig)), (0, "0 1-1:3x1".to_owned()));
     rig.apply(&[partition_in(7, TOPIC, 0, &[1, 2], &[1], 1)]);

@@ -63,7 +63,8 @@ fn initialize_partitions(rig: &mut Rig, group: &str, (state_epoch, start_offset)
     let partition = |partition| initialize::PartitionData { partition, state_epoch, start_offset };
     let partitions = (0..count).map(partition).collect();
     let topics = vec![initialize::InitializeStateData { topic_id: uuid(TOPIC), partitions }];
-    let response = rig.ask_and_wait(0, &InitializeShareGroupStateRequest { group_id: group.into(), topics });
+    let response =
+        rig.request_and_wait(0, &InitializeShareGroupStateRequest { group_id: group.into(), topics });
     assert!(response.results[0].partitions.iter().all(|row| row.error_code == 0));
 }
 
@@ -78,7 +79,7 @@ fn stored(rig: &mut Rig) -> String {
         rig.applied().and_then(|it| it.partition(uuid(TOPIC), 0.into())).unwrap().leader_epoch.0;
     let partitions = vec![read::PartitionData { partition: 0, leader_epoch }];
     let topics = vec![read::ReadStateData { topic_id: uuid(TOPIC), partitions }];
-    let response = rig.ask_and_wait(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics });
+    let response = rig.request_and_wait(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics });
     let row = &response.results[0].partitions[0];
     row.state_batches.iter().fold(row.start_offset.to_string(), |text, it| {
         format!("{text} {}-{}:{}x{}", it.first_offset, it.last_offset, it.delivery_state, it.delivery_count)
@@ -104,13 +105,13 @@ fn produce_with(rig: &mut Rig, index: i32, mut batch: BatchBuilder, count: usize
     let topic_data = vec![TopicProduceData { name: "t".into(), topic_id: Uuid::ZERO, partition_data }];
     let request =
         ProduceRequest { transactional_id: Some("x".into()), acks: 1, timeout_ms: 1000, topic_data };
-    assert_eq!(rig.ask_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
+    assert_eq!(rig.request_and_wait(9, &request).responses[0].partition_responses[0].error_code, 0);
 }
 
 fn delete_records(rig: &mut Rig, offset: i64) {
     let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];
     let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
-    rig.ask_and_wait(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
+    rig.request_and_wait(2, &DeleteRecordsRequest { topics, timeout_ms: 1_000 });
 }
 
 /// Appends three transactional records to partition 0.
@@ -122,7 +123,7 @@ fn begin_transaction(rig: &mut Rig, producer: i64) {
 fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
     let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
     let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
-    rig.ask_and_wait(1, &WriteTxnMarkersRequest { markers });
+    rig.request_and_wait(1, &WriteTxnMarkersRequest { markers });
 }
 
 /// A member of `g` with a connection of its own.
@@ -217,7 +218,7 @@ impl Member {
 
 fn response<R: protocol::Message<'static>>(rig: &mut Rig, sent: Sent<R>) -> R {
     for step in 0..300 {
-        if let Some(response) = rig.answer(sent) {
+        if let Some(response) = rig.take_response(sent) {
             return response;
         }
         rig.pass(step);
@@ -231,7 +232,7 @@ fn wait(rig: &mut Rig, sent: Fetched) -> String {
 
 /// `None` while the fetch is pending.
 fn poll(rig: &mut Rig, sent: Fetched) -> Option<String> {
-    rig.answer(sent).as_ref().map(show)
+    rig.take_response(sent).as_ref().map(show)
 }
 
 /// Formats a response. Also checks that its batches are complete, and that the first and last batch contain

@@ -209,5 +209,5 @@ fn a_session_that_keeps_fetching_notices_altered_offsets() {
 fn delete_state(rig: &mut Rig) {
     let partitions = (0..PARTITIONS_COUNT).map(|partition| delete::PartitionData { partition }).collect();
     let topics = vec![delete::DeleteStateData { topic_id: uuid(TOPIC), partitions }];
-    rig.ask_and_wait(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics });
+    rig.request_and_wait(0, &DeleteShareGroupStateRequest { group_id: "g".into(), topics });
 }

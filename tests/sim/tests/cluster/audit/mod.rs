@@ -44,7 +44,7 @@ pub struct Audit {
     /// Partitions whose leader committed records in this turn and was then removed.
     bequeathed: Vec<PartitionKey>,
     /// `SIM_LOG`. Level 2 adds replica progress and requests between nodes.
-    loudness: u8,
+    verbosity: u8,
 }
 
 impl Audit {
@@ -64,21 +64,21 @@ impl Audit {
             min_isr: plan.min_isr(),
             partitions: Map::default(),
             bequeathed: Vec::new(),
-            loudness: std::env::var("SIM_LOG").map_or(0, |level| level.parse().unwrap_or(1)),
+            verbosity: std::env::var("SIM_LOG").map_or(0, |level| level.parse().unwrap_or(1)),
         }
     }
 
     /// Prints a message if `SIM_LOG` is set.
-    pub fn say(&self, what: std::fmt::Arguments<'_>) {
-        if self.loudness > 0 {
+    pub fn log(&self, what: std::fmt::Arguments<'_>) {
+        if self.verbosity > 0 {
             eprintln!("{:.3} {what}", self.now as f64 / MS as f64);
         }
     }
 
     /// Prints a frequent message at `SIM_LOG=2`.
-    pub fn whisper(&self, what: std::fmt::Arguments<'_>) {
-        if self.loudness > 1 {
-            self.say(what);
+    pub fn log_verbose(&self, what: std::fmt::Arguments<'_>) {
+        if self.verbosity > 1 {
+            self.log(what);
         }
     }
 
@@ -131,7 +131,7 @@ impl Audit {
     }
 
     /// The reason why the cluster has not converged yet, if any.
-    pub fn unrest(&self, hosts: &[Host]) -> Option<String> {
+    pub fn why_unconverged(&self, hosts: &[Host]) -> Option<String> {
         let is_up = |host: &Host| host.doom.is_none() && host.node.as_ref().is_some_and(|node| node.ready);
         if let Some(number) = hosts.iter().position(|host| !is_up(host)) {
             return Some(format!(
@@ -139,9 +139,9 @@ impl Audit {
                 hosts[number].is_stopping
             ));
         }
-        self.quorum.unrest().or_else(|| self.unrest_of_partitions()).or_else(|| {
-            let asker = hosts.iter().find_map(|host| host.node.as_ref()?.questions.first())?;
-            Some(format!("X4 a core waits for another: {asker:?}"))
+        self.quorum.why_unconverged().or_else(|| self.why_partitions_unconverged()).or_else(|| {
+            let requester = hosts.iter().find_map(|host| host.node.as_ref()?.pending_requests.first())?;
+            Some(format!("X4 a core waits for another: {requester:?}"))
         })
     }
 }

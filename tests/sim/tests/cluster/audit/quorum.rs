@@ -81,14 +81,14 @@ impl Known {
         self.replicas[number] = None;
     }
 
-    pub fn unrest(&self) -> Option<String> {
+    pub fn why_unconverged(&self) -> Option<String> {
         let leaders = self.replicas.iter().flatten().filter(|replica| replica.role == RoleName::Leader);
         // A replica may lag slightly, because the controller appends a NoOp record twice a second and
         // followers learn the new high watermark only with the next record.
         let has_all =
             |replica: &Option<Replica>| replica.is_some_and(|it| it.published + 2 >= self.ledger.end());
-        let is_at_rest = leaders.count() == 1 && self.replicas.iter().all(has_all);
-        (!is_at_rest).then(|| format!("L2 the quorum is not at rest: {:?}", self.replicas))
+        let is_stable = leaders.count() == 1 && self.replicas.iter().all(has_all);
+        (!is_stable).then(|| format!("L2 the quorum is not at rest: {:?}", self.replicas))
     }
 
     /// Checks that a vote on the wire is durable, and is the node's only vote in the epoch.
@@ -146,10 +146,10 @@ impl Audit {
         }
         let at = format_args!("node {number} {now:?}, before {before:?}");
         if before.is_none_or(|before| (before.role, before.epoch) != (now.role, now.epoch)) {
-            self.say(format_args!("node {number} quorum {now:?}"));
+            self.log(format_args!("node {number} quorum {now:?}"));
             self.takes_role(number, now);
         }
-        self.whisper(format_args!("node {number} quorum {now:?}"));
+        self.log_verbose(format_args!("node {number} quorum {now:?}"));
         let before = before.unwrap_or(Replica { committed: 0, published: -1, ..now });
         assert!(now.epoch >= before.epoch, "R2 an epoch goes back: {at}");
         assert!(now.committed >= before.committed, "R7 what is committed goes back: {at}");
@@ -242,7 +242,7 @@ impl Audit {
         let mut reader = Reader::new(frame);
         let RequestHeader { key, version, correlation_id, .. } =
             RequestHeader::decode(&mut reader).expect("a header");
-        self.whisper(format_args!("node {from} asks {to} on {conn}: {:?}", ApiKey::try_from(key)));
+        self.log_verbose(format_args!("node {from} asks {to} on {conn}: {:?}", ApiKey::try_from(key)));
         if key == ApiKey::Vote as i16 {
             let request = VoteRequest::decode(&mut reader, version).expect("a sound request");
             let row = &request.topics[0].partitions[0];

@@ -197,7 +197,7 @@ impl Audit {
             let stays = next.is_some_and(|next| next.replicas.contains(&BrokerId(number as i32)));
             if !stays && self.has_ledger(&partition.topic) && now.hw > self.committed_end(key) {
                 let at = format_args!("{}-{} on node {number} {now:?}", partition.topic, key.partition);
-                self.whisper(format_args!("{at} is removed"));
+                self.log_verbose(format_args!("{at} is removed"));
                 self.compare(files, number, partition, at);
                 self.mark("a leader commits in the turn that removes it");
                 self.bequeathed.push(key);
@@ -246,7 +246,7 @@ impl Audit {
                 assert_eq!(first, number, "P10 two leaders of an epoch: {at}");
                 self.check_leader(number, partition, before.filter(|before| before.role == now.role), at);
             }
-            self.whisper(format_args!("{name} {now:?}"));
+            self.log_verbose(format_args!("{name} {now:?}"));
             match before {
                 Some(before) if now.leo < before.leo && now.leo > 0 => {
                     self.cues.push((Cue::Truncates, number));
@@ -404,13 +404,13 @@ impl Audit {
     pub(super) fn changes(&mut self, hosts: &[Host], delta: &Delta) {
         for broker in delta.brokers.iter().filter_map(|change| change.after.as_ref()) {
             let (id, epoch, is_active) = (broker.id, broker.epoch, broker.is_active());
-            self.say(format_args!("broker {id} in {epoch} fenced: {}, active: {is_active}", broker.fenced));
+            self.log(format_args!("broker {id} in {epoch} fenced: {}, active: {is_active}", broker.fenced));
         }
         for (topic, change) in
             delta.topics.iter().flat_map(|of| of.partitions.iter().map(|it| (&of.topic, it)))
         {
             let Some(after) = &change.after else { continue };
-            self.say(format_args!("{}-{} {}", topic.name, change.key, describe(after)));
+            self.log(format_args!("{}-{} {}", topic.name, change.key, describe(after)));
             let Some(before) = &change.before else { continue };
             match after.leader {
                 leader if leader == before.leader || !after.has_leader() => {}
@@ -427,18 +427,18 @@ impl Audit {
         }
         for (topic, partition, state) in self.image.partitions() {
             let is_alive = |id| self.image.brokers.get(id).is_some_and(|broker| !broker.fenced);
-            let is_sound = state
+            let is_valid = state
                 .isr
                 .iter()
                 .all(|id| is_alive(id) && state.replicas.contains(id) && !state.elr.contains(id))
                 && (!state.has_leader() || state.isr.contains(&state.leader))
                 && (state.isr.len() < self.min_isr || state.elr.is_empty());
-            assert!(is_sound, "P5 an ISR that cannot be: {}-{partition} {}", topic.name, describe(state));
+            assert!(is_valid, "P5 an ISR that cannot be: {}-{partition} {}", topic.name, describe(state));
             self.check_candidates(hosts, PartitionKey { topic: topic.id, partition });
         }
     }
 
-    pub(super) fn unrest_of_partitions(&self) -> Option<String> {
+    pub(super) fn why_partitions_unconverged(&self) -> Option<String> {
         self.image.partitions().find_map(|(topic, partition, state)| {
             let known = self.partitions.get(&PartitionKey { topic: topic.id, partition });
             let replicas: Vec<_> = state.replicas.iter().map(|id| known?.replicas[id.0 as usize]).collect();

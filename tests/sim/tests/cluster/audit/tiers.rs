@@ -107,7 +107,7 @@ impl Audit {
     }
 
     /// The reason why the tiered partitions have not converged, if any.
-    pub fn unrest_of_tiers(&self, hosts: &[Host]) -> Option<String> {
+    pub fn why_tiers_unconverged(&self, hosts: &[Host]) -> Option<String> {
         let (bucket, mut listed) = (self.store.bucket(), BTreeSet::<Uuid>::new());
         for (topic, index, state) in self.image.partitions() {
             let key = PartitionKey { topic: topic.id, partition: index };

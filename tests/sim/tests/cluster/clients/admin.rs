@@ -20,10 +20,10 @@ use protocol::client::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use protocol::client::remove_raft_voter::RemoveRaftVoterRequest;
-use sim::asker::list_offsets;
 use sim::assemble::CLUSTER;
 use sim::groups::TOPICS;
 use sim::notes::Verdict;
+use sim::offset_checker::list_offsets;
 
 use super::{Client, DEAD_LETTERS, KEPT, LOOSE, TRIMMED, WAIT_MS, judge, partitions_of};
 use crate::plan::{CONTROLLER_PORT, below_any, host_of, pick};
@@ -42,7 +42,7 @@ impl Client {
                 self.sleep(50).await;
             }
         }
-        self.world().book.ids = TOPICS.map(|(name, _)| id(&self, name).expect("it was made"));
+        self.world().expected.ids = TOPICS.map(|(name, _)| id(&self, name).expect("it was made"));
     }
 
     pub(super) async fn administer(&mut self, kinds: u64) {
@@ -53,22 +53,30 @@ impl Client {
                 kind if kinds >> kind & 1 == 0 => {}
                 0 | 1 => self.reassign().await,
                 2 | 3 => {
-                    self.tell(2, &ElectLeadersRequest { topic_partitions: None, ..Default::default() }).await
+                    self.send_to_any_broker(
+                        2,
+                        &ElectLeadersRequest { topic_partitions: None, ..Default::default() },
+                    )
+                    .await
                 }
                 4 | 5 => drop(self.delete_records().await),
                 6 => self.make_topic_again().await,
                 7 => self.change_voters().await,
                 8 => self.move_replica().await,
-                _ => drop(self.ask_for_end(&mut ends).await),
+                _ => drop(self.query_end_offset(&mut ends).await),
             }
             self.pause(150).await;
         }
     }
 
-    pub(super) async fn tell<'m, Q: Request<'m> + std::fmt::Debug>(&mut self, version: i16, request: &Q) {
+    pub(super) async fn send_to_any_broker<'m, Q: Request<'m> + std::fmt::Debug>(
+        &mut self,
+        version: i16,
+        request: &Q,
+    ) {
         let broker = self.any_broker();
-        self.say(format_args!("tells {broker} {request:?}"));
-        self.ask(broker, version, request, |_, _| ()).await;
+        self.log(format_args!("tells {broker} {request:?}"));
+        self.request(broker, version, request, |_, _| ()).await;
     }
 
     fn any_partition(&mut self) -> (&'static str, i32) {
@@ -106,11 +114,11 @@ impl Client {
             configs: configs.collect(),
             ..Default::default()
         };
-        self.tell(7, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await;
+        self.send_to_any_broker(7, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await;
     }
 
     pub async fn delete_loose_topic(&mut self) {
-        self.tell(
+        self.send_to_any_broker(
             5,
             &DeleteTopicsRequest {
                 topic_names: vec![LOOSE.into()],
@@ -137,21 +145,22 @@ impl Client {
             replicas: (!self.rng.one_in(6)).then_some(brokers),
         }];
         let topics = vec![ReassignableTopic { name: name.into(), partitions }];
-        self.tell(0, &AlterPartitionReassignmentsRequest { topics, ..Default::default() }).await;
+        self.send_to_any_broker(0, &AlterPartitionReassignmentsRequest { topics, ..Default::default() })
+            .await;
     }
 
     async fn move_replica(&mut self) {
         let (name, partition) = self.any_partition();
         let topics = vec![AlterReplicaLogDirTopic { name: name.into(), partitions: vec![partition] }];
         let dirs = vec![AlterReplicaLogDir { path: pick(&mut self.rng, &["/d0", "/d1"]).into(), topics }];
-        self.tell(2, &AlterReplicaLogDirsRequest { dirs }).await;
+        self.send_to_any_broker(2, &AlterReplicaLogDirsRequest { dirs }).await;
     }
 
     /// Moves a broker's replica of partition 0 to the log dir of that index.
     pub async fn move_to(mut self, broker: i32, topic: &'static str, dir: u16) {
         let topics = vec![AlterReplicaLogDirTopic { name: topic.into(), partitions: vec![0] }];
         let dirs = vec![AlterReplicaLogDir { path: format!("/d{dir}").into(), topics }];
-        self.ask(broker, 2, &AlterReplicaLogDirsRequest { dirs }, |_, _| ()).await;
+        self.request(broker, 2, &AlterReplicaLogDirsRequest { dirs }, |_, _| ()).await;
     }
 
     /// Retries until a broker has responded.
@@ -163,7 +172,7 @@ impl Client {
         loop {
             let broker = self.any_broker();
             if let Some(code) =
-                self.ask(broker, 1, &request, |_, response| response.responses[0].error_code).await
+                self.request(broker, 1, &request, |_, response| response.responses[0].error_code).await
             {
                 return assert_eq!(code, 0);
             }
@@ -181,8 +190,8 @@ impl Client {
             topics: vec![DeleteRecordsTopic { name: TRIMMED.into(), partitions }],
             timeout_ms: WAIT_MS,
         };
-        self.ask(route.leader, 2, &request, |_, answer| {
-            let row = &answer.topics[0].partitions[0];
+        self.request(route.leader, 2, &request, |_, response| {
+            let row = &response.topics[0].partitions[0];
             assert!(
                 row.error_code != 0 || row.low_watermark >= offset,
                 "P12 records are not deleted: {offset}, {row:?}"
@@ -197,7 +206,9 @@ impl Client {
         let key = pick(&mut self.rng, &keys);
         let (cluster_id, voter_id, voter_directory_id) = (Some(CLUSTER.into()), key.id.0, key.directory);
         if self.rng.one_in(3) {
-            return self.tell(0, &RemoveRaftVoterRequest { cluster_id, voter_id, voter_directory_id }).await;
+            return self
+                .send_to_any_broker(0, &RemoveRaftVoterRequest { cluster_id, voter_id, voter_directory_id })
+                .await;
         }
         let listeners = vec![Listener {
             name: "CONTROLLER".into(),
@@ -212,16 +223,18 @@ impl Client {
             listeners,
             ..Default::default()
         };
-        self.tell(0, &request).await;
+        self.send_to_any_broker(0, &request).await;
     }
 
     /// Checks that no later leader returns a lower end offset (KIP-207).
-    async fn ask_for_end(&mut self, ends: &mut BTreeMap<i32, i64>) -> Option<()> {
+    async fn query_end_offset(&mut self, ends: &mut BTreeMap<i32, i64>) -> Option<()> {
         for partition in 0..partitions_of(KEPT) {
             let route = self.route(KEPT, partition).await?;
             let mut request = list_offsets(KEPT, partition, -1);
             request.topics[0].partitions[0].current_leader_epoch = route.epoch;
-            let row = self.ask(route.leader, 7, &request, |_, answer| answer.topics[0].partitions[0]).await?;
+            let row = self
+                .request(route.leader, 7, &request, |_, response| response.topics[0].partitions[0])
+                .await?;
             if judge(row.error_code) == Verdict::Good {
                 let before = ends.insert(partition, row.offset).unwrap_or(0);
                 assert!(

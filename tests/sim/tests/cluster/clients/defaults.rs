@@ -55,6 +55,6 @@ impl Client {
         let resources = vec![AlterConfigsResource { resource_type: 4, resource_name, configs }];
         let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
         let to = broker.unwrap_or_else(|| self.any_broker());
-        self.ask(to, 1, &request, |_, response| response.responses[0].error_code).await == Some(0)
+        self.request(to, 1, &request, |_, response| response.responses[0].error_code).await == Some(0)
     }
 }

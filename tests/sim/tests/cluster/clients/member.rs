@@ -2,8 +2,8 @@
 
 use broker::coordinators::partition_of;
 use sim::groups::member::{Member, Speech, fetch_all, offsets_of};
-use sim::groups::{GROUP, is_at_rest};
-use sim::operator::Heard;
+use sim::groups::{GROUP, is_stable};
+use sim::operator::ClientEvent;
 use sim::queue::MS;
 
 use super::{Client, TIMEOUT_MS};
@@ -18,36 +18,36 @@ impl Client {
             let broker = self.coordinator(0, GROUP).await;
             let (led_in, found_at) = (self.coordinates_in(broker), self.now());
             loop {
-                let heard = self.hear(self.now() + 1_000 * MS).await;
+                let event = self.next_event(self.now() + 1_000 * MS).await;
                 let (now, goes_on) = (self.now(), self.goes_on());
                 let may_be_stale = led_in.is_none() || led_in != self.coordinates_in(broker);
                 let mut world = self.world.borrow_mut();
-                let (cx, book, members) = &mut world.cx(self.me, broker);
-                if !goes_on && is_at_rest(members) {
+                let (cx, expected, members) = &mut world.cx(self.me, broker);
+                if !goes_on && is_stable(members) {
                     return;
                 }
-                book.may_be_stale = may_be_stale;
+                expected.may_be_stale = may_be_stale;
                 let member = &mut members[place];
                 let is_idle = !member.is_wanted() || member.paused_until > now;
-                let is_cut_off = member.is_cut_off(now, TIMEOUT_MS) && now > found_at + 1_500 * MS;
+                let is_unreachable = member.is_unreachable(now, TIMEOUT_MS) && now > found_at + 1_500 * MS;
                 if std::mem::take(&mut member.is_misled)
-                    || is_cut_off && (!is_idle || now > found_at + 5_000 * MS)
+                    || is_unreachable && (!is_idle || now > found_at + 5_000 * MS)
                 {
-                    member.forget(cx, book);
+                    member.forget(cx, expected);
                     break;
                 }
                 if goes_on && disturbed_at <= now {
                     disturbed_at = now + self.rng.below(40_000 * MS);
-                    member.is_disturbed(cx, book);
+                    member.is_disturbed(cx, expected);
                 }
-                match heard {
-                    Heard::Timer => member.wakes(cx, book),
-                    Heard::Bytes(conn, bytes) => member.hears(cx, book, conn, &bytes),
-                    Heard::Gone(conn) => member.loses(cx, book, conn),
+                match event {
+                    ClientEvent::Timer => member.wakes(cx, expected),
+                    ClientEvent::Bytes(conn, bytes) => member.on_bytes(cx, expected, conn, &bytes),
+                    ClientEvent::Gone(conn) => member.loses(cx, expected, conn),
                 }
                 member.take_gained();
                 if let Some(news) = member.take_news() {
-                    world.cluster.audit.say(format_args!("member at {broker} {news}"));
+                    world.cluster.audit.log(format_args!("member at {broker} {news}"));
                 }
             }
             self.back_off().await;
@@ -64,12 +64,12 @@ impl Client {
 
     /// Checks that no committed offset is lost.
     pub async fn check_group_offsets(&mut self) {
-        let (asked_at, request) = (self.now(), fetch_all());
-        let told = self
+        let (requested_at, request) = (self.now(), fetch_all());
+        let result = self
             .insist((0, GROUP), 9, &request, true, |it| (it.groups[0].error_code, offsets_of(&it.groups[0])));
-        let (told, now) = (told.await.expect("offsets are told"), self.now());
-        let book = &mut self.world().book;
-        book.may_be_stale = false;
-        told.into_iter().for_each(|(part, offset)| book.finds(part, offset, (asked_at, now)));
+        let (result, now) = (result.await.expect("offsets are told"), self.now());
+        let expected = &mut self.world().expected;
+        expected.may_be_stale = false;
+        result.into_iter().for_each(|(part, offset)| expected.finds(part, offset, (requested_at, now)));
     }
 }

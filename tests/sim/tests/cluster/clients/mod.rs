@@ -30,7 +30,7 @@ use sim::groups::expected::ExpectedState;
 use sim::groups::member::Member;
 use sim::model::Model;
 use sim::notes::{self, Notes, Verdict};
-use sim::operator::Heard;
+use sim::operator::ClientEvent;
 use sim::queue::{MS, SimEvent};
 
 use crate::cluster::Cluster;
@@ -55,11 +55,11 @@ const TIMEOUT_MS: u64 = 3_000;
 pub struct World {
     pub cluster: Cluster,
     pub notes: Notes,
-    pub book: ExpectedState,
+    pub expected: ExpectedState,
     pub members: Vec<Member>,
     pub share: ShareHistory,
     /// Each client's pending events.
-    pub inboxes: Vec<VecDeque<Heard>>,
+    pub inboxes: Vec<VecDeque<ClientEvent>>,
     /// The start times of the faults, in ascending order.
     pub faults_at: Vec<u64>,
     /// Clients start no new work after this time.
@@ -113,12 +113,12 @@ fn judge(code: i16) -> Verdict {
 
 impl World {
     pub fn new(cluster: Cluster) -> Self {
-        let mut book = ExpectedState::default();
-        book.held_ms_max = 120_000;
+        let mut expected = ExpectedState::default();
+        expected.held_ms_max = 120_000;
         Self {
             cluster,
             notes: Notes::default(),
-            book,
+            expected,
             members: Vec::new(),
             share: ShareHistory::default(),
             inboxes: Vec::new(),
@@ -136,7 +136,7 @@ impl World {
         let up = node.map(|node| Up { run: node.run, shards: node.shards(), ready: true });
         (
             Cx { queue, net, model: &mut self.model, rng, up, draining: false, me },
-            &mut self.book,
+            &mut self.expected,
             &mut self.members,
         )
     }
@@ -185,8 +185,8 @@ impl Client {
         self.now() < self.world().ends_at
     }
 
-    fn say(&self, what: std::fmt::Arguments<'_>) {
-        self.world().cluster.audit.whisper(format_args!("client {} {what}", self.me));
+    fn log(&self, what: std::fmt::Arguments<'_>) {
+        self.world().cluster.audit.log_verbose(format_args!("client {} {what}", self.me));
     }
 
     fn mark(&self, what: &'static str) {
@@ -194,21 +194,21 @@ impl Client {
     }
 
     /// Waits for the next event, which is a timer at `until` at the latest.
-    async fn hear(&mut self, until: u64) -> Heard {
+    async fn next_event(&mut self, until: u64) -> ClientEvent {
         if self.timer_at <= self.now() || until < self.timer_at {
             self.timer_at = until;
             self.world().cluster.queue.push(until, SimEvent::Timer(self.me));
         }
-        let heard =
+        let event =
             poll_fn(|_| self.world().inboxes[self.me].pop_front().map_or(Poll::Pending, Poll::Ready)).await;
         for link in &mut self.links {
-            match &heard {
-                Heard::Timer => {}
-                Heard::Bytes(conn, bytes) => link.feed(*conn, bytes),
-                Heard::Gone(conn) => drop(link.gone(*conn)),
+            match &event {
+                ClientEvent::Timer => {}
+                ClientEvent::Bytes(conn, bytes) => link.feed(*conn, bytes),
+                ClientEvent::Gone(conn) => drop(link.gone(*conn)),
             }
         }
-        heard
+        event
     }
 
     async fn sleep(&mut self, ms_max: u64) {
@@ -218,7 +218,7 @@ impl Client {
 
     async fn sleep_until(&mut self, until: u64) {
         while self.now() < until {
-            self.hear(until).await;
+            self.next_event(until).await;
         }
     }
 
@@ -228,7 +228,7 @@ impl Client {
         let (busy_at, factor) = {
             let world = self.world();
             let next = world.faults_at.iter().find(|at| **at + 200 * MS > now);
-            let factor = if world.cluster.plan.weather == FaultProfile::Rough { 15 } else { 500 };
+            let factor = if world.cluster.plan.profile == FaultProfile::Rough { 15 } else { 500 };
             (next.map_or(world.ends_at, |at| at - 150 * MS), factor)
         };
         let until = busy_at.min(now + self.rng.below(factor * ms_max * MS));
@@ -239,7 +239,7 @@ impl Client {
     /// Waits after an error, and invalidates cached metadata.
     async fn back_off(&mut self) {
         (self.is_stale, self.coordinators) = (true, [None; 2]);
-        let is_rough = self.world().cluster.plan.weather == FaultProfile::Rough;
+        let is_rough = self.world().cluster.plan.profile == FaultProfile::Rough;
         self.sleep(if is_rough { 400 } else { 2_000 }).await;
     }
 
@@ -255,17 +255,17 @@ impl Client {
     async fn receive(&mut self, broker: i32) -> Option<Vec<u8>> {
         let until = self.now() + TIMEOUT_MS * MS;
         while self.links[broker as usize].in_flight() > 0 && self.now() < until {
-            if let Some((_, body, ())) = self.links[broker as usize].next_answer() {
+            if let Some((_, body, ())) = self.links[broker as usize].next_response() {
                 return Some(body);
             }
-            self.hear(until).await;
+            self.next_event(until).await;
         }
-        self.say(format_args!("hears nothing from {broker}"));
+        self.log(format_args!("hears nothing from {broker}"));
         self.links[broker as usize].hang_up(&mut self.world.borrow_mut().cx(self.me, broker).0);
         None
     }
 
-    async fn ask<'m, Q: Request<'m>, T>(
+    async fn request<'m, Q: Request<'m>, T>(
         &mut self,
         broker: i32,
         version: i16,
@@ -286,15 +286,16 @@ impl Client {
         if std::mem::take(&mut self.is_stale) {
             let (broker, request) =
                 (self.any_broker(), MetadataRequest { topics: None, ..Default::default() });
-            self.ask(broker, 12, &request, |client, answer| {
+            self.request(broker, 12, &request, |client, response| {
                 for name in [KEPT, TRIMMED, LOOSE, DEAD_LETTERS] {
-                    let Some(told) = answer.topics.iter().find(|told| told.name.as_deref() == Some(name))
+                    let Some(result) =
+                        response.topics.iter().find(|result| result.name.as_deref() == Some(name))
                     else {
                         continue;
                     };
-                    for row in &told.partitions {
+                    for row in &result.partitions {
                         let key = PartitionKey {
-                            topic: told.topic_id,
+                            topic: result.topic_id,
                             partition: PartitionIndex(row.partition_index),
                         };
                         let (leader, epoch, replicas) =
@@ -320,10 +321,10 @@ impl Client {
                 return known;
             }
             let broker = self.any_broker();
-            let told = self.ask(broker, 4, &request, |_, answer| {
-                (judge(answer.coordinators[0].error_code), answer.coordinators[0].node_id)
+            let result = self.request(broker, 4, &request, |_, response| {
+                (judge(response.coordinators[0].error_code), response.coordinators[0].node_id)
             });
-            match told.await {
+            match result.await {
                 Some((Verdict::Good, id)) => self.coordinators[key_type as usize] = Some(id),
                 _ => self.back_off().await,
             }
@@ -342,11 +343,11 @@ impl Client {
     ) -> Option<T> {
         loop {
             let broker = self.coordinator(key_type, key).await;
-            let told = self.ask(broker, version, request, |_, answer| read(answer)).await;
-            let code = told.as_ref().map(|(code, _)| notes::code(*code));
-            self.say(format_args!("{:?} v{version} of {key} at {broker}: {code:?}", Q::KEY));
-            match told.map(|(code, told)| (judge(code), told)) {
-                Some((Verdict::Good, told)) => return Some(told),
+            let result = self.request(broker, version, request, |_, response| read(response)).await;
+            let code = result.as_ref().map(|(code, _)| notes::code(*code));
+            self.log(format_args!("{:?} v{version} of {key} at {broker}: {code:?}", Q::KEY));
+            match result.map(|(code, result)| (judge(code), result)) {
+                Some((Verdict::Good, result)) => return Some(result),
                 Some((Verdict::Over, _)) => return None,
                 None if !may_repeat => return None,
                 Some((Verdict::Again, _)) | None => self.back_off().await,

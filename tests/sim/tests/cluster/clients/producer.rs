@@ -84,9 +84,10 @@ impl Client {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         loop {
             let broker = self.any_broker();
-            let told =
-                self.ask(broker, 4, &request, |_, answer| (judge(answer.error_code), answer.producer_id));
-            if let Some((Verdict::Good, id)) = told.await {
+            let result = self.request(broker, 4, &request, |_, response| {
+                (judge(response.error_code), response.producer_id)
+            });
+            if let Some((Verdict::Good, id)) = result.await {
                 assert!(self.world().producer_ids.insert(id), "T8 a producer id is given out twice: {id}");
                 return id;
             }
@@ -168,15 +169,15 @@ impl Client {
         let mut failure = None;
         for _ in 0..batches.len() {
             let Some(body) = self.receive(route.leader).await else { break };
-            let answer =
+            let response =
                 ProduceResponse::decode(&mut Reader::new(&body), writer.version).expect("a sound answer");
-            let row = &answer.responses[0].partition_responses[0];
+            let row = &response.responses[0].partition_responses[0];
             let (error, base) = (code(row.error_code), row.base_offset);
             let at = format_args!(
                 "{topic}-{} at {} as {}/{}: {error:?} {base}",
                 key.partition, route.leader, writer.id, writer.epoch
             );
-            self.say(format_args!("produces to {at}"));
+            self.log(format_args!("produces to {at}"));
             failure = failure.or((!error.is_none()).then_some(error));
             let Some(batch) = batches.pop_front_if(|_| failure.is_none()).filter(|_| topic != LOOSE) else {
                 continue;

@@ -74,8 +74,8 @@ impl Client {
             ..Default::default()
         };
         let version = pick(&mut self.rng, &[12, 17]);
-        self.ask(broker, version, &request, |client, answer| {
-            client.take(topic, &route, broker, &answer.responses[0].partitions[0], next)
+        self.request(broker, version, &request, |client, response| {
+            client.take(topic, &route, broker, &response.responses[0].partitions[0], next)
         })
         .await?
     }
@@ -93,7 +93,7 @@ impl Client {
             "{topic}-{} from {from} at {broker} in {}: {error:?}",
             route.key.partition, route.epoch
         );
-        self.say(format_args!("fetches {at}"));
+        self.log(format_args!("fetches {at}"));
         let audit = &mut self.world().cluster.audit;
         if error == ErrorCode::OffsetOutOfRange {
             let deleted = audit.deletes(route.key, 0);

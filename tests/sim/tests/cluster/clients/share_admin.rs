@@ -48,7 +48,7 @@ impl Client {
         let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
         let resource = Resource { kind: ResourceKind::GROUP, name: GROUP.to_owned() };
         while self.world().cluster.audit.image.config(&resource).is_none() {
-            self.tell(1, &request).await;
+            self.send_to_any_broker(1, &request).await;
             self.sleep(50).await;
         }
     }
@@ -73,9 +73,9 @@ impl Client {
         let before = self.world().share.starts.clone();
         let groups = vec![DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None }];
         let request = DescribeShareGroupOffsetsRequest { groups };
-        let lags = self.ask(broker, 1, &request, |client, response| {
+        let lags = self.request(broker, 1, &request, |client, response| {
             let group = &response.groups[0];
-            client.say(format_args!("is told {group:?}"));
+            client.log(format_args!("is told {group:?}"));
             let rows = group.topics.iter().flat_map(|topic| &topic.partitions);
             let mut lags = Vec::new();
             for row in rows.filter(|row| row.error_code == 0) {
@@ -116,7 +116,7 @@ impl Client {
             }];
             let topics = vec![FetchTopic { topic: DEAD_LETTERS.into(), partitions, ..Default::default() }];
             let request = FetchRequest { topics, ..Default::default() };
-            let fetched = self.ask(route.leader, 12, &request, |_, response| {
+            let fetched = self.request(route.leader, 12, &request, |_, response| {
                 let bytes = response.responses[0].partitions[0].records.as_deref().unwrap_or_default();
                 client::decode_records(bytes, next).expect("S6 records are sound")
             });

@@ -94,14 +94,14 @@ impl Client {
             ..Default::default()
         };
         let broker = self.coordinator(0, GROUP).await;
-        let response = self.ask(broker, 1, &request, |_, response| {
+        let response = self.request(broker, 1, &request, |_, response| {
             let assignment = response
                 .assignment
                 .map(|it| it.topic_partitions.iter().flat_map(|it| it.partitions.clone()).collect());
             (code(response.error_code), response.member_epoch, assignment)
         });
         let response: Option<(ErrorCode, i32, Option<Vec<i32>>)> = response.await;
-        self.say(format_args!("heartbeats in {} at {broker}: {response:?}", member.epoch));
+        self.log(format_args!("heartbeats in {} at {broker}: {response:?}", member.epoch));
         match response {
             Some((ErrorCode::None, epoch, assignment)) => {
                 member.epoch = epoch;
@@ -203,7 +203,7 @@ impl Client {
                 kind,
             }));
         }
-        self.say(format_args!("acknowledges in session {}: {acknowledgements:?}", session.number));
+        self.log(format_args!("acknowledges in session {}: {acknowledgements:?}", session.number));
         acknowledgements
     }
 
@@ -227,7 +227,7 @@ impl Client {
             topics: vec![acknowledge::AcknowledgeTopic { topic_id, partitions: partitions.collect() }],
         };
         session.epoch += 1;
-        let is_open = self.ask(session.broker, 2, &request, |client, response| {
+        let is_open = self.request(session.broker, 2, &request, |client, response| {
             for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 client.on_acknowledged(session, acknowledgements, row.partition_index, code(row.error_code));
             }
@@ -283,7 +283,7 @@ impl Client {
         self.world().share.events.push(Event::Fetch { member, at_ms });
         let epochs =
             Vec::from_iter((0..partitions_of(KEPT)).map(|index| self.leads_in(session.broker, index)));
-        let is_open = self.ask(session.broker, version, &request, |client, response| {
+        let is_open = self.request(session.broker, version, &request, |client, response| {
             for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 let index = row.partition_index;
                 client.on_acknowledged(session, acknowledgements, index, code(row.acknowledge_error_code));
@@ -314,7 +314,7 @@ impl Client {
         error: ErrorCode,
     ) {
         let Some(offsets) = acknowledgements.get(&partition) else { return };
-        self.say(format_args!(
+        self.log(format_args!(
             "has acknowledged in {KEPT}-{partition}, session {}: {error:?}",
             session.number
         ));
@@ -340,7 +340,7 @@ impl Client {
 
     fn on_acquired(&mut self, session: &mut Session, row: &fetch::PartitionData<'_>, epoch: Option<i32>) {
         let (index, error) = (row.partition_index, code(row.error_code));
-        self.say(format_args!(
+        self.log(format_args!(
             "acquires in {KEPT}-{index} at {}, session {}: {error:?} {:?}",
             session.broker, session.number, row.acquired_records
         ));

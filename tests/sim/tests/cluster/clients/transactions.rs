@@ -28,10 +28,10 @@ impl Client {
                 transaction_timeout_ms: pick(&mut self.rng, &[1_000, 5_000, 10_000]),
                 ..Default::default()
             };
-            let told = self.insist((1, &id), 5, &request, true, |it| {
+            let result = self.insist((1, &id), 5, &request, true, |it| {
                 (it.error_code, (it.producer_id, it.producer_epoch))
             });
-            if let Some(identity) = told.await {
+            if let Some(identity) = result.await {
                 self.check_committed(identity);
                 let (protocol, version) = pick(
                     &mut self.rng,
@@ -77,11 +77,11 @@ impl Client {
         };
         let is_second = protocol == Protocol::Second;
         let version = if is_second { 5 } else { 4 };
-        self.say(format_args!("ends {transaction} as {}/{}: {decision:?}", writer.id, writer.epoch));
-        let told = self.insist((1, id), version, &request, is_second, |it| {
+        self.log(format_args!("ends {transaction} as {}/{}: {decision:?}", writer.id, writer.epoch));
+        let result = self.insist((1, id), version, &request, is_second, |it| {
             (it.error_code, (it.producer_id, it.producer_epoch))
         });
-        let identity = told.await?;
+        let identity = result.await?;
         self.world().notes.events.push(Event::Ended { transaction, decision });
         self.mark("a transaction ends");
         if is_second {
@@ -102,8 +102,8 @@ impl Client {
             }],
             ..Default::default()
         };
-        self.insist((1, id), 3, &request, true, |answer| {
-            (answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code, ())
+        self.insist((1, id), 3, &request, true, |response| {
+            (response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code, ())
         })
         .await
     }
@@ -125,7 +125,7 @@ impl Client {
                 producer_epoch,
                 group_id: group.as_str().into(),
             };
-            self.insist((1, id), 3, &request, true, |answer| (answer.error_code, ())).await?;
+            self.insist((1, id), 3, &request, true, |response| (response.error_code, ())).await?;
         }
         let partitions =
             vec![TxnOffsetCommitRequestPartition { committed_offset: number.into(), ..Default::default() }];
@@ -162,17 +162,17 @@ impl Client {
             // out.
             loop {
                 let before = logged(self);
-                let told = self.insist((1, &id), 0, &request, true, |answer| {
-                    let row = &answer.transaction_states[0];
+                let result = self.insist((1, &id), 0, &request, true, |response| {
+                    let row = &response.transaction_states[0];
                     (
                         row.error_code,
                         (row.transaction_state.to_string(), (row.producer_id, row.producer_epoch)),
                     )
                 });
-                let told = told.await;
+                let result = result.await;
                 if before == logged(self) {
                     assert_eq!(
-                        told,
+                        result,
                         Some((before.0.to_owned(), before.1)),
                         "T7 a coordinator differs from its log: {id}"
                     );
@@ -188,18 +188,18 @@ impl Client {
             let (group, mut request) = (format!("g{client}"), fetch_all());
             (request.groups[0].group_id, request.require_stable) = (group.clone().into(), true);
             self.coordinators = [None; 2];
-            let told = self.insist((0, &group), 9, &request, true, |answer| {
-                let row = answer.groups[0]
+            let result = self.insist((0, &group), 9, &request, true, |response| {
+                let row = response.groups[0]
                     .topics
                     .iter()
                     .find(|topic| topic.name == KEPT)
                     .map(|topic| &topic.partitions[0]);
-                row.map_or((answer.groups[0].error_code, -1), |row| (row.error_code, row.committed_offset))
+                row.map_or((response.groups[0].error_code, -1), |row| (row.error_code, row.committed_offset))
             });
-            let told = told.await;
+            let result = result.await;
             let expected = self.world().notes.offset_of(client).unwrap_or(-1);
             assert_eq!(
-                told,
+                result,
                 Some(expected),
                 "T2 a group has not the offset of its last transaction: {group}"
             );

@@ -61,10 +61,10 @@ impl Client {
             protocols: vec![JoinGroupRequestProtocol { name: "range".into(), metadata: subscription.into() }],
             reason: None,
         };
-        let told = self.ask(broker, 9, &request, |_, it| {
+        let result = self.request(broker, 9, &request, |_, it| {
             (it.error_code == 0).then(|| (it.member_id.to_string(), it.generation_id))
         });
-        let own = told.await??;
+        let own = result.await??;
         (self.sync(broker, &own).await? == 0).then_some(own)
     }
 
@@ -78,7 +78,7 @@ impl Client {
         let (what, code) = match self.rng.below(3) {
             0 => ("sync", self.sync(broker, stale).await),
             1 => ("commit", self.commit(broker, stale, OFFSET + 1).await),
-            _ => ("heartbeat", self.ask(broker, 4, &heartbeat, |_, it| it.error_code).await),
+            _ => ("heartbeat", self.request(broker, 4, &heartbeat, |_, it| it.error_code).await),
         };
         match code.map(notes::code) {
             Some(ErrorCode::None) => panic!("C3 a stale member is served: a {what} of {stale:?}"),
@@ -96,7 +96,7 @@ impl Client {
             group_instance_id: Some(INSTANCE.into()),
             ..Default::default()
         };
-        self.ask(broker, 4, &request, |_, it| it.error_code).await
+        self.request(broker, 4, &request, |_, it| it.error_code).await
     }
 
     async fn commit(
@@ -114,19 +114,19 @@ impl Client {
             topics: vec![OffsetCommitRequestTopic { name: KEPT.into(), partitions, ..Default::default() }],
             ..Default::default()
         };
-        self.ask(broker, 4, &request, |_, it| it.topics[0].partitions[0].error_code).await
+        self.request(broker, 4, &request, |_, it| it.topics[0].partitions[0].error_code).await
     }
 
     async fn check_offset(&mut self, broker: i32) {
         let mut request = fetch_all();
         request.groups[0].group_id = GROUP.into();
-        let told = self.ask(broker, 9, &request, |_, it| {
+        let result = self.request(broker, 9, &request, |_, it| {
             (it.groups[0].error_code == 0).then(|| offsets_of(&it.groups[0]))
         });
-        if let Some(told) = told.await.flatten() {
+        if let Some(result) = result.await.flatten() {
             assert!(
-                told.contains(&((0, 0), OFFSET)),
-                "C4 a group with a member has lost its offset: {told:?}"
+                result.contains(&((0, 0), OFFSET)),
+                "C4 a group with a member has lost its offset: {result:?}"
             );
             self.mark("an offset outlives its retention");
         }

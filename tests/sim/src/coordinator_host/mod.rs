@@ -29,7 +29,7 @@ use protocol::records::{BatchView, Batches};
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, PartitionIndex, Reader, Uuid};
 use storage::producers::Origin;
 
-use crate::guest::coordinator::{Coordinator, Fate, Parked};
+use crate::coordinator_host::coordinator::{Coordinator, Fate, Parked};
 use crate::payload::records_of;
 
 /// This version identifies topics by id.
@@ -54,7 +54,7 @@ enum State {
         epoch: LeaderEpoch,
         next: Offset,
         end: Offset,
-        is_asking: bool,
+        is_load_in_flight: bool,
     },
     Serving(LeaderEpoch),
 }
@@ -64,7 +64,7 @@ struct Hosted {
     coordinator: Coordinator<Request>,
 }
 
-enum Question {
+enum Query {
     Follow,
     Load,
     Append(Vec<u64>, Request),
@@ -74,14 +74,14 @@ pub struct CoordinatorHost {
     core: CoreId,
     identity: Arc<Identity>,
     hosted: Map<PartitionKey, Hosted>,
-    asked: Map<Token, (PartitionKey, Question)>,
+    in_flight: Map<Token, (PartitionKey, Query)>,
     next: u64,
 }
 
 impl CoordinatorHost {
     #[must_use]
     pub fn new(core: CoreId, identity: Arc<Identity>) -> Self {
-        Self { core, identity, hosted: Map::default(), asked: Map::default(), next: 0 }
+        Self { core, identity, hosted: Map::default(), in_flight: Map::default(), next: 0 }
     }
 
     /// The numbers of a partition's coordinator, if it is loaded.
@@ -91,14 +91,20 @@ impl CoordinatorHost {
         matches!(hosted.state, State::Serving(_)).then_some(&hosted.coordinator.numbers)
     }
 
-    fn ask(&mut self, key: PartitionKey, question: Question, ask: PartitionRequest, effects: &mut Effects) {
+    fn send_query(
+        &mut self,
+        key: PartitionKey,
+        query: Query,
+        request: PartitionRequest,
+        effects: &mut Effects,
+    ) {
         self.next += 1;
         let token = Token::new(Issuer::Coordinator, self.next);
-        self.asked.insert(token, (key, question));
-        let asker = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.core };
+        self.in_flight.insert(token, (key, query));
+        let requester = Requester { kind: RequesterKind::Internal(token), row: 0, core: self.core };
         effects.push(Effect::Mesh {
             to: self.identity.owner(key),
-            message: Mesh::PartitionRequest { requester: asker, key, request: ask },
+            message: Mesh::PartitionRequest { requester, key, request },
         });
     }
 
@@ -108,7 +114,7 @@ impl CoordinatorHost {
             return hosted.state;
         }
         self.hosted.insert(key, Hosted { state: State::Away, coordinator: Coordinator::default() });
-        self.ask(key, Question::Follow, PartitionRequest::Subscribe, effects);
+        self.send_query(key, Query::Follow, PartitionRequest::Subscribe, effects);
         State::Away
     }
 
@@ -125,33 +131,33 @@ impl CoordinatorHost {
         if let State::Serving(epoch) = self.host(key, effects) {
             let view = BatchView::parse(&batch).expect("a sound batch");
             let numbers = records_of(&view).into_iter().map(|found| found.id).collect();
-            self.ask(
+            self.send_query(
                 key,
-                Question::Append(numbers, request),
+                Query::Append(numbers, request),
                 PartitionRequest::Append { records: batch, epoch, origin: Origin::Coordinator },
                 effects,
             );
         } else {
-            respond(request, Fate::Refused, effects);
+            respond(request, Fate::Rejected, effects);
         }
     }
 
-    fn answered(&mut self, asker: Requester, answer: ShardResponse, effects: &mut Effects) {
-        let RequesterKind::Internal(token) = asker.kind else { panic!("{asker:?} is no guest") };
-        if let ShardResponse::Notification(change) = answer {
-            let (key, _) = self.asked[&token];
+    fn on_response(&mut self, requester: Requester, response: ShardResponse, effects: &mut Effects) {
+        let RequesterKind::Internal(token) = requester.kind else { panic!("{requester:?} is no guest") };
+        if let ShardResponse::Notification(change) = response {
+            let (key, _) = self.in_flight[&token];
             return self.changed(key, change, effects);
         }
-        let (key, question) = self.asked.remove(&token).expect("each question is answered once");
-        match (question, answer) {
-            (Question::Append(numbers, asker), ShardResponse::Append(Ok(end))) => {
+        let (key, query) = self.in_flight.remove(&token).expect("each question is answered once");
+        match (query, response) {
+            (Query::Append(numbers, requester), ShardResponse::Append(Ok(end))) => {
                 let hosted = self.hosted.get_mut(&key).expect("it has asked");
-                hosted.coordinator.park(Parked { end, numbers, asker });
+                hosted.coordinator.park(Parked { end, numbers, requester });
             }
-            (Question::Append(_, request), ShardResponse::Append(Err(_))) => {
-                respond(request, Fate::Refused, effects)
+            (Query::Append(_, request), ShardResponse::Append(Err(_))) => {
+                respond(request, Fate::Rejected, effects)
             }
-            (Question::Load, ShardResponse::Fetch(row)) => self.located(key, row, effects),
+            (Query::Load, ShardResponse::Fetch(row)) => self.located(key, row, effects),
             _ => panic!("another question was answered"),
         }
     }
@@ -163,7 +169,7 @@ impl CoordinatorHost {
             (state, PartitionChange::Resigned) => *state = State::Away,
             (State::Serving(epoch), PartitionChange::BecameLeader { epoch: newer, .. }) => *epoch = newer,
             (state, PartitionChange::BecameLeader { epoch, end }) => {
-                *state = State::Loading { epoch, next: Offset::ZERO, end, is_asking: false };
+                *state = State::Loading { epoch, next: Offset::ZERO, end, is_load_in_flight: false };
             }
             (State::Loading { end, .. }, PartitionChange::RolledBack(from)) => *end = from.min(*end),
             _ => {}
@@ -174,11 +180,11 @@ impl CoordinatorHost {
     /// Requests the next part of the log, unless a read is in flight or loading is complete.
     fn load(&mut self, key: PartitionKey, effects: &mut Effects) {
         let hosted = self.hosted.get_mut(&key).expect("only what is here is loaded");
-        let State::Loading { epoch, next, end, is_asking } = &mut hosted.state else { return };
+        let State::Loading { epoch, next, end, is_load_in_flight } = &mut hosted.state else { return };
         if *next >= *end {
             hosted.state = State::Serving(*epoch);
-        } else if !std::mem::replace(is_asking, true) {
-            let ask = PartitionRequest::Fetch(FetchParams {
+        } else if !std::mem::replace(is_load_in_flight, true) {
+            let request = PartitionRequest::Fetch(FetchParams {
                 by: FetchedBy::LeaderOnly,
                 offset: *next,
                 max_bytes: READ_BYTES_MAX,
@@ -187,7 +193,7 @@ impl CoordinatorHost {
                 committed: false,
                 watch_below: 0,
             });
-            self.ask(key, Question::Load, ask, effects);
+            self.send_query(key, Query::Load, request, effects);
         }
     }
 
@@ -196,35 +202,35 @@ impl CoordinatorHost {
             Some(plan) => {
                 self.next += 1;
                 let token = Token::new(Issuer::Coordinator, self.next);
-                self.asked.insert(token, (key, Question::Load));
+                self.in_flight.insert(token, (key, Query::Load));
                 effects.push(Effect::Read { token, file: plan.file, position: plan.position, len: plan.len });
             }
             // Skips the corrupt record.
             None if row.error == ErrorCode::KafkaStorageError => self.loaded(key, &[], effects),
             // The rest is uncommitted, or leadership is lost. The next change notification shows which.
             None => {
-                if let Some(Hosted { state: State::Loading { is_asking, .. }, .. }) =
+                if let Some(Hosted { state: State::Loading { is_load_in_flight, .. }, .. }) =
                     self.hosted.get_mut(&key)
                 {
-                    *is_asking = false;
+                    *is_load_in_flight = false;
                 }
             }
         }
     }
 
     fn read(&mut self, token: Token, result: &IoResult<Bytes>, effects: &mut Effects) {
-        let (key, _) = self.asked.remove(&token).expect("it has asked for the bytes");
+        let (key, _) = self.in_flight.remove(&token).expect("it has asked for the bytes");
         self.loaded(key, result.as_deref().unwrap_or_default(), effects);
     }
 
     /// Replays the bytes read. Empty bytes mean that the record is unreadable.
     fn loaded(&mut self, key: PartitionKey, bytes: &[u8], effects: &mut Effects) {
-        let Some(Hosted { state: State::Loading { next, end, is_asking, .. }, coordinator }) =
+        let Some(Hosted { state: State::Loading { next, end, is_load_in_flight, .. }, coordinator }) =
             self.hosted.get_mut(&key)
         else {
             return;
         };
-        *is_asking = false;
+        *is_load_in_flight = false;
         let from = *next;
         for batch in Batches::new(bytes).map_while(Result::ok).take_while(|batch| batch.check_crc().is_ok()) {
             let records = records_of(&batch).into_iter().filter(|found| found.offset < end.0);
@@ -242,7 +248,7 @@ fn respond(request: Request, fate: Fate, effects: &mut Effects) {
     let Request { conn, correlation_id, key } = request;
     let (error, base_offset) = match fate {
         Fate::Kept(base) => (ErrorCode::None, base.0),
-        Fate::Refused => (ErrorCode::NotLeaderOrFollower, -1),
+        Fate::Rejected => (ErrorCode::NotLeaderOrFollower, -1),
         Fate::Unknown => (ErrorCode::NotEnoughReplicasAfterAppend, -1),
     };
     let row = PartitionProduceResponse {
@@ -271,8 +277,8 @@ impl Machine for CoordinatorHost {
     fn handle(&mut self, _now: Now, event: Event, effects: &mut Effects) {
         match event {
             Event::Frame { conn, frame } => self.requested(conn, &frame, effects),
-            Event::Mesh { message: Mesh::Response { requester: asker, response: answer }, .. } => {
-                self.answered(asker, answer, effects)
+            Event::Mesh { message: Mesh::Response { requester, response }, .. } => {
+                self.on_response(requester, response, effects)
             }
             Event::Mesh { message: Mesh::PartitionRequest { key, .. }, .. } => drop(self.host(key, effects)),
             Event::Read { token, result } => self.read(token, &result, effects),

@@ -23,7 +23,7 @@ const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 const LARGEST_TIME: i64 = -3;
 
-enum Question {
+enum Query {
     /// ListOffsets for a real or special timestamp.
     Offset(i64),
     /// OffsetForLeaderEpoch for this leader epoch.
@@ -33,7 +33,7 @@ enum Question {
 struct Tag {
     topic: usize,
     part: i32,
-    question: Question,
+    query: Query,
     /// The log start and acknowledged end that were known when the request was sent.
     start: i64,
     acked_end: i64,
@@ -42,7 +42,7 @@ struct Tag {
     largest: i64,
 }
 
-pub struct Asker {
+pub struct OffsetChecker {
     link: Link<Tag>,
     timed: bool,
     pause: u64,
@@ -60,7 +60,7 @@ pub fn list_offsets(name: &str, part: i32, timestamp: i64) -> ListOffsetsRequest
     }
 }
 
-impl Asker {
+impl OffsetChecker {
     /// The client sends a request about every `pause` nanoseconds.
     #[must_use]
     pub fn new(pause: u64) -> Self {
@@ -73,7 +73,7 @@ impl Asker {
         }
     }
 
-    fn ask(&mut self, cx: &mut Cx<'_>) {
+    fn send_query(&mut self, cx: &mut Cx<'_>) {
         // Both APIs identify topics only by name.
         let mut topics = cx.model.live_topics();
         topics.retain(|topic| !cx.model.topics[*topic].has_namesake);
@@ -86,7 +86,7 @@ impl Asker {
         let (start, acked_end, losses) = (entry.start, entry.acked_end, entry.losses);
         let largest = cx.model.largest_time(topic, part);
         let name = cx.model.topics[topic].name.clone();
-        let tag = |question| Tag { topic, part, question, start, acked_end, losses, largest };
+        let tag = |query| Tag { topic, part, query, start, acked_end, losses, largest };
         if cx.rng.one_in(4) {
             let version = cx.version(ApiKey::OffsetForLeaderEpoch, ListenerKind::Broker);
             let epoch = cx.model.some_epoch(topic, part, cx.rng);
@@ -95,7 +95,7 @@ impl Asker {
             let topics =
                 vec![OffsetForLeaderTopic { topic: Cow::Borrowed(&name), partitions: vec![partition] }];
             let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
-            self.link.send(cx, version, &request, 0, Some(tag(Question::Epoch(epoch))));
+            self.link.send(cx, version, &request, 0, Some(tag(Query::Epoch(epoch))));
             return;
         }
         let timestamp = match cx.rng.below(5) {
@@ -107,36 +107,36 @@ impl Asker {
         let least = if timestamp == LARGEST_TIME { 7 } else { 1 };
         let version = cx.version(ApiKey::ListOffsets, ListenerKind::Broker).max(least);
         let request = list_offsets(&name, part, timestamp);
-        self.link.send(cx, version, &request, 0, Some(tag(Question::Offset(timestamp))));
+        self.link.send(cx, version, &request, 0, Some(tag(Query::Offset(timestamp))));
     }
 
-    fn answered(cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
+    fn on_response(cx: &mut Cx<'_>, version: i16, body: &[u8], tag: &Tag) {
         let mut reader = Reader::new(body);
         let entry = &cx.model.topics[tag.topic];
         // The response is checked only if the topic still exists and no power loss has dropped records since
         // the request.
         let holds = entry.state == TopicState::Live && entry.parts[tag.part as usize].losses == tag.losses;
-        match tag.question {
-            Question::Epoch(epoch) => {
-                let answer = OffsetForLeaderEpochResponse::decode(&mut reader, version);
-                let row = answer.expect("an answer to OffsetForLeaderEpoch").topics[0].partitions[0];
-                if holds && Self::is_told(row.error_code) {
-                    let told = (row.leader_epoch, row.end_offset);
+        match tag.query {
+            Query::Epoch(epoch) => {
+                let response = OffsetForLeaderEpochResponse::decode(&mut reader, version);
+                let row = response.expect("an answer to OffsetForLeaderEpoch").topics[0].partitions[0];
+                if holds && Self::is_success(row.error_code) {
+                    let returned = (row.leader_epoch, row.end_offset);
                     let wall = cx.wall().0;
-                    cx.model.epoch_ends(tag.topic, tag.part, epoch, told, tag.acked_end, wall);
+                    cx.model.epoch_ends(tag.topic, tag.part, epoch, returned, tag.acked_end, wall);
                 }
             }
-            Question::Offset(timestamp) => {
-                let answer = ListOffsetsResponse::decode(&mut reader, version);
-                let row = answer.expect("an answer to ListOffsets").topics[0].partitions[0];
-                if holds && Self::is_told(row.error_code) {
+            Query::Offset(timestamp) => {
+                let response = ListOffsetsResponse::decode(&mut reader, version);
+                let row = response.expect("an answer to ListOffsets").topics[0].partitions[0];
+                if holds && Self::is_success(row.error_code) {
                     Self::offset(cx, timestamp, tag, &row);
                 }
             }
         }
     }
 
-    fn is_told(code: i16) -> bool {
+    fn is_success(code: i16) -> bool {
         match ErrorCode::try_from(code).expect("a known error") {
             ErrorCode::None => true,
             ErrorCode::NotLeaderOrFollower
@@ -187,12 +187,12 @@ impl Asker {
     }
 }
 
-impl Client for Asker {
+impl Client for OffsetChecker {
     fn wakes(&mut self, cx: &mut Cx<'_>) {
         self.timed = false;
         self.link.check_time(cx);
         if !cx.draining {
-            self.ask(cx);
+            self.send_query(cx);
         }
         if !cx.draining || !self.is_idle() {
             self.again(cx, self.pause);
@@ -201,8 +201,8 @@ impl Client for Asker {
 
     fn bytes(&mut self, cx: &mut Cx<'_>, conn: usize, bytes: &[u8]) {
         self.link.feed(conn, bytes);
-        while let Some((version, body, tag)) = self.link.next_answer() {
-            Self::answered(cx, version, &body, &tag);
+        while let Some((version, body, tag)) = self.link.next_response() {
+            Self::on_response(cx, version, &body, &tag);
         }
     }
 

@@ -15,7 +15,7 @@ pub struct Parked<A> {
     /// One number per record.
     pub numbers: Vec<u64>,
     /// The recipient of the response.
-    pub asker: A,
+    pub requester: A,
 }
 
 /// The outcome of an append.
@@ -24,7 +24,7 @@ pub enum Fate {
     /// Committed, with this base offset.
     Kept(Offset),
     /// The records are not in the log, and never will be.
-    Refused,
+    Rejected,
     /// Leadership was lost, so the next leader decides whether the records are committed.
     Unknown,
 }
@@ -48,26 +48,28 @@ impl<A> Coordinator<A> {
     }
 
     /// Completes pending appends after a partition change.
-    pub fn changed(&mut self, change: PartitionChange, mut answer: impl FnMut(A, Fate)) {
+    pub fn changed(&mut self, change: PartitionChange, mut respond: impl FnMut(A, Fate)) {
         match change {
             PartitionChange::BecameLeader { .. } => {}
             PartitionChange::Committed(upto) => {
-                while let Some(Parked { end, numbers, asker }) = self.parked.pop_front_if(|p| p.end <= upto) {
+                while let Some(Parked { end, numbers, requester }) =
+                    self.parked.pop_front_if(|p| p.end <= upto)
+                {
                     let base = end.0 - numbers.len() as i64;
                     self.numbers.extend((base..).zip(numbers));
-                    answer(asker, Fate::Kept(Offset(base)));
+                    respond(requester, Fate::Kept(Offset(base)));
                 }
             }
             PartitionChange::RolledBack(from) => {
                 while let Some(parked) = self.parked.pop_back_if(|parked| parked.end > from) {
-                    answer(parked.asker, Fate::Refused);
+                    respond(parked.requester, Fate::Rejected);
                 }
             }
             PartitionChange::Resigned => {
                 std::mem::take(self)
                     .parked
                     .into_iter()
-                    .for_each(|parked| answer(parked.asker, Fate::Unknown));
+                    .for_each(|parked| respond(parked.requester, Fate::Unknown));
             }
         }
     }
