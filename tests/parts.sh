@@ -131,7 +131,7 @@ short_part() {
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
     transactions | cluster | exchange) need python3 java javac mvn; compat "$1";;
-    mechanisms) need java javac mvn kcat "${KERBEROS[@]}"; compat "$1";;
+    mechanisms) need java javac mvn kcat "${KERBEROS[@]}" libsasl2-modules-gssapi-mit; compat "$1";;
     secured) need java javac mvn kcat; compat "$1";;
     programs | tools) need java javac mvn; compat "$1";;
   esac

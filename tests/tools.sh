@@ -44,16 +44,20 @@ write_launcher() {
     chmod +x "$launcher.new" && mv "$launcher.new" "$launcher"
 }
 
-# fetch_debian NAME PATH_IN_PACKAGE [LINE...]: unpacks the package and the dependencies that this system lacks.
+# unpack_debian PACKAGE PATH_IN_PACKAGE: also unpacks the dependencies that this system lacks.
+unpack_debian() {
+  local deb apt=(apt-get -qq -o "Dir::State::lists=$TOOLS/apt/lists" -o "Dir::Cache=$TOOLS/apt" -o Debug::NoLocking=1)
+  [ ! -e "$TOOLS/debian/$2" ] || return 0
+  mkdir -p "$TOOLS"/apt/{lists,archives}/partial
+  "${apt[@]}" update
+  "${apt[@]}" install --download-only --reinstall --no-install-recommends "$1" || return
+  for deb in "$TOOLS"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$TOOLS/debian" && rm "$deb" || return; done
+}
+
+# fetch_debian NAME PATH_IN_PACKAGE [LINE...]
 fetch_debian() {
-  local root=$TOOLS/debian deb libraries
-  local apt=(apt-get -qq -o "Dir::State::lists=$TOOLS/apt/lists" -o "Dir::Cache=$TOOLS/apt" -o Debug::NoLocking=1)
-  mkdir -p "$TOOLS"/apt/{lists,archives}/partial "$root"
-  if [ ! -x "$root/$2" ]; then
-    "${apt[@]}" update
-    "${apt[@]}" install --download-only --reinstall --no-install-recommends "$(debian_package "$1")" || return
-    for deb in "$TOOLS"/apt/archives/*.deb; do dpkg-deb -x "$deb" "$root" && rm "$deb" || return; done
-  fi
+  local root=$TOOLS/debian libraries
+  unpack_debian "$(debian_package "$1")" "$2" || return
   libraries=$(printf '%s:' "$root"{/usr,}/lib/"$(uname -m)"-linux-gnu{,/pulseaudio})
   write_launcher "$1" "$root/$2" "$(printf 'export LD_LIBRARY_PATH=%q' "${libraries%:}")" "${@:3}"
 }
@@ -73,6 +77,12 @@ fetch_tool() {
     krb5kdc | kdb5_util | kadmin.local)
       printf '[dbmodules]\ndb_module_dir = %s\n' "$TOOLS/debian/usr/lib/$(uname -m)-linux-gnu/krb5/plugins/kdb" > "$TOOLS/kdb.conf"
       fetch_debian "$1" "usr/sbin/$1" "$(printf 'export KRB5_CONFIG+=:%q' "$TOOLS/kdb.conf")";;
+    # No program, but the plugin with which kcat uses Kerberos.
+    libsasl2-modules-gssapi-mit)
+      local plugins
+      plugins=usr/lib/$(uname -m)-linux-gnu/sasl2
+      [ -e "/$plugins/libgssapiv2.so" ] || [ -e /usr/lib64/sasl2/libgssapiv2.so ] ||
+        { unpack_debian "$1" "$plugins/libgssapiv2.so" && export SASL_PATH=$TOOLS/debian/$plugins; };;
     weed) fetch_conda "$1" seaweedfs;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
     helm) fetch_conda "$1" kubernetes-helm;;
