@@ -91,6 +91,13 @@ impl Simulation {
             assert!(waited_s < 300, "{why_unconverged}");
             self.pass(1_000);
         }
+        // The topic with unclean elections may keep local segments, so only its copies show a backlog.
+        let has_drained = (0..100).any(|_| {
+            let before = self.on(|cluster| cluster.audit.finished_copies_count());
+            self.pass(3_000);
+            before == self.on(|cluster| cluster.audit.finished_copies_count())
+        });
+        assert!(has_drained, "O5 copying never ends");
         self.settle();
     }
 

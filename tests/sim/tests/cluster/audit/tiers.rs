@@ -8,6 +8,7 @@ use broker::messages::ids::PartitionKey;
 use broker::partitions::partition::Partition;
 use protocol::{Offset, Uuid};
 use storage::remote::RemoteLog;
+use storage::store::StoredSegment;
 
 use super::{Audit, Entry, replica_on};
 use crate::clients::LOOSE;
@@ -142,8 +143,35 @@ impl Audit {
             }
         }
         let is_leaked = |id: &Uuid| self.finished.contains(id) && !listed.contains(id);
-        let leaked = bucket.objects.values().find(|object| is_leaked(&object.segment.id))?;
+        let leaked = bucket.objects.values().find(|object| {
+            is_leaked(&object.segment.id) && !self.is_stray_on_all_replicas(hosts, &object.segment)
+        })?;
         Some(format!("O5 the object of a finished copy leaks: {:?}", leaked.segment))
+    }
+
+    /// Whether every replica missed the deletion of the segment's topic. A stray directory is no decision to
+    /// delete, so the objects stay. A topic that is created again has the same replication factor.
+    fn is_stray_on_all_replicas(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
+        let (prefix, id) =
+            (format!("/{}-{}.", segment.topic, segment.partition), segment.topic_id.to_string());
+        let is_stray = |host: &&Host| {
+            host.disk.files().iter().any(|(path, bytes)| {
+                let path = path.to_string_lossy();
+                path.contains(&prefix)
+                    && path.ends_with("-stray/partition.metadata")
+                    && String::from_utf8_lossy(bytes).contains(&id)
+            })
+        };
+        let strays_count = hosts.iter().filter(is_stray).count();
+        self.image.partitions().any(|(topic, _, state)| {
+            *topic.name == *segment.topic
+                && topic.id != segment.topic_id
+                && state.replicas.len() <= strays_count
+        })
+    }
+
+    pub fn finished_copies_count(&self) -> usize {
+        self.finished.len()
     }
 
     fn entries_from(&self, key: PartitionKey, from: i64) -> impl Iterator<Item = Entry> {
