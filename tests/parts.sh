@@ -115,9 +115,9 @@ short_part() {
       return $status;;
     build) build;;
     budgets)
-      need valgrind
+      need valgrind vgdb
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
-        cargo_test -p shards -p corelog --test instructions;;
+        cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
     it) it;;
     container) container -k 40_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)

@@ -10,6 +10,7 @@ debian_package() {
     cc | c++ | make) echo build-essential;;
     strip) echo binutils;;
     java | javac) echo default-jdk-headless;;
+    vgdb) echo valgrind;;
     mvn) echo maven;;
     node) echo nodejs;;
     go) echo golang-go;;
@@ -71,7 +72,7 @@ fetch_conda() {
 
 fetch_tool() {
   case $1 in
-    kcat | shellcheck | kinit | prometheus) fetch_debian "$1" "usr/bin/$1";;
+    kcat | shellcheck | kinit | prometheus | vgdb) fetch_debian "$1" "usr/bin/$1";;
     chromium) fetch_debian "$1" usr/lib/chromium/chromium;;
     valgrind) fetch_debian "$1" usr/bin/valgrind.bin "$(printf 'export VALGRIND_LIB=%q' "$TOOLS/debian/usr/libexec/valgrind")";;
     krb5kdc | kdb5_util | kadmin.local)
