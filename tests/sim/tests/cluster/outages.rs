@@ -87,7 +87,7 @@ impl Simulation {
 }
 
 #[test]
-fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
+fn a_voter_with_a_full_metadata_disk_follows_the_metadata_in_memory() {
     for has_election in [false, true] {
         let mut simulation = Simulation::with_topics(&plan(3, 3, has_election));
         let full = simulation.some_leader();
@@ -96,10 +96,14 @@ fn a_voter_with_a_full_metadata_disk_gives_up_leadership_and_rejoins() {
         if has_election {
             simulation.inflict(simulation.controller(), FaultKind::Stop, 0);
         }
-        simulation.pass(3_000);
-        assert_eq!(simulation.led_count(full), 0, "election: {has_election}");
-        simulation.pass(if has_election { 2 * SESSION_MS } else { 0 });
-        assert!(simulation.is_fenced(full), "election: {has_election}");
+        simulation.pass(3_000 + 2 * SESSION_MS);
+        assert!(!simulation.is_fenced(full), "election: {has_election}");
+        // A leader with stale metadata would not take over the partitions of a broker that stops.
+        let assigned_count = simulation.on(|cluster| {
+            cluster.audit.image.partitions().filter(|(.., state)| state.leader.0 == full as i32).count()
+        });
+        assert_eq!(simulation.led_count(full), assigned_count, "election: {has_election}");
+        assert_ne!(assigned_count, 0, "election: {has_election}");
         simulation.on(|cluster| cluster.repair_disk(full));
         simulation.settle();
     }

@@ -262,6 +262,12 @@ fn a_new_replica_is_in_sync_after_copying_only_the_local_tail() {
 /// for ever.
 #[test]
 fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
+    // Batch sizes are random, so two replicas may happen to roll at the same offset.
+    assert!((20..28).any(serves_after_uneven_rolls), "no remote segments overlap");
+}
+
+/// Returns whether the run produced remote segments that overlap.
+fn serves_after_uneven_rolls(batches_count: usize) -> bool {
     let mut simulation = Simulation::tiered("1", false);
     // A follower that is down while `segment.bytes` changes rolls the same batches at the new size.
     simulation.produce(4);
@@ -269,7 +275,7 @@ fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
     simulation.inflict(follower, FaultKind::Stop, 9_000);
     simulation.pass(1_000);
     simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
-    simulation.produce(20);
+    simulation.produce(batches_count);
     simulation.add(|client| client.set_config(KEPT, "internal.segment.bytes", "650"));
     simulation.settle();
     simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = None);
@@ -289,8 +295,8 @@ fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
         let ranges = Vec::from_iter(bucket.objects.values().map(|it| it.segment.base..=it.segment.last));
         ranges.iter().any(|one| ranges.iter().any(|other| one != other && one.contains(other.start())))
     });
-    assert!(has_overlap);
     simulation.check_all_served_and_offloaded(1_000);
+    has_overlap
 }
 
 /// KAFKA-16711: the copier's state was stale after the move, and nothing more was deleted.
