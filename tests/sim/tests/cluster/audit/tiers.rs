@@ -150,7 +150,7 @@ impl Audit {
     }
 
     /// Whether every replica missed the deletion of the segment's topic. A stray directory is no decision to
-    /// delete, so the objects stay. A topic that is created again has the same replication factor.
+    /// delete, so the objects stay. Topics are created with three replicas at most.
     fn is_stray_on_all_replicas(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
         let (prefix, id) =
             (format!("/{}-{}.", segment.topic, segment.partition), segment.topic_id.to_string());
@@ -162,12 +162,8 @@ impl Audit {
                     && String::from_utf8_lossy(bytes).contains(&id)
             })
         };
-        let strays_count = hosts.iter().filter(is_stray).count();
-        self.image.partitions().any(|(topic, _, state)| {
-            *topic.name == *segment.topic
-                && topic.id != segment.topic_id
-                && state.replicas.len() <= strays_count
-        })
+        self.image.partition(segment.topic_id, segment.partition).is_none()
+            && hosts.iter().filter(is_stray).count() >= self.image.brokers.len().min(3)
     }
 
     pub fn finished_copies_count(&self) -> usize {
