@@ -15,7 +15,7 @@ use protocol::{ErrorCode, Offset, Rng, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::process::Command;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -35,12 +35,14 @@ const SETTINGS: [(&str, &str); 8] = [
     ("group.share.heartbeat.interval.ms", "500"),
 ];
 
-/// The shared event history. The member threads exit when the test drops it.
+/// The shared event history. The member threads exit once the test and all of them have dropped it.
 struct History {
     started: Instant,
     events: Arc<Mutex<Vec<Event>>>,
     /// Successful acknowledgements by partition.
     progress: [AtomicU64; PARTITIONS],
+    /// Ends the sessions. A member holds the history during a fetch, so overlapping fetches keep it alive.
+    is_over: AtomicBool,
 }
 
 struct Member {
@@ -94,8 +96,12 @@ fn run(kills: u64, rng: &mut Rng) {
     let mut cluster = Cluster::up("queue", &[BOTH; 3], &[&SETTINGS[..], &SHORT_SESSIONS].concat());
     let load = Load::start(&cluster, PARTITIONS as i32);
     create_groups(&cluster);
-    let history =
-        Arc::new(History { started: Instant::now(), events: Arc::default(), progress: Default::default() });
+    let history = Arc::new(History {
+        started: Instant::now(),
+        events: Arc::default(),
+        progress: Default::default(),
+        is_over: AtomicBool::new(false),
+    });
     let members: Vec<_> = (0..6)
         .map(|id| {
             let (node, history) = (id as i32 % 3 + 1, Arc::downgrade(&history));
@@ -133,6 +139,7 @@ fn run(kills: u64, rng: &mut Rng) {
 
     let written: BTreeSet<Record> = written(&cluster);
     let events = Arc::clone(&history.events);
+    history.is_over.store(true, Ordering::Relaxed);
     drop(history);
     members.into_iter().for_each(|member| member.join().expect("no member has failed"));
     let mut events = events.lock().expect("no member has failed");
@@ -301,7 +308,10 @@ impl Member {
             if epochs.is_empty() || self.led(&mut connection)?.1 != epochs {
                 break;
             }
-            let Some(history) = self.history.upgrade() else { break };
+            let Some(history) = self.history.upgrade().filter(|it| !it.is_over.load(Ordering::Relaxed))
+            else {
+                break;
+            };
             let member = self.id;
             history.record(|at_ms| {
                 let sent = held.iter().map(|&(record, kind)| Event::Acknowledge { member, record, kind });
