@@ -105,7 +105,7 @@ impl Reconciler<'_> {
                 if assigned.get(topic).is_some_and(|partitions| partitions.contains_key(partition)) {
                     continue;
                 }
-                // The member can take back a partition that it has just revoked.
+                // The member can reclaim a partition that it has just revoked.
                 let was_its_own = current.revoking.get(topic).is_some_and(|own| own.contains_key(partition));
                 if (self.is_taken)(*topic, *partition) && !was_its_own {
                     state = State::UnreleasedPartitions;

@@ -164,7 +164,7 @@ impl Brokers {
             peer.idle.retain(|(opened, _)| opened.elapsed() < CONNECTION_AGE_MAX);
             (peer.health, peer.idle.pop())
         });
-        // After this time without a probe the broker may have recovered, so it is tried again.
+        // After this time without a probe the broker may have recovered, so the console retries.
         const SILENCE_AGE_MAX: Duration = Duration::from_secs(30);
         let result = match (health, idle) {
             (Health::Probing, _) => Err(Error::Timeout),
