@@ -76,13 +76,17 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 19] = [
+pub const OWN_KEYS: [OwnKey; 20] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
     },
     OwnKey { name: SHARDS, doc: ["One per CPU; CPUs - 1 with four or more", "The number of shards"] },
     OwnKey { name: CPUS, doc: ["All that the process may use", "The CPUs to run on, such as `0-3,8`"] },
+    OwnKey {
+        name: metadata::config::failover::KEY,
+        doc: ["`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"],
+    },
     OwnKey {
         name: ADMIN.address,
         doc: [

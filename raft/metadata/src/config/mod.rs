@@ -19,6 +19,7 @@ pub mod client_metrics;
 pub mod describe;
 pub mod dynamic;
 pub mod error;
+pub mod failover;
 pub mod group;
 pub mod java;
 pub mod key;

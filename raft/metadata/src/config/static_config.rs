@@ -9,6 +9,7 @@ use security::token::TokenKey;
 
 use super::Props;
 use super::error::ConfigError;
+use super::failover::Failover;
 use super::key::{Class, DefaultValue};
 use super::keys;
 use super::policy::{self, TopicPolicies};
@@ -33,6 +34,7 @@ pub struct StaticConfig {
     settings: Settings,
     pub node: NodeConfig,
     pub fixed: FixedConfig,
+    pub failover: Failover,
     /// Quotas of all clients together, in place of those of users and client ids.
     pub quotas: Option<StaticQuotas>,
     /// The create-topic and alter-config policies.
@@ -73,6 +75,7 @@ impl StaticConfig {
     /// Parses and validates the properties, which already include command-line overrides.
     pub fn load(props: Props) -> Result<(StaticConfig, Notices), ConfigError> {
         let originals = with_both_ids(props);
+        let failover = Failover::read(&originals)?;
         let settings = Settings::parse(&keys::BROKER, &originals)?;
         let node = relations::check(&originals, &settings)?;
         let notices = notices(&originals, &settings);
@@ -94,6 +97,7 @@ impl StaticConfig {
                 settings,
                 node,
                 fixed,
+                failover,
                 quotas,
                 policies,
                 authorizer,
