@@ -11,6 +11,10 @@ pub const BATCH_BYTES_MAX: usize = 8 << 20;
 /// Caps the wait time of a Fetch. Followers never request more, and a client that does may disconnect long
 /// before the wait ends.
 pub const FETCH_WAIT_MS_MAX: i32 = 500;
+/// The wait time of a Fetch with [`RaftConfig::leader_silence_ms`].
+pub const FAST_FETCH_WAIT_MS: i32 = 100;
+/// The time that an observer allows for an election before it looks for a silent leader's successor.
+pub const ELECTION_ALLOWANCE_MS: i64 = 300;
 /// The maximum size of a VotersRecord. Every DescribeQuorum response and every snapshot repeats its content.
 pub const VOTERS_BYTES_MAX: usize = 64 << 10;
 /// The check-quorum timeout as a percentage of the fetch timeout. The leader resigns if no majority fetches
@@ -58,6 +62,9 @@ pub struct RaftConfig {
     pub election_backoff_ms_max: i64,
     /// `controller.quorum.fetch.timeout.ms`.
     pub fetch_timeout_ms: i64,
+    /// The leader counts as lost when it leaves a Fetch without a response for this long. Unlike a short
+    /// fetch timeout, this excludes the follower's own syncs and demands no faster fetches of other voters.
+    pub leader_silence_ms: Option<i64>,
     /// `controller.quorum.request.timeout.ms`.
     pub request_timeout_ms: i64,
     /// `controller.quorum.retry.backoff.ms`.
@@ -91,6 +98,7 @@ impl RaftConfig {
             election_timeout_ms: 1000,
             election_backoff_ms_max: 1000,
             fetch_timeout_ms: 2000,
+            leader_silence_ms: None,
             request_timeout_ms: 2000,
             retry_backoff_ms: 20,
             fetch_bytes_max: 1 << 20,

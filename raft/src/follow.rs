@@ -11,7 +11,9 @@ use protocol::records::Batches;
 use protocol::{BrokerId, Mono, Now, Offset};
 
 use crate::bugs;
-use crate::config::{FETCH_WAIT_MS_MAX, SUCCESSION_STEP_MS, UPDATE_VOTER_PERIOD_MS};
+use crate::config::{
+    ELECTION_ALLOWANCE_MS, FAST_FETCH_WAIT_MS, FETCH_WAIT_MS_MAX, SUCCESSION_STEP_MS, UPDATE_VOTER_PERIOD_MS,
+};
 use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects};
 use crate::message::{Fetch, FetchSnapshot, Fetched, FetchedSnapshot, Records, Request, SnapshotBytes, code};
@@ -156,6 +158,7 @@ impl Raft {
             }
             _ => None,
         };
+        let silence_ms = self.config.leader_silence_ms.filter(|_| download.is_none());
         let request = match download {
             Some(download) => Request::FetchSnapshot(FetchSnapshot {
                 cluster_id,
@@ -170,12 +173,32 @@ impl Raft {
                 replica,
                 epoch,
                 position: self.log.position(),
-                wait_ms_max: FETCH_WAIT_MS_MAX,
+                wait_ms_max: if silence_ms.is_some() { FAST_FETCH_WAIT_MS } else { FETCH_WAIT_MS_MAX },
                 bytes_max: self.config.fetch_bytes_max,
                 high_watermark: self.high_watermark.unwrap_or(Offset::NONE),
             }),
         };
-        self.send(now, peer, request, fx)
+        let id = peer.id;
+        let wake = self.send(now, peer, request, fx);
+        silence_ms.map_or(wake, |ms| wake.min(self.expect_response(id, now.mono.after_ms(ms))))
+    }
+
+    /// Without the leader's response by then, a voter requests pre-votes, which the voters that still reach
+    /// the leader reject. An observer tries another voter. Returns when to poll again.
+    fn expect_response(&mut self, peer: BrokerId, by: Mono) -> Mono {
+        // Only a leader that has responded is timed: setting up a secured connection may take longer.
+        let can_elect = self.can_start_election();
+        match &mut self.role {
+            Role::Follower(follower) if follower.has_fetched && self.election.leader == Some(peer) => {
+                if can_elect {
+                    follower.deadline = follower.deadline.min(by);
+                } else {
+                    self.peers.shorten(peer, by.after_ms(ELECTION_ALLOWANCE_MS));
+                }
+                by
+            }
+            _ => Mono::NEVER,
+        }
     }
 
     pub(crate) fn on_fetch_response(

@@ -70,6 +70,15 @@ impl Peers {
         call
     }
 
+    /// Times out the peer's request in flight at `by` at the latest.
+    pub(crate) fn shorten(&mut self, peer: BrokerId, by: Mono) {
+        if let Some((_, Connection::Waiting { deadline, .. })) =
+            self.busy.iter_mut().find(|(id, _)| *id == peer)
+        {
+            *deadline = by.min(*deadline);
+        }
+    }
+
     /// Returns the peer to which `call` is still in flight.
     pub(crate) fn waiting_for(&self, call: CallToken) -> Option<BrokerId> {
         let waits =

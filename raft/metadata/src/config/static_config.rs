@@ -76,7 +76,8 @@ impl StaticConfig {
     pub fn load(props: Props) -> Result<(StaticConfig, Notices), ConfigError> {
         let originals = with_both_ids(props);
         let failover = Failover::read(&originals)?;
-        let settings = Settings::parse(&keys::BROKER, &originals)?;
+        let mut settings = Settings::parse(&keys::BROKER, &originals)?;
+        failover.apply_defaults(&originals, &mut settings);
         let node = relations::check(&originals, &settings)?;
         let notices = notices(&originals, &settings);
         let remote_log = RemoteLogConfig::read(&originals, &settings, &node)?;

@@ -41,6 +41,7 @@ impl Controller {
             sessions: (state.brokers.values().filter(|b| !b.fenced))
                 .map(|b| (b.id, Session::at(now.mono)))
                 .collect(),
+            short_sessions: settings.short_session_ms.map(|ms| super::ShortSessions::new(ms, now.mono, end)),
             registered_at: state.brokers.values().map(|b| (b.id, b.epoch.offset())).collect(),
             waiting: VecDeque::new(),
             uncommitted: VecDeque::new(),

@@ -16,6 +16,7 @@
 //! - The uncommitted backlog is bounded. Beyond the bound, all requests but this node's own are rejected.
 //!
 //! - `brokers`: registration, heartbeats, sessions, controlled shutdown, fencing.
+//! - `short_sessions`: early fencing with `corelog.failover=fast`.
 //! - `topics`, `partitions`, `reassignment`: create, delete, grow, ISR changes, elections, log dirs, moves.
 //! - `configs`, `features`: dynamic configs; levels.
 //! - `principals`, `security`: producer ids, quotas; access control entries, SCRAM credentials.
@@ -39,6 +40,7 @@ pub mod placement;
 mod principals;
 mod reassignment;
 mod security;
+mod short_sessions;
 mod space;
 pub mod tokens;
 mod topics;
@@ -59,6 +61,7 @@ use bytes::Bytes;
 use event_log::{Cause, Describer, EventLog};
 use mutations::Buckets;
 use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Now, Offset, Rng};
+use short_sessions::ShortSessions;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -84,6 +87,8 @@ pub struct Settings {
     pub file: Arc<StaticConfig>,
     /// `broker.session.timeout.ms`.
     pub session_timeout_ms: i64,
+    /// The session timeout of brokers that heartbeat fast.
+    pub short_session_ms: Option<i64>,
     /// `metadata.max.idle.interval.ms`; 0 writes no NoOp records.
     pub idle_interval_ms: i64,
     /// `leader.imbalance.check.interval.seconds` in ms, `None` without `auto.leader.rebalance.enable`.
@@ -126,6 +131,7 @@ impl Settings {
             voters,
             bootstrap,
             session_timeout_ms: settings.read::<i32>("broker.session.timeout.ms").into(),
+            short_session_ms: file.failover.short_session_ms(file.originals()),
             idle_interval_ms: settings.read::<i32>("metadata.max.idle.interval.ms").into(),
             imbalance_check_ms: rebalance.then(|| imbalance_seconds.saturating_mul(1000)),
             unclean_check_ms: settings.read("unclean.leader.election.interval.ms"),
@@ -228,6 +234,7 @@ struct Active {
     /// The exclusive end offset of the committed records.
     committed: Offset,
     sessions: BTreeMap<BrokerId, Session>,
+    short_sessions: Option<ShortSessions>,
     /// The offset of each broker's last `RegisterBrokerRecord`, which it must have read before it is
     /// unfenced.
     registered_at: BTreeMap<BrokerId, Offset>,
@@ -345,12 +352,19 @@ impl Controller {
             .min(active.balance_at)
             .min(active.unclean_at)
             .min(session)
+            .min(active.short_sessions.as_ref().map_or(Mono::NEVER, ShortSessions::deadline))
             .min(active.tokens.sweep_at)
             .min(active.event_log.deadline())
     }
 
     /// Handles one event and appends the resulting effects.
     pub fn handle(&mut self, now: Now, event: Event<'_>, effects: &mut Vec<Effect>) {
+        if let Some(active) = &mut self.active
+            && let Some(since) = active.short_sessions.as_mut().and_then(|short| short.detect_pause(now.mono))
+        {
+            // The heartbeats that were sent meanwhile may not have been read yet.
+            active.sessions.values_mut().for_each(|session| session.extend(since, now.mono));
+        }
         match event {
             Event::Elected { epoch, end, state, in_transaction } => {
                 self.activate(now, epoch, end, state, in_transaction, effects);
@@ -371,6 +385,9 @@ impl Controller {
                     {
                         session.extend(Mono(0), now.mono);
                     }
+                    if let Some(short) = &mut active.short_sessions {
+                        short.restart(now.mono);
+                    }
                     self.backlog_rejections += 1;
                     let why = "The metadata log takes no changes at the moment.";
                     let response = request.error_response(&ApiError::new(ErrorCode::RequestTimedOut, why));
@@ -380,6 +397,12 @@ impl Controller {
                 let mut turn = Turn::new(&self.settings, &mut self.rng, active, now);
                 let outcome = turn.request(&caller, request);
                 let raises_quorum = turn.raises_quorum;
+                // A rejected request may come from any client, and must not keep a broker's session alive.
+                let is_broker = match &outcome.response {
+                    Response::BrokerHeartbeat(response) => response.error_code == 0,
+                    Response::AssignReplicasToDirs(response) => response.error_code == 0,
+                    _ => false,
+                };
                 if let Some(mut deletion) = turn.acl_deletion {
                     deletion.throttle_ms = caller.throttle_ms;
                     return active.acl_deletions.push_back((token, deletion));
@@ -398,6 +421,12 @@ impl Controller {
                     }
                     Err(error) => request.error_response(&error),
                 };
+                if let Some(short) = &mut active.short_sessions
+                    && is_broker
+                {
+                    let pending_end = (active.next > active.committed).then_some(active.next);
+                    short.on_request(now.mono, request, &active.state, pending_end);
+                }
                 active.respond_when_committed(now.mono, token, response, effects);
             }
             Event::LogEnds { end } => {
@@ -413,6 +442,9 @@ impl Controller {
                     }
                     while let Some((_, size)) = active.uncommitted.pop_front_if(|(upto, _)| *upto <= end) {
                         active.uncommitted_size -= size;
+                    }
+                    if let Some(short) = &mut active.short_sessions {
+                        short.on_committed(now.mono, end);
                     }
                     active.event_log.on_committed(end, effects);
                     while active.waiting.front().is_some_and(|(wait, ..)| *wait <= active.committed) {
@@ -434,7 +466,12 @@ impl Controller {
                 }
             }
             Event::PreviousLeaderContact { id, at } => {
-                if let Some(session) = self.active.as_mut().and_then(|active| active.sessions.get_mut(&id)) {
+                if let Some(active) = &mut self.active
+                    && let Some(session) = active.sessions.get_mut(&id)
+                {
+                    if let Some(short) = &mut active.short_sessions {
+                        short.on_previous_leader(now.mono, id, at, &active.state);
+                    }
                     let spent_max = Mono(0).after_ms(self.settings.session_timeout_ms / 4 * 3);
                     session.set_last_contact(at.max(Mono(now.mono.0.saturating_sub(spent_max.0))));
                 }
@@ -465,6 +502,11 @@ impl Controller {
                 "broker session timed out",
                 effects,
             );
+        }
+        let expired = active.short_sessions.as_mut().map(|short| short.expire(now.mono, &active.state));
+        for broker in expired.into_iter().flatten() {
+            let reason = "broker session timed out (corelog.failover=fast)";
+            Turn::new(&self.settings, &mut self.rng, active, now).end_session(broker, reason, effects);
         }
         active.maybe_sweep_tokens(&self.settings, now, effects);
         active.advance_acl_deletion(&self.settings, now.mono, effects);
@@ -537,6 +579,9 @@ impl Active {
                 Record::DelegationToken(token) => self.tokens.insert(settings, &token.id),
                 Record::RemoveDelegationToken { id } => self.tokens.remove(settings, id),
                 _ => {}
+            }
+            if let Some(short) = &mut self.short_sessions {
+                short.on_record(record, self.next, &self.state);
             }
             self.next = self.next.plus(1);
         }

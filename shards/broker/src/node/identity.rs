@@ -423,6 +423,7 @@ fn raft_config(origin: &Origin, directory_id: Uuid) -> RaftConfig {
         election_timeout_ms: i64::from(fixed.controller_quorum_election_timeout_ms),
         election_backoff_ms_max: i64::from(fixed.controller_quorum_election_backoff_max_ms),
         fetch_timeout_ms: i64::from(fixed.controller_quorum_fetch_timeout_ms),
+        leader_silence_ms: origin.config.failover.leader_silence_ms(origin.config.originals()),
         request_timeout_ms: i64::from(fixed.controller_quorum_request_timeout_ms),
         retry_backoff_ms: i64::from(fixed.controller_quorum_retry_backoff_ms),
         fetch_bytes_max: fixed.controller_quorum_fetch_max_bytes,

@@ -21,7 +21,7 @@ use crate::messages::log::Level;
 use crate::messages::quorum::QuorumJobResult;
 
 /// The `MaxWaitMs` by which a follower signals that it is short of disk space. Other followers, including
-/// Kafka's, send 500.
+/// Kafka's, send 500, or 100 with `corelog.failover=fast`.
 pub(super) const SHORT_FETCH_WAIT_MS: i32 = 499;
 /// How often a short controller measures its free space, and how much ends the shortage.
 const CHECK_INTERVAL_MS: i64 = 250;

@@ -10,6 +10,7 @@
 //! - A broker deletes all segments only while its cluster metadata is current. One that is cut off from the
 //!   controller might have missed that the topic was undeleted, or tiered again.
 
+use metadata::config::failover::{HEARTBEAT_GAP_MS_MAX, SHORT_SESSION_MS};
 use protocol::{ErrorCode, Mono, Offset, Timestamp};
 use storage::Log;
 use storage::remote::records::Change;
@@ -80,9 +81,13 @@ impl Expirer {
             return self.raise_log_start(start);
         }
         // The metadata counts as current for one broker session timeout, within which no other leader is
-        // elected.
-        let session_ms = cx.turn.node.identity.config.fixed.broker_session_timeout_ms;
-        let is_current = current_at.is_some_and(|at| now < at.after_ms(session_ms.into()));
+        // elected. A broker that heartbeats fast may have a short session.
+        let fixed = &cx.turn.node.identity.config.fixed;
+        let mut session_ms = i64::from(fixed.broker_session_timeout_ms);
+        if i64::from(fixed.broker_heartbeat_interval_ms) <= HEARTBEAT_GAP_MS_MAX {
+            session_ms = session_ms.min(SHORT_SESSION_MS);
+        }
+        let is_current = current_at.is_some_and(|at| now < at.after_ms(session_ms));
         if is_current { self.delete_all(cx) } else { self.await_metadata(cx, now) }
     }
 

@@ -47,6 +47,7 @@ mod mutations;
 mod outages;
 mod parity;
 mod random;
+mod short_sessions;
 
 fn file() -> Arc<StaticConfig> {
     let props = [
