@@ -297,6 +297,10 @@ pub static TABLE: &[Metric] = table! {
     meter("kafka.server:type=ReplicaManager,name=IsrShrinksPerSec", "shrinks", |v, out| one(out, sum(v, |core| core.report.replication.isr_shrinks)));
     /// ISR changes for which AlterPartition failed.
     meter("kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec", "failedUpdates", |v, out| one(out, sum(v, |core| core.report.replication.failed_isr_updates)));
+    /// Times that this broker put a follower on probation for being much slower than its peers.
+    meter("corelog.server:type=Failover,name=SlowFollowersPerSec", "probations", |v, out| one(out, sum(v, |core| core.report.replication.slow_follower_probations)));
+    /// Times that this broker began to hand over its leaderships for being much slower than its followers.
+    meter("corelog.server:type=Failover,name=SlowLeadersPerSec", "probations", |v, out| one(out, sum(v, |core| core.report.replication.slow_leader_probations)));
     /// Size of the partition's replica set; 0 on followers.
     gauge("kafka.cluster:type=Partition,name=ReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(if p.is_led { p.replicas.into() } else { 0 }))).of_partitions();
     /// Size of the partition's ISR; 0 on followers.

@@ -220,6 +220,8 @@ pub struct ReplicationCounts {
     pub isr_shrinks: u64,
     /// ISR changes that the controller rejected.
     pub failed_isr_updates: u64,
+    pub slow_follower_probations: u64,
+    pub slow_leader_probations: u64,
     /// Follower fetches that timed out.
     pub fetches_expired: u64,
 }

@@ -30,6 +30,8 @@ pub enum Timer {
     Unwritable(PartitionKey),
     /// Tests whether a log dir takes writes again.
     Probe(u16),
+    /// Samples the progress of recent writes (`corelog.failover=fast`).
+    SlowReplicas,
     /// Retries file work that failed for lack of a resource.
     RetryFileWork,
     /// Frees the old chunks of the cache of recent writes (`partitions/tail.rs`).

@@ -213,6 +213,7 @@ pub fn read(
         throttles: Default::default(),
         cleaner_throttle: Default::default(),
         cold_bytes: Default::default(),
+        probation: Default::default(),
         retention_hold: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
         loads: super::moves::Loads::new(origin.shards),

@@ -15,6 +15,7 @@ mod logger_names;
 pub mod loggers;
 pub mod moves;
 pub mod owners;
+pub mod probation;
 pub mod quotas;
 pub mod reconfigure;
 pub mod retention_hold;
@@ -222,6 +223,7 @@ pub struct Identity {
     /// `log.cleaner.io.max.bytes.per.second`, shared by all shards.
     pub cleaner_throttle: Bucket,
     pub retention_hold: retention_hold::RetentionHold,
+    pub probation: probation::Probation,
     pub owners: Owners,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,

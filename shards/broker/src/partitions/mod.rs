@@ -644,6 +644,7 @@ impl Partitions {
                 let token = node.token(Issuer::Partition);
                 partition.write(now, token, &mut self.tail, node.dirs.spare_bytes(partition.dir), effects);
                 self.schedule.track_preallocation(partition);
+                self.replication.slow.on_write(now, node, partition);
                 entry.in_flight += 1;
                 self.operations.insert(token, (key, Operation::Append));
             }

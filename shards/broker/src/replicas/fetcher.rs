@@ -161,7 +161,9 @@ impl Fetcher {
         if !self.paused.is_empty() {
             wait_ms = wait_ms.min(APPEND_WAIT_MS_MAX);
         }
-        let Some(request) = self.session.request(turn.node, wait_ms as i32) else { return backoff_end };
+        let wait_ms =
+            turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms as i32);
+        let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
         self.send(turn, &request, SentRequest::Fetch);
         None
     }

@@ -106,6 +106,13 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     fetch.by = fetched_by(cx, request);
     cx.client.is_follower =
         fetch.is_from_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    if let FetchedBy::Follower(replica) = &fetch.by
+        && cx.client.is_follower
+        && cx.node.identity.config.failover.is_fast()
+        && replica.id != cx.node.identity.id
+    {
+        cx.node.identity.probation.on_fetch(cx.now.mono, replica.id, request.max_wait_ms);
+    }
     fetch.committed = request.isolation_level == 1 && !fetch.is_from_follower();
     fetch.max_bytes = i64::from(request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes));
     if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_from_follower() {

@@ -358,6 +358,7 @@ impl Partitions {
             Timer::Move(key) => Moves::wake_move(self, now, node, key, effects),
             Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
             Timer::Probe(dir) => self.probe(node, dir, effects),
+            Timer::SlowReplicas => self.check_slow_replicas(now, node, effects),
             Timer::RetryFileWork => self.retry_all(node, effects),
             Timer::TailExpiry => self.tail.expire(now.mono),
             Timer::Removal => Retention::remove_due(self, now, node, effects),

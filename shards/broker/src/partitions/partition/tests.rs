@@ -90,3 +90,13 @@ fn produce_with_acks_all_expires_at_its_own_timeout() {
         assert_eq!(partition.next_expiry(), next);
     }
 }
+
+#[test]
+fn a_replaced_leader_rejects_acks_1_until_the_metadata_arrives() {
+    let mut partition = leader();
+    partition.isr.on_replaced();
+    partition.isr.set_resigning(false);
+    assert!(partition.isr.is_handing_over(NOW.mono.after_ms(60_000)));
+    partition.isr.commit(&[BrokerId(1), BrokerId(2)], 1);
+    produce(&mut partition, 0, Acks::Leader);
+}

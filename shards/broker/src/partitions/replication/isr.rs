@@ -8,6 +8,7 @@
 //!   partition epoch advances.
 //! - An ISR that ends a reassignment and removes the leader is proposed only when its followers have every
 //!   acknowledged record.
+//! - A follower on probation stays out only while the others make up `min.insync.replicas`, and at least two.
 
 use metadata::image::Image;
 use metadata::topics;
@@ -15,6 +16,7 @@ use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
 
 use crate::messages::partition::FetchingReplica;
+use crate::node::probation::Probation;
 
 /// The pause after a rejected proposal, during which the metadata that explains it can arrive.
 const REJECTION_BACKOFF_MS: i64 = 100;
@@ -46,7 +48,13 @@ pub struct Isr {
     drain: Option<Drain>,
     /// The leader cannot write and gives up its leadership.
     is_resigning: bool,
-    /// `acks=1` is rejected until then; follows from `drain` and `is_resigning`.
+    /// The controller has reported a newer leader epoch, which the metadata does not show yet.
+    is_replaced: bool,
+    /// The pending proposal removes a slow follower.
+    pub(super) is_dropping_slow: bool,
+    /// The partition is queued in `slow`.
+    pub(super) awaits_sample: bool,
+    /// `acks=1` is rejected until then; follows from `drain`, `is_resigning` and `is_replaced`.
     rejects_until: Mono,
 }
 
@@ -104,8 +112,9 @@ pub struct IsrContext<'a> {
     pub end: Offset,
     /// The log end offset including writes in flight.
     pub planned_end: Offset,
-    /// Whether the ISR is smaller than `min.insync.replicas`.
-    pub is_under_min_isr: bool,
+    /// `min.insync.replicas`, capped at the replica count.
+    pub min_isr: usize,
+    pub probation: &'a Probation,
 }
 
 impl Isr {
@@ -153,6 +162,7 @@ impl Isr {
     pub fn commit(&mut self, members: &[BrokerId], partition_epoch: i32) {
         members.clone_into(&mut self.members);
         (self.partition_epoch, self.pending) = (partition_epoch, None);
+        self.is_replaced = false;
         self.followers.iter_mut().for_each(|follower| follower.is_joining = false);
         self.set_drain(None);
     }
@@ -172,6 +182,12 @@ impl Isr {
     /// The leader begins or ceases to give up its leadership.
     pub fn set_resigning(&mut self, is_resigning: bool) {
         self.is_resigning = is_resigning;
+        self.set_drain(self.drain);
+    }
+
+    /// The controller has rejected this leader's epoch.
+    pub fn on_replaced(&mut self) {
+        self.is_replaced = true;
         self.set_drain(self.drain);
     }
 
@@ -262,6 +278,14 @@ impl Isr {
             follower.caught_up_at = None;
             return self.maybe_shrink(context);
         }
+        if context.probation.broker(context.now) == Some(replica.id)
+            && is_enough(self.members.len(), context.min_isr)
+        {
+            // After the probation, the high watermark must not wait for a follower that is far behind.
+            follower.caught_up_at = follower.caught_up_at.filter(|_| follower.is_near_end);
+            follower.is_joining = false;
+            return false;
+        }
         let is_eligible = follower.is_eligible(context.image);
         follower.is_joining = is_eligible && follower.keeps_up(context);
         // A new leader's high watermark may lie below what was committed before it (KAFKA-7128).
@@ -277,7 +301,8 @@ impl Isr {
         }
         // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far
         // from the log end.
-        if self.adding.contains(&replica.id) && !follower.is_near_end && context.is_under_min_isr {
+        if self.adding.contains(&replica.id) && !follower.is_near_end && self.members.len() < context.min_isr
+        {
             return false;
         }
         follower.caught_up_at = follower.caught_up_at.or(Some(context.now));
@@ -333,8 +358,11 @@ impl Isr {
 
     fn set_drain(&mut self, drain: Option<Drain>) {
         self.drain = drain;
-        self.rejects_until =
-            if self.is_resigning { Mono::NEVER } else { drain.map_or(Mono(0), |it| it.until) };
+        self.rejects_until = if self.is_resigning || self.is_replaced {
+            Mono::NEVER
+        } else {
+            drain.map_or(Mono(0), |it| it.until)
+        };
     }
 
     /// Whether a replica has the records before `end`. A member that has not fetched yet has those before
@@ -371,10 +399,45 @@ impl Isr {
         self.maybe_propose(members, context)
     }
 
+    /// The followers that lack records before `end` and hold back the high watermark, or would without their
+    /// probation. One that has not fetched in this leader epoch may still be opening its log.
+    pub(super) fn awaited(&self, end: Offset, context: &IsrContext<'_>) -> impl Iterator<Item = BrokerId> {
+        let on_probation = context.probation.broker(context.now);
+        let counts = move |it: &&Follower| {
+            (Offset::ZERO..end).contains(&it.end)
+                && (self.members.contains(&it.id)
+                    || (it.is_joining && !self.adding.contains(&it.id))
+                    || (on_probation == Some(it.id) && it.is_near_end))
+                && it.is_eligible(context.image)
+        };
+        self.followers.iter().filter(counts).map(|it| it.id)
+    }
+
+    /// Whether the ISR is large enough without a slow replica.
+    pub(super) fn can_spare(&self, id: BrokerId, min_isr: usize) -> bool {
+        is_enough(self.members.iter().filter(|member| **member != id).count(), min_isr)
+    }
+
+    /// Stops waiting for a follower on probation. Returns whether an ISR change was proposed.
+    pub(super) fn maybe_drop_slow(&mut self, id: BrokerId, context: &IsrContext<'_>) -> bool {
+        if self.is_resigning || !self.can_spare(id, context.min_isr) {
+            return false;
+        }
+        self.followers.iter_mut().filter(|it| it.id == id).for_each(|it| it.is_joining = false);
+        let is_proposed = self.members.contains(&id)
+            && self.maybe_propose(
+                self.members.iter().copied().filter(|member| *member != id).collect(),
+                context,
+            );
+        self.is_dropping_slow |= is_proposed;
+        is_proposed
+    }
+
     fn maybe_propose(&mut self, members: Vec<BrokerId>, context: &IsrContext<'_>) -> bool {
         if self.pending.is_some() || context.now < self.quiet_until {
             return false;
         }
+        self.is_dropping_slow = false;
         let with_epoch = |id| (id, self.follower(id).map_or(context.broker_epoch, |it| it.broker_epoch));
         self.pending = Some(Box::new(Proposal {
             leader_epoch: context.leader_epoch,
@@ -405,4 +468,9 @@ impl Follower {
                 && [BrokerEpoch::NONE, broker.epoch].contains(&self.broker_epoch)
         })
     }
+}
+
+/// Slowness alone never leaves a partition with a single copy of its new records.
+fn is_enough(members_count: usize, min_isr: usize) -> bool {
+    members_count >= min_isr.max(2)
 }

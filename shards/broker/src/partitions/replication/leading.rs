@@ -48,7 +48,8 @@ impl Partition {
             hw: self.hw(),
             end: self.log.end(),
             planned_end: self.log.planned_end(),
-            is_under_min_isr: self.is_under_min_isr(),
+            min_isr: self.min_isr(),
+            probation: &node.identity.probation,
         })
     }
 
@@ -194,6 +195,11 @@ impl Partitions {
             Err(ErrorCode::InvalidUpdateVersion) if bugs::is_injected("KAFKA-14154") => {
                 partition.isr.roll_back(now.mono)
             }
+            Err(ErrorCode::FencedLeaderEpoch | ErrorCode::NewLeaderElected)
+                if node.identity.config.failover.is_fast() =>
+            {
+                partition.isr.on_replaced()
+            }
             // The controller has newer state, perhaps from an earlier attempt of this change. The metadata
             // will bring it.
             Ok(_)
@@ -280,6 +286,7 @@ impl Partition {
             });
             let reason = match has_lost {
                 true => "follower lacks committed records",
+                false if self.isr.is_dropping_slow => "follower is slow (corelog.failover=fast)",
                 false if self.is_unwritable => "follower lacks records of a leader that cannot write",
                 false => "follower not caught up within replica.lag.time.max.ms",
             };

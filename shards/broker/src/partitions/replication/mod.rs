@@ -1,12 +1,13 @@
 //! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`,
 //! `truncation`, `restore` and `holes` the follower's; `throttle` limits both; `unwritable` takes a replica
-//! out of the ISR. The requests to other nodes are sent by `replicas`.
+//! out of the ISR; `slow` finds slow brokers. The requests to other nodes are sent by `replicas`.
 
 pub mod following;
 mod holes;
 pub mod isr;
 pub(super) mod leading;
 pub mod restore;
+pub mod slow;
 pub mod throttle;
 mod truncation;
 pub(super) mod unwritable;
@@ -26,6 +27,7 @@ pub struct Replication {
     pub dirty: Vec<PartitionKey>,
     /// Leaders with a new ISR proposal, also taken at the end of the pass.
     pub proposed: Vec<PartitionKey>,
+    pub slow: slow::SlowReplicas,
     pub throttles: throttle::Throttles,
     /// Partitions whose truncation may begin at the end of the pass.
     pub(super) pending_truncations: Vec<PartitionKey>,
@@ -40,6 +42,7 @@ impl Replication {
         Self {
             dirty: Vec::new(),
             proposed: Vec::new(),
+            slow: slow::SlowReplicas::new(identity),
             throttles: throttle::Throttles::new(Arc::clone(identity)),
             pending_truncations: Vec::new(),
             truncations: SerialJobs::of(JobQueue::Failover),

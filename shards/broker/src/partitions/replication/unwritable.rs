@@ -79,6 +79,7 @@ struct Replica {
 enum Cause {
     FailedWrite,
     CorruptSegment,
+    Slow,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -125,6 +126,21 @@ impl Partitions {
             self.set_unwritable(now, node, key, 0, Cause::CorruptSegment, effects);
         }
         is_possible
+    }
+
+    /// Moves a slow broker's leadership to another in-sync replica.
+    pub(super) fn resign_slow(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        effects: &mut Effects,
+    ) {
+        if node.image.metadata_version().has_directory_assignment()
+            && !self.replication.unwritable.replicas.contains_key(&key)
+        {
+            self.set_unwritable(now, node, key, 0, Cause::Slow, effects);
+        }
     }
 
     fn set_unwritable(
@@ -187,6 +203,14 @@ impl Partitions {
         }
         let Some(replica) = self.replication.unwritable.replicas.get(&key) else { return };
         let (state, dir) = (replica.state, replica.dir);
+        if replica.cause == Cause::Slow
+            && self.get(key).is_some_and(|it| {
+                !matches!(it.role, Role::Leader(_)) || !it.isr.can_spare(node.identity.id, it.min_isr())
+            })
+        {
+            // The leadership has moved, or the ISR needs this replica after all.
+            return self.clear_unwritable(now, node, key);
+        }
         let open = self.get(key).map(|partition| (partition.dir, partition.role));
         if open.is_some_and(|(open_in, role)| dir != Some(open_in) || role == Role::Offline) {
             // The log was opened, was moved to another log dir, or has failed with its log dir.
@@ -264,6 +288,7 @@ impl Partitions {
                 Some(Cause::CorruptSegment) => {
                     "cannot copy a corrupt segment to remote storage; moving the leadership to another replica"
                 }
+                Some(Cause::Slow) => "the leader is slow; moving the leadership to another replica",
                 _ => "the replica cannot write its log; leaving the ISR until it can",
             };
             effects.log(Level::Warn, message, fields);

@@ -1,0 +1,252 @@
+//! Finds a follower that is far slower than its peers, or a leader that is far slower than its followers,
+//! and puts that broker on probation (`corelog.failover=fast`). `isr` drops it, and `unwritable` resigns.
+//!
+//! A write only queues its partition. A timer takes samples from that queue and follows each through the
+//! local write and the followers' fetches. It stops when the shard is idle.
+//!
+//! Invariants:
+//! - Followers are timed in ticks, so a pause of this shard is not held against them.
+//! - A leader's own stalls are forgiven whenever its followers stall too.
+//! - A tick visits a bounded number of partitions.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use protocol::{BrokerId, Mono, Now, Offset};
+
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::messages::log::Level;
+use crate::messages::timer::Timer;
+use crate::node::probation::{PROBATION_FETCH_WAIT_MS, STALLED_FETCH_WAIT_MS};
+use crate::node::{Identity, Node};
+use crate::partitions::Partitions;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::partition::{Partition, Role};
+
+const TICK_MS: i64 = 25;
+/// The timer runs for this many ticks after the last write, and no sample waits longer for followers.
+const IDLE_TICKS: u32 = 40;
+const VISITS_COUNT_MAX: usize = 256;
+const SAMPLES_COUNT_MAX: usize = 64;
+/// A follower is late when it takes over this many times as long as its fastest peer, or as one tick.
+const LATE_FACTOR: u32 = 4;
+/// A late follower that has taken this long for one write is slow at once.
+const FROZEN_TICKS: u32 = 24;
+/// A broker is slow when it has been late for this long, less one in `DECAY_DIVISOR` of the elapsed time.
+const SCORE_MS_MAX: i64 = 1_000;
+const DECAY_DIVISOR: i64 = 4;
+/// A pause or local write this long is reported to leaders. From twice as long it counts against a leader.
+const STALL_MS: i64 = 100;
+
+#[derive(Default)]
+pub struct SlowReplicas {
+    is_enabled: bool,
+    /// The partitions with `Isr::awaits_sample`.
+    written: VecDeque<PartitionKey>,
+    samples: Vec<Sample>,
+    /// When the running timer was set.
+    ticked_at: Option<Mono>,
+    idle_ticks: u32,
+    /// Only positive scores, including this broker's own.
+    scores_ms: BTreeMap<BrokerId, i64>,
+    /// The end of this shard's last stall, so that overlapping ones count once.
+    stalled_at: Mono,
+    /// Fetches report that stall until then.
+    reports_until: Mono,
+    /// `Probation::stalled_fetches_count` at the last tick.
+    stalled_fetches_count: u32,
+}
+
+/// The progress of one partition's records before `end`.
+struct Sample {
+    key: PartitionKey,
+    role: Role,
+    end: Offset,
+    since: Mono,
+    /// Counted from the completion of the local write.
+    ticks: u32,
+    /// How long the fastest follower in the ISR took.
+    fastest_ticks: Option<u32>,
+}
+
+impl SlowReplicas {
+    pub(super) fn new(identity: &Identity) -> Self {
+        let config = &identity.config;
+        let is_enabled = config.failover.detects_slow_replicas(config.originals(), config.settings());
+        Self { is_enabled, ..Self::default() }
+    }
+
+    #[inline]
+    pub(in crate::partitions) fn on_write(&mut self, now: Mono, node: &mut Node, partition: &mut Partition) {
+        if self.is_enabled && partition.replica_count > 2 && !partition.isr.awaits_sample {
+            partition.isr.awaits_sample = true;
+            self.written.push_back(partition.key);
+            self.maybe_set_timer(now, node);
+        }
+    }
+
+    /// The `MaxWaitMs` for a replica fetch that may wait for `wait_ms`.
+    #[must_use]
+    pub fn fetch_wait_ms(&self, now: Mono, identity: &Identity, wait_ms: i32) -> i32 {
+        match wait_ms {
+            PROBATION_FETCH_WAIT_MS..
+                if self.is_enabled && identity.probation.broker(now) == Some(identity.id) =>
+            {
+                PROBATION_FETCH_WAIT_MS
+            }
+            STALLED_FETCH_WAIT_MS.. if now < self.reports_until => STALLED_FETCH_WAIT_MS,
+            PROBATION_FETCH_WAIT_MS | STALLED_FETCH_WAIT_MS => wait_ms - 1,
+            _ => wait_ms,
+        }
+    }
+
+    fn maybe_set_timer(&mut self, now: Mono, node: &mut Node) {
+        if self.ticked_at.is_none() {
+            self.ticked_at = Some(now);
+            node.timers.insert(now.after_ms(TICK_MS), Timer::SlowReplicas);
+        }
+    }
+
+    /// This shard was paused, or has waited for its disk, from `since` to `now`.
+    fn on_own_delay(&mut self, own: BrokerId, since: Mono, now: Mono) {
+        // One stall never makes a broker slow, however long it is.
+        let capped_ms = |since| (now.since(since).as_millis() as i64).min(SCORE_MS_MAX / 2);
+        let delay_ms = capped_ms(since);
+        if delay_ms >= STALL_MS {
+            self.reports_until = self.reports_until.max(now.after_ms(2 * delay_ms));
+        }
+        if delay_ms >= 2 * STALL_MS {
+            *self.scores_ms.entry(own).or_default() += capped_ms(since.max(self.stalled_at));
+            self.stalled_at = now;
+        }
+    }
+
+    fn is_slow(&self, id: BrokerId) -> bool {
+        self.scores_ms.get(&id).is_some_and(|ms| *ms >= SCORE_MS_MAX)
+    }
+
+    fn impose_probation(&mut self, now: Mono, node: &mut Node, id: BrokerId, effects: &mut Effects) {
+        self.scores_ms.remove(&id);
+        let Some(ms) = node.identity.probation.impose(now, id) else { return };
+        let message = if id == node.identity.id {
+            node.metrics.replication.slow_leader_probations += 1;
+            "this broker is much slower than its followers; handing over its leaderships"
+        } else {
+            node.metrics.replication.slow_follower_probations += 1;
+            "follower is much slower than its peers; removing it from the ISR"
+        };
+        effects.log(Level::Warn, message, vec![("broker", id.to_string()), ("probation.ms", ms.to_string())]);
+    }
+}
+
+impl Partitions {
+    pub(in crate::partitions) fn check_slow_replicas(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        effects: &mut Effects,
+    ) {
+        let (own, slow) = (node.identity.id, &mut self.replication.slow);
+        let Some(ticked_at) = slow.ticked_at.take() else { return };
+        let decay_ms = now.mono.since(ticked_at).as_millis() as i64 / DECAY_DIVISOR;
+        slow.scores_ms.values_mut().for_each(|ms| *ms -= decay_ms);
+        slow.scores_ms.retain(|_, ms| *ms > 0);
+        slow.on_own_delay(own, ticked_at.after_ms(TICK_MS), now.mono);
+        let count = node.identity.probation.stalled_fetches_count();
+        if std::mem::replace(&mut slow.stalled_fetches_count, count) != count {
+            slow.scores_ms.remove(&own);
+        }
+        slow.idle_ticks = if slow.written.is_empty() { slow.idle_ticks.saturating_add(1) } else { 0 };
+
+        let (mut samples, mut late) = (std::mem::take(&mut slow.samples), Vec::new());
+        samples.retain_mut(|sample| self.advance_sample(now, node, sample, &mut late, effects));
+        for _ in 0..VISITS_COUNT_MAX {
+            let Some(key) = self.replication.slow.written.pop_front() else { break };
+            let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) else { continue };
+            partition.isr.awaits_sample = false;
+            let (role, end) = (partition.role, partition.log.planned_end());
+            let mut sample = Sample { key, role, end, since: now.mono, ticks: 0, fastest_ticks: None };
+            if self.advance_sample(now, node, &mut sample, &mut late, effects)
+                && samples.len() < SAMPLES_COUNT_MAX
+            {
+                samples.push(sample);
+            }
+        }
+
+        let slow = &mut self.replication.slow;
+        slow.samples = samples;
+        for id in late {
+            *slow.scores_ms.entry(id).or_default() += TICK_MS;
+        }
+        // A probation ends only after the broker has been well for all of it.
+        if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| slow.is_slow(*id)) {
+            slow.impose_probation(now.mono, node, id, effects);
+        }
+        slow.scores_ms.values_mut().for_each(|ms| *ms = (*ms).min(SCORE_MS_MAX + STALL_MS));
+        if slow.idle_ticks < IDLE_TICKS || !slow.samples.is_empty() || !slow.scores_ms.is_empty() {
+            slow.maybe_set_timer(now.mono, node);
+        }
+    }
+
+    /// Adds the sample's late followers to `late`, and applies the probation to its partition. Returns
+    /// whether the sample is still pending.
+    fn advance_sample(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        sample: &mut Sample,
+        late: &mut Vec<BrokerId>,
+        effects: &mut Effects,
+    ) -> bool {
+        let (own, slow) = (node.identity.id, &mut self.replication.slow);
+        let Some(partition) = self.entries.get_mut(&sample.key).and_then(Entry::open) else { return false };
+        if partition.role != sample.role || partition.log.planned_end() < sample.end {
+            return false;
+        }
+        if sample.ticks == 0 {
+            if partition.safe_end() < sample.end {
+                return true;
+            }
+            slow.on_own_delay(own, sample.since, now.mono);
+        }
+        sample.ticks += 1;
+        let Some(context) = partition.isr_context(now, node) else { return false };
+        let isr = &partition.isr;
+        if isr.followers.iter().any(|it| it.end >= sample.end && isr.members.contains(&it.id)) {
+            sample.fastest_ticks.get_or_insert(sample.ticks);
+        } else if sample.ticks > LATE_FACTOR {
+            slow.scores_ms.remove(&own);
+        }
+        let is_late = sample.fastest_ticks.is_some_and(|ticks| sample.ticks > LATE_FACTOR * ticks);
+        let mut suspect = slow.is_slow(own).then_some(own);
+        let mut is_pending = false;
+        for id in isr.awaited(sample.end, &context) {
+            is_pending = true;
+            if is_late && !late.contains(&id) {
+                late.push(id);
+            }
+            if is_late && (sample.ticks >= FROZEN_TICKS || slow.is_slow(id)) {
+                suspect = Some(id);
+            }
+        }
+        if let Some(id) = suspect.filter(|id| isr.can_spare(*id, context.min_isr)) {
+            slow.impose_probation(now.mono, node, id, effects);
+        }
+        self.apply_probation(now, node, sample.key, effects);
+        is_pending && sample.ticks < IDLE_TICKS
+    }
+
+    fn apply_probation(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(id) = node.identity.probation.broker(now.mono) else { return };
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        let Some(context) = partition.isr_context(now, node) else { return };
+        if id != node.identity.id {
+            if partition.isr.maybe_drop_slow(id, &context) {
+                self.replication.proposed.push(key);
+            }
+            self.settle_leader(now, node, key);
+        } else if partition.isr.can_spare(id, context.min_isr) && partition.isr.pending().is_none() {
+            self.resign_slow(now, node, key, effects);
+        }
+    }
+}
