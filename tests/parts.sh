@@ -21,12 +21,12 @@ WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH FULL CALM TWIC
 
 long_parts() {
   printf '%s\n' \
-    sim:{node,groups,transactions,crashes,directories,cluster,share,tiered,days,bugs} \
+    sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,queue,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,groups,tiered} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
@@ -156,6 +156,7 @@ long_part() {
     sim:cluster)
       ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
         lives --test cluster -- --skip bugs::;;
+    sim:failover) FAILOVER_SEEDS=${FAILOVER_SEEDS:-12} lives --test cluster failover::;;
     sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
     sim:tiered)
       TIERED_SEEDS=${TIERED_SEEDS:-1000} POWER_SEEDS=${POWER_SEEDS:-200} DAYS_SEEDS=${DAYS_SEEDS:-60} \

@@ -108,6 +108,7 @@ fn main() -> ExitCode {
         ["tools", only @ ..] => tools::run(only, is_full),
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
+        ["cluster", "failover"] => cluster::failover::run(),
         ["cluster", only @ ..] => cluster::run(only, is_full),
         ["soak"] => cluster::soak::run(),
         ["node", what, folder] => return detached::command(what, folder.as_ref()),

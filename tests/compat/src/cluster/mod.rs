@@ -8,6 +8,7 @@
 mod denied;
 mod deployment;
 mod evidence;
+pub mod failover;
 mod security;
 pub mod soak;
 

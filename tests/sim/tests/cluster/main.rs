@@ -10,6 +10,7 @@ mod bugs;
 mod clients;
 mod cluster;
 mod duplicate;
+mod failover;
 mod faults;
 mod full_days;
 mod full_disks;

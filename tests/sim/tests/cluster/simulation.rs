@@ -134,7 +134,11 @@ impl Simulation {
         self.pass(2_000);
         let cluster = &self.world.borrow().cluster;
         let turns = (cluster.turns - before) / 2 / cluster.hosts.len() as u64;
-        assert!(turns <= IDLE_TURNS_MAX, "L5 a cluster at rest is busy: {turns} turns of a node in a second");
+        // Fast failover heartbeats and fetches more often.
+        let is_fast =
+            cluster.plan.nodes.iter().flat_map(|it| &it.props).any(|(key, _)| *key == "corelog.failover");
+        let turns_max = if is_fast { 3 * IDLE_TURNS_MAX } else { IDLE_TURNS_MAX };
+        assert!(turns <= turns_max, "L5 a cluster at rest is busy: {turns} turns of a node in a second");
     }
 
     pub fn end(self) -> Report {

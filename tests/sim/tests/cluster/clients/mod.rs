@@ -91,6 +91,7 @@ pub struct Client {
     /// The cached coordinators, indexed by FindCoordinator key type.
     coordinators: [Option<i32>; 2],
     timer_at: u64,
+    timeout_ms: u64,
 }
 
 pub fn partitions_of(topic: &str) -> i32 {
@@ -155,6 +156,7 @@ impl Client {
             is_stale: true,
             coordinators: [None; 2],
             timer_at: 0,
+            timeout_ms: TIMEOUT_MS,
         }
     }
 
@@ -253,7 +255,7 @@ impl Client {
 
     /// The body of a broker's next response, or `None` after a disconnect or timeout.
     async fn receive(&mut self, broker: i32) -> Option<Vec<u8>> {
-        let until = self.now() + TIMEOUT_MS * MS;
+        let until = self.now() + self.timeout_ms * MS;
         while self.links[broker as usize].in_flight() > 0 && self.now() < until {
             if let Some((_, body, ())) = self.links[broker as usize].next_response() {
                 return Some(body);

@@ -5,14 +5,16 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use broker::messages::ids::PartitionKey;
 use history::{Event, Value};
 use protocol::client::init_producer_id::InitProducerIdRequest;
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use protocol::compress::Codec;
 use protocol::records::batch_crc;
-use protocol::{ErrorCode, ProducerEpoch, ProducerId, Reader};
+use protocol::{ErrorCode, PartitionIndex, ProducerEpoch, ProducerId, Reader};
 use sim::notes::{Verdict, code};
 use sim::payload::pack;
+use sim::queue::MS;
 
 use super::{Client, KEPT, LOOSE, Route, WAIT_MS, judge, partitions_of};
 use crate::plan::{below_any, pick};
@@ -77,6 +79,32 @@ impl Client {
         let mut writer = Writer::new(LOOSE, (-1, -1), 12);
         for _ in 0..count {
             assert_eq!(self.write(&mut writer, 0).await, Ok(()), "T1 a producer is rejected for good");
+        }
+    }
+
+    /// Produces to [`KEPT`] at the leader that the controller has committed, with quick retries, so that the
+    /// time between acknowledgements is the cluster's and not the client's.
+    pub async fn produce_steadily(mut self, partition: i32, mut on_acknowledged: impl FnMut(u64)) {
+        let mut writer = Writer::new(KEPT, (self.producer_id().await, 0), 12);
+        let key = PartitionKey { topic: self.world().expected.ids[0], partition: PartitionIndex(partition) };
+        self.timeout_ms = 100;
+        while self.goes_on() {
+            let mut batches = VecDeque::from([self.batch(&mut writer, partition)]);
+            while !batches.is_empty() {
+                self.sleep_until(self.now() + 40 * MS).await;
+                let leader = self
+                    .world()
+                    .cluster
+                    .audit
+                    .image
+                    .partition(key.topic, key.partition)
+                    .map_or(-1, |it| it.leader.0);
+                if leader >= 0 {
+                    let route = Route { key, leader, epoch: -1, replicas: Vec::new() };
+                    assert_eq!(self.try_write(&writer, &route, &mut batches).await, Ok(()));
+                }
+            }
+            on_acknowledged(self.now());
         }
     }
 
