@@ -89,7 +89,7 @@ const MODULES: &[(&str, &[&str])] = &[
     ("replicas", &["node", "partitions", "peers"]),
     ("broker_lifecycle", &["node", "connections", "peers"]),
     ("api", &["node", "connections", "partitions", "coordinators", "peers", "broker_lifecycle"]),
-    ("quorum", &["node", "connections", "peers", "api"]),
+    ("quorum", &["node", "connections", "peers", "broker_lifecycle", "api"]),
     (
         "shard",
         &[

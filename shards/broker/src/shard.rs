@@ -16,7 +16,6 @@ use storage::remote::records::METADATA_TOPIC;
 
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
-use crate::broker_lifecycle::Lifecycle;
 use crate::broker_lifecycle::producer_ids::ProducerIds;
 use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::machine::Machine;
@@ -54,7 +53,6 @@ pub struct Shard {
     producer_ids: ProducerIds,
     dirs: Dirs,
     links: Links,
-    lifecycle: Option<Lifecycle>,
     due: Vec<Timer>,
     responses: Responses,
     fired: Vec<Fired>,
@@ -77,7 +75,6 @@ impl Shard {
             tiered: identity.config.remote_log.is_some().then(Box::default),
             producer_ids: ProducerIds::default(),
             dirs: Dirs::new(core, &identity),
-            lifecycle: (core.0 == 0).then(|| Lifecycle::new(identity)),
             links: Links::default(),
             node,
             due: Vec::new(),
@@ -279,11 +276,6 @@ impl Shard {
         effects: &mut Effects,
     ) {
         match token.issuer() {
-            Issuer::Lifecycle | Issuer::Assignments => {
-                if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.on_response(now, &mut self.node, token, &result, effects);
-                }
-            }
             Issuer::Coordinator => self.coordinators.remote.on_peer_response(&mut self.node, token, &result),
             Issuer::Persister => {
                 self.coordinators.persister.on_peer_response(now.mono, &mut self.node, token, &result)
@@ -309,6 +301,8 @@ impl Shard {
             }
             Issuer::Untracked
             | Issuer::Partition
+            | Issuer::Lifecycle
+            | Issuer::Assignments
             | Issuer::Quorum
             | Issuer::Links
             | Issuer::CommitVerification
@@ -368,11 +362,8 @@ impl Machine for Shard {
                 effects.push(Effect::PeerResponse { to: from, token, result: Err(PeerError::Unsupported) });
             }
             Event::PeerResponse { token, result } => self.on_peer_response(now, token, result, effects),
-            Event::Stop => {
-                if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.stop(now, &mut self.node);
-                }
-            }
+            // The broker lifecycle drives the shutdown.
+            Event::Stop => {}
         }
         self.deliver(now, effects);
     }
@@ -429,9 +420,6 @@ impl Machine for Shard {
         self.due = due;
         self.requests.connections().expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
-        if let Some(lifecycle) = &mut self.lifecycle {
-            lifecycle.tick(now, &mut self.node, effects);
-        }
         self.deliver(now, effects);
     }
 
@@ -490,11 +478,9 @@ impl Machine for Shard {
     }
 
     fn deadline(&self) -> Mono {
-        let lifecycle = self.lifecycle.as_ref().map_or(Mono::NEVER, Lifecycle::deadline);
         self.node
             .timers
             .deadline()
-            .min(lifecycle)
             .min(self.replicas.deadline())
             .min(self.links.deadline())
             .min(self.requests.deadline())

@@ -1,7 +1,7 @@
 //! Sends AssignReplicasToDirs for replicas whose log dir differs from the metadata (KIP-858).
 //!
-//! This runs on shard 0, to which the shards report each replica's log dir after opening it. Requests have a
-//! bounded size, are sent one at a time, and are retried until the controller accepts them.
+//! The shards report each replica's log dir after opening it. Requests have a bounded size, are sent one at a
+//! time, and are retried until the controller accepts them.
 //!
 //! Invariant: no request is sent before the broker is registered, since the controller does not know its log
 //! dirs until then.
@@ -14,7 +14,7 @@ use metadata::topics::directory;
 use protocol::client::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, RequestDirectoryData, RequestPartitionData, RequestTopicData,
 };
-use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Offset, PartitionIndex, Uuid};
+use protocol::{BrokerEpoch, ErrorCode, Mono, Now, PartitionIndex, Uuid};
 
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
@@ -33,8 +33,6 @@ pub struct Assignments {
     identity: Arc<Identity>,
     /// The directory id of each pending replica.
     open: BTreeMap<PartitionKey, Uuid>,
-    /// The highest metadata offset at which a shard has reported a replica. Shard 0 may lag behind it.
-    seen: Offset,
     in_flight: Option<Token>,
     next: Mono,
     /// The last logged error, so that a repeat is not logged.
@@ -44,20 +42,11 @@ pub struct Assignments {
 impl Assignments {
     #[must_use]
     pub fn new(identity: Arc<Identity>) -> Self {
-        Self {
-            identity,
-            open: BTreeMap::new(),
-            seen: Offset::NONE,
-            in_flight: None,
-            next: Mono(0),
-            last_error: None,
-        }
+        Self { identity, open: BTreeMap::new(), in_flight: None, next: Mono(0), last_error: None }
     }
 
-    /// Queues a replica's log dir, which a shard has reported at metadata offset `seen`. `None` reports it as
-    /// `LOST`.
-    pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
-        self.seen = self.seen.max(seen);
+    /// Queues a replica's log dir. `None` reports it as `LOST`.
+    pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>) {
         self.open.insert(key, dir.map_or(directory::LOST, |dir| self.identity.dirs[usize::from(dir)].id));
     }
 
@@ -70,10 +59,6 @@ impl Assignments {
     /// Sends the pending assignments if a request is due.
     pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if now.mono < self.deadline() {
-            return;
-        }
-        if node.metadata_offset < self.seen {
-            self.next = now.mono.after_ms(1);
             return;
         }
         let id = self.identity.id;

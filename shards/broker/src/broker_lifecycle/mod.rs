@@ -1,7 +1,8 @@
 //! The broker lifecycle: registration, heartbeats, unfencing and controlled shutdown.
 //!
-//! It runs on shard 0 and reaches the controller only through `peers`, so the controller may be in this
-//! process or a Kafka node. It follows Kafka's `BrokerLifecycleManager`:
+//! It runs on the quorum's core, so that a stuck shard stops no heartbeat. It reaches the controller only
+//! through `peers`, so the controller may be in this process or a Kafka node. It follows Kafka's
+//! `BrokerLifecycleManager`:
 //! - The broker registers with the epoch from its clean shutdown marker and gets a new broker epoch. It exits
 //!   if the registration is rejected for `initial.broker.registration.timeout.ms`. If no controller is
 //!   reachable, it keeps retrying.
@@ -34,15 +35,15 @@ use metadata::delta::Delta;
 use metadata::features::supported;
 use protocol::client::broker_heartbeat::BrokerHeartbeatRequest;
 use protocol::client::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
-use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Offset, Request};
+use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Request};
 
 use crate::broker_lifecycle::assignments::Assignments;
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{CoreId, Issuer, PartitionKey, Token};
+use crate::messages::event::Event;
+use crate::messages::ids::{CoreId, Issuer, Token};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::peer::{Peer, PeerError};
-use crate::node::reconfigure::reconfigure_io;
 use crate::node::{Identity, ListenerKind, Node};
 use crate::peers;
 
@@ -136,10 +137,10 @@ impl Lifecycle {
         }
     }
 
-    /// When `tick` wants to be called next.
+    /// When `finish` wants to be called next.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        // No request is due while one is in flight, or a slow controller would make the shard spin.
+        // No request is due while one is in flight, or a slow controller would make the core spin.
         let next = if self.in_flight.is_some() { Mono::NEVER } else { self.next };
         match self.state {
             State::NoBroker | State::Closing | State::Stopped => Mono::NEVER,
@@ -149,8 +150,55 @@ impl Lifecycle {
         }
     }
 
+    /// Whether an event of the quorum's core is for [`Self::handle`].
+    #[must_use]
+    pub fn owns(event: &Event) -> bool {
+        match event {
+            Event::Stop => true,
+            Event::PeerResponse { token, .. } => {
+                matches!(token.issuer(), Issuer::Lifecycle | Issuer::Assignments)
+            }
+            Event::Mesh { message, .. } => matches!(
+                message,
+                Mesh::LogsOpened(_)
+                    | Mesh::LogsClosed
+                    | Mesh::DirsClosed
+                    | Mesh::DirFailed(_)
+                    | Mesh::ReplicaPlaced(..)
+            ),
+            _ => false,
+        }
+    }
+
+    pub fn handle(&mut self, now: Now, node: &mut Node, event: Event, effects: &mut Effects) {
+        match event {
+            Event::Stop => self.stop(now, node),
+            Event::PeerResponse { token, result } => _ = self.on_response(now, node, token, &result, effects),
+            Event::Mesh { message, .. } => match message {
+                Mesh::LogsOpened(count) => self.on_logs_opened(now, count, effects),
+                Mesh::LogsClosed => self.on_logs_closed(node),
+                Mesh::DirsClosed => self.on_dirs_closed(node),
+                Mesh::ReplicaPlaced(key, dir) => self.assignments.on_replica_placed(key, dir),
+                Mesh::DirFailed(dir) => {
+                    node.dirs.fail(dir);
+                    self.on_dir_failed(now, node, dir, effects);
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+
+    /// Ends a pass: sends the requests that are due, and the messages to the shards.
+    pub fn finish(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+        if self.deadline() <= now.mono {
+            self.tick(now, node, effects);
+        }
+        effects.list.extend(node.outbox.drain(..).map(|(to, message)| Effect::Mesh { to, message }));
+    }
+
     /// Checks the timeouts and sends the next request if it is due.
-    pub fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
+    fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.state == State::Leaving && now.mono >= self.leave_by.min(self.session_end) {
             effects.log(Level::Warn, "controlled shutdown timed out; shutting down anyway", Vec::new());
             self.close(node);
@@ -251,7 +299,7 @@ impl Lifecycle {
     }
 
     /// Returns false if the token belongs to another request.
-    pub fn on_response(
+    fn on_response(
         &mut self,
         now: Now,
         node: &mut Node,
@@ -322,7 +370,7 @@ impl Lifecycle {
         match code {
             ErrorCode::None => {
                 node.broker_epoch = BrokerEpoch(response.broker_epoch);
-                for core in 1..self.identity.shards {
+                for core in 0..self.identity.shards {
                     node.send(CoreId(core), Mesh::BrokerRegistered(node.broker_epoch));
                 }
                 self.state = State::Fenced;
@@ -452,15 +500,8 @@ impl Lifecycle {
         self.session_end = now.mono.after_ms(self.identity.config.fixed.broker_session_timeout_ms.into());
     }
 
-    /// Sends an early heartbeat if the metadata change calls for one, and reconfigures the I/O layer.
-    pub fn on_metadata(
-        &mut self,
-        now: Now,
-        before: &Arc<Layers>,
-        node: &Node,
-        delta: &Delta,
-        effects: &mut Effects,
-    ) {
+    /// Sends an early heartbeat if the metadata change calls for one.
+    pub fn on_metadata(&mut self, now: Now, before: &Arc<Layers>, node: &Node, delta: &Delta) {
         let layers = &node.layers;
         // Another broker's controlled shutdown waits until all brokers report the new offset. This broker may
         // also have been fenced.
@@ -473,12 +514,6 @@ impl Lifecycle {
                 self.next = self.next.min(now.mono);
             }
         }
-        reconfigure_io(before, node, delta, effects);
-    }
-
-    /// Queues an assignment for a replica whose log dir differs from the metadata.
-    pub fn on_replica_placed(&mut self, key: PartitionKey, dir: Option<u16>, seen: Offset) {
-        self.assignments.on_replica_placed(key, dir, seen);
     }
 
     /// The node has become unable to follow the metadata log, or able again.
@@ -488,7 +523,7 @@ impl Lifecycle {
     }
 
     /// A core has opened all partitions of the first metadata.
-    pub fn on_logs_opened(&mut self, now: Now, count: u32, effects: &mut Effects) {
+    fn on_logs_opened(&mut self, now: Now, count: u32, effects: &mut Effects) {
         self.open_cores += 1;
         self.open_partitions += count;
         if self.open_cores == self.identity.shards {
@@ -524,7 +559,7 @@ impl Lifecycle {
     }
 
     /// Starts the shutdown.
-    pub fn stop(&mut self, now: Now, node: &mut Node) {
+    fn stop(&mut self, now: Now, node: &mut Node) {
         match self.state {
             State::Fenced | State::Running if !self.identity.config.fixed.controlled_shutdown_enable => {
                 self.close(node);
@@ -555,7 +590,7 @@ impl Lifecycle {
     /// Requests the clean shutdown markers once all shards have closed their logs. Unopened logs are as the
     /// last run left them, so a shutdown during startup writes markers only if the log dirs were clean and
     /// the broker epoch has changed.
-    pub fn on_logs_closed(&mut self, node: &mut Node) {
+    fn on_logs_closed(&mut self, node: &mut Node) {
         self.closed_cores += 1;
         if self.closed_cores < self.identity.shards {
             return;
@@ -570,7 +605,7 @@ impl Lifecycle {
     }
 
     /// Stops all cores once every shard has written its clean shutdown markers.
-    pub fn on_dirs_closed(&mut self, node: &mut Node) {
+    fn on_dirs_closed(&mut self, node: &mut Node) {
         self.marked_cores += 1;
         if self.marked_cores == self.identity.shards {
             self.stop_all(node);

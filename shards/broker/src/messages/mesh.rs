@@ -80,9 +80,6 @@ pub enum Mesh {
     BrokerRegistered(BrokerEpoch),
     /// To every shard, after a heartbeat: the new `Node::metadata_current_at`.
     MetadataCurrent(Mono),
-    /// To shard 0: whether the node is unable to follow the metadata log. While it is, the broker asks to be
-    /// fenced.
-    MetadataStalled(bool),
     /// The controlled shutdown is complete: close the logs.
     CloseLogs,
     /// The sender has closed all its logs. Sent to every core, after the sender's last checkpoint entries.
@@ -96,9 +93,9 @@ pub enum Mesh {
     Stop,
     /// The sender has opened all its logs of the first metadata image; their count.
     LogsOpened(u32),
-    /// A replica is in this log dir, not in the one that the metadata at this offset names.
+    /// A replica is in this log dir, not in the one that the metadata names.
     /// `None` stands for Kafka's `LOST` directory.
-    ReplicaPlaced(PartitionKey, Option<u16>, Offset),
+    ReplicaPlaced(PartitionKey, Option<u16>),
     /// Log dirs for replicas that do not exist here yet: topic, partition index, log dir.
     PreferLogDirs(Arc<[(Arc<str>, i32, u16)]>),
     /// To every other shard.

@@ -616,11 +616,11 @@ impl Partitions {
         }
     }
 
-    /// Takes a log dir offline and notifies all shards.
+    /// Takes a log dir offline and notifies all cores.
     fn fail_dir(&mut self, node: &mut Node, dir: u16) {
         if node.dirs.fail(dir) {
             self.on_dir_failed(dir);
-            for core in 0..self.identity.shards {
+            for core in 0..=self.identity.quorum().0 {
                 node.send(CoreId(core), Mesh::DirFailed(dir));
             }
         }

@@ -67,7 +67,7 @@ impl Quorum {
                 "cannot remove the clean shutdown marker; taking the log dir offline",
                 fields,
             );
-            for to in (0..self.identity.shards).map(CoreId) {
+            for to in (0..=self.identity.quorum().0).map(CoreId) {
                 effects.push(Effect::Mesh { to, message: Mesh::DirFailed(*index) });
             }
         }

@@ -1,7 +1,8 @@
 //! The quorum's core: the metadata log, the controller, and the publication of metadata to the shards.
 //!
 //! It only sequences four components: `raft` decides the log's content, `storage` stores it, `metadata` turns
-//! requests into records and records into images, and `connections` serves the controller listener.
+//! requests into records and records into images, and `connections` serves the controller listener. It also
+//! hosts the broker lifecycle.
 //!
 //! Invariants:
 //! - Raft effects are performed in order. An effect that must be durable blocks the later ones.
@@ -46,6 +47,7 @@ use raft::{
 use storage::work::{DeleteSegments, SyncPlan};
 use storage::{Disk, Log};
 
+use crate::broker_lifecycle::Lifecycle;
 use crate::connections::Connections;
 use crate::machine::Machine;
 use crate::messages::client::Client;
@@ -220,6 +222,7 @@ pub struct Quorum {
     is_full: bool,
     fault_log_limiter: FaultLogLimiter,
     calls: Map<Token, calls::Call>,
+    lifecycle: Option<Lifecycle>,
     registration: registration::Registration,
     probes: probes::Probes,
     feed: publish::Feed,
@@ -242,6 +245,7 @@ impl Quorum {
             node: Node::new(identity.quorum(), Arc::clone(&identity), node_rng),
             path: identity.metadata_dir.clone(),
             placement: placement::Placement::new(identity.id, identity.shards),
+            lifecycle: Some(Lifecycle::new(Arc::clone(&identity))),
             identity,
             rng,
             connections: Connections::default(),
@@ -270,6 +274,12 @@ impl Quorum {
             raft_effects: RaftEffects::new(),
             controller_effects: Vec::new(),
         }
+    }
+
+    /// For tests that act as the node's broker themselves.
+    #[must_use]
+    pub fn without_lifecycle(self) -> Self {
+        Self { lifecycle: None, ..self }
     }
 
     fn raft_event(&mut self, now: Now, event: RaftEvent, effects: &mut Effects) {
@@ -543,6 +553,11 @@ impl Machine for Quorum {
     fn handle(&mut self, now: Now, event: Event, effects: &mut Effects) {
         match event {
             event if self.links.owns(&event) => self.links.handle(now.mono, &mut self.node, event, effects),
+            event if Lifecycle::owns(&event) => {
+                if let Some(lifecycle) = &mut self.lifecycle {
+                    lifecycle.handle(now, &mut self.node, event, effects);
+                }
+            }
             Event::Dialed { token, result } => self.on_probed(now, token, result, effects),
             Event::PeerResponse { token, result } => self.on_peer_response(now, token, result, effects),
             // Controller listeners do not change at run time.
@@ -635,6 +650,9 @@ impl Machine for Quorum {
         self.check_space(now, effects);
         self.poll_diskless(now, effects);
         self.check_stall(now, effects);
+        if let Some(lifecycle) = &mut self.lifecycle {
+            lifecycle.finish(now, &mut self.node, effects);
+        }
         self.forward(now, effects);
         self.connections.expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
@@ -660,6 +678,7 @@ impl Machine for Quorum {
             .min(self.links.deadline())
             .min(self.connections.auth_deadline())
             .min(self.forwarding.deadline())
+            .min(self.lifecycle.as_ref().map_or(Mono::NEVER, Lifecycle::deadline))
     }
 }
 

@@ -112,6 +112,9 @@ impl Quorum {
             }
             return;
         }
+        if let Some(lifecycle) = &mut self.lifecycle {
+            lifecycle.on_metadata(now, &layers, &self.node, &published.delta);
+        }
         let own = image.brokers.get(&identity.id);
         let change = published.delta.brokers.iter().find(|change| change.key == identity.id);
         if running.is_current
@@ -157,7 +160,7 @@ impl Quorum {
 
     fn send_to_shards(&mut self, update: MetadataUpdate, effects: &mut Effects) {
         self.placement.place(&self.identity.owners, &update.delta);
-        // A NoOp record only advances the offset, which shard 0 reports in its heartbeats. The other shards
+        // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.
         let count =
             if matches!(self.feed, Feed::Live) && update.delta.is_empty() { 1 } else { self.identity.shards };

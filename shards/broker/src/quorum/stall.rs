@@ -22,10 +22,8 @@ use protocol::{BrokerId, Mono, Now};
 
 use super::publish::Feed;
 use super::{Quorum, Running};
-use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::CoreId;
+use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::mesh::Mesh;
 
 /// How long a lack of space or descriptors is tolerated: two retries. Any other stall may last a broker
 /// session.
@@ -88,7 +86,7 @@ impl Quorum {
         match &self.feed {
             Feed::Live if image.brokers.len() > 1 && !running.raft.voters().is_only(identity.raft.key()) => {
                 match overdue {
-                    Some(reason) => self.step_down(reason, effects),
+                    Some(reason) => self.step_down(now, reason, effects),
                     None => self.stall.deadline = deadline,
                 }
             }
@@ -103,13 +101,13 @@ impl Quorum {
                 let (shown, image) = (Arc::clone(shown), Arc::clone(image));
                 self.replace_image(&shown, image, effects);
                 self.feed = Feed::Live;
-                effects.push(Effect::Mesh { to: CoreId(0), message: Mesh::MetadataStalled(false) });
+                self.lifecycle.iter_mut().for_each(|lifecycle| lifecycle.on_metadata_stalled(now, false));
             }
             _ => {}
         }
     }
 
-    fn step_down(&mut self, reason: &'static str, effects: &mut Effects) {
+    fn step_down(&mut self, now: Now, reason: &'static str, effects: &mut Effects) {
         let fields = vec![
             ("reason", reason.to_owned()),
             ("dir", self.path.display().to_string()),
@@ -118,7 +116,7 @@ impl Quorum {
         let message =
             "cannot follow the metadata log; giving up partition leadership and asking to be fenced";
         effects.log(Level::Error, message, fields);
-        effects.push(Effect::Mesh { to: CoreId(0), message: Mesh::MetadataStalled(true) });
+        self.lifecycle.iter_mut().for_each(|lifecycle| lifecycle.on_metadata_stalled(now, true));
         let image = Arc::new(without_leaderships(&self.node.image, self.identity.id));
         self.replace_image(&Arc::clone(&self.node.image), Arc::clone(&image), effects);
         self.feed = Feed::SteppedDown(image);

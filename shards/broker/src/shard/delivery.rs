@@ -18,6 +18,7 @@ use crate::messages::idle::IdleKey;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
+use crate::node::reconfigure::reconfigure_io;
 use crate::partitions::reads::Fired;
 use crate::turn::Turn;
 
@@ -265,8 +266,8 @@ impl Shard {
                 if !published.delta.brokers.is_empty() {
                     self.links.on_brokers_changed(&self.node, effects);
                 }
-                if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.on_metadata(now, &before, &self.node, &published.delta, effects);
+                if self.node.core == CoreId(0) {
+                    reconfigure_io(&before, &self.node, &published.delta, effects);
                 }
             }
             Mesh::CheckpointResponse { token, is_durable } => {
@@ -278,13 +279,9 @@ impl Shard {
             Mesh::MetadataCurrent(at) => self.node.metadata_current_at = Some(at),
             Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
-            Mesh::LogsClosed => {
-                self.dirs.on_logs_closed(&mut self.node, effects);
-                self.on_lifecycle(now, message, effects);
-            }
-            Mesh::DirsClosed | Mesh::MetadataStalled(_) | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {
-                self.on_lifecycle(now, message, effects);
-            }
+            Mesh::LogsClosed => self.dirs.on_logs_closed(&mut self.node, effects),
+            // These go to the broker lifecycle.
+            Mesh::DirsClosed | Mesh::LogsOpened(_) | Mesh::ReplicaPlaced(..) => {}
             Mesh::QuotaMeters(meters) => self.node.quotas.adopt(now.mono, &meters),
             Mesh::SetLogLevel { logger, level } => self.node.loggers.set(logger, level),
             Mesh::Stop => effects.push(Effect::Stopped),
@@ -298,22 +295,7 @@ impl Shard {
                 self.node.dirs.fail(dir);
                 self.partitions.on_dir_failed(dir);
                 self.dirs.on_dir_failed(&mut self.node, dir);
-                if let Some(lifecycle) = &mut self.lifecycle {
-                    lifecycle.on_dir_failed(now, &self.node, dir, effects);
-                }
             }
-        }
-    }
-
-    fn on_lifecycle(&mut self, now: Now, message: Mesh, effects: &mut Effects) {
-        let Some(lifecycle) = &mut self.lifecycle else { return };
-        match message {
-            Mesh::LogsOpened(count) => lifecycle.on_logs_opened(now, count, effects),
-            Mesh::LogsClosed => lifecycle.on_logs_closed(&mut self.node),
-            Mesh::MetadataStalled(is_stalled) => lifecycle.on_metadata_stalled(now, is_stalled),
-            Mesh::DirsClosed => lifecycle.on_dirs_closed(&mut self.node),
-            Mesh::ReplicaPlaced(key, dir, seen) => lifecycle.on_replica_placed(key, dir, seen),
-            _ => {}
         }
     }
 

@@ -468,7 +468,9 @@ fn a_single_log_dir_move_gets_the_full_throttle_rate_on_several_shards() {
 
 /// Notifies shard 0 that `/d1` has failed, as another shard would.
 fn fail_second_dir(rig: &mut Rig) {
-    rig.deliver(0, Event::Mesh { from: CoreId(0), message: Mesh::DirFailed(1) });
+    for core in [0, rig.running().shards()] {
+        rig.deliver(core, Event::Mesh { from: CoreId(0), message: Mesh::DirFailed(1) });
+    }
 }
 
 #[test]
@@ -544,26 +546,6 @@ fn a_clustered_broker_without_registered_log_dirs_exits_when_one_fails() {
 }
 
 #[test]
-fn a_replicas_log_dir_is_reported_although_shard_0_gets_the_metadata_last() {
-    let mut rig = node(&[]);
-    let identity = std::sync::Arc::clone(&rig.running().identity);
-    let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
-    let mut assignments = Assignments::new(identity);
-    assignments.on_replica_placed(
-        PartitionKey { topic: uuid(1), partition: PartitionIndex(0) },
-        Some(1),
-        Offset(5),
-    );
-    // A missing topic counts as deleted only once shard 0 has reached the sender's metadata offset.
-    for (offset, is_kept) in [(4, true), (5, false)] {
-        first.metadata_offset = Offset(offset);
-        rig.pass(10);
-        assignments.tick(rig.now(), &mut first, &mut Effects::default());
-        assert_eq!(assignments.deadline() < Mono::NEVER, is_kept);
-    }
-}
-
-#[test]
 fn a_log_dir_assignment_is_rolled_back_before_the_metadata_shows_it() {
     let rig = node(&[]);
     let identity = std::sync::Arc::clone(&rig.running().identity);
@@ -582,7 +564,7 @@ fn a_log_dir_assignment_is_rolled_back_before_the_metadata_shows_it() {
     let mut first = Node::new(CoreId(0), identity.clone(), Rng::new(1));
     first.image = replay.publish().unwrap().0.into();
     let mut assignments = Assignments::new(identity);
-    assignments.on_replica_placed(key, Some(0), first.metadata_offset);
+    assignments.on_replica_placed(key, Some(0));
     assignments.tick(rig.now(), &mut first, &mut Effects::default());
     assert!(assignments.deadline() < Mono::NEVER, "it is still to be told");
 }

@@ -6,6 +6,7 @@
 //! no delays except for held operations, and may act for some cores itself.
 
 pub mod files;
+mod lifecycle;
 pub mod watched;
 
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use crate::dice::Dice;
 use crate::disk::SimDisk;
 use crate::net::{Net, Piece, SLOTS_COUNT};
 use crate::node::files::{Append, FileOp, Files, Hold};
+use crate::node::lifecycle::LifecycleHost;
 use crate::node::watched::{BeforeImage, Watched};
 use crate::queue::{MS, Queue, SimEvent};
 use crate::store::StoreClient;
@@ -56,6 +58,7 @@ pub enum Cast {
 enum Seat {
     Shard(Box<Shard>),
     Quorum(Box<Quorum>),
+    Lifecycle(Box<LifecycleHost>),
     CoordinatorHost(Box<CoordinatorHost>),
     /// The test acts for this core. Events queue until the test takes them.
     Test,
@@ -146,6 +149,7 @@ impl Core {
             Seat::Shard(shard) => shard.deadline(),
             Seat::Quorum(quorum) => quorum.deadline(),
             Seat::CoordinatorHost(coordinator_host) => coordinator_host.deadline(),
+            Seat::Lifecycle(host) => host.deadline(),
             Seat::Test => Mono::NEVER,
         }
     }
@@ -157,6 +161,7 @@ impl Core {
             Seat::CoordinatorHost(coordinator_host) => {
                 turn::run(&mut **coordinator_host, now, events, effects)
             }
+            Seat::Lifecycle(host) => turn::run(&mut **host, now, events, effects),
             Seat::Test => {}
         }
     }
@@ -187,8 +192,11 @@ impl RunningNode {
                 _ if core > shards => {
                     Seat::CoordinatorHost(Box::new(CoordinatorHost::new(CoreId(core), Arc::clone(&identity))))
                 }
-                Cast::Shards if is_quorum => Seat::Test,
+                Cast::Shards if is_quorum => Seat::Lifecycle(Box::new(LifecycleHost::new(&identity, seed))),
                 Cast::Quorum if !is_quorum => Seat::Test,
+                Cast::Quorum => {
+                    Seat::Quorum(Box::new(Quorum::new(Arc::clone(&identity), seed).without_lifecycle()))
+                }
                 _ if is_quorum => Seat::Quorum(Box::new(Quorum::new(Arc::clone(&identity), seed))),
                 _ => Seat::Shard(Box::new(Shard::new(CoreId(core), Arc::clone(&identity), seed))),
             };
@@ -267,7 +275,7 @@ impl RunningNode {
         match &self.cores[usize::from(core)].seat {
             Seat::Shard(shard) => shard.report(pending),
             Seat::Quorum(quorum) => quorum.report(pending),
-            Seat::CoordinatorHost(_) | Seat::Test => None,
+            Seat::Lifecycle(_) | Seat::CoordinatorHost(_) | Seat::Test => None,
         }
     }
 
@@ -301,7 +309,9 @@ impl RunningNode {
     /// Whether every core has stopped, ignoring the test coordinators.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
-        self.cores[..=usize::from(self.shards)].iter().all(|core| core.stopped)
+        self.cores[..=usize::from(self.shards)]
+            .iter()
+            .all(|core| core.stopped || matches!(core.seat, Seat::Lifecycle(_)))
     }
 
     /// Starts the shutdown of every core, as the I/O layer does.
@@ -351,6 +361,9 @@ impl RunningNode {
 
     /// The events queued for a core that the test acts for.
     pub fn take_events(&mut self, core: u16) -> Vec<Event> {
+        if let Seat::Lifecycle(host) = &mut self.cores[usize::from(core)].seat {
+            return std::mem::take(&mut host.unhandled);
+        }
         assert!(self.cores[usize::from(core)].is_test(), "core {core} has a machine");
         std::mem::take(&mut self.cores[usize::from(core)].events)
     }

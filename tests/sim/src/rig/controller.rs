@@ -54,7 +54,7 @@ impl Rig {
         let (image, delta) = replay.publish().expect("the log moved");
         let published = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset });
         let from = CoreId(self.running().shards());
-        for core in 0..from.0 {
+        for core in [from.0].into_iter().chain(0..from.0) {
             let message = Mesh::MetadataPublished(Arc::clone(&published));
             self.deliver(core, Event::Mesh { from, message });
         }

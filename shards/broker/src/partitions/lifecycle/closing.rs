@@ -153,14 +153,14 @@ impl Partitions {
         self.close_next(node, effects);
     }
 
-    /// Notifies all shards, once, that this shard's logs are closed.
+    /// Notifies all cores, once, that this shard's logs are closed.
     pub(super) fn maybe_closed(&mut self, node: &mut Node) {
         if self.lifecycle.queue.stage == Stage::Closing
             && self.entries.is_empty()
             && self.lifecycle.strays_in_flight == 0
         {
             self.lifecycle.queue.stage = Stage::Closed;
-            for core in 0..self.identity.shards {
+            for core in 0..=self.identity.quorum().0 {
                 node.send(CoreId(core), Mesh::LogsClosed);
             }
         }

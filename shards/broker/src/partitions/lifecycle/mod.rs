@@ -262,11 +262,11 @@ impl Partitions {
         }
     }
 
-    /// Notifies shard 0, once, that all logs of the first metadata image are open.
+    /// Notifies the broker lifecycle, once, that all logs of the first metadata image are open.
     pub(super) fn maybe_report_opened(&mut self, node: &mut Node) {
         if self.lifecycle.queue.stage == Stage::Starting && self.lifecycle.queue.awaited == 0 {
             self.lifecycle.queue.stage = Stage::Running;
-            node.send(CoreId(0), Mesh::LogsOpened(self.lifecycle.queue.first_count));
+            node.send(node.identity.quorum(), Mesh::LogsOpened(self.lifecycle.queue.first_count));
         }
     }
 

@@ -19,7 +19,7 @@ use super::creation::Creations;
 use super::{ReplicaState, Stage, is_electable, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoFailure, IoResult, io_failure, io_result};
 use crate::messages::job::{DirResolution, JobResult, OpenedLog};
 use crate::messages::log::Level;
@@ -240,7 +240,7 @@ impl Partitions {
         }
         let id = self.identity.dirs[usize::from(dir_index)].id;
         if node.image.metadata_version().has_directory_assignment() && self.named_dir(node, key) != Some(id) {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(dir_index), node.metadata_offset));
+            node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(dir_index)));
         }
     }
 

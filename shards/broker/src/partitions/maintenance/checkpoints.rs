@@ -344,7 +344,7 @@ impl Dirs {
                         failure.field(),
                     ];
                     effects.log(Level::Error, "log dir failed; it is offline until restart", fields);
-                    for core in 0..self.identity.shards {
+                    for core in 0..=self.identity.quorum().0 {
                         node.send(CoreId(core), Mesh::DirFailed(dir));
                     }
                 } else if is_new {
@@ -400,11 +400,11 @@ impl Dirs {
         }
     }
 
-    /// Notifies shard 0, once, that all dirs are closed.
+    /// Notifies the broker lifecycle, once, that all dirs are closed.
     fn maybe_report_closed(&mut self, node: &mut Node) {
         let is_done = self.closing.is_some() && self.files.values().all(|files| files.failed || files.closed);
         if is_done && !std::mem::replace(&mut self.has_reported_closed, true) {
-            node.send(CoreId(0), Mesh::DirsClosed);
+            node.send(node.identity.quorum(), Mesh::DirsClosed);
         }
     }
 }

@@ -15,7 +15,7 @@ use super::moves::{Moves, RETRY_MS, Situation, Step};
 use super::retention::Removal;
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{CoreId, PartitionKey, Requester, Token};
+use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::io::{IoFailure, io_failure};
 use crate::messages::job::{JobQueue, JobResult, MoveProgress, MoveStep};
 use crate::messages::log::Level;
@@ -137,7 +137,7 @@ impl Moves {
                 Self::release(partitions, now, node, key, effects);
             }
             Step::ReportSource => {
-                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(situation.dir), node.metadata_offset));
+                node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(situation.dir)));
                 node.timers.insert(now.mono.after_ms(ASSIGNED_CHECK_MS), Timer::Move(key));
             }
             Step::Create(to) => Self::begin_copy(partitions, node, key, to, effects),
@@ -315,7 +315,7 @@ impl Moves {
         if let (Some(reported), Some(dir_index)) = (reported, dir_index) {
             Self::remove_checkpoint_entries(partitions, node, key, reported);
             if node.image.metadata_version().has_directory_assignment() {
-                node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(dir_index), node.metadata_offset));
+                node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(dir_index)));
             }
         }
     }
@@ -444,7 +444,7 @@ impl Moves {
         entries.notify_partition_when_durable(partitions.core, token);
         node.send(partitions.identity.dir_owner(to), Mesh::CheckpointRequest(Box::new(entries)));
         if node.image.metadata_version().has_directory_assignment() {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(to), node.metadata_offset));
+            node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(to)));
         }
     }
 

@@ -28,7 +28,7 @@ use storage::jobs::dir;
 use storage::names::DirName;
 
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::ids::PartitionKey;
 use crate::messages::io::{IoFailure, IoResult, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
@@ -335,7 +335,7 @@ impl Partitions {
         if !self.moves.is_reported(key)
             && let Some(partition) = self.get(key)
         {
-            node.send(CoreId(0), Mesh::ReplicaPlaced(key, Some(partition.dir), node.metadata_offset));
+            node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(partition.dir)));
         }
     }
 
@@ -402,7 +402,7 @@ impl Unwritable {
 
 /// Asks the controller to take this broker's replica out of the ISR, and not to elect it.
 pub(in crate::partitions) fn report_lost(node: &mut Node, key: PartitionKey) {
-    node.send(CoreId(0), Mesh::ReplicaPlaced(key, None, node.metadata_offset));
+    node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, None));
 }
 
 /// Whether the controller may elect a replica, as far as its broker and log dir go.
