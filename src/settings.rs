@@ -55,8 +55,9 @@ const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
 const LAG_SERIES_DEFAULT: usize = 2000;
-/// This key and the next two are only validated here.
+/// This key and the next three are only validated here.
 const TELEMETRY: &str = "corelog.client.telemetry";
+const WATCHDOG: &str = "corelog.watchdog";
 const PRODUCERS: &str = "corelog.producers.max";
 const TAIL: &str = "corelog.tail.bytes";
 
@@ -76,7 +77,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 20] = [
+pub const OWN_KEYS: [OwnKey; 21] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -87,6 +88,7 @@ pub const OWN_KEYS: [OwnKey; 20] = [
         name: metadata::config::failover::KEY,
         doc: ["`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"],
     },
+    OwnKey { name: WATCHDOG, doc: ["`true`", "Whether a stuck shard or log dir gives up its partitions"] },
     OwnKey {
         name: ADMIN.address,
         doc: [
@@ -326,6 +328,7 @@ pub fn from_props(
     let telemetry =
         own(&props, TELEMETRY, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
     props.extend(telemetry.map(|is_on: bool| (TELEMETRY.to_owned(), is_on.to_string())));
+    own(&props, WATCHDOG, "Must be true or false", |text| text.to_ascii_lowercase().parse::<bool>().ok())?;
     own(&props, TAIL, "Must be a number of bytes, 0 or more", |text| text.parse::<u64>().ok())?;
     own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
         text.parse::<i32>().ok().filter(|count| *count > 0)

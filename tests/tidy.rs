@@ -82,14 +82,15 @@ const MODULES: &[(&str, &[&str])] = &[
     ("node", &[]),
     ("connections", &["node"]),
     ("peers", &["node", "connections"]),
-    ("partitions", &["node"]),
+    ("health", &["node", "peers"]),
+    ("partitions", &["node", "health"]),
     ("coordinators", &["node", "partitions", "peers"]),
     ("share", &["node", "partitions", "coordinators", "peers"]),
     ("tiered", &["node", "partitions", "peers"]),
     ("replicas", &["node", "partitions", "peers"]),
-    ("broker_lifecycle", &["node", "connections", "peers"]),
+    ("broker_lifecycle", &["node", "connections", "peers", "health"]),
     ("api", &["node", "connections", "partitions", "coordinators", "peers", "broker_lifecycle"]),
-    ("quorum", &["node", "connections", "peers", "broker_lifecycle", "api"]),
+    ("quorum", &["node", "connections", "peers", "health", "broker_lifecycle", "api"]),
     (
         "shard",
         &[

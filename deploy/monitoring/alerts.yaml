@@ -36,6 +36,14 @@ groups:
         expr: sum by (instance) (rate(corelog_server_bounds_drops_total{what="write"}[5m])) > 0
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} rejects writes for lack of disk space, file descriptors or memory"}
+      - alert: LogDirectoryStuck
+        expr: corelog_server_watchdog_logdirectorystuck > 0
+        labels: {severity: critical}
+        annotations: {summary: "A disk of {{ $labels.instance }} does not respond"}
+      - alert: ShardStuck
+        expr: corelog_server_watchdog_shardstuck > 0
+        labels: {severity: critical}
+        annotations: {summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} is stuck"}
       - alert: CorruptLog
         expr: corelog_log_log_damagedranges > 0
         labels: {severity: critical}

@@ -161,7 +161,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         (parts.notify)(CoreId(0), volume.no_allocation_warning().into());
     }
     let devices = disk.volumes().map(|volume| volume.device).collect();
-    let disk: Arc<dyn Disk> = Arc::new(disk);
+    let real_disk = Arc::new(disk);
+    let disk: Arc<dyn Disk> = real_disk.clone();
     let usable = sys::thread::usable();
     // A controller-only node keeps one shard, which sleeps until shutdown.
     let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };
@@ -192,6 +193,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let identity = identity::read(origin, &*disk, &mut log_line);
     let mut identity = identity.map_err(AssembleError::Dirs)?;
     identity.retention_hold = parts.retention_hold;
+    identity.dirs.iter().for_each(|dir| real_disk.watch(&dir.path, &dir.activity));
     let identity = Arc::new(identity);
     let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
     let machine = move |context: CoreContext| {

@@ -22,6 +22,7 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use broker::messages::ids::{ConnId, Token};
+use broker::node::activity::{InFlight, Operation};
 use bytes::{Bytes, BytesMut};
 use protocol::{Mono, Now};
 use storage::{Disk, FileRef};
@@ -76,6 +77,7 @@ pub struct FileTask {
     pub fd: i32,
     pub op: FileOp,
     _lock_use: Option<LockUse>,
+    _in_flight: Option<InFlight>,
 }
 
 impl FileTask {
@@ -86,7 +88,19 @@ impl FileTask {
             FileOp::Read { is_cached: false, .. } | FileOp::Direct(_) => Some(Access::Read),
             FileOp::Read { is_cached: true, .. } | FileOp::Sync | FileOp::Open(_) => None,
         };
-        Self { _lock_use: access.and_then(|access| disk::use_lock(&file, access)), token, file, fd, op }
+        let operation = match op {
+            FileOp::Write { .. } | FileOp::Allocate { .. } => Some(Operation::Write),
+            FileOp::Sync => Some(Operation::Sync),
+            FileOp::Read { .. } | FileOp::Direct(_) | FileOp::Open(_) => None,
+        };
+        Self {
+            _in_flight: operation.and_then(|operation| disk::volume_of(&file)?.begin(operation)),
+            _lock_use: access.and_then(|access| disk::use_lock(&file, access)),
+            token,
+            file,
+            fd,
+            op,
+        }
     }
 }
 

@@ -286,17 +286,16 @@ impl Channels {
 
     /// The number of backlogged messages.
     pub fn waiting_count(&self) -> usize {
-        self.backlogs().sum()
+        self.backlogs().map(|channel| channel.waiting.len()).sum()
     }
 
-    /// Whether the backlog is too large to start new requests.
+    /// Whether the backlog is too large to start new requests. A stuck core gets no more of them.
     pub fn is_backed_up(&self) -> bool {
-        self.backlogs().any(|count| count > BACKLOG_COUNT_MAX)
+        self.backlogs().any(|channel| channel.waiting.len() > BACKLOG_COUNT_MAX && !channel.bell.is_stuck())
     }
 
-    fn backlogs(&self) -> impl Iterator<Item = usize> {
-        let channels = self.backlogged.iter().filter_map(|to| self.outgoing[usize::from(*to)].as_ref());
-        channels.map(|channel| channel.waiting.len())
+    fn backlogs(&self) -> impl Iterator<Item = &Outgoing> {
+        self.backlogged.iter().filter_map(|to| self.outgoing[usize::from(*to)].as_ref())
     }
 
     /// The largest backlog that one channel has had.

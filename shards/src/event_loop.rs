@@ -24,6 +24,7 @@ use broker::messages::effect::Effects;
 use broker::messages::event::Event;
 use broker::messages::ids::CoreId;
 use broker::messages::peer::DialError;
+use broker::report::ReportRequest;
 use broker::turn;
 use protocol::{Mono, Now};
 
@@ -33,6 +34,7 @@ use crate::channels::Channels;
 use crate::files::Files;
 use crate::inbox::{Command, Inbox};
 use crate::jobs::Jobs;
+use crate::net::acceptor::Host;
 use crate::net::dialer::Dialer;
 use crate::net::sockets::Sockets;
 use crate::observer::Observation;
@@ -72,6 +74,8 @@ pub struct Parts<M, B> {
     pub jobs: Jobs,
     /// Commands of other threads.
     pub inbox: Arc<Inbox>,
+    /// All cores, by id.
+    pub hosts: Arc<[Host]>,
     pub tls: Arc<crate::net::stores::Stores>,
     pub remote_store: Option<Arc<objects::Store>>,
     /// Where the counters are published.
@@ -102,6 +106,7 @@ pub struct Loop<M, B> {
     /// Set by the machine's `Stopped`.
     pub(crate) stopped: bool,
     pub(crate) inbox: Arc<Inbox>,
+    pub(crate) hosts: Arc<[Host]>,
     commands: Vec<Command>,
     ready: Vec<Ready>,
     stats: Arc<Stats>,
@@ -116,6 +121,9 @@ pub struct Loop<M, B> {
 impl<M: Machine, B: Backend> Loop<M, B> {
     pub fn new(parts: Parts<M, B>) -> Self {
         let now = parts.backend.now();
+        if let Some(report) = parts.machine.report(&ReportRequest::Core) {
+            parts.inbox.last_reports.record(&ReportRequest::Core, &report, &[]);
+        }
         Self {
             machine: parts.machine,
             backend: parts.backend,
@@ -132,6 +140,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             now,
             stopped: false,
             inbox: parts.inbox,
+            hosts: parts.hosts,
             commands: Vec::new(),
             ready: Vec::new(),
             stats: parts.stats,
@@ -258,6 +267,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Command::Report(query) => {
                     if let Some(report) = self.machine.report(&query.request) {
                         let traffic = self.sockets.traffic().to_vec();
+                        self.inbox.last_reports.record(&query.request, &report, &traffic);
                         (query.on_report)(Observation { report, traffic });
                     }
                 }

@@ -4,7 +4,8 @@
 //! An append is written on this core as long as that is quick. Otherwise it takes the *detour* through the
 //! backend, one at a time for each file and in order. That is the case while the kernel throttles writes to
 //! the device (`stalls.rs`), and while a worker thread may hold the file's lock and wait for the disk: for
-//! `fallocate`, and on XFS for a cold read (`volume.rs`).
+//! `fallocate`, and on XFS for a cold read (`volume.rs`). It also applies to a log dir that the watchdog
+//! suspects, and to the metadata log.
 //!
 //! Files are opened (`opens.rs`), written back (`pacing.rs`) and closed (`background.rs`) on other threads.
 //!
@@ -47,7 +48,7 @@ use opens::{Opens, Pending};
 use pacing::Pacing;
 use reads::{Read, Reads};
 use stalls::{StallThresholds, Stalls};
-use volume::{Access, Volume};
+use volume::Volume;
 
 /// How often detours (files whose appends go through worker threads) are checked for expiry. The check is not
 /// run in every turn, since every file of a device may have a detour.
@@ -89,6 +90,7 @@ impl Detour {
 /// The file I/O state of a core.
 pub struct Files {
     disk: Arc<dyn Disk>,
+    pub may_write_inline: bool,
     appends: Vec<Append>,
     allocations: Vec<FileTask>,
     detours: Map<usize, Detour>,
@@ -110,6 +112,7 @@ impl Files {
     ) -> Self {
         Self {
             disk,
+            may_write_inline: true,
             appends: Vec::new(),
             allocations: Vec::new(),
             detours: Map::default(),
@@ -185,7 +188,7 @@ impl Files {
             && let Some(until) = self.stalls.held_until(disk::device_of(file))
         {
             self.detours.entry(key).or_default().until = until;
-        } else if disk::is_locked_for(file, Access::Read) {
+        } else if !self.may_write_inline || disk::may_block_append(file) {
             self.detours.entry(key).or_default();
         }
         if !self.detours.is_empty()

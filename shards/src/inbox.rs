@@ -3,6 +3,7 @@
 //! Commands are rare compared with channel messages, so a lock is enough. The core checks a flag first.
 
 use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 
@@ -15,6 +16,8 @@ use storage::store::StoreResult;
 use crate::backend::Bell;
 use crate::net::transport::Transport;
 use crate::observer::PendingReport;
+use crate::stuck::LastReports;
+use crate::sys;
 
 pub enum Command {
     /// Serve this connection.
@@ -48,12 +51,18 @@ pub struct Inbox {
     list: Mutex<Vec<Command>>,
     any: AtomicBool,
     bell: Arc<Bell>,
+    pub last_reports: LastReports,
 }
 
 impl Inbox {
     /// Creates an empty inbox for the core that `bell` wakes.
     pub fn new(bell: Arc<Bell>) -> Arc<Self> {
-        Arc::new(Self { list: Mutex::default(), any: AtomicBool::new(false), bell })
+        Arc::new(Self {
+            list: Mutex::default(),
+            any: AtomicBool::new(false),
+            bell,
+            last_reports: LastReports::default(),
+        })
     }
 
     /// Queues a command and wakes the core.
@@ -61,6 +70,26 @@ impl Inbox {
         self.list.lock().unwrap_or_else(PoisonError::into_inner).push(command);
         self.any.store(true, Ordering::Release);
         self.bell.ring();
+    }
+
+    pub fn is_stuck(&self) -> bool {
+        self.bell.is_stuck()
+    }
+
+    /// For a stuck core, also ends the connections and the queries that it has yet to take.
+    pub fn set_stuck(&self, is_stuck: bool) {
+        self.bell.set_stuck(is_stuck);
+        let mut list = self.list.lock().unwrap_or_else(PoisonError::into_inner);
+        for command in std::mem::take(&mut *list) {
+            match command {
+                Command::Report(query) if is_stuck => self.last_reports.respond(query),
+                Command::Open { ref transport, .. } if is_stuck => {
+                    sys::net::shut_down(transport.socket.as_raw_fd());
+                    list.push(command);
+                }
+                _ => list.push(command),
+            }
+        }
     }
 
     /// Whether a command is queued.

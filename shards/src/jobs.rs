@@ -2,7 +2,7 @@
 //!
 //! Each core has a thread for *Compute* and one for *File*; *Failover* and *Long* are node-wide pools. So a
 //! validation that a client waits for is never delayed by a sync, nor a failover by a compaction or a
-//! deletion. The threads of a *Sasl* queue start with its first job.
+//! deletion. The threads of a *Sasl* or *Probe* queue start with its first job.
 //!
 //! Invariants:
 //! - every job produces exactly one `JobDone`, which is empty if the job was cancelled before it started;
@@ -77,7 +77,7 @@ pub struct Jobs {
     compute: Pool,
     files: Pool,
     node: Arc<NodePools>,
-    sasl: Vec<(JobQueue, Pool)>,
+    on_demand: Vec<(JobQueue, Pool)>,
     disk: Arc<dyn Disk>,
     inbox: Arc<Inbox>,
     epoch: Arc<AtomicU64>,
@@ -96,7 +96,7 @@ impl Jobs {
             compute: start_pool(&format!("compute-{core}"), 1, 0, &node.cpus, disk)?,
             files: start_pool(&format!("files-{core}"), 1, FILE_NICE, &[], disk)?,
             node,
-            sasl: Vec::new(),
+            on_demand: Vec::new(),
             disk: Arc::clone(disk),
             inbox,
             epoch: Arc::default(),
@@ -114,12 +114,15 @@ impl Jobs {
             JobQueue::File => self.files.put(queued),
             JobQueue::Failover => self.node.failover.put(queued),
             JobQueue::Long => self.node.long.put(queued),
-            JobQueue::Sasl(_) => {
-                if self.sasl.iter().all(|(known, _)| *known != queue) {
-                    let started = start_pool("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk);
-                    self.sasl.extend(started.map(|pool| (queue, pool)));
+            JobQueue::Sasl(_) | JobQueue::Probe(_) => {
+                if self.on_demand.iter().all(|(known, _)| *known != queue) {
+                    let started = match queue {
+                        JobQueue::Probe(_) => start_pool("jobs-probe", 1, 0, &self.node.cpus, &self.disk),
+                        _ => start_pool("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk),
+                    };
+                    self.on_demand.extend(started.map(|pool| (queue, pool)));
                 }
-                let pool = self.sasl.iter().find(|(known, _)| *known == queue);
+                let pool = self.on_demand.iter().find(|(known, _)| *known == queue);
                 pool.map_or(&self.node.long, |(_, pool)| pool).put(queued);
             }
         }
@@ -143,8 +146,8 @@ impl Jobs {
 impl Drop for Jobs {
     fn drop(&mut self) {
         self.cancel();
-        // SASL jobs write no files, and shutdown must not wait for an identity provider or a KDC.
-        self.sasl.iter_mut().for_each(|(_, pool)| pool.detach());
+        // These jobs write no logs, and shutdown must not wait for an identity provider, a KDC or a probe.
+        self.on_demand.iter_mut().for_each(|(_, pool)| pool.detach());
     }
 }
 

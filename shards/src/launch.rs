@@ -146,6 +146,7 @@ struct CoreInputs {
 /// The state shared by the threads of all cores.
 struct Shared<F> {
     plan: Arc<Plan<F>>,
+    hosts: Arc<[Host]>,
     limits: Arc<SocketLimits>,
     budget: Arc<Budget>,
     releases: Arc<Releases>,
@@ -210,6 +211,10 @@ where
     }
     let shared = Arc::new(Shared {
         plan: plan.clone(),
+        hosts: bells
+            .iter()
+            .map(|bell| Host { inbox: Inbox::new(bell.clone()), load: Arc::default() })
+            .collect(),
         limits: Arc::new(SocketLimits {
             request_size_max: setup.request_size_max,
             idle: setup.idle,
@@ -246,7 +251,7 @@ where
     let mut failure = None;
     for (index, channels) in Channels::between(&bells).into_iter().enumerate() {
         let bell = bells[index].clone();
-        let host = Host { inbox: Inbox::new(bell.clone()), load: Arc::default() };
+        let host = shared.hosts[index].clone();
         let inputs = CoreInputs {
             core: CoreId(index as u16),
             channels,
@@ -385,6 +390,9 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let spin = if spins { setup.tuning.spin } else { Duration::ZERO };
         let notify = setup.notify.clone();
         let log = Box::new(move |line: LogLine| notify(core, line.into()));
+        let mut files = Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log);
+        // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it.
+        files.may_write_inline = Some(core) != self.quorum;
         let mut running = Loop::new(Parts {
             machine,
             backend,
@@ -394,12 +402,13 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
                 self.releases.clone(),
                 inputs.load,
             ),
-            files: Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log),
+            files,
             channels: inputs.channels,
             jobs,
             tls: setup.tls.clone(),
             remote_store: setup.remote_store.clone(),
             inbox: inputs.inbox,
+            hosts: Arc::clone(&self.hosts),
             stats: inputs.stats,
             notify: self.notify(),
             quorum: self.quorum,

@@ -57,7 +57,14 @@ impl Observer {
         request: ReportRequest,
         on_report: impl FnOnce(Observation) + Send + 'static,
     ) {
-        self.inboxes[core].put(Command::Report(PendingReport { request, on_report: Box::new(on_report) }));
+        let (inbox, query) = (&self.inboxes[core], PendingReport { request, on_report: Box::new(on_report) });
+        if inbox.is_stuck() { inbox.last_reports.respond(query) } else { inbox.put(Command::Report(query)) }
+    }
+
+    /// Whether the node can serve no client.
+    #[must_use]
+    pub fn are_all_shards_stuck(&self) -> bool {
+        self.inboxes[..usize::from(self.identity.shards)].iter().all(|inbox| inbox.is_stuck())
     }
 
     /// The queries for all partitions of this broker, each with the core that it is for.

@@ -121,6 +121,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.emit_notice(Notice::Configured(Box::new(configured)));
             }
             Effect::SetLogLevel(level) => self.emit_notice(Notice::LogLevel(level)),
+            Effect::ShardStuck { shard, is_stuck } => {
+                let host = &self.hosts[usize::from(shard.0)];
+                host.inbox.set_stuck(is_stuck);
+                if is_stuck {
+                    host.load.sockets.shut_down();
+                }
+            }
             Effect::Ready => self.emit_notice(Notice::Ready),
             Effect::Stopped => {
                 self.stopped = true;

@@ -137,6 +137,7 @@ mod tests {
             image: Arc::clone(&image),
             shard: None,
             quorum: None,
+            watchdog: None,
         };
         let (traffic, loop_) = (Vec::new(), shards::Snapshot::default());
         View {

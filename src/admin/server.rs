@@ -214,6 +214,9 @@ impl Server {
                 Err(silent) => unresponsive_error(&silent),
             },
             "/ready" if is_get => match self.lifecycle.state() {
+                State::Ready if self.observer.are_all_shards_stuck() => {
+                    text(StatusCode::SERVICE_UNAVAILABLE, "all shards are stuck")
+                }
                 State::Ready if request.uri().query() == Some("replicated") => self.replicated().await,
                 State::Ready => text(StatusCode::OK, "ready"),
                 State::Starting => text(StatusCode::SERVICE_UNAVAILABLE, "starting"),

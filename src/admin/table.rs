@@ -8,6 +8,7 @@
 
 mod remote_store;
 mod values;
+mod watchdog;
 
 use crate::admin::metric::{
     CORE_TIME, MICROSECONDS, Metric, Value, attribute, gauge, histogram, meter, ratio, timer, total,
@@ -723,6 +724,18 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     /// Corrupt ranges in this broker's logs that cannot be read.
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
+
+    // The watchdog.
+    /// 1 if the shard is stuck, else 0.
+    gauge("corelog.server:type=Watchdog,name=ShardStuck,shard=*", watchdog::stuck_shards);
+    /// 1 if the disk of the log directory does not respond, else 0.
+    gauge("corelog.server:type=Watchdog,name=LogDirectoryStuck,logDirectory=*", watchdog::stuck_dirs);
+    /// Shards and log directories that work again, and wait before their replicas rejoin the ISR.
+    gauge("corelog.server:type=Watchdog,name=OnProbation", watchdog::on_probation);
+    /// Replicas that the watchdog keeps out of the ISR.
+    gauge("corelog.server:type=Watchdog,name=SuspendedReplicas", watchdog::suspended);
+    /// Times that a stuck shard or log directory gave up its partitions.
+    meter("corelog.server:type=Watchdog,name=ResignationsPerSec", "resignations", watchdog::resignations);
 
     // The remote store.
     /// Requests to the bucket or folder of tiered storage; every attempt counts.

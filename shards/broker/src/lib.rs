@@ -12,6 +12,7 @@ pub mod broker_lifecycle;
 pub mod connections;
 pub mod coordinators;
 pub mod error;
+pub mod health;
 pub mod machine;
 pub mod messages;
 pub mod metrics;

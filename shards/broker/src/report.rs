@@ -96,6 +96,7 @@ pub struct BrokersReport {
 }
 
 /// A core's metrics and state.
+#[derive(Clone)]
 pub struct CoreReport {
     /// By listener.
     pub authentications: Vec<crate::metrics::AuthenticationCounts>,
@@ -128,6 +129,25 @@ pub struct CoreReport {
     pub image: Arc<Image>,
     pub shard: Option<ShardReport>,
     pub quorum: Option<QuorumReport>,
+    /// Set on the quorum's core, if the watchdog is on.
+    pub watchdog: Option<WatchdogReport>,
+}
+
+#[derive(Clone, Debug)]
+pub struct WatchdogReport {
+    pub shards: Vec<UnitReport>,
+    /// In the order of `log.dirs`.
+    pub dirs: Vec<UnitReport>,
+    /// The replicas that it keeps out of the ISR.
+    pub suspended_count: usize,
+    pub resignations_count: u64,
+}
+
+/// The health of a shard or a log dir.
+#[derive(Clone, Copy, Debug)]
+pub struct UnitReport {
+    pub is_stuck: bool,
+    pub is_on_probation: bool,
 }
 
 /// The metrics that only shards have.
@@ -350,6 +370,7 @@ impl CoreReport {
             image: Arc::clone(&node.image),
             shard: None,
             quorum: None,
+            watchdog: None,
         })
     }
 }

@@ -6,6 +6,7 @@
 
 mod delivery;
 mod report;
+mod stuck;
 
 use std::sync::Arc;
 use std::time::Duration;

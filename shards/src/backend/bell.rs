@@ -15,6 +15,7 @@ use crate::sys::wait;
 #[repr(align(128))]
 pub struct Bell {
     sleeping: AtomicBool,
+    is_stuck: AtomicBool,
     event: OwnedFd,
     /// The core's io_uring descriptor, which other rings can message directly; -1 without io_uring.
     ring: AtomicI32,
@@ -23,13 +24,27 @@ pub struct Bell {
 impl Bell {
     /// A bell whose core is awake.
     pub fn new() -> io::Result<Self> {
-        Ok(Self { sleeping: AtomicBool::new(false), event: wait::eventfd()?, ring: AtomicI32::new(-1) })
+        Ok(Self {
+            sleeping: AtomicBool::new(false),
+            is_stuck: AtomicBool::new(false),
+            event: wait::eventfd()?,
+            ring: AtomicI32::new(-1),
+        })
     }
 
     /// Announces that the core is about to sleep. The core must then check for work once more.
     pub fn begin_sleep(&self) {
         self.sleeping.store(true, Ordering::SeqCst);
         fence(Ordering::SeqCst);
+    }
+
+    /// Whether the watchdog has found the core stuck, so that no thread should wait for it.
+    pub fn is_stuck(&self) -> bool {
+        self.is_stuck.load(Ordering::Relaxed)
+    }
+
+    pub fn set_stuck(&self, is_stuck: bool) {
+        self.is_stuck.store(is_stuck, Ordering::Relaxed);
     }
 
     /// Marks the core as awake.

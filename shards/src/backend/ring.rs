@@ -373,9 +373,11 @@ impl Backend for Ring {
                     iov_base: slice.as_ptr().cast_mut().cast(),
                     iov_len: slice.len(),
                 }));
+                // Started inline, a write to a frozen XFS would block this thread.
                 opcode::Writev::new(fd, slot.iovecs.as_ptr(), count as u32)
                     .offset(*position + *done as u64)
                     .build()
+                    .flags(squeue::Flags::ASYNC)
             }
             FileOp::Read { buffer, position, len, is_cached, .. } => {
                 let have = buffer.bytes.len();

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use broker::node::activity::{DirActivity, InFlight, Operation};
 use storage::file::{DirEntry, ReserveUse};
 use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
@@ -69,6 +70,10 @@ impl RealFile {
         self.file.as_ref().expect("the file is set until the drop")
     }
 
+    fn begin(&self, operation: Operation) -> Option<InFlight> {
+        self.volume.as_ref()?.begin(operation)
+    }
+
     fn use_lock(&self, access: Access) -> Option<LockUse> {
         self.lock_users.as_ref().map(|users| users.enter(access))
     }
@@ -110,6 +115,15 @@ pub fn is_locked_for(file: &FileRef, access: Access) -> bool {
     real(file).and_then(|file| file.lock_users.as_ref()).is_some_and(|users| users.has(access))
 }
 
+/// Whether an inline append could wait for a cold read of the file, or for a disk that may hang.
+pub fn may_block_append(file: &FileRef) -> bool {
+    real(file).is_some_and(|file| {
+        let activity = file.volume.as_ref().and_then(|volume| volume.activity.get());
+        activity.is_some_and(|it| it.is_suspect())
+            || file.lock_users.as_ref().is_some_and(|it| it.has(Access::Read))
+    })
+}
+
 /// Announces an operation that a worker thread will perform on an open file.
 pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
     real(file)?.use_lock(access)
@@ -122,22 +136,27 @@ impl File for RealFile {
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
+        let _in_flight = self.begin(Operation::Write);
         self.file().write_all_at(bytes, position)
     }
 
     fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+        let _in_flight = self.begin(Operation::Write);
         sys::file::pwritev(self.file().as_raw_fd(), bytes, position)
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        let _in_flight = self.begin(Operation::Sync);
         self.file().sync_data().inspect_err(|_| self.sync_failed())
     }
 
     fn sync_all(&self) -> io::Result<()> {
+        let _in_flight = self.begin(Operation::Sync);
         self.file().sync_all().inspect_err(|_| self.sync_failed())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
+        let _in_flight = self.begin(Operation::Write);
         let _use = self.use_lock(Access::Write);
         self.file().set_len(len)
     }
@@ -147,6 +166,7 @@ impl File for RealFile {
     }
 
     fn allocate(&self, from: u64, len: u64) -> io::Result<()> {
+        let _in_flight = self.begin(Operation::Write);
         sys::file::allocate_keeping_size(self.file().as_raw_fd(), from, len)
     }
 
@@ -199,6 +219,17 @@ impl RealDisk {
         self.volumes.iter().map(|(_, volume)| &**volume)
     }
 
+    /// Counts the operations in the log dir `path` from now on.
+    pub(crate) fn watch(&self, path: &Path, activity: &Arc<DirActivity>) {
+        if let Some((_, volume)) = self.volumes.iter().find(|(dir, _)| dir == path) {
+            volume.activity.get_or_init(|| Arc::clone(activity));
+        }
+    }
+
+    fn begin(&self, path: &Path, operation: Operation) -> Option<InFlight> {
+        self.volume_at(path)?.begin(operation)
+    }
+
     fn volume_at(&self, path: &Path) -> Option<&Arc<Volume>> {
         self.volumes.iter().find(|(dir, _)| path.starts_with(dir)).map(|(_, volume)| volume)
     }
@@ -213,6 +244,7 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
+        let _in_flight = (!matches!(mode, OpenMode::Read)).then(|| self.begin(path, Operation::Write));
         let file = disk::open(path, mode)?;
         sys::file::keep_access_time(file.as_raw_fd());
         let volume = self.volume_at(path).cloned();
@@ -230,22 +262,27 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(to, Operation::Write);
         StdDisk.rename(from, to)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(path, Operation::Write);
         StdDisk.remove_file(path)
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(path, Operation::Write);
         StdDisk.remove_dir_all(path)
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(path, Operation::Write);
         StdDisk.create_dir(path)
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(to, Operation::Write);
         StdDisk.link(from, to)
     }
 
@@ -254,6 +291,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(path, Operation::Sync);
         match (StdDisk.sync_dir(path), self.log_dir_of(path)) {
             // If the process is out of descriptors, the already open log dir is synced instead, although that
             // flushes more than necessary.
@@ -265,6 +303,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_below(&self, path: &Path) -> io::Result<()> {
+        let _in_flight = self.begin(path, Operation::Sync);
         match self.log_dir_of(path) {
             Some(dir) => dir.sync(),
             None => sys::file::sync_filesystem(fs::File::open(path)?.as_raw_fd()),

@@ -11,10 +11,11 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use broker::messages::log::{Level, LogLine};
+use broker::node::activity::{DirActivity, InFlight, Operation};
 
 use crate::sys;
 
@@ -30,6 +31,8 @@ pub struct Volume {
     pub device: u64,
     reads_take_lock: bool,
     can_allocate: AtomicBool,
+    /// Unset for a directory that holds only the metadata log.
+    pub activity: OnceLock<Arc<DirActivity>>,
 }
 
 impl Volume {
@@ -42,13 +45,24 @@ impl Volume {
     pub fn new(dir: &Path, device: u64, kind: u32) -> Self {
         // ZFS accepts `fallocate` but reserves nothing.
         let can_allocate = AtomicBool::new(kind != ZFS);
-        Self { dir: dir.to_owned(), device, reads_take_lock: kind == XFS, can_allocate }
+        Self {
+            dir: dir.to_owned(),
+            device,
+            reads_take_lock: kind == XFS,
+            can_allocate,
+            activity: OnceLock::new(),
+        }
     }
 
     /// Creates the counters of inode lock users for a newly opened file; `None` if reads on this file system
     /// do not take the inode lock.
     pub fn lock_users(&self) -> Option<Arc<LockUsers>> {
         self.reads_take_lock.then(Arc::default)
+    }
+
+    /// Shows an operation to the watchdog.
+    pub fn begin(&self, operation: Operation) -> Option<InFlight> {
+        Some(self.activity.get()?.begin(operation))
     }
 
     /// Whether `fallocate` reserves space here, as far as is known.

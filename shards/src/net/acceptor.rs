@@ -35,6 +35,7 @@ use crate::net::rates::AddressRates;
 use crate::net::sockets::Releases;
 use crate::net::stores::{SecuredListener, Stores};
 use crate::setup::{Configured, ListenerSetup, StartError};
+use crate::stuck::OpenSockets;
 use crate::sys;
 
 /// The acceptor's handle to a core.
@@ -52,6 +53,7 @@ pub struct Load {
     connections: AtomicU32,
     /// The connections that are not on the inter-broker listener.
     clients: AtomicU32,
+    pub sockets: OpenSockets,
 }
 
 impl Load {
@@ -325,12 +327,15 @@ impl Acceptor {
     }
 
     fn hand_over(&mut self, listener: ListenerId, socket: OwnedFd, address: std::net::SocketAddr) {
-        let least = self.shards.iter().min_by_key(|host| host.load.connections.load(Ordering::Relaxed));
+        let running = self.shards.iter().filter(|host| !host.inbox.is_stuck());
+        let least = running.min_by_key(|host| host.load.connections.load(Ordering::Relaxed));
         let host = match &self.quorum {
-            Some(quorum) if self.listeners.get(listener).for_controller || least.is_none() => Some(quorum),
+            Some(quorum) if self.listeners.get(listener).for_controller || self.shards.is_empty() => {
+                Some(quorum)
+            }
             _ => least,
         };
-        let Some(host) = host else { return };
+        let Some(host) = host else { return self.quotas_of(listener).released(listener, address.ip()) };
         let (is_client, name) = (self.inter_broker != Some(listener), &self.listeners.get(listener).name);
         host.load.joined(is_client);
         let secured = self.secured.iter().find(|secured| secured.listener.endpoint.name == *name);

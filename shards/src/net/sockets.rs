@@ -231,6 +231,9 @@ impl Sockets {
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             return false;
         }
+        if conn.listener.is_some() {
+            self.load.sockets.insert(&conn.transport.socket);
+        }
         if conn.wants_read() {
             conn.to_read = true;
             self.to_read.push_back(id);
@@ -560,6 +563,7 @@ impl Sockets {
         backend.unwatch(WatchKey(id.0));
         backend.calls().other += 1;
         if let Some(listener) = conn.listener {
+            self.load.sockets.remove(&conn.transport.socket);
             self.traffic[usize::from(listener.0)].closed += 1;
             self.release(listener, conn.address.ip());
         }

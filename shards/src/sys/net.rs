@@ -175,3 +175,9 @@ fn set_option(socket: &impl AsRawFd, level: i32, name: i32, value: i32) -> io::R
     let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, (&raw const value).cast(), len) };
     check(result as isize).map(drop)
 }
+
+/// Ends a connection in both directions, and leaves its descriptor open.
+pub fn shut_down(socket: i32) {
+    // SAFETY: the call takes no pointer.
+    unsafe { libc::shutdown(socket, libc::SHUT_RDWR) };
+}

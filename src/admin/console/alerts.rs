@@ -42,6 +42,24 @@ enum Condition {
 
 const RULES: &[Rule] = &[
     Rule {
+        kind: "log_directory_stuck",
+        is_critical: true,
+        metric: "corelog_server_watchdog_logdirectorystuck",
+        condition: Condition::Above(0.0),
+        title: "has a disk that does not respond",
+        cause: "Writes or syncs in {label} do not complete.",
+        manual: "sick-nodes.md#what-to-do",
+    },
+    Rule {
+        kind: "shard_stuck",
+        is_critical: true,
+        metric: "corelog_server_watchdog_shardstuck",
+        condition: Condition::Above(0.0),
+        title: "has a stuck shard",
+        cause: "Shard {label} serves no requests.",
+        manual: "sick-nodes.md#what-to-do",
+    },
+    Rule {
         kind: "writes_rejected",
         is_critical: true,
         metric: "corelog_server_bounds_drops_total",

@@ -155,6 +155,15 @@ pub fn probe(disk: &dyn Disk, dir: &Path, number: u16, size_bytes: u64) -> io::R
     written.and(ignore_missing(disk.remove_file(&path)))
 }
 
+/// Tests whether a log dir completes a write and a sync. `number` keeps concurrent tests apart.
+pub fn probe_sync(disk: &dyn Disk, dir: &Path, number: u16) -> io::Result<()> {
+    let path = dir.join(format!(".probe-sync-{number}.tmp"));
+    let file = disk.open(&path, OpenMode::Truncate)?;
+    let synced = file.write_at(&[0xa5; 512], 0).and_then(|()| file.sync_data());
+    drop(file);
+    synced.and(ignore_missing(disk.remove_file(&path)))
+}
+
 /// The base offset and size of the last segment in a partition directory.
 pub fn reach(disk: &dyn Disk, dir: &Path) -> io::Result<Option<(Offset, u64)>> {
     let files = disk.list(dir)?;

@@ -27,7 +27,7 @@ pub const OTHER_LISTENER: u16 = 2;
 pub const CLUSTER: &str = "simulated-cluster-aaaa";
 
 /// The most log dirs that a node can grow to.
-const DIRS_MAX: usize = 4;
+pub(crate) const DIRS_MAX: usize = 4;
 
 /// The configuration of a simulated node.
 #[derive(Clone, Debug)]

@@ -145,6 +145,22 @@ impl Net {
         }
     }
 
+    /// Breaks all connections that a core has accepted.
+    pub fn disconnect_core(&mut self, queue: &mut Queue, run: u32, core: u16) {
+        for number in 0..self.conns.len() {
+            if (self.conns[number].run, self.conns[number].core) == (run, core) {
+                self.disconnect(queue, number);
+            }
+        }
+    }
+
+    /// Gives a connection that no core has seen yet to this one.
+    pub fn assign(&mut self, number: usize, core: u16) {
+        let conn = &mut self.conns[number];
+        self.by_id.remove(&(conn.run, std::mem::replace(&mut conn.core, core), conn.id));
+        self.by_id.insert((conn.run, core, conn.id), number);
+    }
+
     /// The connections whose client end is open.
     #[must_use]
     pub fn open_ones(&self) -> Vec<usize> {

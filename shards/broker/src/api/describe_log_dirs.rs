@@ -4,6 +4,9 @@
 //! A job then queries the filesystems and encodes the response, which may list thousands of partitions. An
 //! offline log dir has only an error code.
 //!
+//! A request without topics from another node asks whether this broker can take over its partitions
+//! (`health/successors.rs`). The response then follows a write to each log dir.
+//!
 //! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
 use std::borrow::Cow;
@@ -19,18 +22,26 @@ use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::{ErrorCode, PartitionIndex, Uuid};
 use storage::Disk;
+use storage::jobs::dir::probe_sync;
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::job::JobQueue;
 use crate::messages::partition::{LogSize, ShardResponse};
+use crate::peers::CLIENT_ID_PREFIX;
 use crate::report::log_dir_name;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
+    if request.topics.as_ref().is_some_and(Vec::is_empty)
+        && cx.client.id.strip_prefix(CLIENT_ID_PREFIX).is_some_and(|id| id.parse::<u32>().is_ok())
+        && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction)
+    {
+        return probe(cx);
+    }
     if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         return cx.respond(DescribeLogDirsResponse { error_code, ..Default::default() });
@@ -65,6 +76,39 @@ struct Dir {
     is_cordoned: bool,
 }
 
+fn dirs(cx: &Cx<'_>) -> Vec<Dir> {
+    let dirs = (0u16..).zip(&cx.node.identity.dirs).map(|(dir_index, dir)| Dir {
+        path: dir.path.clone(),
+        is_online: !cx.node.dirs.is_failed(dir_index),
+        is_cordoned: cx.node.is_cordoned(dir_index),
+    });
+    dirs.collect()
+}
+
+/// A broker with any stall reports an error for all log dirs, since the requester cannot tell which shard and
+/// log dir its partitions have here.
+fn probe(cx: &mut Cx<'_>) -> Outcome {
+    let (mut dirs, core) = (dirs(cx), cx.node.core.0);
+    if !cx.node.stuck_shards.is_empty() || cx.node.identity.dirs.iter().any(|dir| dir.activity.is_suspect()) {
+        return cx.respond(DescribeLogDirsResponse {
+            results: dirs.iter().map(offline).collect(),
+            ..Default::default()
+        });
+    }
+    cx.respond_from_job(JobQueue::Probe(None), move |disk, out, version| {
+        for dir in dirs.iter_mut().filter(|dir| dir.is_online) {
+            dir.is_online = probe_sync(disk, &dir.path, core).is_ok();
+        }
+        DescribeLogDirsResponse { results: results(disk, &dirs, &mut []), ..Default::default() }
+            .encode(out, version)
+    })
+}
+
+fn offline<'a>(dir: &Dir) -> DescribeLogDirsResult<'a> {
+    let (error_code, log_dir) = (ErrorCode::KafkaStorageError.code(), log_dir_name(&dir.path).into());
+    DescribeLogDirsResult { error_code, log_dir, ..Default::default() }
+}
+
 /// Starts the job that encodes the response, once every shard has returned its log sizes.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let mut logs = Vec::new();
@@ -73,12 +117,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             logs.extend(sizes);
         }
     }
-    let dirs = (0u16..).zip(&cx.node.identity.dirs).map(|(dir_index, dir)| Dir {
-        path: dir.path.clone(),
-        is_online: !cx.node.dirs.is_failed(dir_index),
-        is_cordoned: cx.node.is_cordoned(dir_index),
-    });
-    let dirs: Vec<Dir> = dirs.collect();
+    let dirs = dirs(cx);
     let throttle_time_ms = cx.client.throttle_ms();
     cx.respond_from_job(JobQueue::File, move |disk, out, version| {
         let results = results(disk, &dirs, &mut logs);
@@ -93,8 +132,7 @@ fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<De
         let logs = of_dirs.next_if(|logs| logs[0].dir == dir_index).unwrap_or_default();
         let log_dir = Cow::Owned(log_dir_name(&dir.path));
         let Some(space) = dir.is_online.then(|| disk.space(&dir.path).ok()).flatten() else {
-            let error_code = ErrorCode::KafkaStorageError.code();
-            return DescribeLogDirsResult { error_code, log_dir, ..Default::default() };
+            return offline(dir);
         };
         let topics = logs.chunk_by(|a, b| a.topic == b.topic).map(|logs| DescribeLogDirsTopic {
             name: Cow::Borrowed(&*logs[0].topic),

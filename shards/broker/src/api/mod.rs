@@ -153,6 +153,9 @@ impl Cx<'_> {
         if to == self.node.core {
             return self.partitions.handle_request(self.now, self.node, requester, key, query, self.effects);
         }
+        if self.node.is_stuck(to) {
+            return Some(self.partitions.reject_for_owner(self.now.mono, key, &query));
+        }
         let message = Mesh::PartitionRequest { requester, key, request: query };
         self.effects.push(Effect::Mesh { to, message });
         None
@@ -176,6 +179,9 @@ impl Cx<'_> {
     ) -> Option<ShardResponse> {
         if to == self.node.core {
             return Some(ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref())));
+        }
+        if self.node.is_stuck(to) {
+            return Some(ShardResponse::LogSizes(Vec::new()));
         }
         let message = Mesh::LogSizesRequest {
             requester: Requester::row_of(self.node.core, self.request, row),

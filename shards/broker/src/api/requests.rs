@@ -6,6 +6,7 @@
 //! Invariant: every started request is completed exactly once, or its connection is closed.
 
 mod moves;
+mod stuck;
 
 use std::time::Duration;
 

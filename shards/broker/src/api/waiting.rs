@@ -306,6 +306,10 @@ impl Waiting {
         self.requests.get(&request)
     }
 
+    pub fn all(&self) -> impl Iterator<Item = (RequestRef, &Wait)> {
+        self.requests.iter().map(|(request, wait)| (*request, wait))
+    }
+
     /// Removes a completed or abandoned request.
     pub fn remove(&mut self, request: RequestRef) -> Option<Wait> {
         self.requests.remove(&request)

@@ -27,12 +27,17 @@ use crate::peers;
 const PARTITIONS_MAX: usize = 2_250;
 /// The back-off before failed assignments are retried.
 const RETRY_MS: i64 = 500;
+/// The back-off after a request without a response, as when the controller fails over.
+const RECONNECT_MS: i64 = 100;
 
 /// The assignments that the controller has yet to accept.
 pub struct Assignments {
     identity: Arc<Identity>,
     /// The directory id of each pending replica.
     open: BTreeMap<PartitionKey, Uuid>,
+    /// The replicas that the watchdog wants `LOST`. They are not retried here: it names them again for as
+    /// long as they have a successor.
+    pub(super) leaving: Vec<PartitionKey>,
     in_flight: Option<Token>,
     next: Mono,
     /// The last logged error, so that a repeat is not logged.
@@ -42,7 +47,14 @@ pub struct Assignments {
 impl Assignments {
     #[must_use]
     pub fn new(identity: Arc<Identity>) -> Self {
-        Self { identity, open: BTreeMap::new(), in_flight: None, next: Mono(0), last_error: None }
+        Self {
+            identity,
+            open: BTreeMap::new(),
+            leaving: Vec::new(),
+            in_flight: None,
+            next: Mono(0),
+            last_error: None,
+        }
     }
 
     /// Queues a replica's log dir. `None` reports it as `LOST`.
@@ -53,7 +65,15 @@ impl Assignments {
     /// When `tick` wants to be called next, while the broker is registered.
     #[must_use]
     pub fn deadline(&self) -> Mono {
-        if self.open.is_empty() || self.in_flight.is_some() { Mono::NEVER } else { self.next }
+        if self.is_empty() || self.in_flight.is_some() { Mono::NEVER } else { self.next }
+    }
+
+    pub(super) fn is_in_flight(&self) -> bool {
+        self.in_flight.is_some()
+    }
+
+    fn is_empty(&self) -> bool {
+        self.open.is_empty() && self.leaving.is_empty()
     }
 
     /// Sends the pending assignments if a request is due.
@@ -67,11 +87,14 @@ impl Assignments {
         self.open.retain(|key, _| {
             node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.contains(&id))
         });
-        if self.open.is_empty() || node.broker_epoch == BrokerEpoch::NONE {
+        if self.is_empty() || node.broker_epoch == BrokerEpoch::NONE {
             return;
         }
         let mut by_dir: BTreeMap<Uuid, BTreeMap<Uuid, Vec<RequestPartitionData>>> = BTreeMap::new();
-        for (key, dir) in self.open.iter().take(PARTITIONS_MAX) {
+        let leaving = std::mem::take(&mut self.leaving);
+        let lost =
+            leaving.iter().filter(|key| !self.open.contains_key(key)).map(|key| (key, &directory::LOST));
+        for (key, dir) in self.open.iter().chain(lost).take(PARTITIONS_MAX) {
             let row = RequestPartitionData { partition_index: key.partition.0 };
             by_dir.entry(*dir).or_default().entry(key.topic).or_default().push(row);
         }
@@ -108,7 +131,10 @@ impl Assignments {
         }
         self.in_flight = None;
         self.next = now.mono.after_ms(RETRY_MS);
-        let Ok(body) = result else { return true };
+        let Ok(body) = result else {
+            self.next = now.mono.after_ms(RECONNECT_MS);
+            return true;
+        };
         let Ok(response) = peers::read::<AssignReplicasToDirsRequest>(body) else {
             return true;
         };

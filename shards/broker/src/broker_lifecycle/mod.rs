@@ -14,6 +14,9 @@
 //!   logs. It closes them at once with `controlled.shutdown.enable=false`, or when no controller has
 //!   responded for a whole session.
 //!
+//! It drives the watchdog (`health/watchdog.rs`) from the time that the broker is ready until it closes its
+//! logs.
+//!
 //! A node without the `broker` role only passes the shutdown on to the quorum.
 //!
 //! ```text
@@ -38,9 +41,11 @@ use protocol::client::broker_registration::{BrokerRegistrationRequest, Feature, 
 use protocol::{BrokerEpoch, ErrorCode, Mono, Now, Request};
 
 use crate::broker_lifecycle::assignments::Assignments;
+use crate::health::watchdog::Watchdog;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::event::Event;
 use crate::messages::ids::{CoreId, Issuer, Token};
+use crate::messages::job::JobResult;
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::peer::{Peer, PeerError};
@@ -106,6 +111,7 @@ pub struct Lifecycle {
     /// When a heartbeat response last showed the broker unfenced. Set only with tiered storage.
     unfenced_at: Option<Mono>,
     assignments: Assignments,
+    watchdog: Option<Watchdog>,
 }
 
 impl Lifecycle {
@@ -114,6 +120,7 @@ impl Lifecycle {
     pub fn new(identity: Arc<Identity>) -> Self {
         Self {
             assignments: Assignments::new(Arc::clone(&identity)),
+            watchdog: Watchdog::new(&identity),
             state: if identity.config.node.is_broker { State::Registering } else { State::NoBroker },
             identity,
             retry_ms: RETRY_MS,
@@ -140,6 +147,20 @@ impl Lifecycle {
     /// When `finish` wants to be called next.
     #[must_use]
     pub fn deadline(&self) -> Mono {
+        let watchdog = self.watchdog.as_ref().filter(|_| self.is_watching());
+        self.request_deadline().min(watchdog.map_or(Mono::NEVER, Watchdog::deadline))
+    }
+
+    #[must_use]
+    pub fn watchdog(&self) -> Option<&Watchdog> {
+        self.watchdog.as_ref()
+    }
+
+    fn is_watching(&self) -> bool {
+        self.has_reported_ready && !matches!(self.state, State::Closing | State::Stopped)
+    }
+
+    fn request_deadline(&self) -> Mono {
         // No request is due while one is in flight, or a slow controller would make the core spin.
         let next = if self.in_flight.is_some() { Mono::NEVER } else { self.next };
         match self.state {
@@ -154,7 +175,7 @@ impl Lifecycle {
     #[must_use]
     pub fn owns(event: &Event) -> bool {
         match event {
-            Event::Stop => true,
+            Event::Stop | Event::Job(JobResult::Probed(..)) => true,
             Event::PeerResponse { token, .. } => {
                 matches!(token.issuer(), Issuer::Lifecycle | Issuer::Assignments)
             }
@@ -172,8 +193,17 @@ impl Lifecycle {
 
     pub fn handle(&mut self, now: Now, node: &mut Node, event: Event, effects: &mut Effects) {
         match event {
-            Event::Stop => self.stop(now, node),
-            Event::PeerResponse { token, result } => _ = self.on_response(now, node, token, &result, effects),
+            Event::Stop => self.stop(now, node, effects),
+            Event::PeerResponse { token, result } => {
+                if !self.on_response(now, node, token, &result, effects)
+                    && let Some(watchdog) = &mut self.watchdog
+                {
+                    watchdog.on_response(now.mono, token, &result);
+                }
+            }
+            Event::Job(JobResult::Probed(dir, _)) => {
+                self.watchdog.iter_mut().for_each(|watchdog| watchdog.on_probed(now.mono, node, dir));
+            }
             Event::Mesh { message, .. } => match message {
                 Mesh::LogsOpened(count) => self.on_logs_opened(now, count, effects),
                 Mesh::LogsClosed => self.on_logs_closed(node),
@@ -191,7 +221,14 @@ impl Lifecycle {
 
     /// Ends a pass: sends the requests that are due, and the messages to the shards.
     pub fn finish(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
-        if self.deadline() <= now.mono {
+        if self.is_watching()
+            && let Some(watchdog) = &mut self.watchdog
+            && let Some(leaving) = watchdog.poll(now.mono, node, self.assignments.is_in_flight(), effects)
+            && node.image.metadata_version().has_directory_assignment()
+        {
+            self.assignments.leaving = leaving;
+        }
+        if self.request_deadline() <= now.mono {
             self.tick(now, node, effects);
         }
         effects.list.extend(node.outbox.drain(..).map(|(to, message)| Effect::Mesh { to, message }));
@@ -201,7 +238,7 @@ impl Lifecycle {
     fn tick(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         if self.state == State::Leaving && now.mono >= self.leave_by.min(self.session_end) {
             effects.log(Level::Warn, "controlled shutdown timed out; shutting down anyway", Vec::new());
-            self.close(node);
+            self.close(node, effects);
             return;
         }
         if matches!(self.state, State::Fenced | State::Running) {
@@ -256,11 +293,15 @@ impl Lifecycle {
 
     fn heartbeat(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         self.failed_dirs_sent_count = self.failed_dirs.len();
+        // Below `metadata.version` 3.7-IV2 a broker can only resign as a whole.
+        let is_stuck = !node.image.metadata_version().has_directory_assignment()
+            && self.watchdog().is_some_and(Watchdog::has_resigned);
         let request = BrokerHeartbeatRequest {
             broker_id: self.identity.id.0,
             broker_epoch: node.broker_epoch.0,
             current_metadata_offset: node.metadata_offset.0,
             want_fence: self.is_metadata_stalled
+                || is_stuck
                 || (self.state == State::Fenced && self.open_cores < self.identity.shards),
             want_shut_down: self.state == State::Leaving,
             offline_log_dirs: self
@@ -450,7 +491,7 @@ impl Lifecycle {
                     (self.state, self.report_by) = (State::Registering, Mono::NEVER);
                 }
                 // An unregistered broker has no leaderships to move.
-                (ErrorCode::StaleBrokerEpoch, State::Leaving) => self.close(node),
+                (ErrorCode::StaleBrokerEpoch, State::Leaving) => self.close(node, effects),
                 _ => {}
             }
             return true;
@@ -468,7 +509,11 @@ impl Lifecycle {
             && !(response.is_fenced || self.is_metadata_stalled)
             && let Some(at) = self.unfenced_at.replace(now.mono)
         {
-            (0..self.identity.shards).for_each(|core| node.send(CoreId(core), Mesh::MetadataCurrent(at)));
+            for shard in (0..self.identity.shards).map(CoreId) {
+                if !node.is_stuck(shard) {
+                    node.send(shard, Mesh::MetadataCurrent(at));
+                }
+            }
         }
         // The broker is ready only once clients can find it in the metadata.
         let is_listed = node.image.brokers.get(&self.identity.id).is_some_and(|broker| !broker.fenced);
@@ -484,7 +529,7 @@ impl Lifecycle {
                 // Heartbeats are frequent at startup, so that unfencing does not take a whole interval.
                 self.next = now.mono.after_ms(10);
             }
-            State::Leaving if response.should_shut_down => self.close(node),
+            State::Leaving if response.should_shut_down => self.close(node, effects),
             State::Leaving => self.next = now.mono.after_ms(50),
             _ => {}
         }
@@ -559,10 +604,10 @@ impl Lifecycle {
     }
 
     /// Starts the shutdown.
-    fn stop(&mut self, now: Now, node: &mut Node) {
+    fn stop(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         match self.state {
             State::Fenced | State::Running if !self.identity.config.fixed.controlled_shutdown_enable => {
-                self.close(node);
+                self.close(node, effects);
             }
             State::Fenced | State::Running => {
                 self.state = State::Leaving;
@@ -570,13 +615,14 @@ impl Lifecycle {
                 self.leave_by = now.mono.after_ms(CONTROLLED_SHUTDOWN_MS);
                 self.extend_session(now);
             }
-            State::Registering => self.close(node),
+            State::Registering => self.close(node, effects),
             State::NoBroker => self.stop_all(node),
             State::Leaving | State::Closing | State::Stopped => {}
         }
     }
 
-    fn close(&mut self, node: &mut Node) {
+    fn close(&mut self, node: &mut Node, effects: &mut Effects) {
+        self.watchdog.iter().for_each(|watchdog| watchdog.on_closing(node, effects));
         self.state = State::Closing;
         self.broadcast(node, || Mesh::CloseLogs);
     }

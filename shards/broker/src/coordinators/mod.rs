@@ -428,7 +428,12 @@ impl Coordinators {
         }
     }
 
-    fn reject(turn: &mut Turn<'_>, requester: Requester, incoming: &CoordinatorRequest, code: ErrorCode) {
+    pub(crate) fn reject(
+        turn: &mut Turn<'_>,
+        requester: Requester,
+        incoming: &CoordinatorRequest,
+        code: ErrorCode,
+    ) {
         let response =
             AnyResponse::without_coordinator(turn.node, &incoming.request, incoming.client.version, code);
         turn.node.send(requester.core, Mesh::Response { requester, response: response.into() });
@@ -456,6 +461,16 @@ impl Coordinators {
     }
 
     /// Handles a partition's response to a marker.
+    /// Retries the markers that wait for a stuck shard, so that they follow their partitions' new leaders.
+    pub fn on_shard_stuck(&mut self, turn: &mut Turn<'_>, shard: CoreId) {
+        for key in Vec::from_iter(self.hosts.keys().copied()) {
+            if let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) {
+                served.markers.resend_from(shard);
+                self.settle(turn, key);
+            }
+        }
+    }
+
     fn on_marker_response(&mut self, turn: &mut Turn<'_>, key: PartitionKey, row: u32, code: ErrorCode) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         if let State::Serving(served) = &mut host.state {

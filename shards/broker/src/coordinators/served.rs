@@ -54,7 +54,7 @@ pub struct Served {
     coordinator: AnyCoordinator,
     /// Identifies the coordinator in its outgoing requests.
     token: Token,
-    markers: MarkerQueue,
+    pub markers: MarkerQueue,
     /// The coordinator's numbers for its persister requests, by `Requester::row`.
     share_requests: Map<u32, u64>,
     next_share_row: u32,

@@ -153,6 +153,11 @@ pub enum Effect {
     /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given
     /// at startup.
     SetLogLevel(Level),
+    /// Closes a stuck shard's connections from outside and gives it no new ones, or ends that.
+    ShardStuck {
+        shard: CoreId,
+        is_stuck: bool,
+    },
     /// This broker is registered, unfenced and caught up.
     Ready,
     /// This core has stopped cleanly: its files are closed and no operation is in flight.

@@ -24,7 +24,7 @@ pub enum Issuer {
     Partition,
     /// A client request.
     Request,
-    /// Broker registration and heartbeats.
+    /// Broker registration, heartbeats, and the watchdog's requests.
     Lifecycle,
     /// AssignReplicasToDirs.
     Assignments,

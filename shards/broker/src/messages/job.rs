@@ -43,6 +43,8 @@ pub enum JobQueue {
     /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's
     /// clients, and with `None` for its own logins, so that one cannot hold up another.
     Sasl(Option<super::ids::ListenerId>),
+    /// Test writes to a log dir that may hang, or with `None` to all log dirs. Each has a thread of its own.
+    Probe(Option<u16>),
 }
 
 /// The result of a job, with the context needed to route it.

@@ -12,12 +12,13 @@ use metadata::image::Image;
 use protocol::client::add_partitions_to_txn::AddPartitionsToTxnTransaction;
 use protocol::{BrokerEpoch, BrokerId, Mono, Offset};
 use storage::lookup::Outcome;
+use storage::producers::Sequences;
 
 use super::checkpoint::CheckpointEntries;
 use super::coordinator::CoordinatorRequest;
 use super::fetch_session::SessionTransfer;
 use super::idle::IdleKey;
-use super::ids::{PartitionKey, Requester, Token};
+use super::ids::{CoreId, PartitionKey, Requester, Token};
 use super::partition::{PartitionRequest, ShardResponse};
 use super::quota::QuotaMeter;
 use super::share::ShareMessage;
@@ -80,6 +81,18 @@ pub enum Mesh {
     BrokerRegistered(BrokerEpoch),
     /// To every shard, after a heartbeat: the new `Node::metadata_current_at`.
     MetadataCurrent(Mono),
+    /// From the watchdog to every other shard.
+    ShardStuck {
+        shard: CoreId,
+        is_stuck: bool,
+    },
+    /// From the watchdog to the owner: these replicas leave the ISR, or may rejoin it.
+    SuspendReplicas {
+        keys: Vec<PartitionKey>,
+        is_suspended: bool,
+    },
+    /// To a shard that was stuck: the batches that the sender has rejected in its place.
+    BatchesRejected(Vec<(PartitionKey, Sequences)>),
     /// The controlled shutdown is complete: close the logs.
     CloseLogs,
     /// The sender has closed all its logs. Sent to every core, after the sender's last checkpoint entries.

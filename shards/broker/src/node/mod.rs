@@ -3,6 +3,7 @@
 //! Metadata arrives as an image with a delta. Each core also caches the id, partition count and resolved
 //! config of each topic, and updates them from the deltas.
 
+pub mod activity;
 pub mod audit;
 pub mod authentication;
 pub mod bucket;
@@ -93,6 +94,7 @@ pub struct LogDir {
     pub is_blank: bool,
     /// Directories that the last run marked for deletion, with their partitions if known.
     pub leftovers: Vec<(Option<PartitionKey>, PathBuf)>,
+    pub activity: Arc<activity::DirActivity>,
     recovery_points: Map<(String, i32), Offset>,
     log_starts: Map<(String, i32), Offset>,
     high_watermarks: Map<(String, i32), Offset>,
@@ -125,6 +127,7 @@ impl LogDir {
                     )
                 })
                 .collect(),
+            activity: Arc::default(),
             recovery_points: table(&found.recovery_points),
             log_starts: table(&found.log_starts),
             high_watermarks: table(&found.high_watermarks),
@@ -322,6 +325,8 @@ pub struct Node {
     /// Messages to other cores or to this one. The shard drains them after every event.
     pub outbox: VecDeque<(CoreId, Mesh)>,
     pub pending_moves: Vec<PendingMove>,
+    /// The shards that the watchdog has found stuck. They get no requests and no metadata.
+    pub stuck_shards: Vec<CoreId>,
     by_name: Map<Arc<str>, Arc<TopicEntry>>,
     by_id: Map<Uuid, Arc<TopicEntry>>,
     /// The config shared by all topics without overrides, which is nearly all topics.
@@ -372,6 +377,7 @@ impl Node {
             group_events: group_events::GroupEvents::default(),
             outbox: VecDeque::new(),
             pending_moves: Vec::new(),
+            stuck_shards: Vec::new(),
             by_name: Map::default(),
             by_id: Map::default(),
             plain_topic,
@@ -415,6 +421,17 @@ impl Node {
     pub fn token(&mut self, issuer: Issuer) -> Token {
         self.next_token += 1;
         Token::new(issuer, self.next_token)
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn is_stuck(&self, shard: CoreId) -> bool {
+        !self.stuck_shards.is_empty() && self.stuck_shards.contains(&shard)
+    }
+
+    pub fn set_stuck(&mut self, shard: CoreId, is_stuck: bool) {
+        self.stuck_shards.retain(|other| *other != shard);
+        self.stuck_shards.extend(is_stuck.then_some(shard));
     }
 
     /// Queues a message for a core, which may be this one.

@@ -91,11 +91,16 @@ impl Loads {
         self.0[usize::from(core.0)].turn_began.store(began.0, Relaxed);
     }
 
+    /// When the shard's current turn began; `None` while it sleeps.
+    #[must_use]
+    pub fn turn_began(&self, core: CoreId) -> Option<Mono> {
+        Some(Mono(self.0[usize::from(core.0)].turn_began.load(Relaxed))).filter(|began| *began != Mono::NEVER)
+    }
+
     /// A shard that has stopped reporting is idle, unless it is stalled.
     fn get(&self, core: CoreId, now: Mono) -> u8 {
         let load = &self.0[usize::from(core.0)];
-        let turn_began = Mono(load.turn_began.load(Relaxed));
-        if turn_began != Mono::NEVER && turn_began.after_ms(STALL_MS) <= now {
+        if self.turn_began(core).is_some_and(|began| began.after_ms(STALL_MS) <= now) {
             return STALLED;
         }
         let report = load.report.load(Relaxed);

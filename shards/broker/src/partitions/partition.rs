@@ -434,6 +434,13 @@ impl Partition {
         self.produces[1] = produces;
     }
 
+    /// Fails the pending `acks=1` produces, whose records the next leader will not have.
+    pub(super) fn fail_leader_acks(&mut self, responses: &mut Responses) {
+        responses.extend(
+            self.produces[0].drain(..).map(|it| (it.requester, it.fail(ErrorCode::NotLeaderOrFollower))),
+        );
+    }
+
     /// Whether the batch satisfies `acks` and `flush.messages`.
     fn can_acknowledge(&self, produce: &Produce) -> bool {
         produce.end <= self.log.end()

@@ -11,7 +11,9 @@ use storage::batch::{BatchInfo, add_sequence, sub_sequence};
 use storage::producers::Sequences;
 
 use super::partition::{Partition, Role};
-use crate::messages::ids::PartitionKey;
+use super::{Partitions, unavailable_response};
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 
 /// How long a retry is awaited: the default `request.timeout.ms`.
 const RETRY_WAIT_MS_MAX: i64 = 30_000;
@@ -28,6 +30,37 @@ struct Rejection {
     last_sequence: i32,
     error: ErrorCode,
     until: Mono,
+}
+
+impl Partitions {
+    /// Responds in the place of a partition's owner that is stuck.
+    #[cold]
+    pub fn reject_for_owner(
+        &mut self,
+        now: Mono,
+        key: PartitionKey,
+        request: &PartitionRequest,
+    ) -> ShardResponse {
+        if let PartitionRequest::Produce { info, .. } = request {
+            self.on_rejected(now, key, info.into());
+        }
+        unavailable_response(request, ErrorCode::NotLeaderOrFollower)
+    }
+
+    /// Remembers batches that were rejected because their shard was stuck.
+    pub fn on_rejected(&mut self, now: Mono, key: PartitionKey, batches: Sequences) {
+        self.rejections.insert(now, key, batches, ErrorCode::NotLeaderOrFollower);
+    }
+
+    /// Removes the batches that were rejected in the place of `owner`, which must now await their retries.
+    pub fn take_rejected(&mut self, owner: CoreId) -> Vec<(PartitionKey, Sequences)> {
+        let taken = self.rejections.pending.extract_if(|(key, ..), _| self.identity.owner(*key) == owner);
+        taken
+            .map(|((key, producer_id, epoch), it)| {
+                (key, Sequences { producer_id, epoch, first: it.first_sequence, last: it.last_sequence })
+            })
+            .collect()
+    }
 }
 
 impl Rejections {

@@ -113,7 +113,7 @@ impl Link {
             kind,
             authenticate_at: Mono::NEVER,
             api,
-            client_id: format!("node-{node}"),
+            client_id: format!("{}{node}", super::CLIENT_ID_PREFIX),
             limits,
             state: State::Down { retry_at: Mono(0) },
             versions: Versions::default(),

@@ -19,6 +19,9 @@ use crate::messages::ids::{Issuer, Token};
 use crate::messages::peer::{Peer, PeerRequest};
 use crate::node::Node;
 
+/// Followed by the node id, it is the client id of requests to other nodes.
+pub const CLIENT_ID_PREFIX: &str = "node-";
+
 /// Sends a request on behalf of this node or a client. The response arrives as `Event::PeerResponse` with the
 /// returned token.
 pub fn send<'m, Q: Request<'m>>(

@@ -184,6 +184,7 @@ fn convert(key: ApiKey, side: Side, body: Bytes, from: i16, to: i16) -> Option<B
         begin_quorum_epoch::BeginQuorumEpochRequest from 0,
         broker_heartbeat::BrokerHeartbeatRequest from 0,
         broker_registration::BrokerRegistrationRequest from 0,
+        describe_log_dirs::DescribeLogDirsRequest from 1,
         fetch::FetchRequest from 15,
         fetch_snapshot::FetchSnapshotRequest from 0,
         list_offsets::ListOffsetsRequest from 4,

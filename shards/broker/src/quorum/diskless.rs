@@ -1,6 +1,7 @@
 //! Follows the committed metadata in memory while a broker cannot write its metadata log.
 //!
 //! Otherwise the broker would never learn of the topic deletion or the lower retention that frees its disk.
+//! On a hung disk it would lose the active controller, and could not tell whether the quorum goes on.
 //! It polls the quorum leader without a replica id, so its requests acknowledge nothing, and Raft's state is
 //! untouched. Once the log can be written, Raft fetches the same records and takes over again.
 //!
@@ -48,6 +49,10 @@ pub(super) struct Diskless {
     pub(super) deadline: Mono,
     /// The broker counts as following the metadata until this time, based on the leader's last response.
     current_until: Mono,
+    /// Until then a leader counts as existing, whether or not its response was usable.
+    leader_until: Mono,
+    /// Until then a controller counts as reachable.
+    reached_until: Mono,
     /// This module has published an image that is ahead of the local metadata log.
     is_ahead: bool,
 }
@@ -65,12 +70,23 @@ impl Diskless {
             in_flight: None,
             deadline: Mono(0),
             current_until: Mono(0),
+            leader_until: Mono(0),
+            reached_until: Mono(0),
             is_ahead: false,
         }
     }
 
     pub(super) fn is_current(&self, now: Mono) -> bool {
         now < self.current_until
+    }
+
+    pub(super) fn has_leader(&self, now: Mono) -> bool {
+        now < self.leader_until
+    }
+
+    /// Whether controllers are reachable, but none of them leads.
+    pub(super) fn finds_no_leader(&self, now: Mono) -> bool {
+        now < self.reached_until && !self.has_leader(now)
     }
 
     /// The active controller, of which Raft may know nothing.
@@ -159,14 +175,20 @@ impl Diskless {
 impl Quorum {
     /// Ends every pass: starts or stops following in memory, and sends the next request.
     pub(super) fn poll_diskless(&mut self, now: Now, effects: &mut Effects) {
-        let is_needed = self.is_out_of_resources() || self.diskless.as_ref().is_some_and(|it| it.is_ahead);
+        let is_needed = self.is_out_of_resources()
+            || self.stall.is_hung()
+            || self.diskless.as_ref().is_some_and(|it| it.is_ahead);
         let is_needed = is_needed && self.identity.config.node.is_broker;
         let Some(running) = self.running.as_ref().filter(|_| is_needed) else {
             self.diskless = None;
             return;
         };
         let diskless = self.diskless.get_or_insert_with(|| {
-            Box::new(Diskless::new(running.replay.image(), running.raft.leader_and_epoch().epoch))
+            let leader = running.raft.leader_peer().filter(|peer| peer.id != self.identity.id);
+            Box::new(Diskless {
+                target: leader.map(|peer| Arc::new(Address { host: peer.host, port: peer.port })),
+                ..Diskless::new(running.replay.image(), running.raft.leader_and_epoch().epoch)
+            })
         });
         if now.mono < diskless.deadline {
             return;
@@ -200,8 +222,17 @@ impl Quorum {
         let Some((_, key, version)) = diskless.in_flight.take() else { return };
         diskless.deadline = now.mono.after_ms(POLL_INTERVAL_MS);
         let (config, target) = (&self.identity.raft, diskless.target.take());
+        let (until, is_reached) =
+            (now.mono.after_ms(config.fetch_timeout_ms), result != Err(PeerError::Unreachable));
         let response =
             result.ok().and_then(|body| decode_response(key, version, &body, &config.listener)?.ok());
+        match &response {
+            Some(
+                Response::Fetch(Fetched { at, .. }) | Response::FetchSnapshot(FetchedSnapshot { at, .. }),
+            ) if at.error == code::NONE || at.leader != BrokerId::NONE => diskless.leader_until = until,
+            _ if is_reached => diskless.reached_until = until,
+            _ => {}
+        }
         let is_usable = match &response {
             Some(
                 Response::Fetch(Fetched { at, .. }) | Response::FetchSnapshot(FetchedSnapshot { at, .. }),
@@ -230,7 +261,7 @@ impl Quorum {
             Ok(false) => return,
             Err(why) => return effects.push(Effect::Fatal(why.into())),
         }
-        diskless.current_until = now.mono.after_ms(config.fetch_timeout_ms);
+        diskless.current_until = until;
         if diskless.download.is_some() || running.leader_high_watermark > Some(diskless.position.end) {
             diskless.deadline = now.mono.after_ms(1);
         }

@@ -81,6 +81,9 @@ impl Quorum {
         let active = self.active(now.mono);
         if active != self.forwarding.active {
             self.links.on_controller_changed(effects);
+            if self.forwarding.active == Active::Here && self.is_active() {
+                self.fail_local_requests(effects);
+            }
             self.forwarding.active = active.clone();
         }
         let may_wait = active == Active::Unknown && !self.stopping;
@@ -102,6 +105,20 @@ impl Quorum {
                     }
                     self.drive(now, effects);
                 }
+            }
+        }
+    }
+
+    /// This node's controller was replaced, but cannot resign before its disk responds.
+    fn fail_local_requests(&mut self, effects: &mut Effects) {
+        let mut local: Vec<_> = self
+            .pending_requests
+            .extract_if(|_, (origin, _)| matches!(origin, Origin::Core { .. }))
+            .collect();
+        local.sort_unstable_by_key(|(number, _)| *number);
+        for (_, (origin, _)) in local {
+            if let Origin::Core { core, token, .. } = origin {
+                effects.push(Effect::PeerResponse { to: core, token, result: Err(PeerError::Disconnected) });
             }
         }
     }

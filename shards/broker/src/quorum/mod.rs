@@ -226,6 +226,7 @@ pub struct Quorum {
     registration: registration::Registration,
     probes: probes::Probes,
     feed: publish::Feed,
+    withheld: publish::Withheld,
     placement: placement::Placement,
     stall: stall::Stall,
     space: space::Space,
@@ -267,6 +268,7 @@ impl Quorum {
             registration: registration::Registration::default(),
             probes: probes::Probes::default(),
             feed: publish::Feed::Waiting,
+            withheld: publish::Withheld::default(),
             stall: stall::Stall::default(),
             space: space::Space::default(),
             diskless: None,
@@ -630,7 +632,7 @@ impl Machine for Quorum {
             return;
         }
         let Some(running) = self.running.as_mut().filter(|_| !self.closing) else { return };
-        if running.raft.deadline() <= now.mono && !self.is_full {
+        if running.raft.deadline() <= now.mono && !self.is_full && !running.is_backed_up() {
             running.raft.handle(now, RaftEvent::Tick, &mut self.raft_effects);
         }
         if running.controller.next_timer() <= now.mono {
@@ -648,11 +650,13 @@ impl Machine for Quorum {
         self.drive(now, effects);
         self.pump(now, effects);
         self.check_space(now, effects);
+        self.time_disk_wait(now.mono);
         self.poll_diskless(now, effects);
         self.check_stall(now, effects);
         if let Some(lifecycle) = &mut self.lifecycle {
             lifecycle.finish(now, &mut self.node, effects);
         }
+        self.withheld.release(&self.node, effects);
         self.forward(now, effects);
         self.connections.expire_auth(now.mono, &mut self.node, effects);
         self.links.tick(now.mono, &mut self.node, effects);
@@ -697,14 +701,18 @@ impl Quorum {
                     self.registration.retry_at,
                     self.hand_over_by,
                     self.feed.retry_at().filter(|_| !self.stopping),
-                    self.stall.deadline,
+                    self.stall.deadline(),
                     self.space.check_at,
                     self.diskless.as_ref().map(|diskless| diskless.deadline),
                 ];
                 let state = state.into_iter().flatten().fold(self.probes.deadline(), Mono::min);
                 let late_sync = running.late_sync.as_ref().map_or(Mono::NEVER, |(at, ..)| *at);
                 let removal = running.removals.iter().map(|(at, _)| *at).min().unwrap_or(Mono::NEVER);
-                let raft = if self.is_full { Mono::NEVER } else { running.raft.deadline() };
+                let raft = if self.is_full || running.is_backed_up() {
+                    Mono::NEVER
+                } else {
+                    running.raft.deadline()
+                };
                 let machines = raft.min(running.controller.next_timer());
                 let house = running.retention_at.min(removal);
                 machines

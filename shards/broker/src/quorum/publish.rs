@@ -4,6 +4,7 @@
 //! that have a new leader, or treat new partitions as strays. An image is current if it has this run's
 //! registration; a single-node cluster needs no such proof.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metadata::cluster::Broker;
@@ -17,8 +18,8 @@ use super::{Quorum, recovery};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::CoreId;
 use crate::messages::mesh::{Mesh, MetadataUpdate};
-use crate::node::Identity;
 use crate::node::reconfigure::reconfigure_io;
+use crate::node::{Identity, Node};
 
 /// Whether the shards get the images.
 pub(super) enum Feed {
@@ -31,6 +32,27 @@ pub(super) enum Feed {
     Live,
     /// The shards have this image, in which the broker is fenced; see `stall`.
     SteppedDown(Arc<Image>),
+}
+
+/// Keeps images from stuck shards, whose channels would otherwise grow without a bound.
+#[derive(Default)]
+pub(super) struct Withheld {
+    newest: Option<Arc<Image>>,
+    /// The last image of each shard that has missed some.
+    shown: BTreeMap<CoreId, Arc<Image>>,
+}
+
+impl Withheld {
+    /// Sends one update to each shard that runs again.
+    pub(super) fn release(&mut self, node: &Node, effects: &mut Effects) {
+        let Some(image) = &self.newest else { return };
+        for (to, shown) in self.shown.extract_if(.., |shard, _| !node.is_stuck(*shard)) {
+            let (delta, offset) = (Delta::between(&shown, image), image.provenance.last);
+            let update = Arc::new(MetadataUpdate { image: Arc::clone(image), delta, offset });
+            // First, so that the shard has it before any other shard learns that it runs.
+            effects.list.insert(0, Effect::Mesh { to, message: Mesh::MetadataPublished(update) });
+        }
+    }
 }
 
 impl Feed {
@@ -165,7 +187,12 @@ impl Quorum {
         let count =
             if matches!(self.feed, Feed::Live) && update.delta.is_empty() { 1 } else { self.identity.shards };
         let update = Arc::new(update);
+        let previous = self.withheld.newest.replace(Arc::clone(&update.image));
         for to in (0..count).map(CoreId) {
+            if let Some(previous) = previous.as_ref().filter(|_| self.node.is_stuck(to)) {
+                self.withheld.shown.entry(to).or_insert_with(|| Arc::clone(previous));
+                continue;
+            }
             effects.push(Effect::Mesh { to, message: Mesh::MetadataPublished(Arc::clone(&update)) });
         }
     }

@@ -69,7 +69,9 @@ impl Quorum {
         body: &[u8],
         effects: &mut Effects,
     ) -> Result<(), Origin> {
-        let Some(running) = self.running.as_mut().filter(|_| !self.is_full) else { return Err(origin) };
+        let Some(running) = self.running.as_mut().filter(|it| !self.is_full && !it.is_backed_up()) else {
+            return Err(origin);
+        };
         let decoded = decode_request(key, version, body);
         let may = |client: &Client| client.allows_cluster(&self.node, required_operation(key));
         if let Some(Ok(_)) = decoded

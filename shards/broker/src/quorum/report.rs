@@ -18,6 +18,11 @@ impl Quorum {
 
     pub(super) fn core_report(&self) -> Box<CoreReport> {
         let mut report = CoreReport::of(&self.node);
+        report.watchdog = self
+            .lifecycle
+            .as_ref()
+            .and_then(|lifecycle| lifecycle.watchdog())
+            .map(|it| it.report(&self.node));
         report.quorum = self.running.as_ref().map(|running| {
             let (at, log) = (running.raft.leader_and_epoch(), running.raft.log_position());
             QuorumReport {

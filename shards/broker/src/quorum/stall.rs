@@ -5,6 +5,7 @@
 //! of it. So they get an image in which the broker is fenced and leads no replicated partition, and the
 //! heartbeats ask the controller to make that true.
 //!
+//! `health/metadata_log.rs` decides when.
 //! A full disk is a stall only while the broker cannot follow in memory either (`diskless`).
 //! A quorum that is down or unreachable is no stall: brokers keep serving then, as Kafka's do.
 //!
@@ -22,21 +23,31 @@ use protocol::{BrokerId, Mono, Now};
 
 use super::publish::Feed;
 use super::{Quorum, Running};
+use crate::health::State;
+use crate::health::metadata_log::{Cause, MetadataHealth, Observation};
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 
-/// How long a lack of space or descriptors is tolerated: two retries. Any other stall may last a broker
-/// session.
-const SHORTAGE_MS: i64 = 1_100;
+/// Raft gets no requests or ticks while this many of its effects wait for a disk.
+const BLOCKED_EFFECTS_COUNT_MAX: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Stall {
-    /// Since when a local cause has kept the node from applying records.
-    since: Option<Mono>,
+    health: MetadataHealth,
+    disk: DiskWait,
     /// A failure other than a pending disk operation. It ends with the next applied record.
     failure: Option<&'static str>,
-    /// When the broker steps down unless the stall ends.
-    pub(super) deadline: Option<Mono>,
+}
+
+/// Whether the log waits for its disk without applying a record.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+enum DiskWait {
+    #[default]
+    None,
+    Waiting {
+        hung_at: Mono,
+    },
+    Hung,
 }
 
 impl Stall {
@@ -45,11 +56,25 @@ impl Stall {
     }
 
     pub(super) fn on_progress(&mut self) {
-        *self = Self::default();
+        (self.disk, self.failure) = (DiskWait::None, None);
+        self.health.on_progress();
+    }
+
+    pub(super) fn is_hung(&self) -> bool {
+        self.disk == DiskWait::Hung
+    }
+
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        let hung_at = if let DiskWait::Waiting { hung_at } = self.disk { Some(hung_at) } else { None };
+        hung_at.into_iter().chain(self.health.deadline).min()
     }
 }
 
 impl Running {
+    pub(super) fn is_backed_up(&self) -> bool {
+        self.blocked && self.out.len() > BLOCKED_EFFECTS_COUNT_MAX
+    }
+
     /// Whether no Fetch is sent before a disk operation completes.
     fn waits_for_disk(&self) -> bool {
         self.blocked || self.is_syncing || !self.out.is_empty() || self.writes.is_backed_up()
@@ -65,37 +90,49 @@ impl Quorum {
         })
     }
 
+    /// A disk counts as hung well before Raft gives up on its leader, so that the broker stays in contact
+    /// with the controller (`diskless`).
+    pub(super) fn time_disk_wait(&mut self, now: Mono) {
+        let waits = self.feed.has_started() && self.running.as_ref().is_some_and(|it| it.waits_for_disk());
+        self.stall.disk = match self.stall.disk {
+            _ if !waits => DiskWait::None,
+            DiskWait::None => {
+                DiskWait::Waiting { hung_at: now.after_ms(self.identity.raft.fetch_timeout_ms / 2) }
+            }
+            DiskWait::Waiting { hung_at } if hung_at <= now => DiskWait::Hung,
+            unchanged => unchanged,
+        };
+    }
+
     /// Ends every pass: steps down after a stall, and resumes after one.
     pub(super) fn check_stall(&mut self, now: Now, effects: &mut Effects) {
-        self.stall.deadline = None;
-        let Some(running) = self.running.as_ref().filter(|_| !self.stopping) else { return };
-        let (identity, image) = (&self.identity, &self.node.image);
-        let follows_in_memory = self.diskless.as_ref().is_some_and(|diskless| diskless.is_current(now.mono));
-        let waits = running.waits_for_disk() && !follows_in_memory;
-        let is_short = waits && self.is_out_of_resources();
-        let (reason, timeout_ms) = if is_short {
-            (Some("no disk space or file descriptors for the metadata log"), SHORTAGE_MS)
-        } else {
-            let reason =
-                self.stall.failure.or(waits.then_some("the disk of the metadata log does not respond"));
-            (reason, i64::from(identity.config.fixed.broker_session_timeout_ms))
+        self.stall.health.deadline = None;
+        let Some(running) = self.running.as_ref().filter(|_| !self.stopping && self.feed.has_started())
+        else {
+            return;
         };
-        self.stall.since = reason.and(self.stall.since.or(Some(now.mono)));
-        let deadline = self.stall.since.map(|since| since.after_ms(timeout_ms));
-        let overdue = reason.filter(|_| deadline.is_some_and(|deadline| deadline <= now.mono));
-        match &self.feed {
-            Feed::Live if image.brokers.len() > 1 && !running.raft.voters().is_only(identity.raft.key()) => {
-                match overdue {
-                    Some(reason) => self.step_down(now, reason, effects),
-                    None => self.stall.deadline = deadline,
-                }
-            }
-            Feed::SteppedDown(shown)
-                if !is_short
-                    && overdue.is_none()
-                    && self.is_caught_up()
-                    && image.brokers.get(&identity.id).is_none_or(|own| own.fenced) =>
-            {
+        let (identity, image, diskless) = (&self.identity, &self.node.image, self.diskless.as_ref());
+        let is_short = self.is_out_of_resources();
+        let (cause, has_quorum) = if is_short && !diskless.is_some_and(|it| it.is_current(now.mono)) {
+            // A node without descriptors reaches no controller, and must assume that there is one.
+            (Some(Cause::Shortage), !diskless.is_some_and(|it| it.finds_no_leader(now.mono)))
+        } else if let Some(reason) = self.stall.failure {
+            (Some(Cause::Unusable(reason)), true)
+        } else {
+            let is_hung = self.stall.is_hung() && !is_short;
+            (is_hung.then_some(Cause::HungDisk), diskless.is_some_and(|it| it.has_leader(now.mono)))
+        };
+        let seen = Observation {
+            cause,
+            is_replaceable: has_quorum
+                && image.brokers.len() > 1
+                && !running.raft.voters().is_only(identity.raft.key()),
+            may_return: self.is_caught_up() && image.brokers.get(&identity.id).is_none_or(|own| own.fenced),
+        };
+        let session_ms = i64::from(identity.config.fixed.broker_session_timeout_ms);
+        match (self.stall.health.step(now.mono, &seen, session_ms), &self.feed, cause) {
+            (Some(State::Resigned), Feed::Live, Some(cause)) => self.step_down(now, cause.reason(), effects),
+            (Some(State::Healthy), Feed::SteppedDown(shown), _) => {
                 let fields = vec![("offset", self.node.metadata_offset.to_string())];
                 effects.log(Level::Info, "caught up with the metadata log; asking to be unfenced", fields);
                 let (shown, image) = (Arc::clone(shown), Arc::clone(image));

@@ -208,6 +208,8 @@ impl Shard {
             let Some((to, message)) = self.node.outbox.pop_front() else { break };
             if to == self.node.core {
                 self.on_mesh(now, to, message, effects);
+            } else if self.node.is_stuck(to) {
+                self.send_to_stuck(now, to, message, effects);
             } else {
                 effects.push(Effect::Mesh { to, message });
             }
@@ -277,6 +279,15 @@ impl Shard {
             Mesh::CheckpointRequest(entries) => self.dirs.merge(&mut self.node, *entries, effects),
             Mesh::BrokerRegistered(epoch) => self.node.broker_epoch = epoch,
             Mesh::MetadataCurrent(at) => self.node.metadata_current_at = Some(at),
+            Mesh::ShardStuck { shard, is_stuck } => self.on_shard_stuck(now, shard, is_stuck, effects),
+            Mesh::SuspendReplicas { keys, is_suspended } => {
+                keys.into_iter().for_each(|key| self.partitions.set_suspended(&self.node, key, is_suspended));
+            }
+            Mesh::BatchesRejected(rejected) => {
+                rejected
+                    .into_iter()
+                    .for_each(|(key, batches)| self.partitions.on_rejected(now.mono, key, batches));
+            }
             Mesh::CloseLogs => self.partitions.close_all(now, &mut self.node, effects),
             Mesh::CloseDirs(epoch) => self.dirs.close(&mut self.node, epoch, effects),
             Mesh::LogsClosed => self.dirs.on_logs_closed(&mut self.node, effects),

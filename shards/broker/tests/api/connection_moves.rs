@@ -24,7 +24,7 @@ const WINDOW: usize = 16;
 
 /// A node with the topic `t`, whose partitions are on different shards, and a connection to a shard that does
 /// not own partition 0.
-fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
+pub fn node(settings: &[(&'static str, &str)]) -> (Rig, ConnRef) {
     let mut rig = Rig::shards_of(Shape { shards: SHARDS, ..Shape::with(settings) });
     rig.topic("t", 1, SHARDS.into());
     let conn = rig.connect(owner(&rig, 1), PLAIN);
@@ -35,7 +35,7 @@ pub fn owner(rig: &Rig, partition: i32) -> u16 {
     rig.running().identity.owner(PartitionKey { topic: uuid(1), partition: PartitionIndex(partition) }).0
 }
 
-fn send(rig: &mut Rig, conn: ConnRef, partition: i32) -> Sent<ProduceResponse<'static>> {
+pub fn send(rig: &mut Rig, conn: ConnRef, partition: i32) -> Sent<ProduceResponse<'static>> {
     let mut request = record(10);
     request.topic_data[0].partition_data[0].index = partition;
     rig.send_over(conn, 9, &request)
@@ -59,7 +59,7 @@ pub fn report(rig: &Rig, core: u16) -> ShardReport {
     report.shard.expect("it is a shard")
 }
 
-fn fetch(rig: &mut Rig, conn: ConnRef, request: &FetchRequest<'static>) -> FetchResponse<'static> {
+pub fn fetch(rig: &mut Rig, conn: ConnRef, request: &FetchRequest<'static>) -> FetchResponse<'static> {
     let sent = rig.send_over(conn, 12, request);
     rig.pass(request.max_wait_ms as u64 + 1);
     rig.take_response(sent).expect("its time is up")

@@ -36,6 +36,7 @@ mod share_state;
 mod shortages;
 mod shutdown;
 mod startup;
+mod stuck_shards;
 mod tail;
 mod telemetry;
 mod tiering;

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use broker::messages::ids::PartitionKey;
+use broker::messages::mesh::Mesh;
+use broker::{CoreId, Event};
 use metadata::records::Record;
 use metadata::topics::{Partition, directory};
 use protocol::client::assign_replicas_to_dirs::{
@@ -10,7 +13,7 @@ use protocol::client::assign_replicas_to_dirs::{
 };
 use protocol::client::fetch::{FetchRequest, ReplicaState};
 use protocol::records::BatchBuilder;
-use protocol::{ApiKey, BrokerId, ErrorCode, Offset, Uuid};
+use protocol::{ApiKey, BrokerId, ErrorCode, Offset, PartitionIndex, Uuid};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
@@ -86,6 +89,25 @@ fn leader() -> Rig {
     rig.register();
     reported(&mut rig, 50);
     rig
+}
+
+#[test]
+fn a_leader_that_the_watchdog_suspends_rejects_acks_1_until_it_is_reinstated() {
+    let mut rig = leader();
+    let set_suspended = |rig: &mut Rig, is_suspended| {
+        let keys = vec![PartitionKey { topic: uuid(1), partition: PartitionIndex(0) }];
+        rig.deliver(
+            0,
+            Event::Mesh { from: CoreId(1), message: Mesh::SuspendReplicas { keys, is_suspended } },
+        );
+    };
+    rig.hold().appends = true;
+    let pending = send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"]);
+    set_suspended(&mut rig, true);
+    rig.release();
+    assert_eq!((code(&mut rig, pending), acks_1(&mut rig)), (NOT_LEADER, NOT_LEADER));
+    set_suspended(&mut rig, false);
+    assert_eq!(acks_1(&mut rig), Some(0));
 }
 
 #[test]

@@ -73,6 +73,7 @@ impl Sockets {
         let mut conn = self.table.remove(id)?;
         let input = conn.input.buffered().to_vec();
         conn.input.release(&mut self.buffers);
+        self.load.sockets.remove(&conn.transport.socket);
         self.load.left(self.limits.inter_broker != Some(listener));
         self.traffic_of(listener).moved_out += 1;
         let closures_count = *self.closures_of(listener);

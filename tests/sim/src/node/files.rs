@@ -11,12 +11,14 @@ use broker::messages::event::Event;
 use broker::messages::ids::Token;
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::job::{Job, JobQueue};
+use broker::node::activity::Operation;
 use bytes::Bytes;
 use protocol::Map;
 use protocol::compress::Scratch;
 use storage::FileRef;
 use storage::file::read_full;
 
+use crate::assemble::DIRS_MAX;
 use crate::jobs::{Progress, Running};
 use crate::node::RunningNode;
 use crate::queue::{MS, Queue, SimEvent};
@@ -50,7 +52,7 @@ struct JobLane {
 #[derive(Default)]
 pub struct Files {
     /// Indexed by [`JobQueue`]. Each queue runs serially, and concurrently with the others.
-    lanes: [JobLane; 4],
+    lanes: [JobLane; 5 + DIRS_MAX],
     /// For each file with slow-path appends: the write time and completion time of the last append.
     detours: Map<OsString, (u64, u64)>,
 }
@@ -61,6 +63,7 @@ fn lane_index(lane: JobQueue) -> usize {
         JobQueue::File => 1,
         JobQueue::Failover | JobQueue::Long => 2,
         JobQueue::Sasl(_) => 3,
+        JobQueue::Probe(dir) => dir.map_or(4, |dir| 5 + usize::from(dir)),
     }
 }
 
@@ -119,9 +122,17 @@ impl RunningNode {
             let path = append.file.path().as_os_str();
             let detour = self.cores[usize::from(core)].files.detours.get(path).copied();
             let is_away = detour.is_some_and(|(_, arrived)| arrived >= queue.now());
-            if is_away || (self.detour_one_in > 0 && self.dice.one_in(self.detour_one_in)) {
+            let delayed = self.delay(queue.now(), append.file.path(), Operation::Write);
+            if let Some(until) = delayed.filter(|_| !is_away && self.is_inline(core, append.file.path())) {
+                self.freeze(core, until);
+                self.show_turn(core, self.clock.shows(queue).mono);
+            }
+            if is_away
+                || delayed.is_some()
+                || (self.detour_one_in > 0 && self.dice.one_in(self.detour_one_in))
+            {
                 let (written, arrived) = detour.unwrap_or_default();
-                let at = written.max(queue.now() + self.file_delay());
+                let at = written.max(delayed.unwrap_or(queue.now()) + self.file_delay());
                 let back = arrived.max(at + self.dice.below(MS));
                 self.cores[usize::from(core)].files.detours.insert(path.to_owned(), (at, back));
                 queue.push_of(self.run, at, SimEvent::File(core, FileOp::Write(append, back)));
@@ -160,7 +171,12 @@ impl RunningNode {
             self.held.push((core, op));
             return;
         }
-        let at = queue.now() + self.file_delay();
+        let delayed = if let FileOp::Sync(_, file) = &op {
+            self.delay(queue.now(), file.path(), Operation::Sync)
+        } else {
+            None
+        };
+        let at = delayed.unwrap_or(queue.now()) + self.file_delay();
         queue.push_of(self.run, at, SimEvent::File(core, op));
     }
 
@@ -237,6 +253,7 @@ impl RunningNode {
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];
         if !entry.is_due && (entry.running.is_some() || !entry.waiting.is_empty()) {
             entry.is_due = true;
+            let at = self.delay_job(queue.now(), core, lane).unwrap_or(at);
             queue.push_of(self.run, at, SimEvent::JobStep(core, lane));
         }
     }

@@ -5,6 +5,7 @@
 //! slow path, and jobs run serially per queue and may yield before each file operation. A scripted test has
 //! no delays except for held operations, and may act for some cores itself.
 
+pub mod delays;
 pub mod files;
 mod lifecycle;
 pub mod watched;
@@ -71,6 +72,8 @@ struct Core {
     /// The scheduled deadline after the last turn. Most turns do not change it.
     timer_at: u64,
     frozen_until: u64,
+    /// The watchdog has found it stuck.
+    is_stuck: bool,
     stopped: bool,
     files: Files,
 }
@@ -114,6 +117,7 @@ pub struct RunningNode {
     pub turns: u64,
     pub seen: Seen,
     pub hold: Hold,
+    pub delays: delays::Delays,
     /// The held file operations, with their cores.
     held: Vec<(u16, FileOp)>,
     held_jobs: Vec<(u16, Job)>,
@@ -207,6 +211,7 @@ impl RunningNode {
                 turn_at: None,
                 timer_at: 0,
                 frozen_until: 0,
+                is_stuck: false,
                 files: Files::default(),
             }
         });
@@ -235,6 +240,7 @@ impl RunningNode {
             turns: 0,
             seen: Seen::default(),
             hold: Hold::default(),
+            delays: Default::default(),
             held: Vec::new(),
             held_jobs: Vec::new(),
             held_drains: Vec::new(),
@@ -327,6 +333,13 @@ impl RunningNode {
         self.cores[usize::from(core) % count].frozen_until = until;
     }
 
+    /// Publishes when a shard's turn began. A turn takes no time here unless the shard is frozen.
+    fn show_turn(&self, core: u16, began: Mono) {
+        if core < self.shards {
+            self.identity.loads.set_turn(CoreId(core), began);
+        }
+    }
+
     /// After a crash, runs the remaining jobs on a disk that rejects their operations.
     pub fn abandon(self) {
         for core in self.cores {
@@ -335,6 +348,10 @@ impl RunningNode {
     }
 
     fn wake(&mut self, queue: &mut Queue, core: u16, at: u64) {
+        let is_frozen = at.max(queue.now()) < self.cores[usize::from(core)].frozen_until;
+        if is_frozen && core < self.shards && self.identity.loads.turn_began(CoreId(core)).is_none() {
+            self.show_turn(core, self.clock.shows(queue).mono);
+        }
         let entry = &mut self.cores[usize::from(core)];
         let at = at.max(entry.frozen_until).max(queue.now());
         if entry.turn_at.is_none_or(|other| other > at) {
@@ -385,7 +402,14 @@ impl RunningNode {
                 );
             }
             SimEvent::Deliver(core, event) => Some((core, event)),
-            SimEvent::Opened(conn, event) => Some((net.get(conn).core, event)),
+            SimEvent::Opened(conn, event) => {
+                let is_running = |core: &u16| !self.cores[usize::from(*core)].is_stuck;
+                match [net.get(conn).core].into_iter().chain(0..self.shards).find(is_running) {
+                    Some(core) => net.assign(conn, core),
+                    None => net.disconnect(queue, conn),
+                }
+                Some((net.get(conn).core, event))
+            }
             SimEvent::Moved(conn, moved) => {
                 let core = net.get(conn).core;
                 net.arrive(conn, moved).into_iter().for_each(|event| self.deliver(queue, core, event));
@@ -417,6 +441,10 @@ impl RunningNode {
             return;
         }
         self.turns += 1;
+        if std::mem::take(&mut self.cores[place].frozen_until) > 0 {
+            self.show_turn(number, Mono::NEVER);
+        }
+        self.delays.in_flight.retain(|(at, _)| queue.now() < *at);
         self.seen.active_cores.insert(number);
         let now = self.clock.shows(queue);
         self.disk.set_now(now.wall);
@@ -580,6 +608,12 @@ impl RunningNode {
             Effect::Log(line) => self.log(queue, core, &line),
             // Connections are not limited here.
             Effect::Reconfigure(..) | Effect::SetLogLevel(_) => {}
+            Effect::ShardStuck { shard, is_stuck } => {
+                let was_stuck = std::mem::replace(&mut self.cores[usize::from(shard.0)].is_stuck, is_stuck);
+                if is_stuck && !was_stuck {
+                    net.disconnect_core(queue, self.run, shard.0);
+                }
+            }
             Effect::Ready => self.ready = true,
             Effect::Stopped => self.cores[usize::from(core)].stopped = true,
             Effect::Fatal(why) => self.fatal = Some(why.into()),

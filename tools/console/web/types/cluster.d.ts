@@ -55,6 +55,7 @@ export interface Problem {
   kind: "broker_down" | "broker_unreachable" | "offline_partitions" | "under_min_isr" | "under_replicated"
     | "log_dir_offline" | "disk_full" | "quorum_no_leader" | "quorum_voter_behind"
     // From the metrics of the node that serves the page.
+    | "log_directory_stuck" | "shard_stuck"
     | "writes_rejected" | "corrupt_log" | "remote_object_bad" | "remote_store_failing" | "hanging_transaction"
     | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring" | "crl_expiring";
   title: string;

@@ -74,6 +74,8 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
     let superseded = session.pending.replace(cx.request);
     let orphaned = superseded.filter(|_| !session.idle_topics.is_empty() || !session.released.is_empty());
     let mut skips = may_skip && superseded.is_none() && scope.is_some() && session.scope == scope;
+    // A stuck shard cannot mark its snapshots stale, so their readers would never learn of the new leader.
+    skips &= cx.node.stuck_shards.is_empty();
     session.scope = scope;
     if let Some(follower_state) = &mut session.follower_state {
         skips &= cx.now.mono < follower_state.sweep_at;
@@ -113,7 +115,8 @@ pub(super) fn cached_result(
     row: &FetchEntry,
     params: &FetchParams,
 ) -> Option<FetchResult> {
-    let key = row.key.filter(|key| !may_redirect(cx.node, fetch.by, *key))?;
+    let key =
+        row.key.filter(|key| cx.node.stuck_shards.is_empty() && !may_redirect(cx.node, fetch.by, *key))?;
     let result = cx.fetch_sessions.idle.result(key, params)?;
     cx.node.metrics.topics.of(fetch.place(row.topic)).fetches += 1;
     cx.vote(cx.node.identity.owner(key), REQUEST_VOTES);

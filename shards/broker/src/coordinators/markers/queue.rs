@@ -13,7 +13,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Mono, PartitionIndex};
 use super::{PendingMarker, RETRY_MS, is_over};
 use crate::coordinators::internal_requester;
 use crate::coordinators::remote::{self, Remote};
-use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::ids::{CoreId, PartitionKey, Token};
 use crate::node::Node;
 
 const IN_FLIGHT_COUNT_MAX: usize = 1_000;
@@ -25,7 +25,8 @@ pub struct MarkerQueue {
     next_row: u32,
     /// Markers to send as soon as fewer than `IN_FLIGHT_COUNT_MAX` are in flight.
     ready: VecDeque<u32>,
-    in_flight_count: usize,
+    /// By row, with the owner of a local partition.
+    in_flight: Map<u32, Option<CoreId>>,
     /// Ordered by time.
     retries: VecDeque<(Mono, u32)>,
 }
@@ -33,6 +34,8 @@ pub struct MarkerQueue {
 impl MarkerQueue {
     /// Queues a marker whose PrepareCommit or PrepareAbort record is committed.
     pub fn add(&mut self, number: u64, marker: PendingMarker) {
+        // A row is not reused soon, since an abandoned attempt may still get its response.
+        self.next_row = self.next_row.wrapping_add(1);
         while self.pending.contains_key(&self.next_row) {
             self.next_row = self.next_row.wrapping_add(1);
         }
@@ -53,7 +56,7 @@ impl MarkerQueue {
         while let Some((_, row)) = self.retries.pop_front_if(|(at, _)| *at <= now) {
             self.ready.push_back(row);
         }
-        while self.in_flight_count < IN_FLIGHT_COUNT_MAX {
+        while self.in_flight.len() < IN_FLIGHT_COUNT_MAX {
             let row = self.ready.pop_front()?;
             let (_, pending) = self.pending.get_mut(&row).expect("a marker that is ready is pending");
             let topic = node.topic_named(&pending.topic).filter(|topic| pending.partition < topic.partitions);
@@ -63,18 +66,27 @@ impl MarkerQueue {
             let key = PartitionKey { topic: topic.id, partition: PartitionIndex(pending.partition) };
             let requester = internal_requester(node.core, token, row);
             pending.marker.coordinator_epoch = epoch.0;
-            match remote::leader_elsewhere(node, key) {
+            let leader = remote::leader_elsewhere(node, key);
+            match leader {
                 Some(broker) => remote.push_marker(node, requester, broker, pending.clone()),
                 None => pending.send_local(node, requester, key),
             }
-            self.in_flight_count += 1;
+            self.in_flight.insert(row, leader.is_none().then(|| node.identity.owner(key)));
         }
         None
     }
 
+    /// Abandons the attempts in flight to a shard, and queues their markers again.
+    pub fn resend_from(&mut self, shard: CoreId) {
+        for (row, _) in Vec::from_iter(self.in_flight.extract_if(|_, owner| *owner == Some(shard))) {
+            let (number, marker) = self.pending.remove(&row).expect("a marker in flight is pending");
+            self.add(number, marker);
+        }
+    }
+
     /// Returns the marker's number if it is written.
     pub fn on_response(&mut self, row: u32, code: ErrorCode, now: Mono) -> Option<u64> {
-        self.in_flight_count -= 1;
+        self.in_flight.remove(&row)?;
         if is_over(code) {
             return self.pending.remove(&row).map(|(number, _)| number);
         }

@@ -16,11 +16,12 @@ use metadata::topics::{self, directory};
 use protocol::{Now, Offset};
 
 use super::{ReplicaState, Stage, is_electable};
+use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::node::{LogDir, Node, TopicEntry};
 use crate::partitions::Partitions;
-use crate::partitions::replication::unwritable::{is_online, report_lost};
+use crate::partitions::replication::unwritable::report_lost;
 
 /// Emptied replicas that the metadata does not show as `LOST` yet. They block log creation at startup.
 #[derive(Default)]

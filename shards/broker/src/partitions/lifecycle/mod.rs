@@ -33,6 +33,7 @@ use metadata::topics::{self, directory};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Now, PartitionIndex};
 use storage::names::DirName;
 
+use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
@@ -44,7 +45,6 @@ use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::replication::unwritable::is_online;
 use deleted::Deleted;
 
 /// The state of opening, closing and deleting a shard's logs.

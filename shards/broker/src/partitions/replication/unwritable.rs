@@ -13,6 +13,9 @@
 //! Each partition acts on its own failure: one that still has space or an open file keeps its role. A leader
 //! that cannot copy a corrupt segment to remote storage resigns in the same way.
 //!
+//! `health/replica.rs` decides whether a replica may leave, and for how long. The watchdog sends the
+//! assignments of stuck replicas itself, and only suspends them here.
+//!
 //! Invariants:
 //! - The last in-sync replica stays. It retries every write, and serves reads and deletes.
 //! - From the moment a leader decides to resign it rejects `acks=1`, so the new leader lacks nothing that was
@@ -22,11 +25,13 @@
 //! - An unwritable follower fetches no records (`following`), so it cannot rejoin the ISR and drop out again
 //!   with the next batch.
 
-use metadata::topics::{self, directory};
-use protocol::{BrokerId, Map, Mono, Now, Offset};
+use metadata::topics::directory;
+use protocol::{BrokerId, Map, Mono, Now, Offset, Set};
 use storage::jobs::dir;
 use storage::names::DirName;
 
+use crate::health::replica::{PROBATION, has_successor, is_online};
+use crate::health::{Finding, Health};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::{IoFailure, IoResult, io_result};
@@ -48,10 +53,6 @@ const PROBE_INTERVAL_MS: i64 = 250;
 /// A probe writes twice the size of the failed write, within these bounds.
 const PROBE_BYTES_MIN: u64 = 64 << 10;
 const PROBE_BYTES_MAX: u64 = 8 << 20;
-/// A replica that fails again within `STABLE_MS` of its recovery stays out twice as long as before, up to
-/// `BACKOFF_MS_MAX`.
-const STABLE_MS: i64 = 60_000;
-const BACKOFF_MS_MAX: i64 = 16_000;
 
 /// The replicas of this shard that cannot be written. A partition without other replicas is never among them.
 #[derive(Default)]
@@ -59,8 +60,10 @@ pub(in crate::partitions) struct Unwritable {
     replicas: Map<PartitionKey, Replica>,
     /// Log dirs for which a probe is scheduled or in flight, with its size.
     probe_bytes: Map<u16, u64>,
-    /// When a replica last recovered, and its backoff then.
-    recoveries: Map<PartitionKey, (Mono, i64)>,
+    /// Kept after a recovery, so that a relapse is recognized.
+    health: Map<PartitionKey, Health>,
+    /// The replicas that the watchdog keeps out of the ISR.
+    suspended: Set<PartitionKey>,
 }
 
 struct Replica {
@@ -68,7 +71,6 @@ struct Replica {
     /// truncate it is its probe.
     dir: Option<u16>,
     since: Mono,
-    backoff_ms: i64,
     state: State,
     /// When its timer fires.
     check_at: Mono,
@@ -153,11 +155,10 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let dir = self.get(key).map(|partition| partition.dir);
-        let Unwritable { replicas, probe_bytes, recoveries } = &mut self.replication.unwritable;
+        let Unwritable { replicas, probe_bytes, health, .. } = &mut self.replication.unwritable;
         let replica = replicas.entry(key).or_insert_with(|| {
-            let recent = recoveries.remove(&key).filter(|(at, _)| now.mono < at.after_ms(STABLE_MS));
-            let backoff_ms = recent.map_or(PROBE_INTERVAL_MS, |(_, ms)| (2 * ms).min(BACKOFF_MS_MAX));
-            Replica { dir, since: now.mono, backoff_ms, state: State::Staying, check_at: Mono::NEVER, cause }
+            health.entry(key).or_default().step(now.mono, Finding::Unfit, &PROBATION);
+            Replica { dir, since: now.mono, state: State::Staying, check_at: Mono::NEVER, cause }
         });
         (replica.dir, replica.cause) = (dir, cause);
         if let Some(dir) = dir {
@@ -168,6 +169,29 @@ impl Partitions {
             *bytes = (2 * size_bytes).clamp(*bytes, PROBE_BYTES_MAX);
         }
         self.check_writable(now, node, key, effects);
+    }
+
+    /// The watchdog takes a replica out of the ISR, or lets it rejoin.
+    pub fn set_suspended(&mut self, node: &Node, key: PartitionKey, is_suspended: bool) {
+        let suspended = &mut self.replication.unwritable.suspended;
+        _ = if is_suspended { suspended.insert(key) } else { suspended.remove(&key) };
+        if is_suspended && let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
+            partition.fail_leader_acks(&mut self.responses);
+        }
+        self.apply_restrictions(node, key);
+    }
+
+    /// Tells a partition whether it may fetch records, and accept `acks=1`.
+    fn apply_restrictions(&mut self, node: &Node, key: PartitionKey) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) else { return };
+        let Unwritable { replicas, suspended, .. } = &self.replication.unwritable;
+        let (state, is_suspended) =
+            (replicas.get(&key).map(|replica| replica.state), suspended.contains(&key));
+        let image = node.image.partition(key.topic, key.partition);
+        let is_replaced = is_suspended && image.is_some_and(|image| has_successor(node, image, true));
+        partition.is_unwritable = is_suspended || state.is_some();
+        partition.isr.set_resigning(is_replaced || state.is_some_and(|state| state != State::Staying));
+        self.replication.dirty.push(key);
     }
 
     /// The timer of an unwritable replica has fired.
@@ -194,6 +218,9 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
+        if self.replication.unwritable.suspended.contains(&key) {
+            self.apply_restrictions(node, key);
+        }
         let is_lost = self.named_dir(node, key) == Some(directory::LOST);
         if is_lost
             && let Some(dir) = self.get(key).map(|partition| partition.dir)
@@ -225,11 +252,6 @@ impl Partitions {
             self.withdraw(node, key, state);
             State::Staying
         };
-        if let Some(partition) = self.get(key) {
-            partition.is_unwritable = true;
-            partition.isr.set_resigning(state != State::Staying);
-            self.replication.dirty.push(key);
-        }
         let Some(replica) = self.replication.unwritable.replicas.get_mut(&key) else { return };
         replica.state = state;
         let check_at = match state {
@@ -243,6 +265,7 @@ impl Partitions {
             replica.check_at = check_at;
             node.timers.insert(check_at, Timer::Unwritable(key));
         }
+        self.apply_restrictions(node, key);
     }
 
     /// Returns the next state of an unwritable replica when another replica can take over.
@@ -353,7 +376,7 @@ impl Partitions {
         });
     }
 
-    /// A probe has ended. If it succeeded, the replicas whose backoff is over write again.
+    /// A probe has ended. If it succeeded, the replicas whose probation is over write again.
     pub fn on_probed(
         &mut self,
         now: Now,
@@ -372,23 +395,25 @@ impl Partitions {
         // writes may still fail although the log dir's probe has succeeded.
         let is_over = |replica: &Replica| {
             let least_ms = if replica.state == State::Staying { 0 } else { RESEND_MS };
-            replica.dir == Some(dir) && replica.since.after_ms(replica.backoff_ms.max(least_ms)) <= now.mono
+            replica.dir == Some(dir) && replica.since.after_ms(least_ms) <= now.mono
         };
         let over = self.replication.unwritable.replicas.iter().filter(|(_, replica)| is_over(replica));
         let mut keys: Vec<PartitionKey> = over.map(|(key, _)| *key).collect();
         keys.sort_unstable();
-        keys.into_iter().for_each(|key| self.clear_unwritable(now, node, key));
+        for key in keys {
+            let health = self.replication.unwritable.health.entry(key).or_default();
+            health.step(now.mono, Finding::Working, &PROBATION);
+            if !health.is_out() {
+                self.clear_unwritable(now, node, key);
+            }
+        }
     }
 
     fn clear_unwritable(&mut self, now: Now, node: &mut Node, key: PartitionKey) {
         let Some(replica) = self.replication.unwritable.replicas.remove(&key) else { return };
-        self.replication.unwritable.recoveries.insert(key, (now.mono, replica.backoff_ms));
+        self.replication.unwritable.health.entry(key).or_default().reinstate(now.mono, &PROBATION);
         self.withdraw(node, key, replica.state);
-        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::partition) {
-            partition.is_unwritable = false;
-            partition.isr.set_resigning(false);
-            self.replication.dirty.push(key);
-        }
+        self.apply_restrictions(node, key);
     }
 }
 
@@ -396,26 +421,11 @@ impl Unwritable {
     /// The partition is no longer assigned to this broker.
     pub fn forget(&mut self, key: PartitionKey) {
         self.replicas.remove(&key);
-        self.recoveries.remove(&key);
+        self.health.remove(&key);
     }
 }
 
 /// Asks the controller to take this broker's replica out of the ISR, and not to elect it.
 pub(in crate::partitions) fn report_lost(node: &mut Node, key: PartitionKey) {
     node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, None));
-}
-
-/// Whether the controller may elect a replica, as far as its broker and log dir go.
-pub(in crate::partitions) fn is_online(node: &Node, image: &topics::Partition, id: BrokerId) -> bool {
-    let is_online =
-        |dir| node.image.brokers.get(&id).is_some_and(|it| it.is_active() && it.has_online_dir(dir));
-    is_online(image.directory_of(id).unwrap_or(directory::MIGRATING))
-}
-
-/// Whether this broker is in the ISR and another replica can take its place. A log that is not open serves no
-/// reads and no followers, so it also gives way to an eligible leader replica (KIP-966).
-fn has_successor(node: &Node, image: &topics::Partition, is_open: bool) -> bool {
-    let own = node.identity.id;
-    let mut others = image.isr.iter().chain(image.elr.iter().filter(|_| !is_open));
-    image.isr.contains(&own) && others.any(|id| *id != own && is_online(node, image, *id))
 }

@@ -1,0 +1,64 @@
+//! Counts the disk operations of a log dir that begin and end, for the watchdog (`health/watchdog.rs`).
+//!
+//! Only operations on worker threads are counted, at two atomic additions each. An inline append costs
+//! nothing here: if it hangs, its shard's turn does not end.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+#[derive(Clone, Copy)]
+pub enum Operation {
+    /// Any change of a file or directory.
+    Write,
+    /// Counted separately, since the page cache still takes writes when the device hangs.
+    Sync,
+}
+
+#[derive(Default, Debug)]
+pub struct DirActivity {
+    counts: [Counts; 2],
+    is_suspect: AtomicBool,
+}
+
+/// The completed operations in the high half, and those in flight in the low half.
+#[derive(Default, Debug)]
+#[repr(align(128))]
+struct Counts(AtomicU64);
+
+/// An operation, which completes when this is dropped.
+pub struct InFlight(Arc<DirActivity>, Operation);
+
+impl DirActivity {
+    #[must_use]
+    pub fn begin(self: &Arc<Self>, operation: Operation) -> InFlight {
+        self.counts[operation as usize].0.fetch_add(1, Relaxed);
+        InFlight(Arc::clone(self), operation)
+    }
+
+    /// A number that changes with every completion; `None` while no operation is in flight.
+    #[must_use]
+    pub fn progress(&self, operation: Operation) -> Option<u64> {
+        let counts = self.counts[operation as usize].0.load(Relaxed);
+        (counts as u32 > 0).then_some(counts >> 32)
+    }
+
+    /// Whether the disk may hang, so that no shard should append to it inline.
+    #[inline]
+    #[must_use]
+    pub fn is_suspect(&self) -> bool {
+        self.is_suspect.load(Relaxed)
+    }
+
+    pub(crate) fn set_suspect(&self, is_suspect: bool) {
+        if self.is_suspect() != is_suspect {
+            self.is_suspect.store(is_suspect, Relaxed);
+        }
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        self.0.counts[self.1 as usize].0.fetch_add((1 << 32) - 1, Relaxed);
+    }
+}
