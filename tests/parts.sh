@@ -155,7 +155,7 @@ long_part() {
     sim:directories) DIRECTORIES=all lives --test directories;;
     sim:cluster)
       ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
-        lives --test cluster -- --skip bugs::;;
+        HUNG_SEEDS=${HUNG_SEEDS:-100} STUCK_SEEDS=${STUCK_SEEDS:-5} lives --test cluster -- --skip bugs::;;
     sim:failover) FAILOVER_SEEDS=${FAILOVER_SEEDS:-12} lives --test cluster failover::;;
     sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
     sim:tiered)

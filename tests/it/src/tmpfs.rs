@@ -8,15 +8,37 @@ use std::process::Command;
 #[derive(Debug)]
 pub struct Tmpfs(PathBuf);
 
+/// Thaws the file system when dropped.
+pub struct Frozen<'a>(&'a Tmpfs);
+
 impl Tmpfs {
     /// Moves the content of a directory onto a file system of its own. `None` where mounting is not allowed.
     pub fn under(dir: &Path, size_mib: u32) -> Option<Self> {
+        let options = ["-t", "tmpfs", "-o", &format!("size={size_mib}m"), "corelog-test"];
+        Self::with_content(dir, || {
+            succeeds(Command::new("mount").args(options).arg(dir)).then(|| Self(dir.to_owned()))
+        })
+    }
+
+    /// Like `under`, with ext4, which can be frozen.
+    pub fn ext4_under(dir: &Path, size_mib: u32) -> Option<Self> {
+        let mounted = Self::with_content(dir, || Self::ext4(dir, size_mib))?;
+        std::fs::remove_dir(dir.join("lost+found")).expect("mkfs.ext4 creates it");
+        Some(mounted)
+    }
+
+    fn with_content(dir: &Path, mount: impl FnOnce() -> Option<Self>) -> Option<Self> {
         let content = dir.with_extension("unmounted");
         std::fs::rename(dir, &content).and_then(|()| std::fs::create_dir(dir)).expect("a writable folder");
-        let options = ["-t", "tmpfs", "-o", &format!("size={size_mib}m"), "corelog-test"];
-        let mounted = succeeds(Command::new("mount").args(options).arg(dir)).then(|| Self(dir.to_owned()));
+        let mounted = mount();
         assert!(succeeds(Command::new("cp").arg("-aT").arg(content).arg(dir)), "the content fits");
         mounted
+    }
+
+    /// Makes every write hang.
+    pub fn freeze(&self) -> Frozen<'_> {
+        assert!(succeeds(Command::new("fsfreeze").arg("-f").arg(&self.0)), "ext4 can be frozen");
+        Frozen(self)
     }
 
     /// Mounts an ext4 image on an empty directory instead. It cannot be resized.
@@ -54,6 +76,12 @@ impl Tmpfs {
 
     fn remount(&self, size_kib: u64) -> bool {
         succeeds(Command::new("mount").args(["-o", &format!("remount,size={size_kib}k")]).arg(&self.0))
+    }
+}
+
+impl Drop for Frozen<'_> {
+    fn drop(&mut self) {
+        succeeds(Command::new("fsfreeze").arg("-u").arg(&self.0.0));
     }
 }
 

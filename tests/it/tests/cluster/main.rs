@@ -2,6 +2,7 @@
 
 mod configs;
 mod faults;
+mod hung_disk;
 mod load;
 mod metrics;
 mod network;

@@ -135,6 +135,7 @@ impl Cluster {
                 node.hold = Hold { appends: self.rng.one_in(2), syncs: true, ..Hold::default() };
                 self.after(ms * MS, Step::RepairDisk(number));
             }
+            FaultKind::HungDisk(hang) => node.delays.disk = Some(hang.of(&host.shape, until)),
             FaultKind::FullDisk => {
                 host.disk.set_full(Some(dir));
                 self.after(ms * MS, Step::RepairDisk(number));

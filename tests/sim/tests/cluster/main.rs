@@ -14,6 +14,7 @@ mod failover;
 mod faults;
 mod full_days;
 mod full_disks;
+mod hung_disks;
 mod openings;
 mod outages;
 mod plan;

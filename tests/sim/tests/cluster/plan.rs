@@ -104,6 +104,8 @@ pub enum FaultKind {
     Jump(i64),
     /// Syncs hang, and sometimes appends too.
     SlowDisk,
+    /// Operations hang or take long, in a way that the watchdog sees.
+    HungDisk(crate::hung_disks::Hang),
     FullDisk,
     /// The `n`th operation of a kind fails; the node is started again later.
     BrokenDisk(Kind, u64),

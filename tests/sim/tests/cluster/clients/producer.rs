@@ -74,6 +74,22 @@ impl Client {
         );
     }
 
+    /// Produces to a partition of [`KEPT`] until the workload ends. Returns the longest write in ms.
+    pub async fn time_writes(&mut self, partition: i32) -> u64 {
+        let (mut writer, mut longest) = (Writer::new(KEPT, (self.producer_id().await, 0), 12), 0);
+        while self.goes_on() {
+            let began = self.now();
+            assert_eq!(
+                self.write(&mut writer, partition).await,
+                Ok(()),
+                "T1 a producer is rejected for good"
+            );
+            longest = longest.max(self.now() - began);
+            self.sleep(200).await;
+        }
+        longest / sim::queue::MS
+    }
+
     /// Produces to [`LOOSE`] `count` times, without retries.
     pub async fn produce_loosely(mut self, count: usize) {
         let mut writer = Writer::new(LOOSE, (-1, -1), 12);
