@@ -156,7 +156,9 @@ impl Watchdog {
             }
             if has_changed {
                 node.set_stuck(shard, is_stuck);
-                for other in (0..node.identity.shards).map(CoreId).filter(|other| *other != shard) {
+                for other in
+                    (0..node.identity.shards).map(CoreId).filter(|other| *other != shard || !is_stuck)
+                {
                     node.send(other, Mesh::ShardStuck { shard, is_stuck });
                 }
             }

@@ -81,7 +81,7 @@ pub enum Mesh {
     BrokerRegistered(BrokerEpoch),
     /// To every shard, after a heartbeat: the new `Node::metadata_current_at`.
     MetadataCurrent(Mono),
-    /// From the watchdog to every other shard.
+    /// From the watchdog to every shard but the stuck one.
     ShardStuck {
         shard: CoreId,
         is_stuck: bool,

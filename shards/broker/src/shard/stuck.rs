@@ -22,7 +22,10 @@ impl Shard {
             let (coordinators, mut turn) = self.coordinators(now, effects);
             coordinators.on_shard_stuck(&mut turn, shard);
         } else {
-            self.node.send(shard, Mesh::BatchesRejected(self.partitions.take_rejected(shard)));
+            self.partitions.replication.slow.excuse_followers(now.mono, &self.node.identity);
+            if shard != self.node.core {
+                self.node.send(shard, Mesh::BatchesRejected(self.partitions.take_rejected(shard)));
+            }
         }
     }
 

@@ -55,6 +55,8 @@ pub struct SlowReplicas {
     reports_until: Mono,
     /// `Probation::stalled_fetches_count` at the last tick.
     stalled_fetches_count: u32,
+    /// No follower is late before then.
+    excused_until: Mono,
 }
 
 /// The progress of one partition's records before `end`.
@@ -98,6 +100,12 @@ impl SlowReplicas {
             PROBATION_FETCH_WAIT_MS | STALLED_FETCH_WAIT_MS => wait_ms - 1,
             _ => wait_ms,
         }
+    }
+
+    /// A shard of this broker was stuck, so followers got errors and are still backing off.
+    pub fn excuse_followers(&mut self, now: Mono, identity: &Identity) {
+        self.excused_until =
+            now.after_ms(i64::from(identity.config.fixed.replica_fetch_backoff_ms) + SCORE_MS_MAX);
     }
 
     fn maybe_set_timer(&mut self, now: Mono, node: &mut Node) {
@@ -217,7 +225,8 @@ impl Partitions {
         } else if sample.ticks > LATE_FACTOR {
             slow.scores_ms.remove(&own);
         }
-        let is_late = sample.fastest_ticks.is_some_and(|ticks| sample.ticks > LATE_FACTOR * ticks);
+        let is_late = slow.excused_until <= now.mono
+            && sample.fastest_ticks.is_some_and(|ticks| sample.ticks > LATE_FACTOR * ticks);
         let mut suspect = slow.is_slow(own).then_some(own);
         let mut is_pending = false;
         for id in isr.awaited(sample.end, &context) {
