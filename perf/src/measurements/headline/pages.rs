@@ -163,11 +163,17 @@ fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
 
 pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) -> fmt::Result {
     let word = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let machine = &results.0["environment"];
-    let [cpus, cpu, filesystem, kernel] =
-        ["cpus", "cpu", "filesystem", "kernel"].map(|key| word(&machine[key]));
-    let gib = machine["memory_mib"].as_f64().unwrap_or(0.0) / 1024.0;
-    writeln!(out, "\n- Machine: {cpus} CPUs ({cpu}), {gib:.0} GiB of memory, {filesystem}, Linux {kernel}.")?;
+    let machine = |row: &Value| {
+        let machine = &row["environment"];
+        let [cpus, cpu, filesystem, kernel] =
+            ["cpus", "cpu", "filesystem", "kernel"].map(|key| word(&machine[key]));
+        let gib = machine["memory_mib"].as_f64()? / 1024.0;
+        Some(format!("{cpus} CPUs ({cpu}), {gib:.0} GiB of memory, {filesystem}, Linux {kernel}"))
+    };
+    writeln!(out)?;
+    for (rows, machine) in grouped(results, rows, machine) {
+        writeln!(out, "- Machine for {rows}: {machine}.")?;
+    }
     if let Some(note) = results.0["note"].as_str() {
         writeln!(out, "- Note: {}", quoted(note))?;
     }
@@ -230,12 +236,12 @@ fn grouped(
 
 /// Writes the table for users. It has the same rows and ratios as the plot.
 fn put_comparison(out: &mut String, results: &Results) -> fmt::Result {
-    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Times better"]);
+    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Times better", "CPUs"]);
     let goal_results = against_kafka(results);
     for result in &goal_results {
         let Some((_, label)) = result.times_better() else { continue };
         let [own, other] = result.figures();
-        table.push(cells![result.goal.title, own, other, label]);
+        table.push(cells![result.goal.title, own, other, label, results.cpus(result.goal.row).unwrap_or_default()]);
     }
     put_footnotes(out, &goal_results)
 }
@@ -246,6 +252,9 @@ fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
     for row in ROWS {
         let Some(series) = results.row(row)["series"].as_object() else { continue };
         writeln!(out, "\n## {}\n", row.name())?;
+        if let Some(cpus) = results.cpus(row) {
+            writeln!(out, "Measured on {cpus}.\n")?;
+        }
         if let Some(tuning) = results.row(row)["baseline"]["tuning"].as_array().filter(|it| !it.is_empty()) {
             let settings: Vec<_> = tuning.iter().filter_map(Value::as_str).map(quoted).collect();
             writeln!(out, "Both brokers have {}.\n", settings.join(", "))?;
@@ -361,8 +370,35 @@ mod tests {
         let table = text(|out| put_comparison(out, &results().with_keyed(&keyed)));
         assert_eq!(
             table.lines().nth(2),
-            Some("| Keyed, 10,000 a second: end-to-end p99 | 10 ms | 500 ms | 50 |")
+            Some("| Keyed, 10,000 a second: end-to-end p99 | 10 ms | 500 ms | 50 |  |")
         );
+    }
+
+    #[test]
+    fn rows_keep_their_machine_when_others_are_retaken_on_another() {
+        let machine = |cpu: &str| json!({ "cpu": cpu, "cpus": 2, "memory_mib": 1024 });
+        let series = json!({ "corelog.p99_ms": [1.0], "kafka.p99_ms": [8.0] });
+        let rows = json!({ "steady": { "series": series, "notes": [] } });
+        let file = std::env::temp_dir().join(format!("headline-machines-{}.json", std::process::id()));
+        Results(json!({ "environment": machine("Old"), "rows": rows })).write(&file).unwrap();
+        let mut results = Results::read(&file).unwrap();
+        fs::remove_file(file).unwrap();
+        results.0["environment"] = machine("New(R)");
+        for row in [Row::Cold, Row::Xfs] {
+            results.reset(row);
+            results.add(row, "corelog.p99_ms", 2.0);
+        }
+        results.add(Row::Cold, "kafka.p99_ms", 6.0);
+        let pages = figures(&results) + &text(|out| put_comparison(out, &results));
+        for expected in [
+            "- Machine for `steady`: 2 CPUs (Old)",
+            "- Machine for `cold`, `xfs`: 2 CPUs (New(R))",
+            "| 1 ms | 8 ms | 8 | 2 × Old |",
+            "| 2 ms | 6 ms | 3 | 2 × New |",
+            "on XFS: p99 | 2 ms | Kafka, as above |  | ≤ 1/100 | not measured |",
+        ] {
+            assert!(pages.contains(expected), "{expected}\n\n{pages}");
+        }
     }
 
     #[test]

@@ -45,11 +45,22 @@ impl Results {
             let value: Value = serde_json::from_slice(&fs::read(file)?)?;
             let is_row = |row: &Value| row["series"].is_object() && row["notes"].is_array();
             match value["rows"].as_object().is_some_and(|rows| rows.values().all(is_row)) {
-                true => Ok(Self(value)),
+                true => Ok(Self(value).with_row_environments()),
                 false => Err(io::Error::other("not a headline result")),
             }
         };
         read().map_err(|error: io::Error| io::Error::other(format!("{}: {error}", file.display())))
+    }
+
+    /// Older files describe one machine for all rows. A run that retakes some rows replaces that description.
+    fn with_row_environments(mut self) -> Self {
+        let environment = self.0["environment"].clone();
+        for row in self.0["rows"].as_object_mut().into_iter().flat_map(|rows| rows.values_mut()) {
+            if row["environment"].is_null() {
+                row["environment"] = environment.clone();
+            }
+        }
+        self
     }
 
     /// Like [`Self::read`], but a missing file is an empty result.
@@ -93,6 +104,7 @@ impl Results {
     pub(super) fn reset(&mut self, row: Row) {
         let corelog = self.0["corelog"].clone();
         *self.row_mut(row) = json!({ "state": "pending", "began_ms": clock::wall_ms(), "corelog": corelog, "series": {}, "notes": [] });
+        self.row_mut(row)["environment"] = self.0["environment"].clone();
     }
 
     /// Called when the row's stage has ended. A row that is still pending fails with `reason`. If a repeated
@@ -121,12 +133,28 @@ impl Results {
         push(&mut self.row_mut(row)["notes"], json!(text));
     }
 
+    /// Prints a note and adds it to a row. Local paths, such as the data folder `dir`, are removed from it,
+    /// because result files are checked in.
+    pub(super) fn report(&mut self, row: Row, text: &str, dir: &Path) {
+        println!("{}: {text}", row.name());
+        let text = text.replace(&*dir.to_string_lossy(), "DIR").replace(&*repository().to_string_lossy(), ".");
+        let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        self.note(row, &line.chars().take(200).collect::<String>());
+    }
+
     pub(super) fn row(&self, row: Row) -> &Value {
         &self.0["rows"][row.name()]
     }
 
     pub(super) fn row_mut(&mut self, row: Row) -> &mut Value {
         &mut self.0["rows"][row.name()]
+    }
+
+    /// The processors that a row was measured on.
+    pub(super) fn cpus(&self, row: Row) -> Option<String> {
+        let machine = &self.row(row)["environment"];
+        let model = machine["cpu"].as_str()?.replace("(R)", "").replace("(TM)", "").replace(" Processor", "");
+        Some(format!("{} × {model}", machine["cpus"]))
     }
 
     /// Returns the values of a series in the order of the rounds.
@@ -201,15 +229,8 @@ impl Recorder {
         self.note(row, reason);
     }
 
-    /// Adds a note to a row. Local paths are removed from it, because result files are checked in.
     pub(super) fn note(&mut self, row: Row, text: &str) {
-        println!("{}: {text}", row.name());
-        let text =
-            text.replace(&*self.dir.to_string_lossy(), "DIR").replace(&*repository().to_string_lossy(), ".");
-        self.results.note(
-            row,
-            &text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(200).collect::<String>(),
-        );
+        self.results.report(row, text, &self.dir);
         self.save();
     }
 
