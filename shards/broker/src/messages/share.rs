@@ -190,6 +190,8 @@ impl Demand {
 pub enum BatchSource {
     /// A segment, in the page cache.
     File(FileRef),
+    /// A segment, and the tail's copy of exactly the acquired batches.
+    Tail(FileRef, Bytes),
     /// What was read from remote storage.
     Memory(Bytes),
 }

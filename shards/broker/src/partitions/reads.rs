@@ -1,20 +1,23 @@
 //! Reads from a partition: the file range for a fetch, watches of waiting fetches, and leader epochs.
 //!
-//! Results are file ranges, never bytes. A watch fires once: when more records are readable, the fetch offset
+//! Results are file ranges. A watch fires once: when more records are readable, the fetch offset
 //! is deleted, or the role changes. A follower's watch also fires on a new high watermark or log start
 //! offset. Clients at the end of a partition share the watch of their shard (`shard_watches`).
 
+use bytes::Bytes;
 use protocol::client::fetch::AbortedTransaction;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
 use storage::log::UpperBound;
 use storage::lookup::Lookup;
 use storage::{Located, ReadError, ReadRange};
 
+use super::Partitions;
+use super::lifecycle::ReplicaState;
 use super::partition::{Partition, epoch_end_error};
 
 use crate::messages::idle::IdleKey;
-use crate::messages::ids::{CoreId, Requester};
+use crate::messages::ids::{CoreId, PartitionKey, Requester};
 use crate::messages::partition::{
     Alternative, FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse,
 };
@@ -276,6 +279,15 @@ impl Partition {
             keep
         });
         self.watches = watches;
+    }
+}
+
+impl Partitions {
+    /// The tail's copy of a range near the end of a log. Like a Fetch, this makes the tail keep the next writes.
+    pub fn read_tail(&mut self, now: Mono, key: PartitionKey, range: &ReadRange) -> Option<Bytes> {
+        let ReplicaState::Open(partition) = &mut self.entries.get_mut(&key)?.state else { return None };
+        let copy = self.tail.on_fetch(now, &mut partition.tail, Some(range), i32::MAX)?;
+        Some(copy.slice(range.position, range.len))
     }
 }
 

@@ -26,7 +26,7 @@ use crate::coordinators::persister;
 use crate::messages::ids::Requester;
 use crate::messages::log::Level;
 use crate::messages::partition::{OffsetQuery, PartitionRequest, ReadEnd, ShardResponse};
-use crate::messages::share::{Acknowledgement, BatchSource, Demand, FetchId, Records, ShareResponse};
+use crate::messages::share::{Acknowledgement, Demand, FetchId, Records, ShareResponse};
 use crate::messages::share_session::Holder;
 use crate::messages::timer::Timer;
 use crate::partitions::search::special;
@@ -170,7 +170,8 @@ impl SharePartition {
                         let (partition, _) = turn.partitions.leader(turn.node, self.origin.key)?;
                         let batches = source::recent_batches(&partition.log, &range);
                         let acquired = self.window.acquire(now, offset, batches, demand, &limits);
-                        (BatchSource::File(range.file), acquired)
+                        let Some(acquired) = acquired else { continue };
+                        (self.origin.source_of(turn, range, acquired.position, acquired.len), Some(acquired))
                     }
                     Located::Scanned => {
                         let Some((source, batches)) = self.source.scanned(offset) else { break };

@@ -1,5 +1,5 @@
 //! Locates a share-partition's record batches in the log. Acquiring needs their boundaries; their bytes go
-//! out by `sendfile`.
+//! out from the tail or by `sendfile`.
 //!
 //! The log remembers the boundaries of its recent batches. Older ones are scanned by a job, as are those near
 //! an aborted transaction, whose producers have to be known. The scan of a cold range checks its CRCs and
@@ -100,6 +100,15 @@ impl Origin {
         match response {
             Some(ShardResponse::Fetch(result)) => Some(result),
             _ => None,
+        }
+    }
+
+    /// The source of the acquired part of a recent range: the tail if it has those bytes, or else the file.
+    pub fn source_of(self, turn: &mut Turn<'_>, range: ReadRange, position: u32, len: u32) -> BatchSource {
+        let part = ReadRange { position: position.into(), len, ..range };
+        match turn.partitions.read_tail(turn.now.mono, self.key, &part) {
+            Some(copy) => BatchSource::Tail(part.file, copy),
+            None => BatchSource::File(part.file),
         }
     }
 

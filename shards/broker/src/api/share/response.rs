@@ -164,6 +164,10 @@ fn put_fetched(cx: &mut Cx<'_>, rows: &[Row], lock_duration_ms: i32) -> Result<(
                     };
                     cx.scratch.pieces.push((out.len(), range));
                 }
+                Some(Records { source: BatchSource::Tail(file, copy), position, len, .. }) => {
+                    let (file, position, copy) = (file.clone(), u64::from(*position), Some(copy.clone()));
+                    cx.scratch.pieces.push((out.len(), FileRange { file, position, len: *len, copy }));
+                }
                 Some(Records { source: BatchSource::Memory(bytes), position, len, .. }) => {
                     out.extend_from_slice(&bytes[*position as usize..][..*len as usize]);
                 }

@@ -210,3 +210,17 @@ fn a_huge_batch_is_acquired_in_parts_whose_acknowledgements_can_be_stored() {
         assert_eq!(member.acknowledge(&mut rig, &[(first, last, &types)]), 0);
     }
 }
+
+#[test]
+fn share_fetch_gets_small_ranges_from_the_tail_and_large_ones_from_the_file() {
+    let mut rig = started(&[]);
+    let mut members = ["a", "b"].map(|id| Member::new(&mut rig, id).with(|it| it.max_records = 2));
+    produce(&mut rig, 0, 1);
+    assert_eq!(members[0].fetch(&mut rig), "0-0");
+    (0..3).for_each(|_| produce(&mut rig, 0, 1));
+    assert_eq!(members.each_mut().map(|member| member.fetch(&mut rig)), ["1-2", "3-3"]);
+    assert_eq!(rig.seen().tail_ranges_count, 2);
+    produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 1, 50_000);
+    assert_eq!(members[0].fetch(&mut rig), "4-4");
+    assert_eq!(rig.seen().tail_ranges_count, 2);
+}
