@@ -43,6 +43,8 @@ pub struct Conn {
     server_open: bool,
     client_open: bool,
     paused: bool,
+    /// The client has stopped reading, so responses stay in `out`.
+    is_stalled: bool,
     /// The connection is moving to `core` and has not arrived yet.
     is_moving: bool,
     closing: bool,
@@ -86,6 +88,7 @@ impl Net {
             server_open: true,
             client_open: true,
             paused: false,
+            is_stalled: false,
             is_moving: false,
             closing: false,
             frames: VecDeque::new(),
@@ -124,6 +127,11 @@ impl Net {
         let conn = &mut self.conns[number];
         conn.up_at = conn.up_at.max(at);
         queue.push_of(conn.run, conn.up_at, SimEvent::Frame(number, BytesMut::from(frame)));
+    }
+
+    /// Makes the client stop reading for good.
+    pub fn stall(&mut self, number: usize) {
+        self.conns[number].is_stalled = true;
     }
 
     /// Closes the client's end.
@@ -266,7 +274,7 @@ impl Net {
         let mut share = if self.dice.is_script() { u64::MAX } else { 1 + self.dice.below(4) };
         let conn = &mut self.conns[number];
         conn.is_flushing = false;
-        if !conn.server_open {
+        if !conn.server_open || conn.is_stalled {
             return None;
         }
         let mut bytes = Vec::new();

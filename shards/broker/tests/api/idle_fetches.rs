@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::Command;
 use std::sync::Arc;
 
-use ::metadata::records::Record;
+use ::metadata::records::{Record, Resource};
 use broker::api::fetch::wait::FetchWait;
 use broker::api::waiting::{Wait, Wake};
 use broker::messages::fetch_session::FetchPosition;
@@ -17,13 +17,16 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchResponse, Fetch
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, Mono, Offset, PartitionIndex, Rng};
 use sim::assemble::Shape;
+use sim::faults::{Kind, Reason};
 use sim::rig::clients::{ConnRef, PLAIN, Sent};
 use sim::rig::{Rig, records};
 use storage::{FileHandle, ReadRange, SegmentId};
 
 use crate::acls::{self, ANYONE, AUTHORIZER, allow};
 use crate::connection_moves::owner;
-use crate::{delete_records, quotas};
+use crate::disk_faults::LOG;
+use crate::share::{UNVERIFIED, begin_transaction, end_transaction};
+use crate::{compaction, delete_records, quotas};
 
 const WAIT_MS: u64 = 100;
 
@@ -260,6 +263,73 @@ fn a_revoked_acl_fails_the_next_fetch_of_idle_partitions() {
         let mut consumer = Consumer::start(&mut rig, 1, has_session);
         acls::publish(&mut rig, &[]);
         assert_eq!(consumer.poll(&mut rig), Some(vec![(0, denied)]));
+    }
+}
+
+#[test]
+fn a_revoked_acl_withholds_the_records_in_the_tail_until_it_is_granted_again() {
+    let acls =
+        [AclOperation::Write, AclOperation::Read].map(|it| allow(ANYONE, it, ResourceType::Topic, "t"));
+    for has_session in [false, true] {
+        let mut rig = Rig::shards(&[AUTHORIZER]);
+        rig.topic("t", 1, 1);
+        acls::publish(&mut rig, &acls);
+        let mut consumer = Consumer::start(&mut rig, 1, has_session);
+        rig.produce_sized("t", 0, 100);
+        acls::publish(&mut rig, &acls[..1]);
+        assert_eq!(consumer.poll(&mut rig), Some(vec![(0, ErrorCode::TopicAuthorizationFailed.code())]));
+        assert_eq!(rig.seen().tail_ranges_count, 0);
+        acls::publish(&mut rig, &acls);
+        assert_eq!(consumer.poll(&mut rig), Some(vec![(0, 0)]));
+        consumer.get_record(&mut rig, 0);
+        assert_eq!(rig.seen().tail_ranges_count, 2);
+    }
+}
+
+#[test]
+fn an_abort_wakes_a_pending_read_committed_fetch_with_records_from_the_tail() {
+    for has_session in [false, true] {
+        let mut rig = Rig::shards(&[UNVERIFIED]);
+        rig.topic("t", 1, 1);
+        let mut consumer = Consumer::start(&mut rig, 1, has_session);
+        consumer.request.isolation_level = 1;
+        let sent = consumer.send(&mut rig);
+        begin_transaction(&mut rig, 7);
+        assert_eq!(consumer.receive(&mut rig, sent), None);
+        end_transaction(&mut rig, 7, false);
+        let response = rig.take_response(sent).expect("the marker wakes the fetch");
+        let row = &response.responses[0].partitions[0];
+        let aborted = row.aborted_transactions.iter().flatten().map(|it| (it.producer_id, it.first_offset));
+        assert_eq!(Vec::from_iter(aborted), [(7, 0)]);
+        assert_eq!(row.records.as_deref(), rig.read(LOG).as_deref());
+        assert_eq!(rig.seen().tail_ranges_count, 1);
+    }
+}
+
+#[test]
+fn a_fetch_that_is_pending_through_a_compaction_and_a_rollback_gets_the_next_record() {
+    for has_session in [false, true] {
+        let mut rig = Rig::shards(&[("log.cleaner.backoff.ms", "100")]);
+        rig.topic("t", 1, 1);
+        let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "600")];
+        rig.apply(&configs.map(|(key, value)| records::config(Resource::topic("t"), key, value)));
+        rig.pass(20_000);
+        let mut consumer = Consumer::start(&mut rig, 1, has_session);
+        for value in ["0", "1", "2"] {
+            compaction::put(&mut rig, "a", value);
+            assert_eq!(consumer.poll(&mut rig), Some(vec![(0, 0)]));
+        }
+        consumer.request.max_wait_ms = 30_000;
+        let sent = consumer.send(&mut rig);
+        rig.pass(4_000);
+        assert_eq!(compaction::offsets(&mut rig), [1, 2]);
+        // The next records have no key.
+        rig.apply(&[records::config(Resource::topic("t"), "cleanup.policy", "delete")]);
+        rig.fail_next(Kind::Write, "t-0/00000000000000000002.log", Reason::NoRoom);
+        assert_eq!(rig.request(9, &quotas::record(20)).responses[0].partition_responses[0].error_code, 56);
+        assert_eq!(consumer.receive(&mut rig, sent), None);
+        rig.produce_sized("t", 0, 10);
+        assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(0, 0)]));
     }
 }
 

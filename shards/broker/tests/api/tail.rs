@@ -2,6 +2,8 @@
 //! compares each byte range served this way with the segment file.
 
 use metadata::records::{Record, Resource};
+use protocol::client::fetch::FetchPartition;
+use protocol::client::produce::PartitionProduceData;
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
@@ -15,6 +17,17 @@ use crate::disk_faults::{LOG, fetch, fetch_from, with_topic};
 use crate::quotas::record;
 
 const ALL: i32 = 1 << 20;
+/// The default bound for each shard.
+const BOUND: u64 = 8 << 20;
+/// The tail of an idle shard is freed within this time.
+const IDLE_MS: u64 = 10_100;
+
+/// One shard on a machine with so much memory that only [`BOUND`] limits the tail.
+fn with_default_bound(partitions_count: i32) -> Rig {
+    let mut rig = Rig::shards_of(Shape { shards: 1, memory_bytes: 16 << 30, ..Shape::default() });
+    rig.topic("t", 1, partitions_count);
+    rig
+}
 
 fn tail_size(rig: &Rig) -> u64 {
     (0..Shape::default().shards).map(|shard| report(rig, shard).tail.size).sum()
@@ -51,10 +64,57 @@ fn tail_takes_memory_only_while_a_log_is_written_and_read() {
             assert!(tail_size(&rig) <= 1_000_000);
         }
         assert_eq!((tail_size(&rig) > 0, rig.seen().tail_ranges_count), (is_on, 99 * u64::from(is_on)));
-        rig.pass(10_100);
+        rig.pass(IDLE_MS);
         assert_eq!(tail_size(&rig), 0);
         assert_eq!(fetch(&mut rig, 100, ALL), "0: 100");
     }
+}
+
+#[test]
+fn tail_stays_within_its_bound_with_10_000_busy_partitions_and_is_freed_when_they_are_idle() {
+    const COUNT: i32 = 10_000;
+    const STEP: i32 = 2_000;
+    let mut rig = with_default_bound(COUNT);
+    // Together the records are twice the bound.
+    for first in (0..COUNT).step_by(STEP as usize) {
+        let (mut produce, mut fetch) = (record(1_700), fetch_from(0, ALL));
+        let (data, wanted) = (&mut produce.topic_data[0].partition_data, &mut fetch.topics[0].partitions);
+        *data =
+            (first..first + STEP).map(|index| PartitionProduceData { index, ..data[0].clone() }).collect();
+        *wanted = (first..first + STEP)
+            .map(|partition| FetchPartition { partition, ..wanted[0].clone() })
+            .collect();
+        fetch.max_bytes = i32::MAX;
+        rig.request_and_wait(11, &fetch);
+        rig.request_and_wait(9, &produce);
+        rig.request_and_wait(11, &fetch);
+        assert!((BOUND / 4..=BOUND).contains(&tail_size(&rig)), "{} bytes", tail_size(&rig));
+    }
+    assert_eq!([report(&rig, 0).tail.hits, rig.seen().tail_ranges_count], [COUNT as u64; 2]);
+    rig.pass(IDLE_MS);
+    assert_eq!(tail_size(&rig), 0);
+}
+
+#[test]
+fn tail_counts_the_responses_of_consumers_that_never_read_against_its_bound() {
+    const SIZE: u64 = 30_000;
+    let mut rig = with_default_bound(1);
+    assert_eq!(fetch(&mut rig, 0, ALL), "0:");
+    let mut unread = Vec::new();
+    for offset in 0..400 {
+        rig.produce_sized("t", 0, SIZE as usize);
+        let conn = rig.connect(0, PLAIN);
+        rig.stall(conn);
+        unread.push(rig.send_over(conn, 11, &fetch_from(offset, ALL)));
+        assert!(tail_size(&rig) <= BOUND);
+    }
+    let held = rig.seen().tail_ranges_count * SIZE;
+    assert_eq!(fetch(&mut rig, 399, ALL), "0: 399", "other consumers are served from the file");
+    rig.pass(IDLE_MS);
+    assert!(BOUND / 2 < held && (held..=BOUND).contains(&tail_size(&rig)), "{held} bytes are held");
+    unread.into_iter().for_each(|sent| rig.hang_up(sent));
+    rig.pass(IDLE_MS);
+    assert_eq!(tail_size(&rig), 0);
 }
 
 #[test]

@@ -274,6 +274,11 @@ impl Rig {
         assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     }
 
+    /// Makes a client stop reading. The node holds its responses until the connection closes.
+    pub fn stall(&mut self, conn: ConnRef) {
+        self.stage.net.stall(conn.0);
+    }
+
     /// Closes the connection of a request.
     pub fn hang_up<R>(&mut self, sent: Sent<R>) {
         if let Way::Conn(conn, _) = sent.way {

@@ -34,7 +34,7 @@ const STATE: u8 = 2;
 const PARTITIONS_COUNT: i32 = 4;
 
 /// Lets a test write transactions without their coordinator.
-const UNVERIFIED: (&str, &str) = ("transaction.partition.verification.enable", "false");
+pub const UNVERIFIED: (&str, &str) = ("transaction.partition.verification.enable", "false");
 
 const GAP: i8 = 0;
 const ACCEPT: i8 = 1;
@@ -115,12 +115,12 @@ fn delete_records(rig: &mut Rig, offset: i64) {
 }
 
 /// Appends three transactional records to partition 0.
-fn begin_transaction(rig: &mut Rig, producer: i64) {
+pub fn begin_transaction(rig: &mut Rig, producer: i64) {
     let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(producer), ProducerEpoch(0), 0);
     produce_with(rig, 0, batch.transactional(true), 3, 5);
 }
 
-fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
+pub fn end_transaction(rig: &mut Rig, producer_id: i64, transaction_result: bool) {
     let topics = vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![0] }];
     let markers = vec![WritableTxnMarker { producer_id, transaction_result, topics, ..Default::default() }];
     rig.request_and_wait(1, &WriteTxnMarkersRequest { markers });
