@@ -29,6 +29,8 @@ public class Keyed {
         }
         var consuming = new HashMap<>(producing);
         consuming.putAll(Map.of("group.id", topic, "auto.offset.reset", "earliest"));
+        // The member of a failed round delays the next round by this much.
+        consuming.put("session.timeout.ms", 15_000);
         producing.put("linger.ms", lingerMs);
 
         long opened = System.nanoTime();

@@ -64,6 +64,8 @@ static rd_kafka_t *new_client(const struct round *round, rd_kafka_type_t type) {
     } else {
         set(config, "group.id", round->topic);
         set(config, "auto.offset.reset", "earliest");
+        // The member of a failed round delays the next round by this much.
+        set(config, "session.timeout.ms", "15000");
     }
     char error[512];
     rd_kafka_t *client = rd_kafka_new(type, config, error, sizeof error);
@@ -82,6 +84,12 @@ static void *consume(void *argument) {
     for (int missing = round->count; missing > 0;) {
         rd_kafka_message_t *record = rd_kafka_consumer_poll(consumer, TIMEOUT_SECONDS * 1000);
         if (!record) fail("records are missing");
+        if (record->err && record->err != RD_KAFKA_RESP_ERR__FATAL) {
+            // The library retries, as the Java client does without reporting it.
+            fprintf(stderr, "librdkafka: %s\n", rd_kafka_message_errstr(record));
+            rd_kafka_message_destroy(record);
+            continue;
+        }
         check(record->err);
         if (record->len != VALUE_SIZE) fail("a record has the wrong size");
         struct stamp stamp;
@@ -153,6 +161,9 @@ int main(void) {
     struct round round;
     while (scanf("%255s %255s %d %d %15s %d %d %d", round.bootstrap, round.topic, &round.partitions, &round.rate,
                  round.linger_ms, &round.lead, &round.count, &round.is_tls) == 8) {
+        // Ends a round in which records only trickle in.
+        alarm(2 * TIMEOUT_SECONDS + round.count / round.rate);
         run(&round);
+        alarm(0);
     }
 }

@@ -17,7 +17,7 @@ use crate::rig::report::{self, RunInfo, median, range, sorted};
 use crate::rig::servers::{RunningServer, Server};
 use crate::rig::table::{Table, cells};
 use crate::rig::{Setup, with_cpu_time, workload};
-use crate::sys::Cpus;
+use crate::sys::{self, Cpus};
 
 #[derive(Clone)]
 pub struct Run {
@@ -82,6 +82,8 @@ pub fn measure(run: &Run) -> io::Result<Report> {
             Cpus::of(generator_cpus).enter()?;
             let (saturated, cpu) = load(run, &node, shards, None)?;
             println!("{shards:>3} shards {}", saturated.line());
+            // Keeps the write-back of the saturated load out of the paced one's p99.
+            sys::sync_filesystem(&fs::File::open(&plan.dir)?)?;
             let (paced, _) = load(run, &node, shards, Some(saturated.requests_per_second() / 2.0))?;
             rounds.push(Round { saturated, cpu, paced });
             node.kill()?;

@@ -194,9 +194,9 @@ impl Server {
                 command.arg("start").arg(properties)
             }
             Self::Kafka => {
-                if plan.cpu.is_some() {
-                    command.env("JVM_OPTS", KAFKA_OPTIONS);
-                }
+                // The heap has its full size from the start, as with `kafka-server-start.sh`.
+                let pinned = if plan.cpu.is_some() { KAFKA_OPTIONS } else { "" };
+                command.env("JVM_OPTS", format!("-Xms{KAFKA_HEAP} {pinned}"));
                 let version = ["--version", KAFKA_VERSION, "--heap", KAFKA_HEAP];
                 command.arg("start").arg(properties).args(version).args(KAFKA_TIMEOUT_OPTION)
             }

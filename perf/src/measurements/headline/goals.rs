@@ -170,9 +170,7 @@ impl Goal {
             goal: self,
             own: results.median(own.0, &own.1),
             // A ratio across two machines would mean nothing.
-            other: results
-                .median(other.0, &other.1)
-                .filter(|_| results.cpus(own.0) == results.cpus(other.0)),
+            other: results.median(other.0, &other.1).filter(|_| results.cpus(own.0) == results.cpus(other.0)),
             rounds: results.values(own.0, &own.1).len().min(results.values(other.0, &other.1).len()),
             is_skipped: results.row(self.row)["state"] == "skipped",
             is_limited: [&own, &other].iter().any(|(row, series)| {

@@ -89,7 +89,7 @@ fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     if goal_results.iter().any(|result| result.is_limited && result.ratio().is_some()) {
         writeln!(
             out,
-            "\n‡ The clients or the machine were the limit, which lengthens a tail and caps a CPU figure."
+            "\n‡ The clients or the machine were the limit, or a backlog built up, which lengthens a tail and caps a CPU figure."
         )?;
     }
     Ok(())
@@ -241,7 +241,13 @@ fn put_comparison(out: &mut String, results: &Results) -> fmt::Result {
     for result in &goal_results {
         let Some((_, label)) = result.times_better() else { continue };
         let [own, other] = result.figures();
-        table.push(cells![result.goal.title, own, other, label, results.cpus(result.goal.row).unwrap_or_default()]);
+        table.push(cells![
+            result.goal.title,
+            own,
+            other,
+            label,
+            results.cpus(result.goal.row).unwrap_or_default()
+        ]);
     }
     put_footnotes(out, &goal_results)
 }

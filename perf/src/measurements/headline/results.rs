@@ -137,7 +137,8 @@ impl Results {
     /// because result files are checked in.
     pub(super) fn report(&mut self, row: Row, text: &str, dir: &Path) {
         println!("{}: {text}", row.name());
-        let text = text.replace(&*dir.to_string_lossy(), "DIR").replace(&*repository().to_string_lossy(), ".");
+        let text =
+            text.replace(&*dir.to_string_lossy(), "DIR").replace(&*repository().to_string_lossy(), ".");
         let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
         self.note(row, &line.chars().take(200).collect::<String>());
     }

@@ -44,6 +44,8 @@ struct Rig<'a> {
     results: Results,
     clients: Vec<Client>,
     is_java_warm: bool,
+    /// The rows and sides that have used their one retry.
+    retried: Vec<(Row, String)>,
     failed: Vec<Row>,
 }
 
@@ -71,8 +73,14 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
     bench::raise_open_files_limit();
     signals::watch();
     make_key_store(&setup.dir)?;
-    let mut rig =
-        Rig { run, results: earlier.clone(), clients: Vec::new(), is_java_warm: false, failed: Vec::new() };
+    let mut rig = Rig {
+        run,
+        results: earlier.clone(),
+        clients: Vec::new(),
+        is_java_warm: false,
+        retried: Vec::new(),
+        failed: Vec::new(),
+    };
     rig.results.describe(setup)?;
     // Checks the programs first, so that a missing program is reported before Kafka's long warm-up.
     run.before.iter().try_for_each(|binary| servers::run(Command::new(binary).arg("--version")))?;
@@ -100,6 +108,11 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
     let mut failed = run.rows.clone();
     failed.retain(|row| !rig.results.conclude(*row, "not all rounds were measured", earlier));
     Ok((rig.results, failed))
+}
+
+fn print_round(side: &str, row: Row, figures: &[(&str, f64)]) {
+    let figures: Vec<_> = figures.iter().map(|(name, value)| format!("{name} {}", number(*value))).collect();
+    println!("{side:<13}{:<11} {}", row.name(), figures.join(" "));
 }
 
 fn load(row: Row) -> Load {
@@ -130,7 +143,7 @@ impl Rig<'_> {
         if let Err(error) =
             if signals::is_stopped() { Err(io::ErrorKind::Interrupted.into()) } else { measure(self) }
         {
-            eprintln!("perf: {rows:?}: {error}");
+            rows.iter().for_each(|row| self.results.report(*row, &error.to_string(), &self.run.setup.dir));
             self.failed.extend(rows);
         }
     }
@@ -140,7 +153,17 @@ impl Rig<'_> {
         let kafka = Subject::start(self.run, setup, Server::Kafka, USUAL)?;
         let warmed = baseline.warm_on(&kafka.cluster.running().collect::<Vec<_>>(), || {
             let seconds = PASS_SECONDS.min(baseline.warm_seconds_max);
-            rows.iter().try_for_each(|row| self.round(*row, &kafka, seconds).map(drop))
+            for &row in rows {
+                // A load that fails must not cost the other rows their warm-up. Its own rounds decide on it.
+                match self.round(row, &kafka, seconds) {
+                    Err(_) if signals::is_stopped() => return Err(io::ErrorKind::Interrupted.into()),
+                    Err(error) => {
+                        self.results.report(row, &format!("in Kafka's warm-up: {error}"), &setup.dir)
+                    }
+                    Ok(figures) => print_round("warm-up", row, &figures),
+                }
+            }
+            Ok(())
         })?;
         for &row in rows {
             self.results.row_mut(row)["baseline"] = baseline.figures(warmed.warm_up().as_slice());
@@ -149,6 +172,7 @@ impl Rig<'_> {
                 self.record(row, "kafka.", |rig| rig.round(row, &kafka, *seconds));
             }
         }
+        kafka.remove();
         Ok(())
     }
 
@@ -169,9 +193,9 @@ impl Rig<'_> {
             // TLS runs client code that no other row has compiled.
             if row == Row::Tls || (!self.is_java_warm && !matches!(row, Row::Librdkafka | Row::Replicated)) {
                 let warming = if row == Row::Tls { row } else { Row::Keyed };
-                self.attempt(&[row], |rig| {
-                    rig.round(warming, &subjects[0].1, CLIENT_WARM_SECONDS.min(*seconds)).map(drop)
-                });
+                if let Err(error) = self.round(warming, &subjects[0].1, CLIENT_WARM_SECONDS.min(*seconds)) {
+                    self.results.report(row, &format!("in the client's warm-up: {error}"), &setup.dir);
+                }
                 self.is_java_warm = true;
             }
             self.settle()?;
@@ -185,6 +209,7 @@ impl Rig<'_> {
                 subjects.reverse();
             }
         }
+        subjects.into_iter().for_each(|(_, subject)| subject.remove());
         Ok(())
     }
 
@@ -193,17 +218,27 @@ impl Rig<'_> {
         sys::sync_filesystem(&File::open(&self.run.setup.dir)?)
     }
 
-    fn record(&mut self, row: Row, side: &str, measure: impl FnOnce(&mut Self) -> io::Result<Figures>) {
+    /// Measures one round. The first failure of a side in a row is noted and retried; the second fails the row.
+    fn record(&mut self, row: Row, side: &str, measure: impl Fn(&mut Self) -> io::Result<Figures>) {
         if self.failed.contains(&row) {
             return;
         }
         self.attempt(&[row], |rig| {
-            let mut line = format!("{:<13}{:<11}", side.trim_end_matches('.'), row.name());
-            for (name, value) in measure(rig)? {
-                rig.results.add(row, &format!("{side}{name}"), value);
-                line += &format!(" {name} {}", number(value));
+            let name = side.trim_end_matches('.');
+            let figures = measure(rig).or_else(|error| {
+                let retry = (row, name.to_owned());
+                if rig.retried.contains(&retry) {
+                    return Err(error);
+                }
+                rig.retried.push(retry);
+                rig.results.report(row, &format!("a round of {name} failed: {error}"), &rig.run.setup.dir);
+                // An unmeasured round warms the restarted client, and consumes the backlog.
+                measure(rig).and_then(|_| measure(rig))
+            })?;
+            print_round(name, row, &figures);
+            for (quantity, value) in figures {
+                rig.results.add(row, &format!("{side}{quantity}"), value);
             }
-            println!("{line}");
             Ok(())
         });
     }

@@ -13,6 +13,7 @@ use crate::rig::table::{Table, cells};
 const SIDES: [&str; 6] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", "bare"];
 const SATURATED_PERCENT: f64 = 90.0;
 const FOREIGN_PERCENT_MAX: f64 = 10.0;
+const BACKLOG_MS: f64 = 500.0;
 
 /// Writes the JSON `file`, and the tables beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
@@ -66,6 +67,7 @@ pub(crate) fn limits(results: &Results, row: Row, side: &str) -> Vec<&'static st
         (median("foreign_percent") >= FOREIGN_PERCENT_MAX, "machine: other work or steal time"),
         (median("clients_cpu_percent") >= SATURATED_PERCENT, "clients: a whole core busy"),
         (median("late_p99_ms") >= median("p99_ms") / 2.0, "clients: sent late"),
+        (median("p50_ms") >= BACKLOG_MS, "a backlog: part of the work fell after the round"),
     ];
     limits.into_iter().filter(|(applies, _)| *applies && ROWS.contains(&row)).map(|(_, it)| it).collect()
 }
@@ -84,6 +86,7 @@ mod tests {
             ("baseline.late_p99_ms", 5.0),
             ("kafka.p99_ms", 160.0),
             ("kafka.machine_percent", 97.0),
+            ("bare.p50_ms", 900.0),
         ] {
             results.add(Row::Keyed, series, value);
         }
@@ -93,6 +96,7 @@ mod tests {
             "| 8 (0.5 of the baseline) |  | clients: sent late |",
             "| keyed | baseline |  |  | 16 |  |  |",
             "| 160 |  | machine: all CPUs busy |",
+            "| 900 |  |  | a backlog: ",
         ] {
             assert!(text.contains(expected), "{expected}\n\n{text}");
         }

@@ -8,7 +8,7 @@ use super::clients::{Client, LEAD_SECONDS, Load};
 use crate::clock::{self, SECOND};
 use crate::generator::produce::{self, Until};
 use crate::generator::template::Topic;
-use crate::measurements::cluster::{Cluster, leaders, steady};
+use crate::measurements::cluster::{Cluster, leaders, steady, until};
 use crate::measurements::headline::results::Figures;
 use crate::rig::bare::replicated::BareCluster;
 use crate::rig::baseline::Compiler;
@@ -48,7 +48,18 @@ impl Subject {
         Ok(Self { cluster, topic, leaders })
     }
 
+    /// Kills the nodes and frees their disk space. Whatever stays is removed with the run's folder.
+    pub fn remove(self) {
+        let dirs: Vec<_> = self.cluster.running().map(|node| node.plan().dir.clone()).collect();
+        drop(self);
+        for dir in dirs {
+            let _ = std::fs::remove_dir_all(dir);
+        }
+    }
+
     pub fn keyed(&self, client: &mut Client, load: Load, seconds: f64) -> io::Result<Figures> {
+        // An earlier round may have shrunk an ISR, and two replicas are less work than three.
+        until("all replicas are in sync", || self.check_replicas().ok())?;
         let figures = with_usage(&self.pids(), client.child.id(), |on_window| {
             let [p50, p99, late] = client.round(self.node(0), &self.topic, load, seconds, on_window)?;
             Ok(vec![("p50_ms", p50), ("p99_ms", p99), ("late_p99_ms", late)])
