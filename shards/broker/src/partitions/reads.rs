@@ -283,7 +283,7 @@ impl Partition {
 }
 
 impl Partitions {
-    /// The tail's copy of a range near the end of a log. Like a Fetch, this makes the tail keep the next writes.
+    /// The tail's copy of a recent range. Like a Fetch, this makes the tail keep the next writes.
     pub fn read_tail(&mut self, now: Mono, key: PartitionKey, range: &ReadRange) -> Option<Bytes> {
         let ReplicaState::Open(partition) = &mut self.entries.get_mut(&key)?.state else { return None };
         let copy = self.tail.on_fetch(now, &mut partition.tail, Some(range), i32::MAX)?;

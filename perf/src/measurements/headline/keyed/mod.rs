@@ -218,7 +218,7 @@ impl Rig<'_> {
         sys::sync_filesystem(&File::open(&self.run.setup.dir)?)
     }
 
-    /// Measures one round. The first failure of a side in a row is noted and retried; the second fails the row.
+    /// Measures one round. A side's first failure in a row is noted and retried; its second fails the row.
     fn record(&mut self, row: Row, side: &str, measure: impl Fn(&mut Self) -> io::Result<Figures>) {
         if self.failed.contains(&row) {
             return;
