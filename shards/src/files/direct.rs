@@ -33,8 +33,10 @@ const FILES_MAX: usize = 64;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A disk is slow if it takes longer than this per in-flight read.
 const SLOW_NS: u64 = 500_000;
-/// This many consecutive slow reads suspend direct I/O.
+/// This many consecutive slow reads suspend direct I/O, if they also last this long. A fast disk pauses
+/// too, and reads through the page cache take twice the CPU.
 const SLOW_COUNT: u32 = 32;
+const SLOW_TIME: Duration = Duration::from_secs(1);
 /// How long direct I/O is suspended on a slow disk.
 const BACKOFF: Duration = Duration::from_secs(5);
 
@@ -135,6 +137,8 @@ pub struct Direct {
     opened: Map<usize, Opened>,
     in_flight: u64,
     slow_count: u32,
+    /// When the first of the consecutive slow reads ended.
+    slow_since: Mono,
     suspended_until: Mono,
     used_at: Mono,
     next_expiry_at: Mono,
@@ -223,14 +227,21 @@ impl Direct {
             opened.direct = None;
         }
         let is_slow = outcome.is_err() || now.0.saturating_sub(read.began.0) / read.concurrency > SLOW_NS;
-        self.slow_count = if is_slow { self.slow_count + 1 } else { 0 };
-        if self.slow_count == SLOW_COUNT {
-            self.slow_count = 0;
-            self.suspended_until = now.after(BACKOFF);
-        }
+        self.maybe_suspend(now, is_slow);
         let bytes = read.take(outcome.ok()?)?;
         self.count += 1;
         Some(bytes)
+    }
+
+    fn maybe_suspend(&mut self, now: Mono, is_slow: bool) {
+        if self.slow_count == 0 {
+            self.slow_since = now;
+        }
+        self.slow_count = if is_slow { self.slow_count + 1 } else { 0 };
+        if self.slow_count >= SLOW_COUNT && now.since(self.slow_since) >= SLOW_TIME {
+            self.slow_count = 0;
+            self.suspended_until = now.after(BACKOFF);
+        }
     }
 
     /// Frees idle descriptors and buffers. Called once a turn.
@@ -254,6 +265,15 @@ impl Direct {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn direct_io_is_suspended_on_a_slow_disk_but_not_after_a_pause() {
+        let mut direct = Direct::default();
+        (0..3_000).for_each(|ms| direct.maybe_suspend(Mono(0).after_ms(ms), ms % 1_000 < 300));
+        assert_eq!(direct.suspended_until, Mono(0));
+        (3_000..=4_000).for_each(|ms| direct.maybe_suspend(Mono(0).after_ms(ms), true));
+        assert_eq!(direct.suspended_until, Mono(0).after_ms(4_000).after(BACKOFF));
+    }
 
     #[test]
     fn the_page_cache_window_is_aligned_to_any_page_size() {
