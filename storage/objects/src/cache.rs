@@ -53,6 +53,8 @@ pub enum Part {
     Block(u32),
     /// A byte range of the log that crosses a block boundary (see `read`).
     Span(u32, u32),
+    /// The batches from this position on, for a sequential reader of a folder (see `run`).
+    Run(u32),
     /// The list of the segment's most recently requested spans.
     Spans,
     /// Marks a segment that was evicted because of a corrupt batch.
@@ -460,7 +462,7 @@ impl Stored {
     fn class(&self, (_, part): Key) -> Class {
         match part {
             _ if self.lease.is_some() => Class::Leased,
-            Part::Block(_) | Part::Span(..) => Class::Block,
+            Part::Block(_) | Part::Span(..) | Part::Run(_) => Class::Block,
             _ => Class::Small,
         }
     }

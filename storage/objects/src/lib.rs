@@ -26,6 +26,7 @@ mod quota;
 mod read;
 mod read_ahead;
 mod rsa;
+mod run;
 mod slices;
 mod store;
 mod transform;

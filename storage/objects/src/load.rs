@@ -42,6 +42,11 @@ impl Format {
         Self { manifest, transform, block_size: unit * (block_size / unit).max(1) }
     }
 
+    /// Whether the log is neither compressed nor encrypted.
+    pub fn is_plain(&self) -> bool {
+        self.transform.is_identity()
+    }
+
     /// The memory that the load of a block needs.
     pub fn load_bytes(&self, block: u32) -> usize {
         self.range_load_bytes(&self.block_range(block))
@@ -148,7 +153,7 @@ impl Loader {
         self.cache.admission.has_room_ahead(segment.into(), bytes)
     }
 
-    fn cached<T, F>(
+    pub fn cached<T, F>(
         self: &Arc<Self>,
         segment: &StoredSegment,
         part: Part,

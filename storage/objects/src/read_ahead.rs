@@ -3,6 +3,7 @@
 //! Such a reader needs no index, and blocks are loaded ahead of it, into the following segments too. Its
 //! read-ahead window grows whenever it has to wait for the store. Blocks that the only reader of a partition
 //! has passed are evicted at once, so that a catch-up reuses a few buffers and does not flush the cache.
+//! From a folder, such a reader usually gets runs instead of blocks (see `run`).
 //!
 //! Invariant: the windows of all readers together are at most half of the cache.
 
@@ -19,6 +20,7 @@ use crate::failure::Outcome;
 use crate::load::{Format, Loader};
 use crate::lock;
 use crate::read::{Batches, Mark, READ_BYTES_MAX, SegmentLog};
+use crate::run::{self, RUN_BYTES};
 
 const READERS_PER_PARTITION_MAX: usize = 8;
 /// The most sequential readers that are tracked. Further readers are served without read-ahead.
@@ -49,6 +51,8 @@ struct Reader {
     blocks: Range<u32>,
     /// The size of the read-ahead window; 0 until the reader's second sequential read.
     window_bytes: u64,
+    /// A run could not serve a read, so the rest of the segment is read in blocks.
+    needs_blocks: bool,
     at: Instant,
 }
 
@@ -74,15 +78,30 @@ impl Readers {
             Some(last) => last.window_bytes.min(window_max),
             None => 0,
         };
-        // The blocks that this read itself needs are downloaded concurrently too.
-        let own_bytes = read.bytes_max.min(READ_BYTES_MAX);
-        load_blocks(loader, segment, &log.format, mark.position, own_bytes.into());
-        load_ahead(loader, read, &log.format, mark.position, window_bytes);
-        let batches = log.batches(mark, *offset, read.end, read.bytes_max).await?;
-        if log.has_waited {
-            window_bytes = (window_bytes * WINDOW_GROWTH).min(window_max);
-            load_ahead(loader, read, &log.format, batches.end.position, window_bytes);
-        }
+        let needs_blocks = last.as_ref().is_some_and(|last| last.segment == key && last.needs_blocks);
+        let tries_run = loader.backend.is_folder()
+            && log.format.is_plain()
+            && !needs_blocks
+            && mark.floor == *offset
+            && RUN_BYTES.contains(&read.bytes_max)
+            && u64::from(read.bytes_max) <= window_bytes;
+        let run = if tries_run { run::read(loader, read, mark).await? } else { None };
+        let needs_blocks = needs_blocks || (tries_run && run.is_none());
+        let batches = if let Some((batches, has_waited)) = run {
+            log.has_waited |= has_waited;
+            batches
+        } else {
+            // The blocks that this read itself needs are downloaded concurrently too.
+            let own_bytes = read.bytes_max.min(READ_BYTES_MAX);
+            load_blocks(loader, segment, &log.format, mark.position, own_bytes.into());
+            load_ahead(loader, read, &log.format, mark.position, window_bytes);
+            let batches = log.batches(mark, *offset, read.end, read.bytes_max).await?;
+            if log.has_waited {
+                window_bytes = (window_bytes * WINDOW_GROWTH).min(window_max);
+                load_ahead(loader, read, &log.format, batches.end.position, window_bytes);
+            }
+            batches
+        };
         let reader = Reader {
             offset: *offset,
             next: batches.next,
@@ -91,6 +110,7 @@ impl Readers {
             end: batches.end,
             blocks: log.blocks_of(&batches),
             window_bytes,
+            needs_blocks,
             at: Instant::now(),
         };
         log.release_below(batches.end.position);

@@ -9,17 +9,24 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path as FilePath, PathBuf};
 
 use bytes::Bytes;
 use object_store::path::Path;
+use storage::checker::Checker;
 
-use super::{Extent, not_found};
+use super::{Extent, not_found, too_short};
 use crate::audit::Listing;
 use crate::buffer::Buffer;
 use crate::failure::{Failure, Outcome, blocking};
 use crate::slices::slices;
+
+/// How far the kernel reads ahead of a sequential reader.
+const READ_AHEAD_BYTES: libc::off_t = 4 << 20;
+/// One hint reads at most the device's read-ahead or request size, which may be this small.
+const HINT_BYTES: libc::off_t = 128 << 10;
 
 #[derive(Clone)]
 pub struct Folder {
@@ -59,6 +66,29 @@ impl Folder {
                 file.read_exact_at(&mut buffer[slice.clone()], range.start + slice.start as u64)?;
             }
             Ok(Ok(buffer))
+        })
+        .await?
+    }
+
+    pub(super) async fn get_checked(
+        &self,
+        key: &Path,
+        mut checker: Checker,
+        len: u32,
+    ) -> Outcome<(Buffer, u64)> {
+        let (name, start) = (key.clone(), checker.position());
+        self.run(key, move |_, path| {
+            let file = File::open(path)?;
+            if file.metadata()?.len() < start + u64::from(len) {
+                return Ok(Err(too_short(&name)));
+            }
+            let (mut buffer, mut checked) = (Buffer::new(len as usize), Ok(()));
+            for slice in slices(buffer.len()) {
+                file.read_exact_at(&mut buffer[slice.clone()], start + slice.start as u64)?;
+                checked = checked.and_then(|()| checker.take(&buffer[slice]));
+            }
+            read_ahead(&file, start, len);
+            Ok(Ok((buffer, checked.map_or_else(|corrupt| corrupt.position, |()| checker.position()))))
         })
         .await?
     }
@@ -151,6 +181,17 @@ impl Folder {
             })
         })
         .await
+    }
+}
+
+/// Moves the kernel's read-ahead on after a read of `len` bytes at `position`. The kernel cannot recognise a
+/// sequential reader that opens the file for each read.
+fn read_ahead(file: &File, position: u64, len: u32) {
+    let (position, len) = (position as libc::off_t, libc::off_t::from(len));
+    let start = if position == 0 { len } else { position + READ_AHEAD_BYTES };
+    for from in (start..position + len + READ_AHEAD_BYTES).step_by(HINT_BYTES as usize) {
+        // SAFETY: plain call without pointers.
+        unsafe { libc::posix_fadvise(file.as_raw_fd(), from, HINT_BYTES, libc::POSIX_FADV_WILLNEED) };
     }
 }
 

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use object_store::path::Path;
 use protocol::logging::Level;
+use storage::checker::Checker;
 use storage::store::StoreError;
 use tokio::time::{sleep, timeout};
 
@@ -152,6 +153,16 @@ impl Backend {
         let buffer = self.attempt(Operation::Get, key, limit, on_target!(self, get(key, extent))).await?;
         add(&self.monitor.metrics.of(Operation::Get).bytes, buffer.len() as u64);
         Ok(buffer)
+    }
+
+    /// Like [`Self::get`], for `len` bytes of a log in a folder, from the position of `checker` on. Also
+    /// returns the position at which the whole, valid batches end.
+    pub async fn get_checked(&self, key: &Path, checker: Checker, len: u32) -> Outcome<(Buffer, u64)> {
+        let Target::Folder(folder) = &self.target else { unreachable!("only a folder is read in runs") };
+        let limit = self.attempt_time(Instant::now(), len.into());
+        let checked = self.attempt(Operation::Get, key, limit, folder.get_checked(key, checker, len)).await?;
+        add(&self.monitor.metrics.of(Operation::Get).bytes, len.into());
+        Ok(checked)
     }
 
     /// `None` if there is no such object.

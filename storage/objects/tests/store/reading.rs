@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
-use objects::Limits;
+use objects::{Limits, Operation};
 use protocol::Offset;
-use storage::store::{SegmentRead, StoreError, StoreRequest, StoreResponse};
+use storage::store::{SegmentRead, StoreError, StoreRequest, StoreResponse, StoredSegment};
 
 use crate::mock::{Fault, Mock};
 use crate::rig::{DEADLINE, MIB, Rig, Scratch, Segment, local, read, s3, wait_until};
@@ -67,6 +67,61 @@ fn sequential_reader_gets_read_ahead_into_the_next_segment() {
         rig.store.metrics().cache_bytes.load(Relaxed) < MIB as u64,
         "blocks behind the reader are evicted"
     );
+}
+
+/// Reads from offset 0 up to `end`, and returns the bytes and the error that stopped it.
+fn catch_up(rig: &Rig, stored: &StoredSegment, end: Offset) -> (Vec<u8>, Option<StoreError>) {
+    let (mut log, mut offset) = (Vec::new(), Offset(0));
+    while offset < end {
+        match rig.records(SegmentRead { end, ..read(stored, offset, 300_000) }) {
+            Ok((batches, next)) => {
+                assert!(next > offset);
+                log.extend_from_slice(&batches);
+                offset = next;
+            }
+            Err(error) => return (log, Some(error)),
+        }
+    }
+    (log, None)
+}
+
+#[test]
+fn sequential_reader_of_a_folder_loads_only_what_it_gets_and_stops_at_its_end_offset() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, 8 * MIB, 5_000));
+    let rig = Rig::new(&local(&folder));
+    let stored = rig.copy(&segment);
+    let mut offset = Offset(0);
+    for _ in 0..3 {
+        offset = rig.records(read(&stored, offset, MIB)).unwrap().1;
+    }
+    assert_eq!(rig.store.metrics().of(Operation::Get).bytes.load(Relaxed), 3 * MIB as u64);
+    for end in [offset, stored.last.plus(1)] {
+        assert!(catch_up(&rig, &stored, end) == (segment.log[..segment.position_of(end)].to_vec(), None));
+    }
+}
+
+#[test]
+fn sequential_reader_of_a_folder_crosses_gaps_and_large_batches_but_no_corrupt_batch() {
+    for value_size in [5_000, 400_000] {
+        let whole = Segment::new(0, 4 * MIB, value_size);
+        let middle = Offset(whole.stored.last.0 / 4 * 2);
+        let (start, size) = (whole.position_of(middle), whole.batch_of(middle).0.len());
+        let with_gap = [&whole.log[..start], &whole.log[start + size..]].concat();
+        let mut cases = vec![(with_gap.clone(), with_gap.len(), None)];
+        // The base offset, the length and the records.
+        for at in [3, 9, size - 1] {
+            let mut log = whole.log.to_vec();
+            log[start + at] ^= 1;
+            cases.push((log, start, Some(StoreError::CorruptBatch)));
+        }
+        for (log, len, error) in cases {
+            let folder = Scratch::new();
+            let rig = Rig::new(&local(&folder));
+            let stored = StoredSegment { size_bytes: log.len() as u32, ..whole.stored.clone() };
+            let stored = rig.copy(&Segment::of(stored, log.clone().into(), whole.indexes.clone()));
+            assert!(catch_up(&rig, &stored, stored.last.plus(1)) == (log[..len].to_vec(), error));
+        }
+    }
 }
 
 #[test]
