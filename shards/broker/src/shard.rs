@@ -425,9 +425,11 @@ impl Machine for Shard {
     }
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
+        self.resume_woken_fetches(now, effects);
         if self.partitions.has_truncations() {
             self.partitions.begin_truncations(now, &mut self.node, effects);
             self.deliver(now, effects);
+            self.resume_woken_fetches(now, effects);
         }
         // This loops because a rejected requester may retry at once.
         while self.coordinators.has_writes()
@@ -443,6 +445,7 @@ impl Machine for Shard {
             let (coordinators, mut turn) = self.coordinators(now, effects);
             coordinators.finish(&mut turn);
             self.deliver(now, effects);
+            self.resume_woken_fetches(now, effects);
         }
         let (replicas, mut turn) = self.replicas(now, effects);
         replicas.finish(&mut turn);

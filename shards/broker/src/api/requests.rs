@@ -282,6 +282,18 @@ impl Requests {
         }
     }
 
+    #[must_use]
+    pub fn has_woken_fetches(&self) -> bool {
+        !self.shared.waiting.woken_fetches.is_empty()
+    }
+
+    /// See [`fetch::retry_partition`].
+    pub fn resume_woken_fetches(&mut self, turn: &mut Turn<'_>) {
+        while let Some(request) = self.shared.waiting.woken_fetches.pop_front() {
+            self.wake(turn, request, Wake::PassEnded);
+        }
+    }
+
     /// Applies a metadata delta, after the partitions have applied it.
     pub fn publish(&mut self, turn: &mut Turn<'_>, delta: &Delta) {
         if !delta.topics.is_empty() || !delta.brokers.is_empty() {

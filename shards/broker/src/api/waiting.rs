@@ -1,5 +1,6 @@
 //! A shard's pending requests, which wait for partitions, a peer, a job or a timer.
 
+use std::collections::VecDeque;
 use std::collections::hash_map::{Entry, OccupiedEntry};
 
 use bytes::{Bytes, BytesMut};
@@ -66,6 +67,8 @@ pub enum Wake {
     Fired(u32),
     /// The watch of the idle partition in this slot of a fetch session has fired.
     IdlePartitionWoken(u64, PartitionKey),
+    /// The pass in which watches of the fetch have fired is ending.
+    PassEnded,
     /// The fetch should stop waiting: the follower may have new partitions, or the client has disconnected.
     Expedite,
     /// A job has validated a batch.
@@ -151,6 +154,10 @@ impl Wait {
             }
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..) | Wake::Expedite) if fetch.reading > 0 => None,
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.watch_below == 0 => None,
+            (Self::Fetch(fetch), Wake::PassEnded) => {
+                fetch.is_woken = false;
+                (fetch.reading == 0).then_some(Wake::Complete)
+            }
             (Self::Fetch(fetch), Wake::Due) => {
                 (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
             }
@@ -243,6 +250,8 @@ pub struct Waiting {
     pub cold: ColdMemory,
     /// Whether a client was ever throttled for lack of memory, which can happen without a quota.
     pub has_throttled: bool,
+    /// The fetches that resume at the end of this pass, unless they complete before.
+    pub woken_fetches: VecDeque<RequestRef>,
     absent_size: usize,
     /// The bytes that large fetches use, and their limit. Consumers get half of it, which leaves the rest to
     /// followers.
@@ -265,6 +274,7 @@ impl Waiting {
         Self {
             cold,
             has_throttled: false,
+            woken_fetches: VecDeque::new(),
             absent_size: 0,
             fetches_size: 0,
             fetches_size_max: allowed as usize / usize::from(shards.max(1)),

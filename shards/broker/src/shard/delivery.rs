@@ -84,6 +84,16 @@ impl Shard {
         }
     }
 
+    /// This loops because a completed fetch lets its connection's next request start, which may wake others.
+    #[inline]
+    pub(super) fn resume_woken_fetches(&mut self, now: Now, effects: &mut Effects) {
+        while self.requests.has_woken_fetches() {
+            let (requests, mut turn) = self.requests(now, effects);
+            requests.resume_woken_fetches(&mut turn);
+            self.deliver(now, effects);
+        }
+    }
+
     /// Sends the AddPartitionsToTxn requests that the partitions have gathered in this pass.
     pub(super) fn send_verifications(&mut self, now: Now, effects: &mut Effects) {
         while let Some((token, transaction)) = self.partitions.verifications.next_request(&mut self.node) {

@@ -218,6 +218,21 @@ fn woken_partitions_are_returned_in_the_order_of_the_session() {
     assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(1, 0), (4, 0), (6, 0)]));
 }
 
+#[test]
+fn a_pending_fetch_returns_all_partitions_of_one_produce() {
+    for has_session in [false, true] {
+        let mut rig = node(1, 4);
+        let mut consumer = Consumer::start(&mut rig, 4, has_session);
+        let sent = consumer.send(&mut rig);
+        let mut request = quotas::record(100);
+        let partitions = &mut request.topic_data[0].partition_data;
+        *partitions = vec![partitions[0].clone(); 3];
+        partitions.iter_mut().zip(1..).for_each(|(partition, index)| partition.index = index);
+        rig.request(9, &request);
+        assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(1, 0), (2, 0), (3, 0)]));
+    }
+}
+
 /// The Fetch starts when the Produce completes, which is before the shard is notified of the change.
 #[test]
 fn a_fetch_with_max_wait_0_returns_the_record_of_a_produce_pipelined_before_it() {

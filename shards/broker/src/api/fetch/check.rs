@@ -24,6 +24,7 @@ pub fn waiters(node: &Node, sessions: &SessionCache, waiting: &Waiting) {
     let idle_count: usize = sessions.held().values().map(FetchSession::idle_count).sum();
     assert_eq!(of_sessions, idle_count, "each idle partition of a session has one waiter");
     assert!(sessions.orphaned.is_empty(), "a fetch has lost its session and still waits");
+    assert!(waiting.woken_fetches.is_empty(), "a woken fetch has not resumed");
 }
 
 /// Each idle partition of a fetch that waits for records has a waiter, of the fetch or of its session.

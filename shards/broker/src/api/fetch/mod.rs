@@ -203,11 +203,18 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 }
 
 /// Fetches a partition again after its watch has fired.
+///
+/// The fetch resumes at the end of the pass. One Produce or follower fetch often changes several partitions,
+/// and a response with only the first would leave the others to another round trip. The response is not
+/// delayed, since sockets are flushed after the pass.
 pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
     if let Some(result) = fetch_partition(cx, &fetch, row, false) {
         fetch.fill(row, result);
     }
-    proceed(cx, fetch)
+    if !std::mem::replace(&mut fetch.is_woken, true) {
+        cx.waiting.woken_fetches.push_back(cx.request);
+    }
+    cx.wait(Wait::Fetch(fetch))
 }
 
 /// Releases a fetch whose client has disconnected.

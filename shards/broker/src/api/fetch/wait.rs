@@ -130,6 +130,8 @@ pub struct FetchWait {
     pub watch_below: i32,
     /// Whether a timer runs for the deadline.
     pub timed: bool,
+    /// Whether the fetch is in `Waiting::woken_fetches`.
+    pub is_woken: bool,
     /// The partitions, in read order.
     pub rows: Vec<FetchEntry>,
     /// The count of partitions without a result.
@@ -170,6 +172,7 @@ impl FetchWait {
             has_idle_partitions: false,
             watch_below: 0,
             timed: false,
+            is_woken: false,
             rows: Vec::new(),
             missing: 0,
             planned_size: 0,
@@ -193,6 +196,7 @@ impl FetchWait {
         self.has_idle_partitions = false;
         self.watch_below = 0;
         self.timed = false;
+        self.is_woken = false;
         self.rows.clear();
         self.missing = 0;
         self.planned_size = 0;
