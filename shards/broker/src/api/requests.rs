@@ -330,15 +330,20 @@ impl Requests {
     }
 
     /// Delivers an event to a pending request, which either resumes or keeps waiting.
-    pub fn wake(&mut self, turn: &mut Turn<'_>, request: RequestRef, wake: Wake) {
+    pub fn wake(&mut self, turn: &mut Turn<'_>, request: RequestRef, mut wake: Wake) {
         let (is_validated, is_due) = (matches!(wake, Wake::Validated(_)), matches!(wake, Wake::Due));
         if is_validated {
             self.connections.on_validated(request.conn);
         }
         let Some(mut wait) = self.shared.waiting.entry(request) else { return };
-        if let (Wait::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) = (wait.get(), &wake) {
+        if let (Wait::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) =
+            (wait.get(), &mut wake)
+        {
             let (cache, waiter) =
                 (&mut self.shared.fetch_sessions.idle, Requester::row_of(turn.node.core, request, *row));
+            if let Some(snapshot) = result.idle.take_if(|_| result.plan.is_some()) {
+                cache.insert(&snapshot, None);
+            }
             idle_partitions::on_result(cache, turn.partitions, fetch, waiter, result);
         }
         let Some(wake) = wait.get_mut().absorb(turn.now.mono, wake) else { return };

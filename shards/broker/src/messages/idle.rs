@@ -4,8 +4,8 @@
 //! before that message arrives. So the owner first marks the snapshot stale, in shared memory.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Release};
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
 use protocol::{LeaderEpoch, Offset};
 
@@ -36,6 +36,8 @@ pub struct IdleSnapshot {
     pub key: IdleKey,
     pub state: EndState,
     is_stale: AtomicBool,
+    /// A bit for each of the first 128 shards, set once a fetch or a session there has waited for a change.
+    awaited_by: [AtomicU64; 2],
 }
 
 /// For each shard, the count of stale snapshots whose `Mesh::SnapshotStale` it has not handled yet.
@@ -49,7 +51,22 @@ struct StaleCount(AtomicU32);
 impl IdleSnapshot {
     #[must_use]
     pub fn new(key: IdleKey, state: EndState) -> Self {
-        Self { key, state, is_stale: AtomicBool::new(false) }
+        Self { key, state, is_stale: AtomicBool::new(false), awaited_by: Default::default() }
+    }
+
+    /// Only a hint: it decides whether the shard's notification carries the new records.
+    #[must_use]
+    pub fn is_awaited_by(&self, shard: CoreId) -> bool {
+        let bits = self.awaited_by.get(usize::from(shard.0 / 64));
+        bits.is_some_and(|bits| bits.load(Relaxed) & (1 << (shard.0 % 64)) != 0)
+    }
+
+    pub fn mark_awaited_by(&self, shard: CoreId) {
+        if !self.is_awaited_by(shard)
+            && let Some(bits) = self.awaited_by.get(usize::from(shard.0 / 64))
+        {
+            bits.fetch_or(1 << (shard.0 % 64), Relaxed);
+        }
     }
 
     #[must_use]

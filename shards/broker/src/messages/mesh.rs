@@ -19,7 +19,7 @@ use super::coordinator::CoordinatorRequest;
 use super::fetch_session::SessionTransfer;
 use super::idle::IdleKey;
 use super::ids::{CoreId, PartitionKey, Requester, Token};
-use super::partition::{PartitionRequest, ShardResponse};
+use super::partition::{NewRecords, PartitionRequest, ShardResponse};
 use super::quota::QuotaMeter;
 use super::share::ShareMessage;
 
@@ -65,7 +65,7 @@ pub enum Mesh {
         key: PartitionKey,
     },
     /// An idle partition has changed. Sent once to each shard that has received its snapshot.
-    SnapshotStale(IdleKey),
+    SnapshotStale(IdleKey, Option<Box<NewRecords>>),
     FetchSession(SessionTransfer),
     Share(Box<ShareMessage>),
     /// To every shard; to shard 0 alone if only the offset has changed.

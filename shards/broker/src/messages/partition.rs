@@ -268,7 +268,8 @@ pub struct FetchResult {
     pub tail: Option<Arc<TailBytes>>,
     pub alternative: Option<Box<Alternative>>,
     pub readiness: Readiness,
-    /// Set if a client has reached the end of the partition. It then waits on its own shard.
+    /// Set if a client has reached the end of the partition. It then waits on its own shard. Beside a plan
+    /// it is meant for the client's next fetch, and the receiving shard moves it into its cache.
     pub idle: Option<Arc<IdleSnapshot>>,
     /// For `read_committed`: the aborted transactions in the range.
     pub aborted: Option<Box<[AbortedTransaction]>>,
@@ -278,6 +279,17 @@ pub struct FetchResult {
     pub preferred: BrokerId,
     /// The bytes count against the leader's replication throttle.
     pub is_throttled: bool,
+}
+
+/// The records that have made a consumers' snapshot stale. They come with the notification, which saves
+/// pending fetches a round trip to the owner.
+pub struct NewRecords {
+    /// The high watermark of the stale snapshot.
+    pub from: Offset,
+    /// The current state. No transaction is open in it, and none was aborted since `from`.
+    pub snapshot: Arc<IdleSnapshot>,
+    pub plan: ReadRange,
+    pub tail: Arc<TailBytes>,
 }
 
 /// What a fetch gets in place of a read plan. Each of these completes it.

@@ -325,6 +325,14 @@ impl Partitions {
                             result.tail = self.tail.on_fetch(now.mono, log, plan, request.max_bytes);
                         }
                         partition.maybe_watch(&request, requester, &mut result);
+                        if requester.core != self.core && result.tail.is_some() {
+                            partition.maybe_watch_for_next_fetch(
+                                &request,
+                                requester.core,
+                                counts,
+                                &mut result,
+                            );
+                        }
                         Some(ShardResponse::Fetch(result))
                     }
                     FetchStep::Lookup(lookup) => {

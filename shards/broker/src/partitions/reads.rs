@@ -40,8 +40,8 @@ pub const WATCH_SIZE: usize = size_of::<Watch>();
 /// A watch that has fired.
 pub enum Fired {
     Request(Requester),
-    /// This shard's snapshot of an idle partition is stale.
-    Shard(CoreId, IdleKey),
+    /// This shard's snapshot of an idle partition is stale. Has its high watermark if consumers waited there.
+    Shard(CoreId, IdleKey, Option<Offset>),
 }
 
 pub enum FetchStep {

@@ -3,19 +3,25 @@
 //! A client's fetch at the end of the partition gets a snapshot in place of a watch of its own, and its shard
 //! is notified once when the snapshot becomes stale. Such a watch is never cancelled.
 //!
+//! A consumer that keeps up from another shard costs one message per batch instead of five: the notification
+//! carries the new records and the next snapshot. That stops with the first snapshot that nothing waits on.
+//!
 //! Invariants:
 //! - a partition has at most two watches per shard, however many clients fetch it;
 //! - between two events, a snapshot that is not marked stale equals the partition's state.
 
 use std::sync::Arc;
 
-use protocol::ErrorCode;
+use protocol::{ErrorCode, Mono, Offset};
+use storage::Located;
 
+use super::Partitions;
+use super::lifecycle::Entry;
 use super::partition::{Partition, Role};
 use super::reads::Fired;
 use crate::messages::idle::{EndState, IdleKey, IdleSnapshot, StaleCounts};
 use crate::messages::ids::{CoreId, Requester, RequesterKind};
-use crate::messages::partition::{FetchParams, FetchResult, ReadEnd};
+use crate::messages::partition::{FetchParams, FetchResult, NewRecords, ReadEnd};
 
 /// The shards that hold one snapshot.
 pub(super) struct ShardWatch {
@@ -30,8 +36,36 @@ impl ShardWatch {
         self.snapshot.mark_stale();
         for shard in self.shards.drain(..) {
             self.counts.on_sent(shard);
-            fired.push(Fired::Shard(shard, self.snapshot.key));
+            let awaited = self.snapshot.is_awaited_by(shard).then_some(self.snapshot.state.hw);
+            fired.push(Fired::Shard(shard, self.snapshot.key, awaited));
         }
+    }
+}
+
+impl Partitions {
+    /// Reads the committed records from `from` on and renews the shard's watch, if they are in the tail and
+    /// are the same for both isolation levels.
+    pub fn read_new_records(
+        &mut self,
+        now: Mono,
+        shard: CoreId,
+        key: IdleKey,
+        from: Offset,
+    ) -> Option<Box<NewRecords>> {
+        if self.are_closing() {
+            return None;
+        }
+        let partition = self.entries.get_mut(&key.partition).and_then(Entry::open)?;
+        let state = partition.end_state(key).filter(|state| from < state.hw && state.lso == state.hw)?;
+        let log = &mut partition.log;
+        log.enter_age(self.page_cache.age());
+        let Ok(Located::Range(plan)) = log.locate(from, i32::MAX as u32, state.hw, true) else { return None };
+        if log.aborted(from, state.hw).next().is_some() {
+            return None;
+        }
+        let tail = self.tail.on_fetch(now, &mut partition.tail, Some(&plan), i32::MAX)?;
+        let snapshot = partition.watch_for_shard(shard, key, state, &self.identity.stale_counts);
+        Some(Box::new(NewRecords { from, snapshot, plan, tail }))
     }
 }
 
@@ -54,6 +88,33 @@ impl Partition {
             return;
         }
         let Some(state) = self.end_state(key).filter(|state| params.offset <= state.end) else { return };
+        result.idle = Some(self.watch_for_shard(requester.core, key, state, counts));
+    }
+
+    /// Adds a snapshot to a consumer's last records, so that its next fetch needs no message.
+    pub(super) fn maybe_watch_for_next_fetch(
+        &mut self,
+        params: &FetchParams,
+        shard: CoreId,
+        counts: &StaleCounts,
+        result: &mut FetchResult,
+    ) {
+        let key = IdleKey { partition: self.key, is_for_followers: false };
+        if params.end() != ReadEnd::LogEnd
+            && result.plan.as_ref().is_some_and(|plan| i64::from(plan.len) < i64::from(params.max_bytes))
+            && let Some(state) = self.end_state(key)
+        {
+            result.idle = Some(self.watch_for_shard(shard, key, state, counts));
+        }
+    }
+
+    fn watch_for_shard(
+        &mut self,
+        shard: CoreId,
+        key: IdleKey,
+        state: EndState,
+        counts: &StaleCounts,
+    ) -> Arc<IdleSnapshot> {
         let snapshot = || IdleSnapshot::new(key, state);
         let watch = self.shard_watches[usize::from(key.is_for_followers)].get_or_insert_with(|| {
             Box::new(ShardWatch {
@@ -68,10 +129,10 @@ impl Partition {
                 None => watch.snapshot = Arc::new(snapshot()),
             }
         }
-        if !watch.shards.contains(&requester.core) {
-            watch.shards.push(requester.core);
+        if !watch.shards.contains(&shard) {
+            watch.shards.push(shard);
         }
-        result.idle = Some(Arc::clone(&watch.snapshot));
+        Arc::clone(&watch.snapshot)
     }
 
     pub(super) fn fire_shard_watches(&mut self, fired: &mut Vec<Fired>) {

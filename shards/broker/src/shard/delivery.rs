@@ -17,7 +17,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::idle::IdleKey;
 use crate::messages::ids::{ConnId, CoreId, Issuer, RequestRef, Requester, RequesterKind};
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::ShardResponse;
+use crate::messages::partition::{NewRecords, ShardResponse};
 use crate::node::reconfigure::reconfigure_io;
 use crate::partitions::reads::Fired;
 use crate::turn::Turn;
@@ -65,7 +65,12 @@ impl Shard {
             for watch in fired.drain(..) {
                 let (to, message) = match watch {
                     Fired::Request(requester) => (requester.core, Mesh::WatchFired(requester)),
-                    Fired::Shard(shard, key) => (shard, Mesh::SnapshotStale(key)),
+                    Fired::Shard(shard, key, awaited) => {
+                        let records = awaited
+                            .filter(|_| shard != self.node.core)
+                            .and_then(|from| self.partitions.read_new_records(now.mono, shard, key, from));
+                        (shard, Mesh::SnapshotStale(key, records))
+                    }
                 };
                 if to == self.node.core {
                     self.on_mesh(now, to, message, effects);
@@ -168,10 +173,19 @@ impl Shard {
         }
     }
 
-    fn on_snapshot_stale(&mut self, now: Now, key: IdleKey, effects: &mut Effects) {
-        for waiter in self.requests.idle_cache().take_stale(key) {
+    fn on_snapshot_stale(
+        &mut self,
+        now: Now,
+        key: IdleKey,
+        records: Option<Box<NewRecords>>,
+        effects: &mut Effects,
+    ) {
+        let waiters = self.requests.idle_cache().take_stale(key);
+        self.requests.idle_cache().set_new_records(records);
+        for waiter in waiters {
             self.fired(now, waiter, effects);
         }
+        self.requests.idle_cache().set_new_records(None);
         // This comes last, since a completed fetch may let the next one start before all waiters are woken.
         self.node.identity.stale_counts.on_handled(self.node.core);
     }
@@ -255,7 +269,7 @@ impl Shard {
             Mesh::Response { requester, response } => self.on_response(now, requester, response, effects),
             Mesh::WatchFired(requester) => self.fired(now, requester, effects),
             Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),
-            Mesh::SnapshotStale(key) => self.on_snapshot_stale(now, key, effects),
+            Mesh::SnapshotStale(key, records) => self.on_snapshot_stale(now, key, records, effects),
             Mesh::FetchSession(transfer) => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_session_transfer(&mut turn, from, transfer);

@@ -109,11 +109,15 @@ impl Consumer {
     /// Waits for one record, which is produced on the partition's own shard.
     fn get_record(&mut self, rig: &mut Rig, partition: i32) {
         let sent = self.send(rig);
-        let (producer, mut request) = (rig.connect(owner(rig, partition), PLAIN), quotas::record(100));
-        request.topic_data[0].partition_data[0].index = partition;
-        rig.send_over(producer, 9, &request);
+        produce_on_owner(rig, partition);
         assert_eq!(self.receive(rig, sent), Some(vec![(partition, 0)]));
     }
+}
+
+fn produce_on_owner(rig: &mut Rig, partition: i32) {
+    let (producer, mut request) = (rig.connect(owner(rig, partition), PLAIN), quotas::record(100));
+    request.topic_data[0].partition_data[0].index = partition;
+    rig.send_over(producer, 9, &request);
 }
 
 fn node(shards: u16, partitions_count: i32) -> Rig {
@@ -139,6 +143,37 @@ fn a_consumer_of_1000_partitions_gets_a_record_with_turns_on_two_of_32_shards() 
         (0..3).for_each(|_| consumer.get_record(&mut rig, partition));
         assert_eq!(std::mem::take(&mut rig.seen().active_cores), [0, owner(&rig, partition)].into());
     }
+}
+
+#[test]
+fn a_record_costs_one_message_while_a_consumer_on_another_shard_waits_and_none_after_it_stops() {
+    for (has_session, isolation_level) in [(true, 0), (false, 1)] {
+        let mut rig = node(4, 8);
+        let partition = remote_partition(&rig);
+        let mut consumer = Consumer::start(&mut rig, 8, has_session);
+        consumer.request.isolation_level = isolation_level;
+        let before = rig.seen().messages_count;
+        (0..3).for_each(|_| consumer.get_record(&mut rig, partition));
+        assert_eq!(rig.seen().messages_count - before, 3);
+
+        (0..3).for_each(|_| produce_on_owner(&mut rig, partition));
+        assert_eq!(rig.seen().messages_count - before, 4, "the last snapshot becomes stale");
+        assert_eq!(consumer.poll(&mut rig), Some(vec![(partition, 0)]));
+        consumer.get_record(&mut rig, partition);
+        assert_eq!(rig.seen().messages_count - before, 7, "catching up takes one round trip");
+    }
+}
+
+#[test]
+fn new_records_below_min_bytes_keep_a_fetch_on_another_shard_waiting_for_more() {
+    let mut rig = node(4, 8);
+    let partition = remote_partition(&rig);
+    let mut consumer = Consumer::start(&mut rig, 8, true);
+    consumer.request.min_bytes = 3_000;
+    let sent = consumer.send(&mut rig);
+    (0..3).for_each(|_| rig.produce_sized("t", partition, 1_000));
+    assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(partition, 0)]));
+    assert_eq!(consumer.seen[&partition], (0, 3));
 }
 
 /// A Java consumer removes a partition from its fetch session while it has buffered records of that

@@ -15,7 +15,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map};
 
 use crate::messages::idle::{EndState, IdleKey, IdleSnapshot};
 use crate::messages::ids::{PartitionKey, Requester};
-use crate::messages::partition::{FetchParams, FetchResult, FetchedBy};
+use crate::messages::partition::{FetchParams, FetchResult, FetchedBy, NewRecords};
 
 /// About 8 MiB.
 const ENTRIES_COUNT_MAX: usize = 50_000;
@@ -23,6 +23,8 @@ const ENTRIES_COUNT_MAX: usize = 50_000;
 #[derive(Default)]
 pub struct IdleCache {
     entries: Map<IdleKey, Entry>,
+    /// Set only while their notification is handled, so that the cache holds no file and no part of a tail.
+    new_records: Option<Box<NewRecords>>,
     /// The count of snapshots that were dropped because the cache was full.
     pub drops: u64,
 }
@@ -35,7 +37,7 @@ struct Entry {
 }
 
 impl IdleCache {
-    /// The result that the owner would return to a consumer, if it has neither records nor an error.
+    /// The result that the owner would return to a consumer, if this shard knows it.
     #[must_use]
     pub fn result(&self, partition: PartitionKey, params: &FetchParams) -> Option<FetchResult> {
         // The owner tracks the fetches of followers, and it alone can detect divergence.
@@ -45,25 +47,50 @@ impl IdleCache {
         let snapshot = &self.entries.get(&IdleKey { partition, is_for_followers: false })?.snapshot;
         let EndState { leader_epoch, is_leader, log_start, lso, hw, end } = snapshot.state;
         let readable_end = if params.committed { lso } else { hw };
-        let is_idle = (readable_end.max(log_start)..=hw).contains(&params.offset)
-            && (params.leader_epoch == LeaderEpoch::NONE || params.leader_epoch == leader_epoch)
+        let is_valid = (params.leader_epoch == LeaderEpoch::NONE || params.leader_epoch == leader_epoch)
             && (is_leader || matches!(params.by, FetchedBy::Consumer { .. }))
             && !snapshot.is_stale();
-        is_idle.then(|| FetchResult {
+        if !is_valid {
+            return None;
+        }
+        let (idle, plan, tail) = if (readable_end.max(log_start)..=hw).contains(&params.offset) {
+            (Some(Arc::clone(snapshot)), None, None)
+        } else {
+            // Only the owner can leave a watch for more bytes, or shorten the range.
+            let sizes = i64::from(params.watch_below)..=i64::from(params.max_bytes);
+            let records = self.new_records.as_ref().filter(|records| {
+                Arc::ptr_eq(&records.snapshot, snapshot)
+                    && records.from == params.offset
+                    && sizes.contains(&i64::from(records.plan.len))
+            })?;
+            (None, Some(records.plan.clone()), Some(Arc::clone(&records.tail)))
+        };
+        let aborted = params.committed.then(Box::default);
+        Some(FetchResult {
             hw,
             lso,
             log_start,
             end,
-            aborted: params.committed.then(Box::default),
-            idle: Some(Arc::clone(snapshot)),
+            aborted,
+            idle,
+            plan,
+            tail,
             ..FetchResult::error(ErrorCode::None)
         })
+    }
+
+    /// Serves these records until the next call, and caches their snapshot.
+    pub fn set_new_records(&mut self, records: Option<Box<NewRecords>>) {
+        self.new_records = records.filter(|records| self.insert(&records.snapshot, None));
     }
 
     /// Caches a snapshot and adds a waiter. Returns false, and does neither, if the snapshot is stale.
     pub fn insert(&mut self, snapshot: &Arc<IdleSnapshot>, waiter: Option<Requester>) -> bool {
         if snapshot.is_stale() {
             return false;
+        }
+        if let Some(waiter) = waiter.filter(|_| !snapshot.key.is_for_followers) {
+            snapshot.mark_awaited_by(waiter.core);
         }
         if waiter.is_some() || self.entries.len() < ENTRIES_COUNT_MAX {
             let new = || Entry { snapshot: Arc::clone(snapshot), waiters: Vec::with_capacity(2) };
