@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use perf::generator::endpoint::Endpoint;
 use perf::measurements::beside::{self, Pace, Run};
-use perf::measurements::cluster::{controllers, failover, replicated};
+use perf::measurements::cluster::{controllers, failover, replicated, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages, results::Results};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
@@ -94,6 +94,12 @@ perf replicated [--servers corelog,kafka] [--rounds N] [--seconds S] [--warm-sec
 perf failover [--servers corelog,kafka] [--kills N] [--kafka-kills N] [--freezes N] [--binary FILE] [--dir DIR] [--no-save]
                   [--note TEXT]
         from the crash or freeze of one of three nodes to the next acknowledged produce
+perf trouble [--only EVENT,...] [--render] [--servers corelog,kafka] [--rounds N] [--warm-seconds S] [--mib N]
+                  [--seconds S] [--binary FILE] [--no-tuning] [--dir DIR] [--out DIR] [--no-preheat] [--no-save]
+        the latency of a Java producer on three replicas during stutter, follower, leader, controller, disk, disk-fast,
+        rebuild, scrub, reassign, delete and roll. Replaces those rows in perf/results/trouble.* and docs/performance.md;
+        with --out the result goes to DIR and no page changes. --mib is the size of the large partition. --render
+        measures nothing and writes from the saved result
 perf controllers [--servers corelog,kafka] [--topics N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         three controllers with 100,000 partitions and played brokers: fail-over, a start, the loss of a broker
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
@@ -129,6 +135,7 @@ fn main() -> ExitCode {
             "console" => console(&options),
             "replicated" => replicated(&options),
             "failover" => failover(&options),
+            "trouble" => trouble(&options),
             "controllers" => controllers(&options),
             "idle" => idle(&options),
             "growth" => growth(&options),
@@ -230,17 +237,19 @@ impl<'a> Options<'a> {
     }
 
     /// The rows that `--only` selects, in the order of `all`.
-    fn rows(&self, all: &[Row]) -> io::Result<Vec<Row>> {
+    fn rows<R: Copy>(&self, all: &[R], name_of: fn(R) -> String) -> io::Result<Vec<R>> {
         if !self.has("--only") {
             return Ok(all.to_vec());
         }
         let only: String = self.required("--only")?;
-        let names: Vec<String> = all.iter().map(|row| row.name()).collect();
+        let names: Vec<String> = all.iter().copied().map(name_of).collect();
         match only.split(',').find(|name| names.iter().all(|known| known != name)) {
             Some(name) => Err(io::Error::other(format!("'{name}' is no row: {}", names.join(", ")))),
-            None => {
-                Ok(all.iter().copied().filter(|row| only.split(',').any(|name| name == row.name())).collect())
-            }
+            None => Ok(all
+                .iter()
+                .copied()
+                .filter(|row| only.split(',').any(|name| name == name_of(*row)))
+                .collect()),
         }
     }
 
@@ -290,7 +299,7 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
     let mut failed = Vec::new();
     if !options.has("--render") {
         let run = headline::Run {
-            rows: options.rows(&ROWS)?,
+            rows: options.rows(&ROWS, Row::name)?,
             merges: options.has("--only"),
             is_quick,
             is_tuned: !options.has("--no-tuning"),
@@ -327,7 +336,7 @@ fn keyed(options: &Options<'_>) -> io::Result<()> {
     let is_quick = options.has("--quick");
     let run = keyed::Run {
         setup: options.setup()?,
-        rows: options.rows(&keyed::ROWS)?,
+        rows: options.rows(&keyed::ROWS, Row::name)?,
         rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
         seconds: options.positive("--seconds", if is_quick { 0.5 } else { 4.0 })?,
         baseline: options.baseline_with(baseline::ALL_CORES, if is_quick { 0.5 } else { 420.0 })?,
@@ -545,6 +554,39 @@ fn failover(options: &Options<'_>) -> io::Result<()> {
         freezes: options.number("--freezes")?.unwrap_or(4),
     };
     options.conclude(&run.setup, failover::compare(&run))
+}
+
+fn trouble(options: &Options<'_>) -> io::Result<()> {
+    let run = trouble::Run {
+        setup: options.setup()?,
+        events: options.rows(&trouble::EVENTS, trouble::Event::name)?,
+        rounds: options.positive("--rounds", 1)?,
+        baseline: options.baseline_with(baseline::ALL_CORES, 150.0)?,
+        seconds: options.positive("--seconds", 10.0)?,
+        large_mib: options.positive("--mib", 4096)?,
+        out: (!options.has("--no-save")).then(|| options.results_dir()).transpose()?,
+    };
+    let mut results =
+        run.out.as_deref().map(trouble::results::Results::read).transpose()?.unwrap_or_default();
+    let mut failed = Ok(Vec::new());
+    if !options.has("--render") {
+        failed = trouble::measure(&run, &mut results);
+        if let Err(error) = std::fs::remove_dir_all(&run.setup.dir) {
+            eprintln!("perf: cannot remove {}: {error}", run.setup.dir.display());
+        }
+    }
+    println!("\n{}", results.markdown());
+    if let Some(folder) = run.out.filter(|_| !results.is_empty()) {
+        results.save(&folder)?;
+        println!("saved in {}", folder.display());
+        if !options.has("--out") {
+            results.publish(rig::repository())?;
+        }
+    }
+    match failed?.join("\n  ") {
+        retakes if retakes.is_empty() => Ok(()),
+        retakes => Err(io::Error::other(format!("some events failed; retake them with\n  {retakes}"))),
+    }
 }
 
 fn controllers(options: &Options<'_>) -> io::Result<()> {

@@ -88,7 +88,11 @@ impl Fault {
 }
 
 /// Produces one record to every partition, and returns the leaders.
-fn produce_to_all(cluster: &Cluster, topic: &Topic, victim: Option<usize>) -> io::Result<Vec<usize>> {
+pub(super) fn produce_to_all(
+    cluster: &Cluster,
+    topic: &Topic,
+    victim: Option<usize>,
+) -> io::Result<Vec<usize>> {
     let survivor = cluster.plans[victim.map_or(0, |id| (id + 1) % NODES_COUNT)].address();
     let (batch, options) = (Batch::new(1, 100), ProduceOptions { acks: -1, ..ProduceOptions::default() });
     let produce = |partition: i32| {

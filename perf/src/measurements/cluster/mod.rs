@@ -6,11 +6,13 @@ pub mod failover;
 mod fake_broker;
 pub mod replicated;
 pub(crate) mod steady;
+pub mod trouble;
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use kafka_client::signals;
 use protocol::Timestamp;
 use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 
@@ -76,6 +78,18 @@ impl Cluster {
         self.nodes.iter().flatten()
     }
 
+    fn node(&self, id: usize) -> io::Result<&RunningServer> {
+        self.nodes[id].as_ref().ok_or_else(|| io::Error::other(format!("node {id} is down")))
+    }
+
+    fn wait_for_brokers(&self) -> io::Result<()> {
+        until("all brokers serve", || {
+            self.running().try_for_each(|node| {
+                (connect(node.at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == NODES_COUNT).then_some(())
+            })
+        })
+    }
+
     fn controllers(&self) -> Vec<SocketAddr> {
         self.plans.iter().map(|plan| SocketAddr::from(([127, 0, 0, 1], plan.port + 1))).collect()
     }
@@ -102,11 +116,7 @@ impl Cluster {
 
     fn topic_with(&self, partitions: i32, configs: &[(&str, &str)]) -> io::Result<(Topic, Vec<usize>)> {
         let at = self.plans[0].address();
-        until("all brokers serve", || {
-            self.running().try_for_each(|node| {
-                (connect(node.at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == NODES_COUNT).then_some(())
-            })
-        })?;
+        self.wait_for_brokers()?;
         let name = format!("replicated-{}", clock::now());
         let id = connect(at)?
             .create_topic(&name, partitions, NODES_COUNT as i16, configs)
@@ -158,10 +168,10 @@ pub(crate) fn leaders(at: SocketAddr, topic: &Topic, isr_min: usize) -> Option<V
     (0..topic.partitions).map(leader).collect()
 }
 
-/// Retries `attempt` until it returns a value or `TIMEOUT` has passed.
+/// Retries `attempt` until it returns a value, `TIMEOUT` has passed or the run is interrupted.
 pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> io::Result<T> {
     let deadline = clock::now() + TIMEOUT;
-    while clock::now() < deadline {
+    while clock::now() < deadline && !signals::is_stopped() {
         if let Some(found) = attempt() {
             return Ok(found);
         }

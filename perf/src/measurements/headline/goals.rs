@@ -230,7 +230,7 @@ impl GoalResult {
 }
 
 /// Three significant digits, without trailing zeros.
-pub(super) fn number(value: f64) -> String {
+pub(crate) fn number(value: f64) -> String {
     if !value.is_normal() {
         return value.to_string();
     }

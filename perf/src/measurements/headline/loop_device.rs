@@ -11,7 +11,7 @@ use std::process::Command;
 use crate::rig::servers::{output, run};
 use crate::sys;
 
-pub(super) struct LoopDevice {
+pub(crate) struct LoopDevice {
     image: PathBuf,
     /// The mount point.
     pub dir: PathBuf,
@@ -24,7 +24,7 @@ const EXT4_OPTIONS: [&str; 6] =
 
 impl LoopDevice {
     /// `filesystem` is `ext4` or `xfs`.
-    pub(super) fn mount(parent: &Path, filesystem: &str) -> io::Result<Self> {
+    pub(crate) fn mount(parent: &Path, filesystem: &str) -> io::Result<Self> {
         sys::unshare_mounts()?;
         let device = Self { image: parent.join(format!("{filesystem}.img")), dir: parent.join(filesystem) };
         fs::create_dir_all(&device.dir)?;
@@ -36,7 +36,7 @@ impl LoopDevice {
     }
 
     /// Enables direct I/O. Otherwise every page is cached twice, and write-back never waits for the disk.
-    pub(super) fn bypass_page_cache(&self) -> io::Result<()> {
+    pub(crate) fn bypass_page_cache(&self) -> io::Result<()> {
         let name = output(Command::new("findmnt").args(["-n", "-o", "SOURCE", "-M"]).arg(&self.dir))?;
         run(Command::new("losetup").args(["--direct-io=on", name.trim()]))
     }

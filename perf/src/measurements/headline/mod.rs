@@ -4,9 +4,9 @@
 //! This process only supervises them. So a stage that panics or hangs costs no other stage, and whatever it
 //! started is killed.
 
-mod goals;
+pub(crate) mod goals;
 pub mod keyed;
-mod loop_device;
+pub(crate) mod loop_device;
 mod one_core;
 pub mod pages;
 mod plot;
@@ -260,7 +260,7 @@ fn kill_descendants() {
 }
 
 /// Makes a server remove deleted topics and expired segments promptly, even right after its start.
-fn hasten_deletion(plan: &mut Plan) {
+pub(crate) fn hasten_deletion(plan: &mut Plan) {
     let settings = [
         (DELETE_DELAY, "250"),
         ("log.initial.task.delay.ms", "1000"),

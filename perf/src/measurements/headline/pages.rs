@@ -58,14 +58,14 @@ fn replace(page: &str, figures: &str) -> Option<String> {
     Some(format!("{before}{BEGIN}\n{figures}\n{END}{}", rest.split_once(END)?.1))
 }
 
-pub(super) fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
+pub(crate) fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
     let mut text = String::new();
     put(&mut text).expect("writing to a string does not fail");
     text
 }
 
 /// Puts external text into a code span, in which Markdown and HTML have no effect.
-fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("`{}`", text.replace('`', "'").replace(['\n', '\r'], " "))
 }
 

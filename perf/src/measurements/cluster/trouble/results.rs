@@ -1,0 +1,246 @@
+//! The saved results, their goals, and their table in the manual.
+//!
+//! The JSON has a *side* for each event and server: its rounds, and how they were taken. A figure is the
+//! median of the rounds, but one round that was capped or had a failed write misses the goal.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::{fs, io};
+
+use serde_json::{Map, Value};
+
+use super::{EVENTS, Event, plot};
+use crate::measurements::headline::goals::number;
+use crate::measurements::headline::pages::{quoted, text};
+use crate::rig::report::{median, sorted};
+use crate::rig::servers::Server;
+use crate::rig::table::{Table, cells};
+
+#[derive(Default)]
+pub struct Results(Map<String, Value>);
+
+#[derive(Clone, Copy)]
+pub(super) struct Side<'a>(&'a Value);
+
+const PAGE: &str = "docs/performance.md";
+const BEGIN: &str = "<!-- trouble: begin -->\n";
+const END: &str = "<!-- trouble: end -->\n";
+const PLOT: &str = "![Produce latency over time in each event](../perf/results/trouble.svg)";
+
+impl Results {
+    /// Empty if the folder has no results yet.
+    pub fn read(folder: &Path) -> io::Result<Self> {
+        let path = folder.join("trouble.json");
+        let read = || io::Result::Ok(Self(serde_json::from_slice(&fs::read(&path)?)?));
+        match read() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
+            result => result.map_err(|error| io::Error::other(format!("{}: {error}", path.display()))),
+        }
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn save(&self, folder: &Path) -> io::Result<()> {
+        fs::create_dir_all(folder)?;
+        let draft = folder.join("trouble.json.tmp");
+        fs::write(&draft, serde_json::to_string(&self.0)? + "\n")?;
+        fs::rename(draft, folder.join("trouble.json"))?;
+        fs::write(folder.join("trouble.svg"), text(|out| plot::put_svg(out, self)))
+    }
+
+    pub fn publish(&self, repository: &Path) -> io::Result<()> {
+        let page = fs::read_to_string(repository.join(PAGE))?;
+        let parts = page.split_once(BEGIN).and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
+        let (before, after) = parts
+            .ok_or_else(|| io::Error::other(format!("{PAGE} lacks {} or {}", BEGIN.trim(), END.trim())))?;
+        fs::write(
+            repository.join(PAGE),
+            format!("{before}{BEGIN}\n{PLOT}\n\n{}\n{END}{after}", self.markdown()),
+        )
+    }
+
+    #[must_use]
+    pub fn markdown(&self) -> String {
+        let (mut out, mut notes) = (String::new(), BTreeSet::new());
+        let mut table =
+            Table::begin(&mut out, cells!["Event", "Figure", "Corelog", "Kafka", "Goal", "Result"]);
+        for event in EVENTS {
+            let sides @ [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|it| self.side(event, it));
+            let (label, names, goal) = columns(event);
+            let [ours, theirs] = sides.map(|side| side.map_or(String::new(), |side| side.cell(names)));
+            let result = match corelog.map(|corelog| is_met(event, corelog, kafka)) {
+                None => "not measured",
+                Some(None) => "",
+                Some(Some(true)) => "met",
+                Some(Some(false)) => "**missed**",
+            };
+            table.push(cells![self.title(event), label, ours, theirs, goal, result]);
+            notes.extend(sides.into_iter().flatten().map(Side::note));
+        }
+        out + "\n" + &String::from_iter(notes)
+    }
+
+    pub(super) fn set(&mut self, event: Event, server: Server, side: Value) {
+        self.0.insert(key(event, server), side);
+    }
+
+    pub(super) fn side(&self, event: Event, server: Server) -> Option<Side<'_>> {
+        self.0.get(&key(event, server)).map(Side)
+    }
+
+    pub(super) fn title(&self, event: Event) -> String {
+        let mib = self.side(event, Server::Corelog).and_then(|side| side.0["large_mib"].as_f64());
+        let size = mib.map_or(String::new(), |mib| format!(" of {} GiB", number(mib / 1024.0)));
+        let title = match event {
+            Event::Stutter => "A follower stutters",
+            Event::Follower => "A follower freezes",
+            Event::Leader => "A leader freezes",
+            Event::Controller => "A leader and active controller freezes",
+            Event::Disk | Event::DiskFast => "A data disk hangs",
+            Event::Rebuild => &format!("A replica{size} is rebuilt"),
+            Event::Scrub => "Scrubbing runs",
+            Event::Reassign => &format!("A reassignment{size}"),
+            Event::Delete => &format!("A topic{size} is deleted"),
+            Event::Roll => "A rolling restart",
+        };
+        format!("{title}{}", if event.is_fast() { " (fast)" } else { "" })
+    }
+}
+
+impl<'a> Side<'a> {
+    /// The round with the longest write.
+    pub fn worst_round(self) -> Option<&'a Value> {
+        self.rounds().max_by_key(|round| round["longest_ms"].as_f64().map(f64::to_bits))
+    }
+
+    fn rounds(self) -> impl Iterator<Item = &'a Value> {
+        self.0["rounds"].as_array().into_iter().flatten()
+    }
+
+    /// NaN, which meets no goal, if no round has the figure.
+    fn figure(self, name: &str) -> f64 {
+        median(&sorted(self.rounds().filter_map(|round| round[name].as_f64()).collect())).unwrap_or(f64::NAN)
+    }
+
+    fn failed_count(self) -> u64 {
+        self.rounds().filter_map(|round| round["failed"].as_f64()).sum::<f64>() as u64
+    }
+
+    fn is_capped(self) -> bool {
+        self.rounds().any(|round| round["capped"] == true)
+    }
+
+    fn cell(self, names: &[&str]) -> String {
+        let mut parts: Vec<String> = names.iter().map(|name| duration(self.figure(name))).collect();
+        parts.extend((self.failed_count() > 0).then(|| format!("failed writes: {}", self.failed_count())));
+        parts.join("; ") + if self.is_capped() { " (capped)" } else { "" }
+    }
+
+    fn note(self) -> String {
+        let (machine, warm_up) = (&self.0["environment"], &self.0["baseline"]["warm_ups"][0]);
+        let [version, cpu] =
+            [&self.0["version"], &machine["cpu"]].map(|it| quoted(it.as_str().unwrap_or("?")));
+        let mut note = match self.rounds().count() {
+            1 => format!("- {version}: one round"),
+            count => format!("- {version}: medians of {count} rounds"),
+        };
+        note += &format!(" on {} CPUs ({cpu}).", machine["cpus"].as_u64().unwrap_or_default());
+        if let (Some(seconds), Some(percent)) =
+            (warm_up["seconds"].as_f64(), warm_up["compiler_percent"].as_f64())
+        {
+            note +=
+                &format!(" After {seconds:.0} s of warm-up its JIT compiler used {percent:.1} % of a core");
+            note += if warm_up["hit_cap"] == true { ", which favours Corelog." } else { "." };
+        }
+        note + "\n"
+    }
+}
+
+/// A round's figures for the terminal.
+pub(super) fn line(round: &Value) -> String {
+    let figures = round.as_object().into_iter().flatten().filter_map(|(name, value)| match value {
+        Value::Bool(true) => Some(name.clone()),
+        _ => Some(format!("{name} {}", number(value.as_f64()?))),
+    });
+    figures.collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn duration(ms: f64) -> String {
+    if ms < 1000.0 { format!("{} ms", number(ms)) } else { format!("{} s", number(ms / 1e3)) }
+}
+
+fn key(event: Event, server: Server) -> String {
+    format!("{}.{}", event.on(server).name(), server.name())
+}
+
+/// The label and the names of an event's figures, and its goal.
+fn columns(event: Event) -> (&'static str, &'static [&'static str], &'static str) {
+    let election = |goal| ("New leader takes writes; longest write", &["elected_ms", "longest_ms"][..], goal);
+    let planned =
+        |goal| ("p99; quiet p99; longest write", &["p99_ms", "quiet_p99_ms", "longest_ms"][..], goal);
+    match event {
+        Event::Stutter => ("p99 is back to twice its quiet value", &["settled_ms"], "5 s"),
+        Event::Follower => ("Longest write", &["longest_ms"], "1 s"),
+        Event::Leader => election("1.5 s; 2 s more"),
+        Event::Controller => election("3 s; 2 s more"),
+        Event::Disk => ("Writes resume", &["outage_ms"], "12 s"),
+        Event::DiskFast => ("Writes resume", &["outage_ms"], "2 s"),
+        Event::Rebuild => planned("3 times the quiet p99"),
+        Event::Scrub => planned("1.2 times the quiet p99"),
+        Event::Reassign | Event::Delete => planned(""),
+        Event::Roll => ("p99.9", &["p999_ms"], "A tenth of Kafka's, no failed write"),
+    }
+}
+
+/// `None` without a goal, or without Kafka's figure for it.
+fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bool> {
+    if corelog.is_capped() || corelog.failed_count() > 0 {
+        return Some(false);
+    }
+    let of = |name| corelog.figure(name);
+    let elects_within = |ms| of("elected_ms") <= ms && of("longest_ms") <= of("elected_ms") + 2000.0;
+    Some(match event {
+        Event::Stutter => of("settled_ms") <= 5000.0,
+        Event::Follower => of("longest_ms") < 1000.0,
+        Event::Leader => elects_within(1500.0),
+        Event::Controller => elects_within(3000.0),
+        Event::Disk => of("outage_ms") <= 12_000.0,
+        Event::DiskFast => of("outage_ms") <= 2000.0,
+        Event::Rebuild => of("p99_ms") <= 3.0 * of("quiet_p99_ms"),
+        Event::Scrub => of("p99_ms") <= 1.2 * of("quiet_p99_ms"),
+        Event::Roll => of("p999_ms") <= kafka?.figure("p999_ms") / 10.0,
+        Event::Reassign | Event::Delete => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check(results: &mut Results, event: Event, server: Server, round: Value, expected: &str) {
+        results.set(event, server, json!({ "rounds": [round] }));
+        assert!(results.markdown().contains(expected), "{}", results.markdown());
+    }
+
+    #[test]
+    fn rolling_restart_needs_kafkas_figure_and_no_failed_write() {
+        let results = &mut Results::default();
+        check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 20 }), "failed write |  |");
+        check(results, Event::Roll, Server::Kafka, json!({ "p999_ms": 199 }), "failed write | **missed** |");
+        check(results, Event::Roll, Server::Kafka, json!({ "p999_ms": 200 }), "failed write | met |");
+        check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 1, "failed": 1 }), "**missed**");
+    }
+
+    #[test]
+    fn capped_stall_is_marked_and_misses_its_goal() {
+        let (results, round) = (&mut Results::default(), json!({ "outage_ms": 1500, "capped": true }));
+        check(results, Event::Disk, Server::Kafka, round.clone(), "| 1.5 s (capped) | 2 s | not measured |");
+        check(results, Event::DiskFast, Server::Corelog, round, "| 2 s | **missed** |");
+    }
+}
