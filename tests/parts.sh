@@ -38,7 +38,7 @@ long_parts() {
     appliance:qemu \
     bench:{kafka,agreement} \
     memory:remote-index \
-    soak:cluster \
+    soak:{cluster,healthy} \
     year:{test,sim,it}
 }
 
@@ -204,6 +204,7 @@ long_part() {
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;
+    soak:healthy) compat soak healthy;;
     soak:*) unshare --mount true 2> /dev/null || skip needs root to mount small disks; compat soak;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;

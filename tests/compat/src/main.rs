@@ -30,7 +30,8 @@
 //!                   them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
 //!                   Kafka's, and taken over from them
-//!   compat soak     25 minutes of real clients on three nodes, through every kind of fault
+//!   compat soak     25 minutes of real clients on three nodes, through every kind of fault; `soak healthy`
+//!                   at saturation without faults
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
 //!                   librdkafka
 //!   compat mechanisms  the same with OAUTHBEARER and GSSAPI
@@ -111,6 +112,7 @@ fn main() -> ExitCode {
         ["cluster", "failover"] => cluster::failover::run(),
         ["cluster", only @ ..] => cluster::run(only, is_full),
         ["soak"] => cluster::soak::run(),
+        ["soak", "healthy"] => cluster::soak::healthy::run(),
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(

@@ -6,6 +6,7 @@
 //! - node 1 is paused and its disks fill up, but it never restarts, so that a leak in it adds up.
 
 mod faults;
+pub mod healthy;
 mod usage;
 
 use std::sync::Arc;
