@@ -36,6 +36,8 @@ const EXCESS_SIZE_MAX: usize = 128 << 20;
 enum Remote {
     /// One incarnation of a broker.
     Broker(BrokerId, BrokerEpoch),
+    /// The same, for replicas that are catching up.
+    CatchUp(BrokerId, BrokerEpoch),
     /// A broker as the leader of `__remote_log_metadata`, whose fetches must not wait for replica fetches.
     TierMetadata(BrokerId, BrokerEpoch),
     Voter,
@@ -151,7 +153,9 @@ impl Links {
     /// their requests fail at once.
     pub fn on_brokers_changed(&mut self, node: &Node, effects: &mut Effects) {
         self.close(effects, |route| match route.remote {
-            Remote::Broker(id, _) => broker(node, id).is_none_or(|(remote, _)| remote != route.remote),
+            Remote::Broker(id, epoch) | Remote::CatchUp(id, epoch) => {
+                broker(node, id).is_none_or(|(current, _)| current != epoch)
+            }
             Remote::TierMetadata(id, _) => {
                 remote_log_broker(node, id).is_none_or(|(remote, _)| remote != route.remote)
             }
@@ -185,7 +189,8 @@ impl Links {
         for effect in requests {
             let Effect::PeerRequest { token, peer, request } = effect else { continue };
             let to = match peer {
-                Peer::Broker(id) => broker(node, id),
+                Peer::Broker(id) => broker(node, id).map(|(epoch, at)| (Remote::Broker(id, epoch), at)),
+                Peer::CatchUp(id) => broker(node, id).map(|(epoch, at)| (Remote::CatchUp(id, epoch), at)),
                 Peer::RemoteLogMetadata(id) => remote_log_broker(node, id),
                 Peer::Voter(address) => Some((Remote::Voter, address)),
                 Peer::Controller => None,
@@ -222,7 +227,7 @@ impl Links {
         }
         let link = self.links.entry(route).or_insert_with_key(|route| {
             let kind = match route.remote {
-                Remote::Broker(..) => LinkKind::Broker,
+                Remote::Broker(..) | Remote::CatchUp(..) => LinkKind::Broker,
                 Remote::TierMetadata(..) => LinkKind::RemoteLogMetadata,
                 Remote::Voter | Remote::ActiveController => LinkKind::Controller,
             };
@@ -255,14 +260,16 @@ impl Links {
 fn is_for_another_node(effect: &Effect) -> bool {
     matches!(
         effect,
-        Effect::PeerRequest { peer: Peer::Broker(_) | Peer::RemoteLogMetadata(_) | Peer::Voter(_), .. }
+        Effect::PeerRequest {
+            peer: Peer::Broker(_) | Peer::CatchUp(_) | Peer::RemoteLogMetadata(_) | Peer::Voter(_),
+            ..
+        }
     )
 }
 
 /// The inter-broker endpoint of an unfenced broker.
-fn broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
-    let (epoch, address) = endpoint(node, id, &node.layers.node.inter_broker_listener)?;
-    Some((Remote::Broker(id, epoch), address))
+fn broker(node: &Node, id: BrokerId) -> Option<(BrokerEpoch, Arc<Address>)> {
+    endpoint(node, id, &node.layers.node.inter_broker_listener)
 }
 
 fn remote_log_broker(node: &Node, id: BrokerId) -> Option<(Remote, Arc<Address>)> {
@@ -280,7 +287,9 @@ fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {
     let fixed = &node.identity.config.fixed;
     let request_ms = match (remote, api) {
         (Remote::Voter, _) => node.identity.raft.request_timeout_ms,
-        (Remote::Broker(..), ApiKey::Fetch) => i64::from(fixed.replica_socket_timeout_ms),
+        (Remote::Broker(..) | Remote::CatchUp(..), ApiKey::Fetch) => {
+            i64::from(fixed.replica_socket_timeout_ms)
+        }
         // This leaves time for a retry before the session expires.
         (_, ApiKey::BrokerHeartbeat) => i64::from(fixed.broker_session_timeout_ms) / 2,
         _ => i64::from(fixed.request_timeout_ms),

@@ -1,4 +1,4 @@
-//! The replica fetcher for one leader on one shard. It has one request in flight at a time.
+//! A replica fetcher for one leader on one shard. It has one request in flight at a time.
 //!
 //! The next fetch acknowledges the previous records, so it waits until they are written. A blocked partition
 //! (an error, a truncation, a throttle, a slow disk) leaves the session meanwhile and delays no other. After
@@ -19,6 +19,7 @@ use protocol::client::offset_for_leader_epoch::{
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Request};
 use storage::names::DirName;
 
+use super::pace::Pace;
 use super::session::Session;
 use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
@@ -35,9 +36,19 @@ use crate::turn::Turn;
 const APPEND_WAIT_MS_MAX: i64 = 50;
 /// A throttled partition is checked at least this often, since the rate may change.
 const THROTTLED_MS_MAX: i64 = 1_000;
+/// Limits `MaxWaitMs` while a partition may return from the catch-up fetcher.
+const HAND_OVER_WAIT_MS_MAX: i64 = 25;
+
+pub(super) enum Purpose {
+    Tail,
+    CatchUp(Pace),
+}
 
 pub(super) struct Fetcher {
     leader: BrokerId,
+    purpose: Purpose,
+    /// Removed partitions that belong to the leader's other fetcher.
+    leaving: Vec<PartitionKey>,
     partitions: Map<PartitionKey, PartitionState>,
     session: Session,
     /// Partitions to check before the next fetch, including removed ones.
@@ -64,6 +75,8 @@ struct PartitionState {
     sent: Option<Position>,
     /// The last fetch returned records.
     was_served: bool,
+    /// The leader's high watermark, if the last fetch began below it.
+    behind_hw: Option<i64>,
 }
 
 enum SentRequest {
@@ -82,9 +95,11 @@ enum OffsetSpec {
 }
 
 impl Fetcher {
-    pub fn new(leader: BrokerId) -> Self {
+    pub fn new(leader: BrokerId, purpose: Purpose) -> Self {
         Self {
             leader,
+            purpose,
+            leaving: Vec::new(),
             partitions: Map::default(),
             session: Session::default(),
             dirty: BTreeSet::new(),
@@ -114,6 +129,17 @@ impl Fetcher {
         self.dirty.insert(key);
     }
 
+    pub fn has(&self, key: PartitionKey) -> bool {
+        self.partitions.contains_key(&key)
+    }
+
+    /// Returns whether any partition has moved to `other`.
+    pub fn hand_over(&mut self, other: &mut Self) -> bool {
+        let has_any = !self.leaving.is_empty();
+        self.leaving.drain(..).for_each(|key| other.mark_dirty(key));
+        has_any
+    }
+
     pub fn is_over(&self) -> bool {
         self.partitions.is_empty() && self.in_flight.is_none()
     }
@@ -124,7 +150,7 @@ impl Fetcher {
 
     /// Sends the next request if possible. Returns when to call again, or `None` if an event will trigger
     /// that.
-    pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
+    pub fn maybe_send(&mut self, turn: &mut Turn<'_>, expects_more: bool) -> Option<Mono> {
         let now = turn.now.mono;
         if self.in_flight.is_some() {
             return None;
@@ -150,6 +176,11 @@ impl Fetcher {
         if !self.writing.is_empty() && now < self.append_deadline {
             return Some(self.append_deadline);
         }
+        let size_max = match &mut self.purpose {
+            Purpose::CatchUp(pace) if now < pace.paused_until => return Some(pace.paused_until),
+            Purpose::CatchUp(pace) => pace.on_fetch(now),
+            Purpose::Tail => i32::MAX,
+        };
         self.paused.append(&mut self.writing);
         // Partitions cannot be added to a fetch that waits on the leader, so its wait is shortened while any
         // are omitted.
@@ -161,9 +192,13 @@ impl Fetcher {
         if !self.paused.is_empty() {
             wait_ms = wait_ms.min(APPEND_WAIT_MS_MAX);
         }
+        if expects_more || !self.leaving.is_empty() {
+            wait_ms = wait_ms.min(HAND_OVER_WAIT_MS_MAX);
+        }
         let wait_ms =
             turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms as i32);
         let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
+        let request = FetchRequest { max_bytes: request.max_bytes.min(size_max), ..request };
         self.send(turn, &request, SentRequest::Fetch);
         None
     }
@@ -192,10 +227,22 @@ impl Fetcher {
         let was_paused = self.paused.remove(&key);
         self.writing.remove(&key);
         let state = self.partitions.get_mut(&key)?;
+        let is_misplaced = match self.purpose {
+            Purpose::Tail => state.behind_hw.is_some() && turn.partitions.is_catching_up(key),
+            Purpose::CatchUp(_) => !turn.partitions.is_catching_up(key),
+        };
+        if is_misplaced {
+            self.partitions.remove(&key);
+            self.leaving.push(key);
+            return None;
+        }
         match turn.partitions.readiness(turn.now, turn.node, key) {
             Readiness::Ready(position) => {
                 let (sent, was_served) =
                     (state.sent.replace(position), std::mem::take(&mut state.was_served));
+                if let (Purpose::CatchUp(pace), Some(sent), true) = (&mut self.purpose, sent, was_served) {
+                    pace.on_appended(position.offset.0 - sent.offset.0);
+                }
                 if sent
                     .is_none_or(|it| it.leader_epoch != position.leader_epoch || it.offset < position.offset)
                 {
@@ -222,8 +269,11 @@ impl Fetcher {
     }
 
     fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, sent: SentRequest) {
-        let token =
-            peers::send(turn.node, Issuer::Replicas, Peer::Broker(self.leader), request, None, turn.effects);
+        let peer = match self.purpose {
+            Purpose::Tail => Peer::Broker(self.leader),
+            Purpose::CatchUp(_) => Peer::CatchUp(self.leader),
+        };
+        let token = peers::send(turn.node, Issuer::Replicas, peer, request, None, turn.effects);
         self.in_flight = Some((token.expect("numbers and names of topics can always be written"), sent));
     }
 
@@ -234,6 +284,9 @@ impl Fetcher {
             return Err(error_of(response.error_code));
         }
         self.session.on_response(response.session_id);
+        if let Purpose::CatchUp(pace) = &mut self.purpose {
+            pace.on_response(turn.now.mono, body.len());
+        }
         self.append_deadline = turn.now.mono.after_ms(APPEND_WAIT_MS_MAX);
         for topic in &response.responses {
             for entry in &topic.partitions {
@@ -244,6 +297,10 @@ impl Fetcher {
                     continue;
                 };
                 self.dirty.insert(key);
+                if let (Purpose::CatchUp(pace), Some(hw)) = (&mut self.purpose, state.behind_hw) {
+                    pace.on_committed(entry.high_watermark.saturating_sub(hw));
+                }
+                state.behind_hw = Some(entry.high_watermark).filter(|hw| sent.offset.0 < *hw);
                 match error_of(entry.error_code) {
                     ErrorCode::None => {
                         match turn.partitions.replicate(

@@ -1,5 +1,5 @@
-//! A shard's replication requests: Fetch to leaders (`fetcher`, `session`) and AlterPartition to the
-//! controller (`alter`).
+//! A shard's replication requests: Fetch to leaders (`source`, `fetcher`, `session`) and AlterPartition to
+//! the controller (`alter`).
 //!
 //! This module decides when to send and retry, and `partitions` applies the responses. Only dirty partitions
 //! are visited, at the end of a pass, so that the changes of one pass share a request.
@@ -11,7 +11,9 @@
 
 mod alter;
 mod fetcher;
+mod pace;
 mod session;
+mod source;
 
 use std::collections::BTreeMap;
 
@@ -23,11 +25,11 @@ use crate::messages::peer::PeerError;
 use crate::turn::Turn;
 
 use alter::AlterPartitionSender;
-use fetcher::Fetcher;
+use source::Source;
 
 #[derive(Default)]
 pub struct Replicas {
-    fetchers: BTreeMap<BrokerId, Fetcher>,
+    sources: BTreeMap<BrokerId, Source>,
     leaders: Map<PartitionKey, BrokerId>,
     alterations: AlterPartitionSender,
     /// The fetchers and proposals must be checked at the end of the pass.
@@ -47,7 +49,7 @@ impl Replicas {
             return;
         }
         self.is_dirty = true;
-        match self.fetchers.values_mut().find(|fetcher| fetcher.awaits(token)) {
+        match self.sources.values_mut().find_map(|source| source.awaiting(token)) {
             Some(fetcher) => fetcher.on_response(turn, result.as_ref().ok()),
             None => self.alterations.on_response(turn, token, result.as_deref().ok()),
         }
@@ -70,27 +72,30 @@ impl Replicas {
                 Some(leader) => self.leaders.insert(key, leader),
                 None => self.leaders.remove(&key),
             };
-            if let Some(fetcher) =
-                before.filter(|_| before != leader).and_then(|id| self.fetchers.get_mut(&id))
+            if let Some(source) = before.filter(|_| before != leader).and_then(|id| self.sources.get_mut(&id))
             {
-                fetcher.remove(key);
+                source.fetcher_of(key).remove(key);
             }
             if let Some(leader) = leader {
-                self.fetchers.entry(leader).or_insert_with(|| Fetcher::new(leader)).mark_dirty(key);
+                self.sources
+                    .entry(leader)
+                    .or_insert_with(|| Source::new(leader))
+                    .fetcher_of(key)
+                    .mark_dirty(key);
             }
         }
         self.alterations.unsent.extend(turn.partitions.replication.proposed.drain(..));
-        self.fetchers.retain(|_, fetcher| !fetcher.is_over());
+        self.sources.retain(|_, source| !source.is_over());
         self.deadline = None;
         let own = turn.node.image.brokers.get(&turn.node.identity.id);
         if own.is_none_or(|own| own.epoch != turn.node.broker_epoch) || turn.partitions.are_closing() {
-            self.is_dirty = !self.fetchers.is_empty() || !self.alterations.unsent.is_empty();
+            self.is_dirty = !self.sources.is_empty() || !self.alterations.unsent.is_empty();
             return;
         }
         self.is_dirty = false;
         let altering = self.alterations.maybe_send(turn);
         self.deadline =
-            self.fetchers.values_mut().filter_map(|fetcher| fetcher.maybe_send(turn)).chain(altering).min();
+            self.sources.values_mut().filter_map(|source| source.maybe_send(turn)).chain(altering).min();
     }
 }
 

@@ -1,5 +1,6 @@
 //! Replication tests: a leader with scripted followers, and two brokers whose requests the test relays.
 
+mod catch_up;
 mod events;
 mod follower;
 mod leader;

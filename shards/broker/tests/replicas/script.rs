@@ -171,6 +171,8 @@ pub struct Pair {
     pub two: Rig,
     /// Modifies each Fetch response.
     pub tamper: fn(&mut FetchResponse<'static>),
+    /// Holds back the responses to these Fetch requests.
+    pub delays: fn(&FetchRequest<'static>) -> bool,
     /// The number of partitions in each Fetch request.
     pub named: Vec<usize>,
     /// Indexed by the requesting broker.
@@ -184,7 +186,7 @@ impl Pair {
 
     pub fn of([one, two]: [Shape; 2], partitions: i32) -> Self {
         let (one, two) = (broker_of(1, one, &[1, 2], partitions), broker_of(2, two, &[1, 2], partitions));
-        Self { one, two, tamper: |_| {}, named: Vec::new(), in_flight: Default::default() }
+        Self { one, two, tamper: |_| {}, delays: |_| false, named: Vec::new(), in_flight: Default::default() }
     }
 
     pub fn apply(&mut self, records: &[Record]) {
@@ -250,6 +252,9 @@ impl Pair {
         }
         let before = calls.len();
         calls.retain(|(call, sent)| {
+            if call.key == ApiKey::Fetch && (self.delays)(&decode(&call.body, call.version)) {
+                return true;
+            }
             let Some(mut body) = to.body(*sent) else { return true };
             if call.key == ApiKey::Fetch {
                 let mut response = decode(&body, call.version);

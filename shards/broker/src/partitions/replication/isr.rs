@@ -259,6 +259,10 @@ impl Isr {
     /// proposed.
     pub fn on_fetch(&mut self, replica: &FetchingReplica, offset: Offset, context: &IsrContext<'_>) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|it| it.id == replica.id) else { return false };
+        if follower.broker_epoch != replica.broker_epoch && !self.members.contains(&replica.id) {
+            // Otherwise the high watermark would wait while a restarted broker fetches its whole backlog.
+            (follower.caught_up_at, follower.last_fetch) = (None, None);
+        }
         let fetch = (context.now, context.end);
         let reached =
             [Some(fetch), follower.last_fetch].into_iter().flatten().find(|(_, end)| offset >= *end);

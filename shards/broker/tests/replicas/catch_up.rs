@@ -1,0 +1,84 @@
+//! A replica that catches up delays no `acks=all` produce.
+
+use std::sync::Arc;
+
+use metadata::records::Record;
+use protocol::BrokerEpoch;
+use protocol::client::fetch::{FetchRequest, ReplicaState};
+use sim::assemble::Shape;
+use sim::rig::records::broker;
+
+use crate::script::{Pair, broker_of, code, fetch, isr, log, produce, proposed, row, write};
+
+/// Partition 1 is in sync. Partition 0 is not, and the response to its fetch from offset 2 is delayed.
+fn catching_up() -> Pair {
+    let shape = || Shape::with(&[("replica.fetch.max.bytes", "70"), ("replica.fetch.wait.max.ms", "10000")]);
+    let mut pair = Pair::of([shape(), shape()], 2);
+    pair.apply(&[isr(&[1])]);
+    write(&mut pair.one, "a b c d e");
+    pair.delays = |request| {
+        request
+            .topics
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .any(|it| (it.partition, it.fetch_offset) == (0, 2))
+    };
+    pair.pass(2_000);
+    assert_eq!(log(&pair.two).len(), 140);
+    pair
+}
+
+#[test]
+fn a_slow_catch_up_fetch_does_not_delay_in_sync_partitions() {
+    let mut pair = catching_up();
+    let sent = produce(&mut pair.one, 1);
+    pair.pass(0);
+    assert_eq!(code(&mut pair.one, sent), Some(0));
+}
+
+#[test]
+fn a_replica_that_has_caught_up_does_not_wait_for_an_idle_fetch() {
+    let mut pair = catching_up();
+    pair.delays = |_| false;
+    pair.pass(30);
+    assert_eq!(proposed(&mut pair.one).expect("it has caught up").1, "1@1 2@2");
+    let sent = produce(&mut pair.one, 0);
+    pair.pass(0);
+    assert_eq!(code(&mut pair.one, sent), Some(0));
+    pair.agree_on("0@5 1@5 2@5 3@5 4@5 5@5");
+    pair.named.clear();
+    pair.pass(2_000);
+    assert_eq!(pair.named, [0; 0], "idle fetches wait for their whole timeout again");
+}
+
+#[test]
+fn catch_up_survives_a_lost_connection_and_a_new_leader_epoch() {
+    for is_elected in [false, true] {
+        let mut pair = catching_up();
+        if is_elected {
+            pair.elect(1, 6)
+        } else {
+            pair.disconnect()
+        }
+        pair.delays = |_| false;
+        pair.agree_on("0@5 1@5 2@5 3@5 4@5");
+    }
+}
+
+#[test]
+fn acks_all_does_not_wait_for_the_backlog_of_a_restarted_follower() {
+    let fetch_in = |replica_epoch| FetchRequest {
+        replica_state: ReplicaState { replica_id: 2, replica_epoch },
+        ..fetch(0)
+    };
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    row(&mut rig, &fetch_in(2));
+    rig.apply(&[isr(&[1])]);
+    write(&mut rig, "a b c");
+    let Record::RegisterBroker(mut restarted) = broker(2, false) else { panic!("another record") };
+    Arc::make_mut(&mut restarted).epoch = BrokerEpoch(9);
+    rig.apply(&[Record::RegisterBroker(restarted)]);
+    assert_eq!(row(&mut rig, &fetch_in(9)).error_code, 0);
+    let sent = produce(&mut rig, 0);
+    assert_eq!(code(&mut rig, sent), Some(0));
+}
