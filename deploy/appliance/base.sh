@@ -27,16 +27,37 @@ module() {
   for name in $(modinfo -F depends "$base/system/${path%.xz}" | tr , ' '); do module "$name"; done
 }
 
+# The packages of firmware.txt that this host's sources have.
+firmware_packages() {
+  awk '!/^#/ { gsub(",", "\n", $2); print $2 }' "$here/firmware.txt" | sort -u |
+    LC_ALL=C xargs apt-cache policy | awk '/^[^ ]/ { name = $1 } $1 == "Candidate:" && $2 != "(none)" { print name }' | tr -d :
+}
+
+# Copies the firmware files that the drivers name, and prints a warning for each driver that gets none.
+firmware() {
+  local name packages effect file count
+  while read -r name packages effect; do
+    count=0
+    while read -r file; do
+      [ -f "$base/debian/lib/firmware/$file" ] || continue
+      install -D -m 644 "$base/debian/lib/firmware/$file" "$base/system/usr/lib/firmware/$file"
+      count=$((count + 1))
+    done < <(find "$base/system/usr/lib/modules" -name "$name.ko" -exec modinfo -F firmware {} +)
+    [ $count -gt 0 ] || echo "build: warning: $effect: $name needs ${packages/,/ or } from non-free-firmware"
+  done < <(grep -v '^#' "$here/firmware.txt")
+}
+
 prepare_base() {
   local image packages name system
   image=$(depends "$kernel" | grep '^linux-image') || fail "$kernel is not a kernel metapackage; run apt-get update, or use --kernel"
   mapfile -t packages < <(depends chrony xfsprogs grub-common | grep '^lib' | grep -vE 'icu|fuse|freetype|efi')
   mapfile -t packages < <(depends --recurse "${packages[@]}" | grep '^lib'; printf '%s\n' "${packages[@]}")
   packages+=("$image" busybox-static ca-certificates chrony xfsprogs grub-common grub-pc-bin grub-efi-amd64-bin)
+  mapfile -t -O ${#packages[@]} packages < <(firmware_packages)
   (cd "$work" && apt-get download --print-uris "${packages[@]}") | cut -d ' ' -f 2 | sort -u > "$work/packages.txt"
-  base=$cache/base-$(cat "$work/packages.txt" "$here"/{base.sh,modules.txt,lease} | sha256sum | cut -c 1-16)
+  base=$cache/base-$(cat "$work/packages.txt" "$here"/{base.sh,modules.txt,firmware.txt,lease} | sha256sum | cut -c 1-16)
   system=$base/system
-  [ ! -e "$base/packages.txt" ] || return 0
+  [ ! -e "$base/packages.txt" ] || { cat "$base/warnings.txt" >&2; return 0; }
 
   rm -rf "$cache"/base-????????????????
   mkdir -p "$cache/debs" "$base"/{debian,system}/usr/{bin,sbin,lib} "$system"/{boot,data,dev,etc/ssl/certs,lib64,proc,run,sys,tmp}
@@ -47,7 +68,7 @@ prepare_base() {
   done < "$work/packages.txt"
 
   cp "$base/debian/bin/busybox" "$here/lease" "$system/usr/bin"
-  for name in ip modprobe udhcpc; do ln -s ../bin/busybox "$system/usr/sbin/$name"; done
+  for name in arping ip modprobe udhcpc; do ln -s ../bin/busybox "$system/usr/sbin/$name"; done
   ln -s busybox "$system/usr/bin/sh"
   cp "$base/debian/$LIB/ld-linux-x86-64.so.2" "$system/lib64"
   for name in chronyd mkfs.xfs; do cp "$base/debian/sbin/$name" "$system/usr/sbin"; libraries "$system/sbin/$name" "$system"; done
@@ -59,6 +80,7 @@ prepare_base() {
 
   (cd "$base/debian" && find usr/lib/modules -name '*.ko*') > "$work/modules"
   while read -r name; do module "$name"; done < <(sed 's/#.*//' "$here/modules.txt" | xargs -n 1)
+  firmware | tee "$base/warnings.txt" >&2
   depmod -b "$system" "${image#linux-image-}"
   layer "$system" > "$base/layer.zst"
 
