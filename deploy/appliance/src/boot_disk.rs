@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 pub const CONFIG_DIR: &str = "/boot";
 pub const DUPLICATE: &str = "two disks hold this image; power off and detach one";
-const LOADER_DIR: &str = "/run/loader";
+pub const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
 const UPDATE: &str = "/boot/update.tar";
 const FLAGS: libc::c_ulong = libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV | libc::MS_NOATIME;
@@ -173,7 +173,7 @@ fn loader_volume(disk: &Disk) -> Option<String> {
     Some(format!("{:02x}{:02x}-{:02x}{:02x}", id[3], id[2], id[1], id[0]))
 }
 
-fn writable(dir: &str, change: impl FnOnce() -> std::io::Result<()>) -> Result<(), String> {
+pub fn writable(dir: &str, change: impl FnOnce() -> std::io::Result<()>) -> Result<(), String> {
     os::mount("", dir, "", FLAGS | libc::MS_REMOUNT, "")?;
     let result = change().and_then(|()| File::open(dir)?.sync_all()).context(dir);
     os::mount("", dir, "", FLAGS | libc::MS_REMOUNT | libc::MS_RDONLY, "").and(result)

@@ -6,8 +6,8 @@
 //! - a quorum is created only on a machine that has never been a node.
 
 use crate::config::Config;
+use crate::network::addresses::Addresses;
 use metadata::config::properties::line;
-use std::net::Ipv4Addr;
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Dirs {
@@ -15,12 +15,14 @@ pub struct Dirs {
     pub logs: Vec<String>,
 }
 
-pub fn properties(config: &Config, address: Ipv4Addr, dirs: &Dirs, cpus: Option<&str>) -> String {
+pub fn properties(config: &Config, addresses: &Addresses, dirs: &Dirs, cpus: Option<&str>) -> String {
     let mut text = String::new();
     let mut number = 1;
+    let expand = |value: &str| addresses.expand(value).unwrap_or_else(|| value.into());
+    let address = expand("{address}");
     for entry in &config.broker {
         text += &"\n".repeat(entry.line.saturating_sub(number) as usize);
-        text += &line(&entry.key, &entry.value.replace("{address}", &address.to_string()));
+        text += &line(&entry.key, &expand(&entry.value));
         number = entry.line + 1;
     }
     let mut default = |key: &str, value: &str| {
@@ -32,7 +34,7 @@ pub fn properties(config: &Config, address: Ipv4Addr, dirs: &Dirs, cpus: Option<
     let is_controller = !config.has_quorum() || voter_port.is_some() || config.initial_quorum.is_some();
     let roles =
         config.get("process.roles").unwrap_or(if is_controller { "broker,controller" } else { "broker" });
-    let controller_host = if config.has_quorum() { address } else { Ipv4Addr::LOCALHOST };
+    let controller_host = if config.has_quorum() { &address } else { "127.0.0.1" };
     let listeners = [
         ("broker", format!("PLAINTEXT://{address}:9092")),
         ("controller", format!("CONTROLLER://{controller_host}:{}", voter_port.unwrap_or("9093"))),
@@ -100,7 +102,8 @@ mod tests {
     }
 
     fn entry(text: &str, key: &str) -> Entry {
-        let text = properties(&config(text), Ipv4Addr::new(192, 0, 2, 7), &Dirs::default(), Some("0-7"));
+        let addresses = Addresses([("{address}".into(), Some([192, 0, 2, 7].into()))].into());
+        let text = properties(&config(text), &addresses, &Dirs::default(), Some("0-7"));
         let mut entries = parse(text.as_bytes()).unwrap();
         entries.retain(|entry| entry.key == key);
         assert_eq!(entries.len(), 1, "{key} in {text}");

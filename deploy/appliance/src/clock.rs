@@ -179,7 +179,7 @@ mod tests {
 
     fn detect(last: LastRun, hardware: u64, config: &str) -> Option<Jump> {
         let config = Config::parse(config.as_bytes()).unwrap();
-        Jump::detect(last, hardware, !config.ntp.is_empty(), &config)
+        Jump::detect(last, hardware, !config.network.ntp.is_empty(), &config)
     }
 
     #[test]

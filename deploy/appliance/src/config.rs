@@ -4,8 +4,8 @@
 //!
 //! Invariant: an error names the line and the key, never a value, which may be a secret.
 
+use crate::{log, network};
 use metadata::config::properties::{self, Entry};
-use std::net::Ipv4Addr;
 use std::path::Path;
 
 pub const FILE: &str = "corelog.properties";
@@ -14,15 +14,8 @@ const FILE_SIZE_MAX: u64 = 1 << 20;
 #[derive(Debug, Default, PartialEq)]
 pub struct Config {
     pub is_from_file: bool,
-    pub hostname: Option<String>,
-    /// A name or a MAC address, in lower case.
-    pub interface: Option<String>,
-    /// With its prefix length. `None` means DHCP.
-    pub address: Option<(Ipv4Addr, u8)>,
-    pub gateway: Option<Ipv4Addr>,
-    pub dns: Vec<Ipv4Addr>,
-    pub mtu: Option<u16>,
-    pub ntp: Vec<String>,
+    pub network: network::settings::Settings,
+    pub syslog: Option<log::syslog::Server>,
     pub clock_hold_seconds: Option<u32>,
     pub cluster_id: Option<String>,
     /// `standalone`, `join`, or the value of `--initial-controllers`.
@@ -73,6 +66,7 @@ impl Config {
 
     pub fn parse(text: &[u8]) -> Result<Config, String> {
         let entries = properties::parse(text).map_err(|error| error.to_string())?;
+        log::hide_secrets(&entries);
         let mut config = Config::default();
         let mut lines = std::collections::BTreeMap::new();
         for entry in &entries {
@@ -82,9 +76,7 @@ impl Config {
             };
             result.map_err(|error| format!("line {}: {} {error}", entry.line, entry.key))?;
         }
-        if config.address.is_none() && config.gateway.is_some() {
-            return Err("appliance.network.gateway needs a static appliance.network.address".into());
-        }
+        config.network.finish(&entries)?;
         if config.has_quorum() && (config.cluster_id.is_none() || config.get("node.id").is_none()) {
             return Err("a node of a cluster needs node.id and appliance.cluster.id".into());
         }
@@ -125,27 +117,9 @@ impl Config {
             true => Ok(text.to_string()),
             false => Err(error),
         };
-        let ip = |text: &str| text.parse::<Ipv4Addr>().map_err(|_| "needs IPv4 addresses, such as 192.0.2.1");
         match key {
-            "hostname" if value.len() > 64 => return Err("is longer than 64 characters"),
-            "hostname" => self.hostname = Some(word(value, ".-", "is not a host name")?),
-            "network.interface" => {
-                let name = word(value, ":-", "needs a name such as eth0, or a MAC address")?;
-                self.interface = Some(name.to_lowercase().replace('-', ":"));
-            }
-            "network.address" if value.eq_ignore_ascii_case("dhcp") => {}
-            "network.address" => {
-                self.address = Some(cidr(value).ok_or("needs dhcp, or an address such as 192.0.2.11/24")?);
-            }
-            "network.gateway" => self.gateway = Some(ip(value)?),
-            "network.dns" => self.dns = items().map(ip).collect::<Result<_, _>>()?,
-            "network.mtu" => {
-                self.mtu = Some(value.parse().ok().filter(|mtu| *mtu >= 576).ok_or("needs 576 to 65535")?);
-            }
-            "ntp.servers" => {
-                let hosts = items().map(|host| word(host, ".-", "needs host names or addresses"));
-                self.ntp = hosts.collect::<Result<_, _>>()?;
-            }
+            _ if network::settings::Settings::has_key(key) => self.network.set(key, value)?,
+            "syslog.server" => self.syslog = Some(log::syslog::Server::parse(value)?),
             "clock.hold.seconds" => {
                 self.clock_hold_seconds = Some(value.parse().map_err(|_| "needs a number, at least 0")?);
             }
@@ -180,7 +154,7 @@ impl Config {
 }
 
 /// Whether `text` is safe as one argument of a command, or as one word of another program's config file.
-fn is_word(text: &str, extra: &str) -> bool {
+pub fn is_word(text: &str, extra: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || extra.contains(c))
 }
@@ -195,12 +169,6 @@ fn is_device_name(text: &str) -> bool {
     text.starts_with("/dev/") || is_lettered("sd") || is_lettered("vd") || is_nvme
 }
 
-fn cidr(text: &str) -> Option<(Ipv4Addr, u8)> {
-    let (address, prefix) = text.split_once('/')?;
-    let address = address.parse::<Ipv4Addr>().ok().filter(|it| !it.is_unspecified() && !it.is_multicast())?;
-    Some((address, prefix.parse().ok().filter(|prefix| (1..=32).contains(prefix))?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -211,7 +179,8 @@ mod tests {
         let plain = "appliance.network.address=192.0.2.11/24 \nappliance.disks.format=A1, \\\n  B2\nnum.partitions=4\n";
         let config = Config::parse(format!("\u{feff}{}", plain.replace('\n', "\r\n")).as_bytes()).unwrap();
         assert_eq!(config, Config::parse(plain.as_bytes()).unwrap());
-        assert_eq!(config.address, Some((Ipv4Addr::new(192, 0, 2, 11), 24)));
+        let address = network::addresses::Cidr { address: [192, 0, 2, 11].into(), prefix: 24 };
+        assert_eq!(config.network.networks[0].ipv4, network::settings::Method::Static(address));
         assert_eq!(config.format, ["A1", "B2"]);
         assert_eq!(config.get("num.partitions"), Some("4"));
     }

@@ -62,6 +62,7 @@ pub fn flush() {
 }
 
 fn enqueue(line: String) {
+    let line = crate::log::record(&line);
     PENDING.fetch_add(1, Ordering::Relaxed);
     if QUEUE.get().is_none_or(|queue| queue.try_send(line).is_err()) {
         PENDING.fetch_sub(1, Ordering::Relaxed);

@@ -16,6 +16,7 @@ mod devices;
 mod disks;
 mod inventory;
 mod last_run;
+mod log;
 mod network;
 mod os;
 mod power;
@@ -34,9 +35,9 @@ use config::Config;
 use console::say;
 use devices::Drivers;
 use network::Network;
+use network::addresses::Addresses;
 use os::Context;
 use std::io::Write;
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -95,6 +96,7 @@ fn prepare_system() -> Result<(), String> {
     let flags = libc::MS_NOSUID | libc::MS_NOEXEC;
     os::mount("dev", "/dev", "devtmpfs", flags, "")?;
     console::open();
+    log::kernel::follow();
     os::mount("proc", "/proc", "proc", flags, "")?;
     os::mount("sys", "/sys", "sysfs", flags, "")?;
     for (dir, mode) in [("/run", "755"), ("/data", "755"), ("/tmp", "1777")] {
@@ -122,23 +124,23 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     }
     let layout = tuning::layout(Path::new("/"), &config);
     let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
-    let configure = |address: Ipv4Addr, dirs: &Dirs| {
+    let configure = |address: &Addresses, dirs: &Dirs| {
         std::fs::write(PROPERTIES, broker::properties(&config, address, dirs, cpus.as_deref()))
             .context(PROPERTIES)
     };
     configure(
-        Ipv4Addr::LOCALHOST,
+        &config.network.example_addresses(),
         &Dirs { metadata: "/data/metadata".into(), logs: vec!["/data/log".into()] },
     )?;
     let are_keys_known = check_properties()?;
 
-    let Some(mut network) = Network::start(&config)? else { return Ok(()) };
+    let mut network = Network::start(&config);
     let address = loop {
         network.poll();
-        match network.address() {
+        match network.addresses() {
             _ if power::requested().is_some() => return Ok(()),
             Some(address) => break address,
-            None => std::thread::sleep(TICK),
+            None => drivers.settle(),
         }
     };
 
@@ -152,7 +154,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     }
     let roots: Vec<_> = mounted.iter().map(|known| data.join(&known.uuid)).collect();
     let mut clock = Clock::start(roots.clone(), &config, &mut network)?;
-    configure(address, &dirs)?;
+    configure(&address, &dirs)?;
     format_log_dirs(&config, stored_id, known.is_empty() && previous_usage.is_none())?;
     usage::record(data, &mounted, &config)?;
     os::sync();

@@ -155,6 +155,7 @@ pub fn sync() {
 /// If the call fails, init exits, and the kernel panics and reboots.
 pub fn reboot(how: libc::c_int) -> ! {
     console::flush();
+    crate::log::syslog::flush();
     // SAFETY: the call takes no pointer.
     unsafe { libc::reboot(how) };
     std::process::exit(1)

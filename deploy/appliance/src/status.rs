@@ -3,9 +3,9 @@
 
 use crate::console::say;
 use crate::os::{names, read};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 
-pub fn print(address: Ipv4Addr) {
+pub fn print(address: IpAddr) {
     let mounts = read("/proc/mounts");
     let root =
         mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>()).find(|it| it.get(1) == Some(&"/"));

@@ -6,9 +6,9 @@ use crate::clock::{self, Clock};
 use crate::console::{self, say};
 use crate::devices::Drivers;
 use crate::network::Network;
+use crate::network::addresses::Addresses;
 use crate::os::{self, Context};
 use crate::{power, status};
-use std::net::Ipv4Addr;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ const TRIAL_STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Broker {
     child: Child,
-    address: Ipv4Addr,
+    address: Addresses,
     /// When it became ready, and its last ping.
     health: Option<(Instant, Instant)>,
 }
@@ -39,7 +39,7 @@ pub fn run(
     network: &mut Network,
     drivers: &mut Drivers,
     clock: &mut Clock,
-    configure: impl Fn(Ipv4Addr) -> Result<(), String>,
+    configure: impl Fn(&Addresses) -> Result<(), String>,
 ) -> Result<(), String> {
     let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
     socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
@@ -52,13 +52,13 @@ pub fn run(
         network.poll();
         clock.poll();
         if scanned.elapsed() > Duration::from_secs(5) {
-            // A keyboard may be plugged in at any time, for Ctrl-Alt-Del.
-            drivers.load(&["usb".into(), "hid".into()]);
+            // A keyboard or a network card may be plugged in at any time.
+            drivers.load(&os::names("/sys/bus"));
             scanned = Instant::now();
         }
         let Some(broker) = &mut running else {
-            if let Some(address) = network.address().filter(|_| Instant::now() >= start_at) {
-                configure(address)?;
+            if let Some(address) = network.addresses().filter(|_| Instant::now() >= start_at) {
+                configure(&address)?;
                 running = Some(Broker::start(address)?);
             }
             continue;
@@ -79,7 +79,7 @@ pub fn run(
             let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
             say!("the broker exited ({status}); restarting it in {} s", backoff.as_secs());
             (running, start_at) = (None, Instant::now() + backoff);
-        } else if network.address().is_some_and(|address| address != broker.address) {
+        } else if network.addresses().is_some_and(|address| address != broker.address) {
             say!("the address has changed; restarting the broker");
             broker.stop(STOP_TIMEOUT);
             running = None;
@@ -96,7 +96,7 @@ pub fn run(
 }
 
 impl Broker {
-    fn start(address: Ipv4Addr) -> Result<Broker, String> {
+    fn start(address: Addresses) -> Result<Broker, String> {
         let mut command = os::corelog(&["start", PROPERTIES]);
         command.env("NOTIFY_SOCKET", SOCKET).env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string());
         command.env("CORELOG_RETENTION_HOLD_FILE", clock::HOLD_FILE);
@@ -110,7 +110,7 @@ impl Broker {
         match message {
             b"READY=1" => {
                 self.health = Some((now, now));
-                status::print(self.address);
+                self.address.main().into_iter().for_each(status::print);
             }
             b"WATCHDOG=1" => self.health = self.health.map(|(ready, _)| (ready, now)),
             _ => {}
