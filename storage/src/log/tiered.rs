@@ -8,11 +8,12 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use protocol::{LeaderEpoch, Offset, Timestamp};
+use protocol::{LeaderEpoch, Offset, ProducerId, Timestamp};
 
 use super::{Hole, Log};
 use crate::epochs::EpochStart;
 use crate::file::FileRef;
+use crate::producers::BatchMetadata;
 use crate::remote::{RemoteLog, RemoteSegment};
 use crate::segment::{SegmentId, Stage};
 use crate::store::IndexSource;
@@ -114,6 +115,11 @@ impl Log {
             txn_index: segment.aborted.iter().flat_map(AbortedTxn::encode).collect(),
             producers_max: self.config.producers_max,
         })
+    }
+
+    /// Adds a batch of a producer's current epoch to its state, if it directly precedes the oldest one known.
+    pub fn recall_batch(&mut self, id: ProducerId, batch: BatchMetadata) {
+        self.producers.recall(id, batch);
     }
 
     /// The remote segment that has this log's record at `offset`.

@@ -260,6 +260,12 @@ impl Partitions {
                 self.page_cache.pass(records.len() as u64);
                 let response = partition.produce(now, records, &info, acks, requester, &mut self.spare);
                 if let Some(ShardResponse::Produce { error, .. }) = response {
+                    if error == ErrorCode::OutOfOrderSequenceNumber {
+                        return match self.maybe_recall(now, node, key, info, effects) {
+                            true => Some(partition::error_response(ErrorCode::RequestTimedOut, None)),
+                            false => response,
+                        };
+                    }
                     self.rejections.insert(now.mono, key, (&info).into(), error);
                     if error == ErrorCode::InvalidProducerEpoch {
                         partition.log_fenced_producer(now.mono, node, &info, None, effects);

@@ -138,7 +138,7 @@ impl Rejection {
 }
 
 /// Sequences wrap around after `i32::MAX`.
-fn precedes(earlier: i32, later: i32) -> bool {
+pub(super) fn precedes(earlier: i32, later: i32) -> bool {
     (1..i32::MAX / 2).contains(&sub_sequence(later, earlier))
 }
 

@@ -27,7 +27,7 @@ use storage::store::{IndexKind, StoreError};
 use storage::{Disk, snapshot};
 
 use crate::delete_records;
-use crate::disk_faults::fetch_from;
+use crate::disk_faults::{self, fetch_from};
 
 pub const SETTINGS: [(&str, &str); 9] = [
     ("remote.log.storage.system.enable", "true"),
@@ -621,4 +621,41 @@ fn the_log_start_is_checkpointed_before_uncopied_segments_below_it_are_deleted()
     rig.pass(300);
     assert!(rig.read("t-0/00000000000000000008.log").is_none());
     assert!(rig.text("log-start-offset-checkpoint").contains("\nt 0 10\n"));
+}
+
+/// Sends a batch of two records of an idempotent producer. Returns `code@offset`.
+fn produce_sequence(rig: &mut Rig, sequence: i32) -> String {
+    let sent = disk_faults::produce(rig, -1, sequence);
+    rig.pass(3_000);
+    disk_faults::outcomes_of(rig, &[sent])
+}
+
+/// A restarted broker that has these batches only remotely, at the offsets 0, 22, 44 and so on.
+fn with_remote_batches(sequences: &[i32]) -> Rig {
+    let mut rig = empty(1);
+    set(&mut rig, &[("retention.ms", "-1")]);
+    for sequence in sequences {
+        produce_sequence(&mut rig, *sequence);
+        produce(&mut rig, 20);
+    }
+    rig.pass(5_000);
+    rig.restart();
+    rig.pass(2_000);
+    rig
+}
+
+#[test]
+fn a_retried_batch_that_is_only_remote_gets_its_original_offset_after_a_restart() {
+    let mut rig = with_remote_batches(&[0, 2, 4, 6, 8]);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    assert_eq!([0, 0].map(|sequence| produce_sequence(&mut rig, sequence)), ["7@-1"; 2]);
+    rig.bucket().faults.outage = None;
+    let outcomes = [0, 0, 2, 4, 6, 8, 10].map(|sequence| produce_sequence(&mut rig, sequence));
+    assert_eq!(outcomes, ["7@-1", "0@0", "0@22", "0@44", "0@66", "0@88", "0@110"]);
+}
+
+#[test]
+fn a_batch_that_the_remote_tier_lacks_too_is_out_of_sequence() {
+    let mut rig = with_remote_batches(&[2, 4]);
+    assert_eq!([8, 0, 0].map(|sequence| produce_sequence(&mut rig, sequence)), ["45@-1", "7@-1", "45@-1"]);
 }

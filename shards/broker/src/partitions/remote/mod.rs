@@ -11,6 +11,7 @@
 
 mod fetch;
 mod offsets;
+mod recall;
 pub(super) mod retention;
 
 use protocol::{ErrorCode, Map, Mono, Now, Offset, Uuid};
@@ -49,6 +50,7 @@ pub enum NotReady {
 #[derive(Default)]
 pub(super) struct RemoteReads {
     pending: Map<Token, Pending>,
+    recalls: recall::Recalls,
     expired_fetches: u64,
     expired_searches: u64,
 }
@@ -250,7 +252,7 @@ impl Partitions {
 
     #[must_use]
     pub fn report_remote_reads(&self) -> RemoteReadsReport {
-        let RemoteReads { pending, expired_fetches, expired_searches } = &self.remote_reads;
+        let RemoteReads { pending, expired_fetches, expired_searches, .. } = &self.remote_reads;
         let fetches = pending.values().filter(|it| matches!(it.goal, Goal::Fetch(_))).count() as u64;
         RemoteReadsReport {
             pending_fetches: fetches,
@@ -269,6 +271,9 @@ impl Partitions {
         result: StoreResult,
         effects: &mut Effects,
     ) {
+        if let Some(search) = self.remote_reads.recalls.searches.remove(&token) {
+            return self.on_recall_read(now, node, search, result, effects);
+        }
         let is_due =
             self.remote_reads.pending.get(&token).is_some_and(|pending| pending.deadline <= now.mono);
         if is_due && matches!(result, Err(StoreError::Throttled)) {
