@@ -301,8 +301,10 @@ impl Fetcher {
                     pace.on_committed(entry.high_watermark.saturating_sub(hw));
                 }
                 state.behind_hw = Some(entry.high_watermark).filter(|hw| sent.offset.0 < *hw);
+                // The leader has a hole where this follower compares the logs to repair its own.
+                let may_be_hole = sent.hw == Offset::NONE && entry.high_watermark >= 0;
                 match error_of(entry.error_code) {
-                    ErrorCode::None => {
+                    error if error == ErrorCode::None || (error == ErrorCode::CorruptMessage && may_be_hole) => {
                         match turn.partitions.replicate(
                             turn.now,
                             turn.node,

@@ -232,6 +232,25 @@ fn a_hole_is_refetched_only_if_the_leader_has_all_later_records() {
 }
 
 #[test]
+fn a_follower_does_not_take_its_leaders_hole_for_compaction() {
+    for (leaders_hole, expected) in [(3, "0@5 1@5 2@5 3@5 4@5"), (1, "0@5 2@5 3@5 4@5")] {
+        let mut pair = Pair::new(&[]);
+        pair.apply(&[set("cleanup.policy", "compact")]);
+        write(&mut pair.one, "a b c d e");
+        pair.pass(0);
+        pair.elect(1, 6);
+        damage(&pair.two);
+        damage_at(&pair.one, leaders_hole);
+        pair.one.restart_after(Crash::Process);
+        pair.one.join();
+        pair.restart_two(Crash::Process);
+        pair.pass(5_000);
+        assert_eq!(batches(&log(&pair.two)), expected);
+        assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
+    }
+}
+
+#[test]
 fn a_follower_skips_a_corrupt_range_at_the_end_of_the_leaders_log() {
     let mut pair = Pair::new(&[]);
     pair.elect(2, 6);

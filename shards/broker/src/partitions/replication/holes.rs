@@ -9,12 +9,12 @@
 //! Invariants:
 //! - No electable replica discards a committed record.
 //! - No replica discards a committed record that the leader is seen to lack. In a compacted topic an offset
-//!   gap does not show that the leader has lost records.
+//!   gap does not show that, so the leader responds with CORRUPT_MESSAGE where it would skip its own hole.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
 use protocol::records::BatchBuilder;
-use protocol::{Now, Offset};
+use protocol::{ErrorCode, Now, Offset};
 use storage::batch::{BatchInfo, Broken, Header};
 use storage::log::Hole;
 use storage::producers::Origin;
@@ -59,7 +59,13 @@ impl Partitions {
         let leaders_end =
             Offset(entry.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
         let (from, committed_end) = (partition.verified_end(hole), partition.log.end().min(leaders_end));
-        match partition.compare(hole, records) {
+        let comparison = match partition.skip_holes(from) {
+            _ if entry.error_code != ErrorCode::CorruptMessage.code() => partition.compare(hole, records),
+            // Both replicas have lost these records, and the hole would stop compaction for good.
+            end if end > from => Comparison::Upto(end),
+            _ => Comparison::Lacks(from),
+        };
+        match comparison {
             Comparison::Lacks(offset) => {
                 (partition.following.holes_from, partition.following.verified_end) =
                     (hole.end.max(offset), None);
