@@ -659,3 +659,26 @@ fn a_batch_that_the_remote_tier_lacks_too_is_out_of_sequence() {
     let mut rig = with_remote_batches(&[2, 4]);
     assert_eq!([8, 0, 0].map(|sequence| produce_sequence(&mut rig, sequence)), ["45@-1", "7@-1", "45@-1"]);
 }
+
+/// `min.insync.replicas` needs the follower, so its repair cannot begin yet.
+#[test]
+fn local_retention_keeps_a_followers_hole_that_hides_a_transaction_marker() {
+    for (position, is_marker) in [(140, true), (70, false)] {
+        let mut rig = empty(1);
+        set(&mut rig, &[("local.retention.bytes", "-2")]);
+        produce_in_transaction(&mut rig, 7);
+        end_transaction(&mut rig, 7, true);
+        produce(&mut rig, 1);
+        rig.pass(2_000);
+        rig.apply(&[broker(2, false), partition_in(9, 1, 0, &[1, 2], &[1, 2], 2)]);
+        set(&mut rig, &[("min.insync.replicas", "2")]);
+        rig.pass(6_000);
+        rig.disk().rot(&rig.path(disk_faults::LOG), |bytes| bytes[position] ^= 1);
+        rig.write("t-0/00000000000000000002.snapshot", b"");
+        rig.write("recovery-point-offset-checkpoint", b"");
+        rig.restart();
+        set(&mut rig, &[("local.retention.bytes", "1")]);
+        rig.pass(2_000);
+        assert_eq!((rig.lines("found corrupt batches"), rig.read(disk_faults::LOG).is_some()), (1, is_marker));
+    }
+}

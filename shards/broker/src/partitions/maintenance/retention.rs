@@ -130,7 +130,7 @@ impl Retention {
         let is_cleaning = partitions.cleaner.is_cleaning(key);
         if !is_cleaning
             && let Ok((partition, remote)) = partitions.tiered(node, key, effects)
-            && !partition.is_filling_hole(node)
+            && !partition.awaits_repair(node)
         {
             let deleted = partition.log.delete_copied_segments(now, remote);
             partition.log_deleted_local_segments(now.mono, node, deleted, effects);

@@ -149,10 +149,15 @@ impl Partitions {
 }
 
 impl Partition {
-    /// Whether this follower is repairing a hole, and appends nothing meanwhile. Local retention waits, since
-    /// it would delete the hole and keep the producer state that lacks its batches.
-    pub(in crate::partitions) fn is_filling_hole(&self, node: &Node) -> bool {
-        self.followed().is_some() && !self.is_unwritable && self.hole_to_fill(node).is_some()
+    /// Whether this follower is repairing a hole, or has yet to repair one that may hide the marker of an
+    /// open transaction. Local retention waits, since it would delete the hole and keep the producer state
+    /// that lacks its batches.
+    pub(in crate::partitions) fn awaits_repair(&self, node: &Node) -> bool {
+        let may_hide_marker = |hole: &Hole| {
+            hole.end > self.following.holes_from
+                && self.log.producers().ongoing().next().is_some_and(|oldest| oldest.first < hole.from)
+        };
+        self.followed().is_some() && !self.is_unwritable && (self.hole_to_fill(node).is_some() || self.log.holes().iter().any(may_hide_marker))
     }
 
     /// The first hole to fetch again. `None` while this replica is an eligible leader replica, is needed for
