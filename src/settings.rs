@@ -55,11 +55,13 @@ const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
 const LAG_SERIES_DEFAULT: usize = 2000;
-/// This key and the next three are only validated here.
+/// This key and the next five are only validated here.
 const TELEMETRY: &str = "corelog.client.telemetry";
 const WATCHDOG: &str = "corelog.watchdog";
 const PRODUCERS: &str = "corelog.producers.max";
 const TAIL: &str = "corelog.tail.bytes";
+const SCRUB_RATE: &str = "corelog.scrub.bytes.per.second";
+const SCRUB_INTERVAL: &str = "corelog.scrub.interval.ms";
 
 pub struct UnknownKey<'a> {
     /// The key as it appears in the config. It may be part of a secret, so only `printable` is shown.
@@ -77,7 +79,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 21] = [
+pub const OWN_KEYS: [OwnKey; 23] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -155,6 +157,17 @@ pub const OWN_KEYS: [OwnKey; 21] = [
     OwnKey {
         name: TELEMETRY,
         doc: ["`false`", "Whether clients may push their metrics (KIP-714), shown at `/metrics`"],
+    },
+    OwnKey {
+        name: SCRUB_RATE,
+        doc: [
+            "`8388608`",
+            "How fast the node checks the CRCs of its closed segments; `0` turns scrubbing off",
+        ],
+    },
+    OwnKey {
+        name: SCRUB_INTERVAL,
+        doc: ["`604800000` (7 days)", "The pause between two scrub passes over a log"],
     },
     OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
     OwnKey {
@@ -330,6 +343,11 @@ pub fn from_props(
     props.extend(telemetry.map(|is_on: bool| (TELEMETRY.to_owned(), is_on.to_string())));
     own(&props, WATCHDOG, "Must be true or false", |text| text.to_ascii_lowercase().parse::<bool>().ok())?;
     own(&props, TAIL, "Must be a number of bytes, 0 or more", |text| text.parse::<u64>().ok())?;
+    for key in [SCRUB_RATE, SCRUB_INTERVAL] {
+        own(&props, key, "Must be a number, 0 or more", |text| {
+            text.parse::<i64>().ok().filter(|it| *it >= 0)
+        })?;
+    }
     own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
         text.parse::<i32>().ok().filter(|count| *count > 0)
     })?;

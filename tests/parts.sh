@@ -17,7 +17,7 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year soak"
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
-WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH FULL CALM TWICE SHARE TIERED POWER DAYS"
+WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS"
 
 long_parts() {
   printf '%s\n' \
@@ -155,7 +155,7 @@ long_part() {
     sim:directories) DIRECTORIES=all lives --test directories;;
     sim:cluster)
       ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
-        HUNG_SEEDS=${HUNG_SEEDS:-100} STUCK_SEEDS=${STUCK_SEEDS:-5} lives --test cluster -- --skip bugs::;;
+        ROT_SEEDS=${ROT_SEEDS:-100} HUNG_SEEDS=${HUNG_SEEDS:-100} STUCK_SEEDS=${STUCK_SEEDS:-5} lives --test cluster -- --skip bugs::;;
     sim:failover) FAILOVER_SEEDS=${FAILOVER_SEEDS:-12} lives --test cluster failover::;;
     sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
     sim:tiered)

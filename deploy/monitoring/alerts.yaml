@@ -48,6 +48,14 @@ groups:
         expr: corelog_log_log_damagedranges > 0
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has records that cannot be read"}
+      - alert: DiskCorruption
+        expr: increase(corelog_log_scrubber_corruptranges_total[15m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Scrubbing has found corrupt batches on a disk of {{ $labels.instance }}"}
+      - alert: ScrubFailing
+        expr: increase(corelog_log_scrubber_errors_total[15m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot read a segment to scrub it"}
       - alert: HangingTransaction
         expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
         for: 5m

@@ -23,6 +23,7 @@ mod opens;
 mod pacing;
 pub mod reads;
 pub mod stalls;
+mod uncached;
 pub mod volume;
 
 use std::collections::VecDeque;

@@ -724,6 +724,16 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     /// Corrupt ranges in this broker's logs that cannot be read.
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
+    /// Bytes that scrubbing has read.
+    meter("corelog.log:type=Scrubber,name=BytesPerSec", "bytes", |v, out| one(out, of_shards(v, |s| s.scrub.bytes)));
+    /// Corrupt ranges that scrubbing has found, repaired or not.
+    meter("corelog.log:type=Scrubber,name=CorruptRangesPerSec", "ranges", |v, out| one(out, of_shards(v, |s| s.scrub.corrupt_ranges)));
+    /// Reads of segments that failed during scrubbing.
+    meter("corelog.log:type=Scrubber,name=ErrorsPerSec", "errors", |v, out| one(out, of_shards(v, |s| s.scrub.errors)));
+    /// Completed scrub passes, each over one log.
+    meter("corelog.log:type=Scrubber,name=PassesPerSec", "passes", |v, out| one(out, of_shards(v, |s| s.scrub.passes)));
+    /// Logs whose scrub pass is due or in progress.
+    gauge("corelog.log:type=Scrubber,name=PendingLogs", |v, out| one(out, of_shards(v, |s| s.scrub.pending_logs)));
 
     // The watchdog.
     /// 1 if the shard is stuck, else 0.

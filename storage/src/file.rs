@@ -94,6 +94,10 @@ pub enum ReserveUse {
 /// A filesystem, or the part of one that holds our directories.
 pub trait Disk: Send + Sync {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>>;
+    /// Opens a file for reads that bypass the page cache, where the file system allows that.
+    fn open_uncached(&self, path: &Path) -> io::Result<Box<dyn File>> {
+        self.open(path, OpenMode::Read)
+    }
     /// Renames, replacing a file of the new name.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes one file.

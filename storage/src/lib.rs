@@ -20,6 +20,7 @@ pub mod meta_properties;
 pub mod names;
 pub mod producers;
 pub mod remote;
+pub mod scrub;
 pub mod search;
 pub mod segment;
 pub mod snapshot;

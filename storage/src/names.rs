@@ -27,6 +27,8 @@ pub const CLEANED: &str = ".cleaned";
 pub const SWAP: &str = ".swap";
 /// Each partition's leader epochs.
 pub const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
+/// Each partition's scrubbing progress. Kafka ignores it.
+pub const SCRUB: &str = "scrub-checkpoint";
 /// Each partition's topic id.
 pub const PARTITION_METADATA: &str = "partition.metadata";
 /// Each log dir's lock, taken with fcntl by the I/O layer before anything is read.

@@ -386,6 +386,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         memory_bytes: 8 << 30,
         producers_max: 1 << 20,
         tail_size_max: 8 << 20,
+        scrub: Default::default(),
         takes_telemetry: false,
         incarnation: Uuid([1; 16]),
         controller_incarnation: Uuid([3; 16]),

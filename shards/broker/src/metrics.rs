@@ -78,6 +78,18 @@ pub struct MoveCounts {
     pub for_load: u64,
 }
 
+/// The metrics of a shard's scrubber.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct ScrubCounts {
+    pub bytes: u64,
+    pub corrupt_ranges: u64,
+    /// Failed reads of segments.
+    pub errors: u64,
+    /// Completed passes, each over one log.
+    pub passes: u64,
+    pub pending_logs: u64,
+}
+
 /// The metrics of a shard's cache of recent small writes (`partitions/tail.rs`).
 #[derive(Clone, Copy, Default, Debug)]
 pub struct TailCounts {

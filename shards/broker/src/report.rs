@@ -154,6 +154,7 @@ pub struct UnitReport {
 #[derive(Clone, Copy, Default, Debug)]
 pub struct ShardReport {
     pub tail: crate::metrics::TailCounts,
+    pub scrub: crate::metrics::ScrubCounts,
     pub moves: crate::metrics::MoveCounts,
     /// Fetch sessions (KIP-227).
     pub fetch_sessions: u64,

@@ -193,10 +193,13 @@ impl Shard {
                 self.partitions.on_file_work(now, &mut self.node, token, result, effects);
             }
             JobResult::HoleMeasured(token, hole) => {
-                self.partitions.on_hole_measured(&mut self.node, token, hole, effects)
+                self.partitions.on_hole_measured(now, &mut self.node, token, hole, effects)
             }
             JobResult::RecordSearched(token, found) => {
                 self.partitions.on_record_searched(&mut self.node, token, found, effects)
+            }
+            JobResult::Scrubbed(token, step) => {
+                self.partitions.on_scrubbed(now, &mut self.node, token, *step, effects);
             }
             JobResult::Cleaned(token, stepped) => {
                 self.partitions.on_cleaned(now, &mut self.node, token, *stepped, effects);

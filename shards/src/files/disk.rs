@@ -18,8 +18,8 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
-use crate::files::background;
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
+use crate::files::{background, uncached};
 use crate::reserve::Reserve;
 use crate::sys;
 
@@ -60,6 +60,7 @@ impl LogDir {
 struct RealFile {
     /// `None` only during the drop.
     file: Option<fs::File>,
+    is_direct: bool,
     log_dir: Option<Arc<LogDir>>,
     volume: Option<Arc<Volume>>,
     lock_users: Option<Arc<LockUsers>>,
@@ -132,7 +133,11 @@ pub fn use_lock(file: &FileRef, access: Access) -> Option<LockUse> {
 impl File for RealFile {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
         let _use = self.use_lock(Access::Read);
-        self.file().read_at(buf, position)
+        if self.is_direct {
+            uncached::read_at(self.file(), buf, position)
+        } else {
+            self.file().read_at(buf, position)
+        }
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
@@ -230,6 +235,13 @@ impl RealDisk {
         self.volume_at(path)?.begin(operation)
     }
 
+    fn wrap(&self, path: &Path, file: fs::File, is_direct: bool) -> Box<dyn File> {
+        let volume = self.volume_at(path).cloned();
+        let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
+        let log_dir = self.log_dir_of(path).cloned();
+        Box::new(RealFile { file: Some(file), is_direct, log_dir, volume, lock_users })
+    }
+
     fn volume_at(&self, path: &Path) -> Option<&Arc<Volume>> {
         self.volumes.iter().find(|(dir, _)| path.starts_with(dir)).map(|(_, volume)| volume)
     }
@@ -247,14 +259,14 @@ impl Disk for RealDisk {
         let _in_flight = (!matches!(mode, OpenMode::Read)).then(|| self.begin(path, Operation::Write));
         let file = disk::open(path, mode)?;
         sys::file::keep_access_time(file.as_raw_fd());
-        let volume = self.volume_at(path).cloned();
-        let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
-        Ok(Box::new(RealFile {
-            file: Some(file),
-            log_dir: self.log_dir_of(path).cloned(),
-            volume,
-            lock_users,
-        }))
+        Ok(self.wrap(path, file, false))
+    }
+
+    fn open_uncached(&self, path: &Path) -> io::Result<Box<dyn File>> {
+        match uncached::open(path)? {
+            Some(file) => Ok(self.wrap(path, file, true)),
+            None => self.open(path, OpenMode::Read),
+        }
     }
 
     fn device_of(&self, path: &Path) -> u64 {

@@ -52,7 +52,7 @@ pub fn keep_access_time(file: i32) {
 }
 
 /// Only a file's owner may set `O_NOATIME`; for other users the flags stay as they are.
-fn set_status_flags(file: i32, flags: i32) {
+pub fn set_status_flags(file: i32, flags: i32) {
     // SAFETY: plain call without pointers.
     unsafe { libc::fcntl(file, libc::F_SETFL, flags) };
 }

@@ -22,6 +22,7 @@ mod recover;
 mod refill;
 pub mod replace;
 mod replay;
+pub mod scrub;
 pub mod truncate;
 pub mod unsynced;
 pub mod walk;

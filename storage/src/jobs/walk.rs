@@ -3,6 +3,7 @@
 //! Invariant: no buffer is larger than the file it reads from.
 
 use std::io;
+use std::ops::Range;
 
 use protocol::Offset;
 
@@ -13,6 +14,8 @@ use crate::file::{File, read_full};
 /// reads would delay other threads.
 const READ_BYTES: usize = 128 << 10;
 const HEADER_READ_BYTES: usize = 4096;
+/// A larger batch is buffered only if its CRC matches, since a corrupt length can claim a whole segment.
+const UNCHECKED_BYTES_MAX: usize = 16 << 20;
 /// Enough for a batch header and a transaction marker.
 const FIRST_BYTES: usize = HEADER_BYTES + 64;
 
@@ -110,6 +113,9 @@ impl<'f> Walk<'f> {
             Ok(_) | Err(Broken::Invalid | Broken::Short(_)) => return Ok(Step::Bad),
         };
         let wanted = (header.size as usize).min(wanted_max);
+        if wanted > UNCHECKED_BYTES_MAX && !self.crc_matches_in_pieces(position, &header)? {
+            return Ok(Step::Bad);
+        }
         self.fill(position, wanted, read_bytes)?;
         let have = self.bytes_at(position).len();
         if have < wanted {
@@ -208,16 +214,8 @@ impl<'f> Walk<'f> {
         let (stored, claimed_end) = (bad.stored_crc(head), self.len.min(position + u64::from(bad.size)));
         let (mut crc, mut checked) = (0, position + bad.checked_from() as u64);
         while let Some((start, _)) = found.filter(|(start, _)| *start < claimed_end) {
-            while checked < start {
-                self.fill(checked, 1, READ_BYTES)?;
-                let bytes = self.bytes_at(checked);
-                let count = bytes.len().min((start - checked) as usize);
-                if count == 0 {
-                    return Ok(None);
-                }
-                crc = bad.crc_append(crc, &bytes[..count]);
-                checked += count as u64;
-            }
+            let Some(longer) = self.crc_append(&bad, crc, checked..start)? else { return Ok(None) };
+            (crc, checked) = (longer, checked.max(start));
             if crc == stored {
                 break;
             }
@@ -251,6 +249,33 @@ impl<'f> Walk<'f> {
             Step::Batch { header, bytes, .. } if header.crc_matches(bytes) => Some(header),
             Step::Batch { .. } | Step::End | Step::Bad => None,
         })
+    }
+
+    /// Checks the CRC of the batch at `position`, whose header is in the buffer.
+    fn crc_matches_in_pieces(&mut self, position: u64, header: &Header) -> io::Result<bool> {
+        let stored = header.stored_crc(self.bytes_at(position));
+        let covered = position + header.checked_from() as u64..position + u64::from(header.size);
+        Ok(self.crc_append(header, 0, covered)? == Some(stored))
+    }
+
+    /// Continues a batch's CRC over a range of the file. `None` if the file ends early.
+    fn crc_append(
+        &mut self,
+        header: &Header,
+        mut crc: u32,
+        mut range: Range<u64>,
+    ) -> io::Result<Option<u32>> {
+        while !range.is_empty() {
+            self.fill(range.start, 1, READ_BYTES)?;
+            let bytes = self.bytes_at(range.start);
+            let count = bytes.len().min((range.end - range.start) as usize);
+            if count == 0 {
+                return Ok(None);
+            }
+            crc = header.crc_append(crc, &bytes[..count]);
+            range.start += count as u64;
+        }
+        Ok(Some(crc))
     }
 
     fn bytes_at(&self, position: u64) -> &[u8] {

@@ -19,6 +19,7 @@ mod pending_work;
 mod read;
 mod retention;
 mod rewind;
+mod scrub;
 mod tiered;
 
 use std::collections::VecDeque;

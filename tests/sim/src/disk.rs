@@ -76,6 +76,8 @@ struct SimFile {
     inode: usize,
     start: u32,
     path: PathBuf,
+    /// Reads return the synced content.
+    is_direct: bool,
 }
 
 const ROOT: usize = 0;
@@ -146,6 +148,13 @@ impl SimDisk {
             truncated_to: None,
             ..std::mem::take(file)
         };
+    }
+
+    /// Like [`SimDisk::rot`], while the page cache keeps the intact bytes.
+    pub fn rot_below_cache(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
+        let mut state = self.state();
+        let inode = state.find(path).expect("it is there");
+        change(&mut state.file(inode).durable);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -451,7 +460,9 @@ impl File for SimFile {
             return Err(error);
         }
         let file = state.file(self.inode);
-        let rest = file.bytes.get(position as usize..).unwrap_or(&[]);
+        // A direct read waits for the write-back of dirty pages.
+        let bytes = if self.is_direct && file.written.is_empty() { &file.durable } else { &file.bytes };
+        let rest = bytes.get(position as usize..).unwrap_or(&[]);
         let len = rest.len().min(buf.len());
         buf[..len].copy_from_slice(&rest[..len]);
         Ok(len)
@@ -551,7 +562,17 @@ impl Disk for SimDisk {
         state.end_of_operation()?;
         let start = state.start;
         drop(state);
-        Ok(Box::new(SimFile { disk: self.clone(), inode, start, path: path.to_owned() }))
+        Ok(Box::new(SimFile { disk: self.clone(), inode, start, path: path.to_owned(), is_direct: false }))
+    }
+
+    fn open_uncached(&self, path: &Path) -> io::Result<Box<dyn File>> {
+        jobs::pause();
+        let state = self.state();
+        if state.stopped {
+            return Err(stopped());
+        }
+        let (inode, start) = (state.find(path)?, state.start);
+        Ok(Box::new(SimFile { disk: self.clone(), inode, start, path: path.to_owned(), is_direct: true }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -11,7 +11,9 @@ use security::sasl::external;
 use storage::jobs::clean::{CleanError, Cleaning, Progress};
 use storage::jobs::future::{CopyError, FutureReplica};
 use storage::jobs::open::OpenReport;
+use storage::jobs::scrub::Checked;
 use storage::log::Hole;
+use storage::scrub::{self, ScrubRange};
 use storage::{Disk, DiskSpace, Loaded};
 
 use super::checkpoint::CheckpointTable;
@@ -76,6 +78,7 @@ pub enum JobResult {
     Tiered(Token, Box<TieredJobResult>),
     Cleaned(Token, Box<CleanerStep>),
     Moved(Token, Box<MoveStep>),
+    Scrubbed(Token, Box<ScrubStep>),
     /// A follower's log after truncation.
     Truncated(Token, IoResult<Box<Loaded>>),
     /// Logs were opened or created.
@@ -152,6 +155,13 @@ pub enum DirResolution {
 pub struct CleanerStep {
     pub(crate) cleaning: Box<Cleaning>,
     pub(crate) result: Result<Progress, CleanError>,
+}
+
+/// One step of scrubbing a log.
+pub enum ScrubStep {
+    Loaded(IoResult<scrub::Progress>),
+    Checked(ScrubRange, IoResult<Checked>),
+    Saved(IoResult<()>),
 }
 
 /// One step of a replica's move to another log dir.

@@ -24,6 +24,8 @@ pub enum Timer {
     MaintenanceSlice,
     /// Resumes a throttled compaction.
     Clean(PartitionKey),
+    /// Starts the scrubber's next job.
+    Scrub,
     /// Resumes a replica's move to another log dir.
     Move(PartitionKey),
     /// Takes the next step of a replica that leaves the ISR because it cannot write.
@@ -84,6 +86,8 @@ pub enum MaintenanceTask {
     Retention,
     /// Looks for a log to compact.
     Clean,
+    /// Looks for logs to scrub, and for leaders with a hole.
+    Scrub,
     /// `producer.id.expiration.ms`
     ProducerExpiration,
     /// `replica.lag.time.max.ms`. Starts with the first follower.

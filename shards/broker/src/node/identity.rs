@@ -212,6 +212,7 @@ pub fn read(
         slices: super::Slices::DEFAULT,
         throttles: Default::default(),
         cleaner_throttle: Default::default(),
+        scrub: super::scrub::ScrubLimits::new(&origin.config),
         cold_bytes: Default::default(),
         probation: Default::default(),
         retention_hold: Default::default(),

@@ -20,6 +20,7 @@ pub mod probation;
 pub mod quotas;
 pub mod reconfigure;
 pub mod retention_hold;
+pub mod scrub;
 pub mod token_credentials;
 
 use std::collections::VecDeque;
@@ -225,6 +226,7 @@ pub struct Identity {
     pub throttles: [Bucket; 3],
     /// `log.cleaner.io.max.bytes.per.second`, shared by all shards.
     pub cleaner_throttle: Bucket,
+    pub scrub: scrub::ScrubLimits,
     pub retention_hold: retention_hold::RetentionHold,
     pub probation: probation::Probation,
     pub owners: Owners,

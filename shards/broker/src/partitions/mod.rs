@@ -112,6 +112,7 @@ pub struct Partitions {
     retention: Retention,
     idle: Idle,
     cleaner: Cleaner,
+    scrubber: maintenance::scrubber::Scrubber,
     moves: Moves,
     rng: Rng,
 }
@@ -133,6 +134,7 @@ enum Operation {
     CorruptionScan(Requester, BlockedRequest, SegmentId),
     /// Compacts the log, or removes the files of an aborted compaction.
     Clean,
+    Scrub,
     /// A compacted copy takes the place of some segments.
     Replace(Box<Replacing>),
     /// File work that the log has requested.
@@ -189,6 +191,7 @@ impl Partitions {
             retention: Retention::default(),
             idle: Idle::default(),
             cleaner: Cleaner::default(),
+            scrubber: Default::default(),
             moves: Moves::default(),
             rng,
         }
@@ -422,6 +425,7 @@ impl Partitions {
     /// Records the hole that a corruption scan has found, and retries the blocked request.
     pub fn on_hole_measured(
         &mut self,
+        now: Now,
         node: &mut Node,
         token: Token,
         measured: IoResult<Option<Hole>>,
@@ -447,6 +451,7 @@ impl Partitions {
                 if let Some(response) = self.continue_search(node, key, requester, step, effects) {
                     self.responses.push((requester, response));
                 }
+                self.maybe_resign_for_holes(now, node, key, effects);
             }
             Err(IoFailure::NotFound) => {
                 // The segment was deleted meanwhile. The retry sees the new log start offset.
@@ -592,6 +597,7 @@ impl Partitions {
             | Operation::CheckpointMove
             | Operation::CheckpointStart(_)
             | Operation::Move
+            | Operation::Scrub
             | Operation::Truncate
             | Operation::Append
             | Operation::Search(..)

@@ -6,7 +6,7 @@ use super::Partitions;
 use super::lifecycle::{Entry, ReplicaState};
 use super::partition::{Partition, Role};
 use crate::messages::ids::PartitionKey;
-use crate::metrics::TailCounts;
+use crate::metrics::{ScrubCounts, TailCounts};
 use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};
 
 impl Partitions {
@@ -30,6 +30,11 @@ impl Partitions {
     #[must_use]
     pub fn cleaner(&self) -> CleanerReport {
         self.cleaner.report
+    }
+
+    #[must_use]
+    pub fn scrub_counts(&self) -> ScrubCounts {
+        self.scrubber.counts()
     }
 
     #[must_use]

@@ -304,7 +304,10 @@ impl Fetcher {
                 // The leader has a hole where this follower compares the logs to repair its own.
                 let may_be_hole = sent.hw == Offset::NONE && entry.high_watermark >= 0;
                 match error_of(entry.error_code) {
-                    error if error == ErrorCode::None || (error == ErrorCode::CorruptMessage && may_be_hole) => {
+                    error
+                        if error == ErrorCode::None
+                            || (error == ErrorCode::CorruptMessage && may_be_hole) =>
+                    {
                         match turn.partitions.replicate(
                             turn.now,
                             turn.node,

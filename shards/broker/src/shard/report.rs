@@ -24,6 +24,7 @@ impl Report {
                 let (mut report, rebalances) = (CoreReport::of(node), node.metrics.rebalances);
                 report.shard = Some(ShardReport {
                     tail: partitions.tail_counts(),
+                    scrub: partitions.scrub_counts(),
                     cleaner: partitions.cleaner(),
                     remote_reads: partitions.report_remote_reads(),
                     quotas_uncounted: node.quotas.uncounted,

@@ -30,6 +30,7 @@ mod producers;
 mod quotas;
 mod remote_reads;
 mod scaling;
+mod scrubbing;
 mod settings;
 mod share;
 mod share_state;

@@ -679,6 +679,9 @@ fn local_retention_keeps_a_followers_hole_that_hides_a_transaction_marker() {
         rig.restart();
         set(&mut rig, &[("local.retention.bytes", "1")]);
         rig.pass(2_000);
-        assert_eq!((rig.lines("found corrupt batches"), rig.read(disk_faults::LOG).is_some()), (1, is_marker));
+        assert_eq!(
+            (rig.lines("found corrupt batches"), rig.read(disk_faults::LOG).is_some()),
+            (1, is_marker)
+        );
     }
 }

@@ -455,3 +455,29 @@ fn a_leader_restores_its_leader_epochs_after_its_log_start_offset_regresses() {
     pair.one.join();
     pair.agree_on("0@5 1@7 2@7 3@7");
 }
+
+#[test]
+fn scrubbing_finds_no_corruption_in_segments_that_compaction_replaces_during_its_jobs() {
+    let mut pair = Pair::new(&[("corelog.scrub.interval.ms", "0"), ("log.cleaner.backoff.ms", "100")]);
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("internal.segment.bytes", "300"),
+    ];
+    pair.apply(&configs.map(|(key, value)| set(key, value)));
+    let rng = &mut protocol::Rng::new(1);
+    pair.two.hold().jobs = true;
+    for round in 0..60 {
+        write(&mut pair.one, &format!("a b+c {}", round % 7));
+        for _ in 0..12 {
+            pair.pass(10);
+            // The oldest job is overtaken for a while.
+            while pair.two.running().held_jobs() > usize::from(!rng.one_in(8)) {
+                pair.two.run_job(pair.two.running().held_jobs() - 1);
+            }
+        }
+    }
+    let counts = pair.two.running().shard(0).expect("it runs").partitions().scrub_counts();
+    assert!(counts.passes > 0 && log(&pair.two).len() < 60 * 70, "{counts:?}");
+    assert_eq!((counts.corrupt_ranges, counts.errors), (0, 0));
+}

@@ -9,6 +9,7 @@ mod network;
 mod operator;
 mod queue;
 mod quorum;
+mod scrubbing;
 
 /// For tests that wait for a broker session to expire.
 const SHORT_SESSIONS: [(&str, &str); 2] =

@@ -5,6 +5,7 @@
 
 mod addresses;
 mod audit;
+mod bit_rot;
 #[cfg(feature = "bugs")]
 mod bugs;
 mod clients;
@@ -66,6 +67,7 @@ fn run_seed(seed: u64, profile: FaultProfile) -> Report {
 
 fn run_plan(plan: Plan) -> Report {
     let seed = plan.seed;
+    let plan = if seed % 2 == 1 { plan.with_scrubbing() } else { plan };
     let without = std::env::var("SIM_WITHOUT").unwrap_or_default();
     let mut without: Vec<usize> = without.split(',').filter_map(|part| part.parse().ok()).collect();
     let mut timing = std::env::var("SIM_TIMING").map_or(0, |timing| timing.parse().expect("a number"));

@@ -335,6 +335,8 @@ impl Partitions {
         self.reject_early(key, ErrorCode::NotLeaderOrFollower);
         Cleaner::forget_cleaning(self, node, Some(key), effects);
         Moves::forget_move(self, node, key, effects);
+        self.scrubber.forget(key);
+        self.replication.corrupt_leaders.forget(key);
         self.replication.unwritable.forget(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {

@@ -1,6 +1,6 @@
 //! Background work on a shard's logs. This file schedules the periodic tasks: checkpoints, `flush.ms`,
-//! retention, compaction, producer and ISR expiration. The cleaner, log-dir moves and retention keep their
-//! own state.
+//! retention, compaction, scrubbing, producer and ISR expiration. The cleaner, the scrubber, log-dir moves
+//! and retention keep their own state.
 //!
 //! A task walks partitions in slices, a millisecond apart, and where it can only those that have changed: ten
 //! thousand of them must not stall a shard, and must cost no CPU while they are idle.
@@ -13,6 +13,7 @@ pub mod moves;
 mod moving;
 mod permits;
 pub(super) mod retention;
+pub(super) mod scrubber;
 
 use protocol::Now;
 use storage::DiskSpace;
@@ -32,6 +33,7 @@ use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::idle::Idle;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::maintenance::retention::Retention;
+use crate::partitions::maintenance::scrubber::Scrubber;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::remote::RemoteReads;
 
@@ -41,6 +43,9 @@ const SYNC_CHECK_MS: i64 = 5_000;
 const PREALLOCATION_DIVISOR: u64 = 100;
 /// The shortest interval between cleaner rounds.
 const CLEAN_CHECK_MS_MIN: i64 = 100;
+/// The bounds of the interval between scrubber rounds, which is also the delay after a start.
+const SCRUB_CHECK_MS_MIN: i64 = 100;
+const SCRUB_CHECK_MS_MAX: i64 = 300_000;
 /// The partitions in one slice, and the pause between slices.
 const SLICE_COUNT: usize = 128;
 const SLICE_MS: i64 = 1;
@@ -119,6 +124,9 @@ impl Schedule {
             MaintenanceTask::Clean => {
                 node.layers.settings.read::<i64>("log.cleaner.backoff.ms").max(CLEAN_CHECK_MS_MIN)
             }
+            MaintenanceTask::Scrub => {
+                node.identity.scrub.interval_ms.clamp(SCRUB_CHECK_MS_MIN, SCRUB_CHECK_MS_MAX)
+            }
             MaintenanceTask::ProducerExpiration => self.intervals.expiry_ms,
             MaintenanceTask::IsrExpiration => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
         }
@@ -137,11 +145,13 @@ impl Schedule {
             MaintenanceTask::Sync,
             MaintenanceTask::Retention,
             MaintenanceTask::Clean,
+            MaintenanceTask::Scrub,
             MaintenanceTask::ProducerExpiration,
         ] {
             let first_ms = match round {
                 MaintenanceTask::Retention => partitions.schedule.intervals.initial_ms,
                 MaintenanceTask::Clean if !partitions.identity.config.fixed.log_cleaner_enable => continue,
+                MaintenanceTask::Scrub if !partitions.identity.scrub.is_enabled() => continue,
                 _ => partitions.schedule.period_ms(node, round),
             };
             node.timers.insert(now.mono.after_ms(first_ms), Timer::Maintenance(round));
@@ -193,6 +203,7 @@ impl Schedule {
             MaintenanceTask::Sync => std::mem::take(&mut partitions.schedule.unsynced),
             MaintenanceTask::Retention
             | MaintenanceTask::Clean
+            | MaintenanceTask::Scrub
             | MaintenanceTask::ProducerExpiration
             | MaintenanceTask::IsrExpiration => partitions.entries.keys().copied().collect(),
         };
@@ -226,6 +237,10 @@ impl Schedule {
                 MaintenanceTask::Clean => {
                     part.iter().for_each(|key| Cleaner::visit(partitions, now, node, *key, effects))
                 }
+                MaintenanceTask::Scrub => part.iter().for_each(|key| {
+                    Scrubber::visit(partitions, now, node, *key);
+                    partitions.maybe_resign_for_holes(now, node, *key, effects);
+                }),
                 MaintenanceTask::IsrExpiration => {
                     part.iter().for_each(|key| partitions.check_lag(now, node, *key))
                 }
@@ -355,6 +370,7 @@ impl Partitions {
             }
             Timer::MaintenanceSlice => Schedule::slice(self, now, node, effects),
             Timer::Clean(key) => Cleaner::wake_cleaning(self, node, key, effects),
+            Timer::Scrub => Scrubber::on_timer(self, now, node, effects),
             Timer::Move(key) => Moves::wake_move(self, now, node, key, effects),
             Timer::Unwritable(key) => self.on_unwritable_due(now, node, key, effects),
             Timer::Probe(dir) => self.probe(node, dir, effects),

@@ -69,7 +69,8 @@ impl Partitions {
         }
         let is_same = |it: &Search| it.key == key && it.retried.producer_id == retried.producer_id;
         if searches.len() < SEARCHES_COUNT_MAX && !searches.values().any(is_same) {
-            let search = Search { key, retried, window: end..end, next: end, found: Vec::new(), reads_count: 0 };
+            let search =
+                Search { key, retried, window: end..end, next: end, found: Vec::new(), reads_count: 0 };
             self.continue_recall(now, node, search, effects);
         }
         true

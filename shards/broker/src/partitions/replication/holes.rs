@@ -157,7 +157,9 @@ impl Partition {
             hole.end > self.following.holes_from
                 && self.log.producers().ongoing().next().is_some_and(|oldest| oldest.first < hole.from)
         };
-        self.followed().is_some() && !self.is_unwritable && (self.hole_to_fill(node).is_some() || self.log.holes().iter().any(may_hide_marker))
+        self.followed().is_some()
+            && !self.is_unwritable
+            && (self.hole_to_fill(node).is_some() || self.log.holes().iter().any(may_hide_marker))
     }
 
     /// The first hole to fetch again. `None` while this replica is an eligible leader replica, is needed for

@@ -2,6 +2,7 @@
 //! `truncation`, `restore` and `holes` the follower's; `throttle` limits both; `unwritable` takes a replica
 //! out of the ISR; `slow` finds slow brokers. The requests to other nodes are sent by `replicas`.
 
+mod corrupt_leaders;
 pub mod following;
 mod holes;
 pub mod isr;
@@ -29,6 +30,7 @@ pub struct Replication {
     pub proposed: Vec<PartitionKey>,
     pub slow: slow::SlowReplicas,
     pub throttles: throttle::Throttles,
+    pub(super) corrupt_leaders: corrupt_leaders::CorruptLeaders,
     /// Partitions whose truncation may begin at the end of the pass.
     pub(super) pending_truncations: Vec<PartitionKey>,
     /// The jobs that truncate logs by reading their files.
@@ -43,6 +45,7 @@ impl Replication {
             dirty: Vec::new(),
             proposed: Vec::new(),
             slow: slow::SlowReplicas::new(identity),
+            corrupt_leaders: Default::default(),
             throttles: throttle::Throttles::new(Arc::clone(identity)),
             pending_truncations: Vec::new(),
             truncations: SerialJobs::of(JobQueue::Failover),

@@ -78,10 +78,11 @@ struct Replica {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Cause {
+pub(super) enum Cause {
     FailedWrite,
     CorruptSegment,
     Slow,
+    Hole,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -121,11 +122,22 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) -> bool {
+        self.resign_for(now, node, key, Cause::CorruptSegment, effects)
+    }
+
+    pub(super) fn resign_for(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        cause: Cause,
+        effects: &mut Effects,
+    ) -> bool {
         let image = node.image.partition(key.topic, key.partition);
         let is_possible = node.image.metadata_version().has_directory_assignment()
             && image.is_some_and(|image| has_successor(node, image, true));
         if is_possible && !self.replication.unwritable.replicas.contains_key(&key) {
-            self.set_unwritable(now, node, key, 0, Cause::CorruptSegment, effects);
+            self.set_unwritable(now, node, key, 0, cause, effects);
         }
         is_possible
     }
@@ -312,6 +324,7 @@ impl Partitions {
                     "cannot copy a corrupt segment to remote storage; moving the leadership to another replica"
                 }
                 Some(Cause::Slow) => "the leader is slow; moving the leadership to another replica",
+                Some(Cause::Hole) => "the log has corrupt batches; moving the leadership to another replica",
                 _ => "the replica cannot write its log; leaving the ISR until it can",
             };
             effects.log(Level::Warn, message, fields);

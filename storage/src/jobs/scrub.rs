@@ -1,0 +1,115 @@
+//! One step of scrubbing: checks the batches of a closed segment as the disk has them, by recovery's rules.
+//!
+//! The segment is opened by its path and for this step alone, so the caller must check afterwards that the
+//! file was not replaced (`Log::is_in_place`).
+//!
+//! Invariant: the only bytes written to a segment are valid batches that were just read from the same
+//! descriptor at the same position.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use super::perform::missing_as_none;
+use super::unsynced::never_retried;
+use super::walk::Walk;
+use crate::batch::Header;
+use crate::checker::Checker;
+use crate::file::{Disk, OpenMode, read_full};
+use crate::log::Hole;
+use crate::names;
+use crate::scrub::{Cursor, Progress, ScrubRange};
+
+/// A step ends at the first batch boundary after this many bytes.
+const STEP_BYTES: u64 = 1 << 20;
+/// The largest corrupt range that is looked for in the page cache.
+const REWRITE_BYTES_MAX: u32 = 16 << 20;
+const CHECKPOINT_BYTES_MAX: u64 = 256;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Checked {
+    /// Where the next step begins.
+    pub cursor: Cursor,
+    pub read_bytes: u64,
+    pub corruption: Option<Corruption>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Corruption {
+    /// This replica has lost the records.
+    Lost(Hole),
+    /// The page cache still had the records, and they were written again.
+    Rewritten(Hole),
+}
+
+/// Checks batches up to the end of the step, of the segment, or of the first corrupt range. Unless the cursor
+/// `is_trusted` to be a batch boundary of this file, a bad batch at the cursor restarts the segment.
+pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Result<Checked> {
+    let file = disk.open_uncached(&range.path)?;
+    let (mut cursor, size) = (range.cursor, range.cursor.segment_size);
+    let mut walk = Walk::new(&*file, 0, size.into());
+    let is_inside = |cursor: Cursor| cursor.position < size && cursor.next < range.segment_end;
+    let mut corruption = None;
+    while is_inside(cursor) && corruption.is_none() {
+        let Cursor { position, next, .. } = cursor;
+        if u64::from(position) >= u64::from(range.cursor.position) + STEP_BYTES {
+            break;
+        }
+        walk.seek(position.into());
+        let known = range.holes.iter().find(|hole| (hole.position..hole.position_end).contains(&position));
+        (cursor.position, cursor.next) = if let Some(hole) = known {
+            (hole.position_end, hole.end)
+        } else if let Some(header) = walk.next_valid(next)?.filter(|it| it.last < range.segment_end) {
+            (position + header.size, header.last.plus(1))
+        } else if !is_trusted && position > 0 && cursor == range.cursor {
+            let cursor = Cursor { position: 0, next: range.segment.base, ..cursor };
+            return Ok(Checked { cursor, read_bytes: walk.read_bytes(), corruption });
+        } else {
+            let found = walk.find_after(position.into(), next, range.segment_end, range.has_gaps)?;
+            let (position_end, end) =
+                found.map_or((size, range.segment_end), |(at, it)| (at as u32, it.base));
+            let hole = Hole { from: next, end, segment: range.segment.base, position, position_end };
+            let is_rewritten = maybe_rewrite(disk, &range.path, hole)?;
+            corruption =
+                Some(if is_rewritten { Corruption::Rewritten(hole) } else { Corruption::Lost(hole) });
+            (position_end, end)
+        };
+    }
+    let cursor = if is_inside(cursor) { cursor } else { range.end() };
+    Ok(Checked { cursor, read_bytes: walk.read_bytes(), corruption })
+}
+
+/// Reads the progress of the log in `dir`.
+pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Progress> {
+    match missing_as_none(disk.read_all(&dir.join(names::SCRUB), CHECKPOINT_BYTES_MAX))? {
+        Some(text) => Progress::decode(&text).ok_or_else(|| ErrorKind::InvalidData.into()),
+        None => Ok(Progress::NONE),
+    }
+}
+
+/// Overwrites the file in place and without a sync, which would delay appends on the same file system.
+pub fn save(disk: &dyn Disk, dir: &Path, progress: Progress) -> io::Result<()> {
+    let (file, text) = (disk.open(&dir.join(names::SCRUB), OpenMode::Create)?, progress.encode());
+    file.write_at(&text, 0)?;
+    file.set_len(text.len() as u64)
+}
+
+/// Writes a corrupt range again if a buffered read finds it intact. The page cache may have the last copy.
+fn maybe_rewrite(disk: &dyn Disk, path: &Path, hole: Hole) -> io::Result<bool> {
+    let (position, size) = (u64::from(hole.position), hole.position_end - hole.position);
+    if size > REWRITE_BYTES_MAX {
+        return Ok(false);
+    }
+    let file = disk.open(path, OpenMode::Write)?;
+    let mut bytes = vec![0; size as usize];
+    let read = read_full(&*file, &mut bytes, position)?;
+    let mut checker = Checker::new(position, hole.from, hole.end);
+    let is_intact = checker.take(&bytes[..read]).is_ok()
+        && checker.position() == u64::from(hole.position_end)
+        // The checker lets its first batch begin early, which here is a corrupt base offset.
+        && Header::parse(&bytes).is_ok_and(|first| first.base >= hole.from);
+    if is_intact {
+        file.write_at(&bytes, position)?;
+        file.sync_data().map_err(never_retried)?;
+    }
+    Ok(is_intact)
+}

@@ -1,0 +1,92 @@
+//! Silent corruption of closed segments on leaders and followers, which only scrubbing finds.
+
+use broker::messages::ids::PartitionKey;
+use protocol::records::Batches;
+use protocol::{PartitionIndex, Rng};
+use sim::seeds;
+use storage::names;
+
+use crate::audit::replica_on;
+use crate::clients::KEPT;
+use crate::cluster::Cluster;
+use crate::plan::Plan;
+use crate::simulation::Simulation;
+use crate::tiered::THREE_NODES;
+use crate::{outages, sum_up};
+
+impl Plan {
+    pub fn with_scrubbing(mut self) -> Self {
+        self.nodes
+            .iter_mut()
+            .for_each(|node| node.props.push(("corelog.scrub.interval.ms", "3000".to_owned())));
+        self
+    }
+}
+
+impl Cluster {
+    fn first_partition(&self) -> PartitionKey {
+        let topic = self.audit.image.topic_named(KEPT).expect("it was created").id;
+        PartitionKey { topic, partition: PartitionIndex(0) }
+    }
+
+    /// Flips a bit in a batch of a closed segment, unless that batch is in `rotten` already.
+    fn rot(&self, number: usize, rng: &mut Rng, rotten: &mut Vec<i64>) {
+        let host = &self.hosts[number];
+        let log = &replica_on(host, self.first_partition()).expect("it is open").log;
+        let index = rng.below(log.segments_count() as u64 - 1) as usize;
+        let (base, ..) = log.segments().nth(index).expect("it has rolled");
+        host.disk.rot(&names::segment_path(log.dir(), base, names::LOG), |bytes| {
+            let batches = Batches::new(bytes).map_while(Result::ok);
+            let batches = Vec::from_iter(batches.map(|it| (it.base_offset().0, it.total_len())));
+            let (before, rest) = batches.split_at(rng.below(batches.len() as u64) as usize);
+            let (start, (offset, size)) = (before.iter().map(|(_, size)| size).sum::<usize>(), rest[0]);
+            if !rotten.contains(&offset) {
+                rotten.push(offset);
+                // No checksum covers the leader epoch.
+                let byte = Some(rng.below(size as u64) as usize).filter(|it| !(12..16).contains(it));
+                bytes[start + byte.unwrap_or(size - 1)] ^= 1 << rng.below(8);
+            }
+        });
+    }
+
+    fn has_holes(&self) -> bool {
+        let mut replicas = self.hosts.iter().filter_map(|host| replica_on(host, self.first_partition()));
+        replicas.any(|replica| !replica.log.holes().is_empty())
+    }
+}
+
+/// The final audit compares the files of every replica with all committed batches.
+#[test]
+fn seeded_bit_rot_at_different_offsets_is_repaired_on_every_replica() {
+    sum_up(seeds::run("ROT", 2, |seed| {
+        let (rng, mut rotten) = (&mut Rng::new(seed), Vec::new());
+        let is_tiered = seed % 2 == 1;
+        let plan = match is_tiered {
+            true => Plan::offloading(seed, THREE_NODES),
+            false => Plan { seed, ..outages::plan(1, 4, false) },
+        };
+        let mut simulation = Simulation::with_topics(&plan.clone().with_scrubbing());
+        simulation.add(|client| client.set_config(KEPT, "internal.segment.bytes", "1000"));
+        simulation.add(|client| client.set_config(KEPT, "local.retention.ms", "-2"));
+        simulation.settle();
+        simulation.produce(25);
+        for id in &plan.brokers {
+            if rotten.is_empty() || !rng.one_in(4) {
+                simulation.on(|cluster| cluster.rot(*id as usize, rng, &mut rotten));
+            }
+        }
+        simulation.pass(rng.below(6_000));
+        for round in 0.. {
+            simulation.produce(2);
+            if round > 0 && !simulation.on(|cluster| cluster.has_holes()) {
+                break;
+            }
+            assert!(round < 40, "the batches at {rotten:?} are not repaired");
+        }
+        simulation.add(async |mut client| client.drain().await);
+        simulation.settle();
+        let report = simulation.end();
+        assert!(report.marks.contains_key("found corrupt batches; fetches of these offsets fail"));
+        report
+    }));
+}
