@@ -123,6 +123,8 @@ pub struct Partition {
     /// The first offset of each transaction that was open when the log was opened. Its producer cannot write
     /// here until the coordinator has resolved the transaction.
     pub in_doubt: Map<ProducerId, Offset>,
+    /// Stays set until the log has no hole.
+    pub has_resigned_for_hole: bool,
     /// Whether the partition is in `Partitions::dirty`.
     pub dirty: bool,
     pub(super) schedule: ScheduleState,
@@ -175,6 +177,7 @@ impl Partition {
             cleaner: CleanerState::default(),
             producers_dropped: 0,
             in_doubt: Map::default(),
+            has_resigned_for_hole: false,
             dirty: false,
             schedule: ScheduleState::default(),
             idle,

@@ -125,15 +125,12 @@ impl Partition {
         let mut offset = params.offset;
         if params.end() == ReadEnd::LogEnd {
             let behind = self.skip_holes(offset);
-            if offset < behind && behind < limit && self.isr.maybe_skip_hole(behind) {
-                // A follower that repairs a hole sends no high watermark (`replication/holes.rs`). It would
-                // take the gap for compaction, and discard its own copy of these records.
-                let is_repair = matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE);
-                if is_repair && self.log.config().has_gaps {
-                    let error = ErrorCode::CorruptMessage;
+            if offset < behind {
+                let may_skip = behind < limit && self.isr.maybe_skip_hole(behind);
+                if let Some(error) = self.error_for_repair(params, may_skip) {
                     return FetchStep::Done(FetchResult { error, ..self.empty_result(false) });
                 }
-                offset = behind;
+                offset = if may_skip { behind } else { offset };
             }
         }
         if offset >= limit {

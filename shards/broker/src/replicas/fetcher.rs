@@ -302,12 +302,13 @@ impl Fetcher {
                 }
                 state.behind_hw = Some(entry.high_watermark).filter(|hw| sent.offset.0 < *hw);
                 // The leader has a hole where this follower compares the logs to repair its own.
-                let may_be_hole = sent.hw == Offset::NONE && entry.high_watermark >= 0;
+                let is_hole = |error| {
+                    matches!(error, ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
+                        && sent.hw == Offset::NONE
+                        && entry.high_watermark >= 0
+                };
                 match error_of(entry.error_code) {
-                    error
-                        if error == ErrorCode::None
-                            || (error == ErrorCode::CorruptMessage && may_be_hole) =>
-                    {
+                    error if error == ErrorCode::None || is_hole(error) => {
                         match turn.partitions.replicate(
                             turn.now,
                             turn.node,

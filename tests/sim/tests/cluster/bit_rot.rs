@@ -58,7 +58,7 @@ impl Cluster {
 /// The final audit compares the files of every replica with all committed batches.
 #[test]
 fn seeded_bit_rot_at_different_offsets_is_repaired_on_every_replica() {
-    sum_up(seeds::run("ROT", 2, |seed| {
+    sum_up(seeds::run("ROT", 3, |seed| {
         let (rng, mut rotten) = (&mut Rng::new(seed), Vec::new());
         let is_tiered = seed % 2 == 1;
         let plan = match is_tiered {
@@ -81,7 +81,7 @@ fn seeded_bit_rot_at_different_offsets_is_repaired_on_every_replica() {
             if round > 0 && !simulation.on(|cluster| cluster.has_holes()) {
                 break;
             }
-            assert!(round < 40, "the batches at {rotten:?} are not repaired");
+            assert!(round < 25, "the batches at {rotten:?} are not repaired");
         }
         simulation.add(async |mut client| client.drain().await);
         simulation.settle();
@@ -89,4 +89,25 @@ fn seeded_bit_rot_at_different_offsets_is_repaired_on_every_replica() {
         assert!(report.marks.contains_key("found corrupt batches; fetches of these offsets fail"));
         report
     }));
+}
+
+/// The controller prefers the first two replicas, which both lack the batch.
+#[test]
+fn replicas_with_the_same_corrupt_batch_return_to_the_isr_and_are_repaired_if_one_is_intact() {
+    for count in [2, 3] {
+        let mut simulation = Simulation::with_topics(&outages::plan(1, 4, false).with_scrubbing());
+        simulation.add(|client| client.set_config(KEPT, "internal.segment.bytes", "1000"));
+        simulation.settle();
+        simulation.produce(12);
+        simulation.on(|cluster| {
+            let key = cluster.first_partition();
+            let state = cluster.audit.image.partition(key.topic, key.partition).expect("it exists");
+            for id in &state.replicas[..count] {
+                cluster.rot(id.0 as usize, &mut Rng::new(1), &mut Vec::new());
+            }
+        });
+        simulation.pass(20_000);
+        simulation.settle();
+        assert_eq!(simulation.on(|cluster| cluster.has_holes()), count == 3);
+    }
 }

@@ -53,6 +53,7 @@ impl Partitions {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let leaders = &mut self.replication.corrupt_leaders;
         let Some(first) = partition.log.holes().first().filter(|_| is_enabled) else {
+            partition.has_resigned_for_hole = false;
             return leaders.forget(key);
         };
         let (Role::Leader(_), Some(image)) = (partition.role, node.image.partition(key.topic, key.partition))
@@ -82,7 +83,12 @@ impl Partitions {
             next_ms: (2 * backoff.next_ms).min(BACKOFF_MS_MAX),
             waiting_since: None,
         };
-        if !is_waiting && backoff.until <= now.mono && self.resign_for(now, node, key, Cause::Hole, effects) {
+        if !is_waiting
+            && backoff.until <= now.mono
+            && self.resign_for(now, node, key, Cause::Hole, effects)
+            && let Some(partition) = self.get(key)
+        {
+            partition.has_resigned_for_hole = true;
             self.replication.corrupt_leaders.0.insert(key, next);
         }
     }

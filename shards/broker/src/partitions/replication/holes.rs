@@ -14,7 +14,7 @@
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
 use protocol::records::BatchBuilder;
-use protocol::{ErrorCode, Now, Offset};
+use protocol::{ErrorCode, LeaderEpoch, Now, Offset};
 use storage::batch::{BatchInfo, Broken, Header};
 use storage::log::Hole;
 use storage::producers::Origin;
@@ -25,6 +25,7 @@ use super::truncation::Truncation;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
+use crate::messages::partition::{FetchParams, FetchedBy};
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::{Partition, Role};
@@ -60,9 +61,11 @@ impl Partitions {
             Offset(entry.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
         let (from, committed_end) = (partition.verified_end(hole), partition.log.end().min(leaders_end));
         let comparison = match partition.skip_holes(from) {
-            _ if entry.error_code != ErrorCode::CorruptMessage.code() => partition.compare(hole, records),
+            _ if entry.error_code == 0 => partition.compare(hole, records),
             // Both replicas have lost these records, and the hole would stop compaction for good.
-            end if end > from => Comparison::Upto(end),
+            end if end > from && entry.error_code == ErrorCode::CorruptMessage.code() => {
+                Comparison::Upto(end)
+            }
             _ => Comparison::Lacks(from),
         };
         match comparison {
@@ -149,6 +152,29 @@ impl Partitions {
 }
 
 impl Partition {
+    /// The error that tells a repairing follower that its fetch offset is in a hole of this leader. Unlike
+    /// other errors it comes with the high watermark. `may_skip` means that no electable replica has the
+    /// records.
+    #[cold]
+    pub(in crate::partitions) fn error_for_repair(
+        &self,
+        params: &FetchParams,
+        may_skip: bool,
+    ) -> Option<ErrorCode> {
+        if !matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE) {
+            return None;
+        }
+        if may_skip {
+            // The follower would take the gap for compaction, and discard its own copy of these records.
+            return self.log.config().has_gaps.then_some(ErrorCode::CorruptMessage);
+        }
+        // A follower that has these records rejoins the ISR, so that this leader can be spared and repaired.
+        // One that lacks them too stays out at first, so that a third replica is elected.
+        let is_past_own_hole =
+            params.last_fetched_epoch == LeaderEpoch::NONE && params.offset > self.log.log_start();
+        (is_past_own_hole || self.has_resigned_for_hole).then_some(ErrorCode::KafkaStorageError)
+    }
+
     /// Whether this follower is repairing a hole, or has yet to repair one that may hide the marker of an
     /// open transaction. Local retention waits, since it would delete the hole and keep the producer state
     /// that lacks its batches.
