@@ -1,0 +1,42 @@
+//! Derives a log's config from its topic's configs.
+
+use storage::LogConfig;
+use storage::config::Tiering;
+use storage::remote::records::METADATA_TOPIC;
+
+use super::remote;
+use crate::node::{Node, TopicEntry};
+
+pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
+    let config = &topic.config;
+    let is_tiered = config.remote_storage_enable
+        && !metadata::topics::is_internal(&topic.name)
+        && &*topic.name != METADATA_TOPIC;
+    let or_total = |local, total| if local == -2 { total } else { local };
+    let tiering = is_tiered.then(|| Tiering {
+        is_copying: !config.remote_log_copy_disable && node.identity.config.remote_log.is_some(),
+        local_retention_ms: or_total(config.local_retention_ms, config.retention_ms),
+        local_retention_bytes: or_total(config.local_retention_bytes, config.retention_bytes),
+    });
+    LogConfig {
+        segment_bytes: config.segment_bytes().max(0) as u32,
+        segment_ms: config.segment_ms_max(),
+        segment_jitter_ms: config.segment_jitter_ms,
+        segment_index_bytes: config.segment_index_bytes as u32,
+        index_interval_bytes: config.index_interval_bytes as u32,
+        retention_ms: config.retention_ms,
+        retention_bytes: config.retention_bytes,
+        flush_messages: config.flush_messages,
+        flush_ms: config.flush_ms,
+        max_message_bytes: config.max_message_bytes as u32,
+        delete: config.is_deleted(),
+        has_gaps: config.is_compacted(),
+        file_delete_delay_ms: config.file_delete_delay_ms,
+        preallocate: config.preallocate,
+        reserve_bytes: if &*topic.name == METADATA_TOPIC { remote::METADATA_RESERVE_BYTES } else { 0 },
+        producers_max: node.identity.producers_max,
+        producer_expiration_ms: i64::from(node.layers.settings.read::<i32>("producer.id.expiration.ms")),
+        tiering,
+        ..LogConfig::default()
+    }
+}
