@@ -70,7 +70,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "bench"]),
     ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
-    ("appliance", &["protocol", "metadata", "it"]),
+    ("appliance", &["protocol", "client", "metadata", "it"]),
 ];
 
 /// Crates that any crate's tests may use.

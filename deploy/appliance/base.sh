@@ -71,7 +71,9 @@ prepare_base() {
   for name in arping ip modprobe udhcpc; do ln -s ../bin/busybox "$system/usr/sbin/$name"; done
   ln -s busybox "$system/usr/bin/sh"
   cp "$base/debian/$LIB/ld-linux-x86-64.so.2" "$system/lib64"
-  for name in chronyd mkfs.xfs; do cp "$base/debian/sbin/$name" "$system/usr/sbin"; libraries "$system/sbin/$name" "$system"; done
+  for name in chronyd mkfs.xfs xfs_repair; do
+    cp "$base/debian/sbin/$name" "$system/usr/sbin"; libraries "$system/sbin/$name" "$system"
+  done
   cat "$base"/debian/usr/share/ca-certificates/mozilla/*.crt > "$system/etc/ssl/certs/ca-certificates.crt"
   printf '%s:*:%s::/:/nonexistent\n' root 0:0 _chrony 998:998 corelog 999:999 > "$system/etc/passwd"
   ln -s ../run/hosts ../run/resolv.conf "$system/etc"

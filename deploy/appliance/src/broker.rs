@@ -71,7 +71,7 @@ pub fn is_only_voter(config: &Config) -> bool {
         || own_voter(config).is_some_and(|own| config.get("controller.quorum.voters") == Some(own))
 }
 
-/// `is_new`: neither the boot disk nor a data disk shows that this machine has been a node.
+/// `is_new`: no disk shows that this machine has been a node, and no bootstrap server that it replaces one.
 pub fn quorum_option(config: &Config, is_new: bool) -> Vec<&str> {
     match config.initial_quorum.as_deref() {
         _ if !config.has_dynamic_quorum() => Vec::new(),

@@ -86,7 +86,7 @@ impl Jump {
         }
         format!(
             "the hardware clock is {hours} h past the last run, and no time server has confirmed it\n\
-             retention is by time is on hold for {} more minutes, then data expires by \
+             retention by time is on hold for {} more minutes, then data expires by \
              the hardware clock\n\
              correct that clock, set appliance.ntp.servers, or accept it with appliance.clock.hold.seconds=0",
             self.remaining.saturating_sub(elapsed).div_ceil(60)
@@ -95,7 +95,7 @@ impl Jump {
 }
 
 impl Clock {
-    /// Call it with the mounted data disks, before anything is written to their log directories.
+    /// Call it with the mount points of the data disks, before anything is written to their log directories.
     pub fn start(disks: Vec<PathBuf>, config: &Config, network: &mut Network) -> Result<Clock, String> {
         let (last, has_server) = (LastRun::read(&disks), network.has_time_server());
         let detect =
@@ -115,6 +115,9 @@ impl Clock {
             for disk in &disks {
                 let _ = jump.last.write(disk);
             }
+        } else {
+            // An earlier attempt to start may have begun a hold.
+            let _ = std::fs::remove_file(HOLD_FILE);
         }
         let (writer, records) = sync_channel::<LastRun>(1);
         std::thread::spawn(move || {

@@ -4,7 +4,9 @@
 //!
 //! Invariant: an error names the line and the key, never a value, which may be a secret.
 
-use crate::{log, network};
+use crate::disk_settings::DiskSettings;
+use crate::kernel::KernelSettings;
+use crate::{log, network, watchdog};
 use metadata::config::properties::{self, Entry};
 use std::path::Path;
 
@@ -20,10 +22,9 @@ pub struct Config {
     pub cluster_id: Option<String>,
     /// `standalone`, `join`, or the value of `--initial-controllers`.
     pub initial_quorum: Option<String>,
-    /// Ids of disks that may be erased.
-    pub format: Vec<String>,
-    /// UUIDs of data file systems that may be missing.
-    pub forget: Vec<String>,
+    pub disks: DiskSettings,
+    pub kernel: KernelSettings,
+    pub watchdog_seconds: Option<u32>,
     pub is_untuned: bool,
     pub sysctls: Vec<(String, String)>,
     pub update_timeout_seconds: Option<u32>,
@@ -132,11 +133,9 @@ impl Config {
                 self.initial_quorum = Some(value.to_string());
             }
             "quorum.initial" => return Err("needs standalone, join, or id@host:port:directory-id,..."),
-            "disks.format" if items().any(is_device_name) => {
-                return Err("needs the ids that the console shows: device names can change between boots");
-            }
-            "disks.format" => self.format = items().map(String::from).collect(),
-            "disks.forget" => self.forget = items().map(str::to_lowercase).collect(),
+            _ if key.starts_with("disks.") => self.disks.set(&key["disks.".len()..], value)?,
+            "console.port" | "console.speed" | "kernel.arguments" => self.kernel.set(key, value)?,
+            "watchdog.seconds" => self.watchdog_seconds = Some(watchdog::parse_timeout(value)?),
             "tuning" => {
                 self.is_untuned = !value.to_lowercase().parse::<bool>().map_err(|_| "needs true or false")?
             }
@@ -159,16 +158,6 @@ pub fn is_word(text: &str, extra: &str) -> bool {
         && text.chars().all(|c| c.is_ascii_alphanumeric() || extra.contains(c))
 }
 
-fn is_device_name(text: &str) -> bool {
-    let is_lettered = |prefix| {
-        text.strip_prefix(prefix)
-            .is_some_and(|rest: &str| rest.len() <= 2 && rest.chars().all(char::is_lowercase))
-    };
-    let is_nvme =
-        text.strip_prefix("nvme").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
-    text.starts_with("/dev/") || is_lettered("sd") || is_lettered("vd") || is_nvme
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -181,7 +170,7 @@ mod tests {
         assert_eq!(config, Config::parse(plain.as_bytes()).unwrap());
         let address = network::addresses::Cidr { address: [192, 0, 2, 11].into(), prefix: 24 };
         assert_eq!(config.network.networks[0].ipv4, network::settings::Method::Static(address));
-        assert_eq!(config.format, ["A1", "B2"]);
+        assert_eq!(config.disks.format, ["A1", "B2"]);
         assert_eq!(config.get("num.partitions"), Some("4"));
     }
 
@@ -200,6 +189,7 @@ mod tests {
             ("appliance.cluster.id=mine", "random-uuid"),
             ("appliance.quorum.initial=standalone", "needs controller.quorum.bootstrap.servers"),
             ("appliance.update.timeout.seconds=0", "at least 20"),
+            ("appliance.watchdog.seconds=1", "needs 10 to 600"),
             ("log.dirs=/x", "cannot be set"),
             ("node.id=1\nnode.id=2", "line 2: node.id is already set in line 1"),
             ("node.id=1\ncontroller.quorum.voters=1@a:1", "needs node.id and appliance.cluster.id"),

@@ -2,10 +2,10 @@
 //!
 //! Invariants:
 //! - a disk is formatted only if it is blank, or if the config names it and no other disk has that id;
-//! - a disk with our label, or one that this machine has used as a data disk, is never formatted;
-//! - while a data disk is missing, nothing is formatted and the broker does not start.
+//! - a disk with our label is formatted only if the config names its UUID;
+//! - while a data disk is offline nothing is formatted, because any disk might be that one.
 
-use crate::config::Config;
+use crate::disk_settings::DiskSettings;
 use crate::update;
 use std::fs::File;
 use std::io;
@@ -26,6 +26,7 @@ pub struct Disk {
     /// Removable media, or attached by USB.
     pub is_removable: bool,
     pub is_read_only: bool,
+    pub is_rotational: bool,
     /// The device names, by partition number.
     pub partitions: Vec<(u32, String)>,
 }
@@ -42,13 +43,15 @@ pub enum Content {
     Ext,
     Other,
     Unreadable(String),
+    /// Not read, because of `appliance.disks.ignore`.
+    Ignored,
 }
 
 #[derive(Debug, PartialEq)]
 pub enum Action {
     Mount(String),
     Format,
-    /// Format, unless one of its file systems holds a log directory.
+    /// Format. A foreign disk is searched first, and spared if it holds a log directory.
     Erase,
     Leave(String),
 }
@@ -60,7 +63,30 @@ pub struct Known {
     pub ids: Vec<String>,
 }
 
+impl Content {
+    pub fn uuid(&self) -> Option<&String> {
+        match self {
+            Content::Ours(uuid) | Content::Damaged(uuid) => Some(uuid),
+            _ => None,
+        }
+    }
+}
+
 impl Known {
+    pub fn is_in(&self, list: &[Known]) -> bool {
+        list.iter().any(|known| known.uuid == self.uuid)
+    }
+
+    /// The message for an offline disk.
+    pub fn advice(&self) -> String {
+        format!(
+            "the data disk with id [{}] is missing or damaged; reattach it, or give up its data with \
+             appliance.disks.forget={}",
+            self.ids.join(" "),
+            self.uuid
+        )
+    }
+
     pub fn parse(text: &str) -> Vec<Known> {
         let parse = |line: &str| {
             let mut words = line.split_whitespace().map(String::from);
@@ -146,47 +172,98 @@ fn is_blank(file: &File, size_bytes: u64) -> io::Result<bool> {
     Ok(true)
 }
 
-/// The known data disks that are neither among `uuids` nor forgotten.
-pub fn missing<'a>(uuids: &[&String], known: &'a [Known], config: &Config) -> Vec<&'a Known> {
-    known.iter().filter(|it| !uuids.contains(&&it.uuid) && !config.forget.contains(&it.uuid)).collect()
-}
-
-/// One action for each disk. The boot disk is not among them.
-pub fn plan(disks: &[(Disk, Content)], known: &[Known], config: &Config) -> Result<Vec<Action>, String> {
-    let actions: Vec<Action> =
-        disks.iter().map(|(disk, content)| decide(disk, content, disks, config)).collect();
-    let mut uuids = Vec::new();
-    for action in &actions {
-        if let Action::Mount(uuid) = action {
-            if uuids.contains(&uuid) {
-                return Err(format!("two disks hold the data file system {uuid}; detach the copy"));
-            }
-            uuids.push(uuid);
+/// One action for each disk. The boot disk is not among them. `listed` and `offline` are from `inventory`.
+pub fn plan(
+    disks: &[(Disk, Content)],
+    listed: &[Known],
+    offline: &[Known],
+    settings: &DiskSettings,
+) -> Result<Vec<Action>, String> {
+    check_no_copies(disks)?;
+    let is_unlisted = |uuid: &str| !listed.is_empty() && listed.iter().all(|known| known.uuid != uuid);
+    let action = |(disk, content): &(Disk, Content)| match decide(disk, content, disks, settings) {
+        Action::Format | Action::Erase if !offline.is_empty() => {
+            Action::Leave("nothing is formatted while a data disk is offline".into())
         }
-    }
-    if let Some(Known { uuid, ids }) = missing(&uuids, known, config).first() {
-        return Err(format!(
-            "the data disk with id [{}] is missing or damaged; reattach it, or give up its data with \
-             appliance.disks.forget={uuid}",
-            ids.join(" ")
-        ));
-    }
-    Ok(actions)
+        // Its partitions have been re-created elsewhere, and the broker does not start with two copies.
+        Action::Mount(uuid) if settings.forgets(&uuid) && is_unlisted(&uuid) => {
+            Action::Leave(format!("its data was given up; to reuse it, set appliance.disks.erase={uuid}"))
+        }
+        action => action,
+    };
+    Ok(disks.iter().map(action).collect())
 }
 
-fn decide(disk: &Disk, content: &Content, all: &[(Disk, Content)], config: &Config) -> Action {
+/// Nothing shows which of two disks with one UUID is the stale one.
+pub fn check_no_copies(disks: &[(Disk, Content)]) -> Result<(), String> {
+    let mut uuids = disks.iter().filter_map(|(_, content)| content.uuid());
+    match uuids.find(|uuid| holders(disks, uuid).len() > 1) {
+        Some(uuid) => Err(format!("two disks hold the data file system {uuid}; detach the copy")),
+        None => Ok(()),
+    }
+}
+
+/// The one disk from which this file system can be mounted.
+pub fn holder<'a>(disks: &'a [(Disk, Content)], uuid: &str) -> Option<&'a Disk> {
+    if let [disk] = holders(disks, uuid)[..] { Some(disk) } else { None }
+}
+
+/// The UUID, if the disk is to be repaired. A disk with partitions has been reused since it was ours.
+pub fn to_repair<'a>(disk: &Disk, content: &'a Content, settings: &DiskSettings) -> Option<&'a String> {
+    content.uuid().filter(|uuid| settings.repairs(uuid) && is_whole_and_writable(disk))
+}
+
+/// The advice for a file system that does not mount.
+pub fn remedies(uuid: &str) -> String {
+    format!("to repair it or to erase it, set appliance.disks.repair or appliance.disks.erase to {uuid}")
+}
+
+/// A line for each id or UUID in the settings that matches no disk.
+pub fn unmatched(disks: &[(Disk, Content)], settings: &DiskSettings) -> Vec<String> {
+    let exists = |id| disks.iter().any(|(disk, content)| disk.ids.contains(id) || content.uuid() == Some(id));
+    let DiskSettings { format, ignore, erase, repair, force_repair, .. } = settings;
+    let mut lines = Vec::new();
+    for (key, ids) in [
+        ("format", format),
+        ("ignore", ignore),
+        ("erase", erase),
+        ("repair", repair),
+        ("repair.force", force_repair),
+    ] {
+        let line = |id| format!("appliance.disks.{key}: no disk besides the boot disk has the id {id}");
+        lines.extend(ids.iter().filter(|id| !exists(*id)).map(line));
+    }
+    lines
+}
+
+fn holders<'a>(disks: &'a [(Disk, Content)], uuid: &str) -> Vec<&'a Disk> {
+    let ours = disks.iter().filter(|(_, content)| matches!(content, Content::Ours(it) if it == uuid));
+    ours.map(|(disk, _)| disk).filter(|disk| is_whole_and_writable(disk)).collect()
+}
+
+fn is_whole_and_writable(disk: &Disk) -> bool {
+    !disk.is_read_only && disk.partitions.is_empty()
+}
+
+fn decide(disk: &Disk, content: &Content, all: &[(Disk, Content)], settings: &DiskSettings) -> Action {
     let leave = |reason: &str| Action::Leave(reason.to_string());
-    let names: Vec<&String> = disk.ids.iter().filter(|id| config.format.contains(id)).collect();
+    let names: Vec<&String> = disk.ids.iter().filter(|id| settings.format.contains(id)).collect();
     let is_named = names.iter().any(|id| all.iter().filter(|(other, _)| other.ids.contains(id)).count() == 1);
     match content {
+        Content::Ignored => leave("appliance.disks.ignore names it"),
         Content::Unreadable(error) => Action::Leave(format!("it cannot be read: {error}")),
         Content::Update => leave("it holds an update"),
         _ if disk.is_read_only => leave("it is read-only"),
         Content::Ours(_) if !disk.partitions.is_empty() => leave("it has both our label and partitions"),
+        Content::Ours(uuid) | Content::Damaged(uuid)
+            if settings.erase.contains(uuid) && disk.partitions.is_empty() =>
+        {
+            Action::Erase
+        }
         Content::Ours(uuid) => Action::Mount(uuid.clone()),
-        Content::Damaged(uuid) if !config.forget.contains(uuid) => Action::Leave(format!(
-            "it is a damaged data disk; to erase it, name it in appliance.disks.format and set appliance.disks.forget={uuid}"
-        )),
+        Content::Damaged(uuid) if !settings.forgets(uuid) || settings.repairs(uuid) => {
+            Action::Leave(format!("it is a damaged data disk; {}", remedies(uuid)))
+        }
         _ if disk.size_bytes < SIZE_MIN => leave("it is smaller than 300 MiB"),
         Content::Blank if is_named || !disk.is_removable => Action::Format,
         _ if is_named => Action::Erase,
@@ -213,8 +290,18 @@ mod tests {
         Disk { size_bytes: SIZE_MIN, ids: vec![id.into()], ..Disk::default() }
     }
 
-    fn config(text: &str) -> Config {
-        Config::parse(text.as_bytes()).unwrap()
+    /// Plans with one key of `appliance.disks` on each line of `keys`.
+    fn plan(
+        disks: &[(Disk, Content)],
+        listed: &str,
+        offline: &str,
+        keys: &str,
+    ) -> Result<Vec<Action>, String> {
+        let mut settings = DiskSettings::default();
+        for (key, value) in keys.lines().filter_map(|line| line.split_once('=')) {
+            settings.set(key, value)?;
+        }
+        super::plan(disks, &Known::parse(listed), &Known::parse(offline), &settings)
     }
 
     #[test]
@@ -256,6 +343,7 @@ mod tests {
             (disk("other"), Content::Xfs, "not blank"),
             (disk("named"), Content::Ext, "Erase"),
             (disk("named"), ours(), "Mount"),
+            (disk("other"), Content::Ignored, "ignore names it"),
             (disk("named"), Content::Update, "an update"),
             (disk("named"), Content::Unreadable("EIO".into()), "cannot be read"),
             (Disk { partitions: vec![(1, "sda1".into())], ..disk("named") }, ours(), "and partitions"),
@@ -264,7 +352,7 @@ mod tests {
             (Disk { is_read_only: true, ..disk("named") }, Content::Blank, "read-only"),
             (Disk { size_bytes: MIB, ..disk("named") }, Content::Blank, "smaller"),
         ] {
-            let actions = plan(&[(disk, content)], &[], &config("appliance.disks.format=named")).unwrap();
+            let actions = plan(&[(disk, content)], "", "", "format=named").unwrap();
             assert!(format!("{actions:?}").contains(expected), "{actions:?} is not {expected}");
         }
     }
@@ -272,24 +360,51 @@ mod tests {
     #[test]
     fn disk_id_that_matches_two_disks_formats_neither() {
         let twins = [(disk("named"), Content::Other), (disk("named"), Content::Ext)];
-        let actions = plan(&twins, &[], &config("appliance.disks.format=named")).unwrap();
+        let actions = plan(&twins, "", "", "format=named").unwrap();
         assert!(actions.iter().all(|action| matches!(action, Action::Leave(_))), "{actions:?}");
     }
 
     #[test]
-    fn corrupt_data_disk_is_not_formatted_until_appliance_disks_forget_lists_it() {
-        let known = Known::parse(&Known::text(&[Known { uuid: "u".into(), ids: vec!["named".into()] }]));
-        let disks = [(disk("named"), Content::Other), (disk("new"), Content::Blank)];
-        let error = plan(&disks, &known, &config("appliance.disks.format=named")).unwrap_err();
-        assert!(error.contains("[named]") && error.ends_with("appliance.disks.forget=u"), "{error}");
-        let forgetting = config("appliance.disks.format=named\nappliance.disks.forget=U");
-        assert_eq!(plan(&disks, &known, &forgetting), Ok(vec![Action::Erase, Action::Format]));
+    fn nothing_is_formatted_while_a_data_disk_is_offline() {
+        let ours = Content::Ours("a".into());
+        let disks = [(disk("named"), Content::Other), (disk("new"), Content::Blank), (disk("good"), ours)];
+        let actions = |offline| plan(&disks, "a\nb", offline, "format=named").unwrap();
+        assert!(matches!(actions("b")[..], [Action::Leave(_), Action::Leave(_), Action::Mount(_)]));
+        assert_eq!(actions("")[..2], [Action::Erase, Action::Format]);
+    }
+
+    #[test]
+    fn data_disk_is_erased_only_by_its_uuid() {
+        let uuid = "ab".repeat(16);
+        let (ours, damaged) = (Content::Ours(uuid.clone()), Content::Damaged(uuid.clone()));
+        for (content, keys, expected) in [
+            (&ours, "erase=UUID", "[Erase"),
+            (&damaged, "erase=UUID", "[Erase"),
+            (&Content::Ours("cd".repeat(16)), "erase=UUID", "[Mount"),
+            (&ours, "format=named\nforget=UUID", "[Mount"),
+            (&damaged, "format=named\nforget=UUID", "[Erase"),
+            (&damaged, "format=named\nforget=UUID\nrepair=UUID", "[Leave"),
+            (&damaged, "forget=UUID", "[Leave"),
+        ] {
+            let actions = plan(&[(disk("named"), content.clone())], &uuid, "", &keys.replace("UUID", &uuid));
+            assert!(format!("{actions:?}").contains(expected), "{content:?}, {keys}: {actions:?}");
+        }
+    }
+
+    #[test]
+    fn forgotten_disk_that_returns_after_a_run_without_it_is_left_alone() {
+        let action =
+            |listed| plan(&[(disk("x"), Content::Ours("b".into()))], listed, "", "forget=B").unwrap();
+        assert!(matches!(action("a")[..], [Action::Leave(_)]));
+        for listed in ["a\nb", ""] {
+            assert_eq!(action(listed), [Action::Mount("b".into())]);
+        }
     }
 
     #[test]
     fn cloned_data_disk_stops_the_start() {
         let disks = [(disk("a"), Content::Ours("u".into())), (disk("b"), Content::Ours("u".into()))];
-        assert!(plan(&disks, &[], &config("")).unwrap_err().contains("two disks"));
+        assert!(plan(&disks, "", "", "").unwrap_err().contains("two disks"));
     }
 
     #[test]
@@ -300,8 +415,7 @@ mod tests {
                 [(at, b"XFSB"), (at + 32, &[0xab; 16]), (at + 108, LABEL.as_bytes())];
             assert_eq!(content(size, &backup), damaged);
         }
-        let actions =
-            plan(&[(disk("named"), damaged)], &[], &config("appliance.disks.format=named")).unwrap();
+        let actions = plan(&[(disk("named"), damaged)], "", "", "format=named").unwrap();
         assert!(matches!(actions[..], [Action::Leave(_)]), "{actions:?}");
     }
 }

@@ -2,7 +2,7 @@
 //! shutdown.
 //!
 //! Invariants:
-//! - outside the appliance image it exits before it touches anything;
+//! - outside the appliance image it changes nothing;
 //! - no data disk is written before the config file has been validated;
 //! - on an update's trial boot every failure ends in a reboot, which returns to the active slot.
 
@@ -13,13 +13,20 @@ mod config;
 mod console;
 mod cpus;
 mod devices;
+mod disk_settings;
 mod disks;
 mod inventory;
+mod job;
+mod kernel;
 mod last_run;
 mod log;
+mod log_dirs;
 mod network;
 mod os;
 mod power;
+mod quorum;
+mod recovery;
+mod retry;
 mod slots;
 mod status;
 mod supervisor;
@@ -27,6 +34,8 @@ mod tuning;
 mod update;
 mod usage;
 mod volumes;
+mod watchdog;
+mod xfs;
 
 use boot_disk::BootDisk;
 use broker::Dirs;
@@ -37,19 +46,21 @@ use devices::Drivers;
 use network::Network;
 use network::addresses::Addresses;
 use os::Context;
+use recovery::Recovery;
+use retry::Scans;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use supervisor::{PROPERTIES, TICK};
+use supervisor::{Outage, PROPERTIES, TICK};
+use volumes::{Opener, Volumes};
 
 /// Rules out the deep C-states, which take a hundred microseconds or more to leave.
 const WAKE_LATENCY_MICROS_MAX: i32 = 10;
 
 fn main() -> ExitCode {
     if std::process::id() != 1 || !Path::new("/etc/corelog-appliance").exists() {
-        eprintln!("This is the init process of the Corelog appliance. It runs only inside that image.");
-        return ExitCode::FAILURE;
+        return run_command();
     }
     if let Err(error) = prepare_system() {
         eprintln!("appliance: {error}");
@@ -58,6 +69,7 @@ fn main() -> ExitCode {
     if boot_disk::is_trial() {
         power::begin_trial();
     }
+    watchdog::start();
     let mut drivers = Drivers::default();
     let mut boot = BootDisk::open(&mut drivers).unwrap_or_else(|error| {
         // GRUB counts each reboot as a failure of this slot, which is not to blame for a second disk.
@@ -77,14 +89,46 @@ fn main() -> ExitCode {
     shut_down()
 }
 
+/// The commands for which init and `build` run this program.
+fn run_command() -> ExitCode {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let result = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        [kernel::COMMAND, path] => kernel::block_for_file(path),
+        [quorum::COMMAND, cluster_id, initial] => quorum::probe(cluster_id, initial),
+        _ => Err("This is the init process of the Corelog appliance. It runs only inside that image.".into()),
+    };
+    match &result {
+        Ok(output) => print!("{output}"),
+        Err(error) => eprintln!("{error}"),
+    }
+    ExitCode::from(u8::from(result.is_err()))
+}
+
+/// Retries with backoff, and at once when a disk appears. A trial fails at the first error.
+fn retry_until_stopped<T>(
+    is_trial: bool,
+    drivers: &mut Drivers,
+    mut attempt: impl FnMut(&mut Drivers) -> Result<T, String>,
+) -> Result<Option<T>, String> {
+    let (mut scans, mut outage) = (Scans::default(), Outage::default());
+    drivers.poll();
+    while power::requested().is_none() {
+        if scans.begin(Instant::now(), devices::block_devices()) {
+            match attempt(drivers) {
+                Err(error) if !is_trial => outage.report(&error),
+                result => return result.map(Some),
+            }
+        }
+        drivers.settle();
+    }
+    Ok(None)
+}
+
 /// A trial does not wait: it reboots into the active slot.
 fn report_until_stopped(error: &str, is_trial: bool) {
-    let mut printed: Option<Instant> = None;
+    let mut outage = Outage::default();
     while power::requested().is_none() {
-        if printed.is_none_or(|at| at.elapsed() > Duration::from_secs(300)) {
-            say!("error: {error}\nthe broker is not running");
-            printed = Some(Instant::now());
-        }
+        outage.report(error);
         if is_trial {
             break;
         }
@@ -95,9 +139,9 @@ fn report_until_stopped(error: &str, is_trial: bool) {
 fn prepare_system() -> Result<(), String> {
     let flags = libc::MS_NOSUID | libc::MS_NOEXEC;
     os::mount("dev", "/dev", "devtmpfs", flags, "")?;
+    os::mount("proc", "/proc", "proc", flags, "")?;
     console::open();
     log::kernel::follow();
-    os::mount("proc", "/proc", "proc", flags, "")?;
     os::mount("sys", "/sys", "sysfs", flags, "")?;
     for (dir, mode) in [("/run", "755"), ("/data", "755"), ("/tmp", "1777")] {
         os::mount("tmpfs", dir, "tmpfs", flags | libc::MS_NODEV, &format!("size=16m,mode={mode}"))?;
@@ -122,6 +166,8 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     if let Some(seconds) = config.update_timeout_seconds {
         power::set_trial_timeout(seconds);
     }
+    watchdog::set_timeout(config.watchdog_seconds);
+    config.kernel.apply();
     let layout = tuning::layout(Path::new("/"), &config);
     let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
     let configure = |address: &Addresses, dirs: &Dirs| {
@@ -144,29 +190,19 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
         }
     };
 
-    let known = boot.known_disks()?;
-    let mounted = volumes::mount_all(drivers, &boot.disk.name, &known, &config, are_keys_known)?;
-    let data = Path::new("/data");
-    let previous_usage = usage::check(data, &mounted, &config)?;
-    let (dirs, stored_id) = volumes::locate(data, &mounted, &config)?;
-    if !are_keys_known && stored_id.is_none() {
-        return Err("no log directory is formatted while the config file has an unknown key".into());
-    }
-    let roots: Vec<_> = mounted.iter().map(|known| data.join(&known.uuid)).collect();
-    let mut clock = Clock::start(roots.clone(), &config, &mut network)?;
-    configure(&address, &dirs)?;
-    format_log_dirs(&config, stored_id, known.is_empty() && previous_usage.is_none())?;
-    usage::record(data, &mounted, &config)?;
-    os::sync();
-    for root in &roots {
-        // A full disk is no reason to keep the broker down: the other disks have the list.
-        if let Err(error) = inventory::write(root, &mounted) {
-            say!("warning: the list of data disks cannot be written to {}: {error}", root.display());
-        }
-    }
-    if mounted != known {
-        boot.save_known_disks(&mounted)?;
-    }
+    let mut opener = Opener::new(&config, are_keys_known);
+    let prepared = retry_until_stopped(boot.is_trial, drivers, |drivers| {
+        let volumes = opener.open(boot, drivers)?;
+        let roots = volumes.all().iter().map(|known| xfs::root(&known.uuid)).collect();
+        let clock = Clock::start(roots, &config, &mut network)?;
+        configure(network.addresses().as_ref().unwrap_or(&address), &volumes.located.dirs)?;
+        format_log_dirs(&config, &volumes)?;
+        volumes.record(boot, &config)?;
+        Ok((volumes, clock))
+    });
+    let Some((volumes, mut clock)) = prepared? else { return Ok(()) };
+    let mut disks = Recovery::new(&volumes, &boot.disk.name, &config.disks);
+    let dirs = volumes.located.dirs;
 
     // Network cards have allocated their interrupts by now.
     tuning::apply(Path::new("/"), &config, layout.as_ref()).iter().for_each(|line| say!("{line}"));
@@ -178,7 +214,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     if let (Ok(file), false) = (&mut wake_latency, config.is_untuned) {
         let _ = file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes());
     }
-    supervisor::run(boot, &mut network, drivers, &mut clock, |address| configure(address, &dirs))
+    supervisor::run(boot, &mut network, drivers, &mut clock, &mut disks, |address| configure(address, &dirs))
 }
 
 /// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It
@@ -197,29 +233,31 @@ fn check_properties() -> Result<bool, String> {
 }
 
 /// Formats the directories that are new, and verifies the node id and cluster id of the others.
-fn format_log_dirs(config: &Config, stored_id: Option<String>, is_new: bool) -> Result<(), String> {
-    let quorum = broker::quorum_option(config, is_new);
-    let id = match config.cluster_id.clone().or(stored_id) {
+fn format_log_dirs(config: &Config, volumes: &Volumes) -> Result<(), String> {
+    let quorum = broker::quorum_option(config, volumes.is_new && quorum::may_create(config)?);
+    let id = match config.cluster_id.clone().or_else(|| volumes.located.cluster_id.clone()) {
         Some(id) => id,
         None => os::succeed(os::corelog(&["storage", "random-uuid"]))?,
     };
     let mut command = os::corelog(&["storage", "format", "--ignore-formatted", "-c", PROPERTIES, "-t", &id]);
     command.args(quorum);
-    os::succeed(command)?;
-    // The directories must be durable before the disks are recorded as used.
-    os::sync();
+    job::run("all", xfs::TIMEOUT, || os::succeed(command)).context("storage format")?;
     say!("cluster id {id}");
     Ok(())
 }
 
 fn shut_down() -> ! {
     let how = power::requested().unwrap_or(power::REBOOT);
-    os::sync();
-    for uuid in os::names("/data") {
-        if let Err(error) = os::unmount(&format!("/data/{uuid}")) {
-            say!("warning: {error}");
+    // In parallel, so that hung disks share one timeout.
+    std::thread::scope(|scope| {
+        for uuid in os::names(xfs::DATA) {
+            scope.spawn(move || xfs::unmount(&uuid).unwrap_or_else(|error| say!("warning: {uuid}: {error}")));
         }
-    }
+        let _ = job::run("all", xfs::TIMEOUT, || {
+            os::sync();
+            Ok(())
+        });
+    });
     say!("{}", if how == power::OFF { "powering off" } else { "rebooting" });
     os::reboot(how)
 }

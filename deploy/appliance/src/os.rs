@@ -3,7 +3,10 @@
 use crate::console;
 use std::ffi::CString;
 use std::fmt::Display;
+use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -145,6 +148,42 @@ pub fn is_clock_synchronized() -> bool {
         let mut state: libc::timex = std::mem::zeroed();
         libc::adjtimex(&mut state) >= 0 && state.status & libc::STA_UNSYNC == 0
     }
+}
+
+/// Opens a serial port for blocking writes that wait neither for a carrier nor for flow control.
+pub fn open_serial(path: &str, speed: libc::speed_t) -> io::Result<File> {
+    let file = File::options().write(true).custom_flags(libc::O_NOCTTY | libc::O_NONBLOCK).open(path)?;
+    // SAFETY: `termios` has only integers and outlives the calls, as does the descriptor.
+    unsafe {
+        let mut termios: libc::termios = std::mem::zeroed();
+        check(libc::tcgetattr(file.as_raw_fd(), &mut termios))?;
+        termios.c_cflag = (termios.c_cflag | libc::CLOCAL) & !libc::CRTSCTS;
+        termios.c_iflag &= !libc::IXON;
+        check(libc::cfsetspeed(&mut termios, speed))?;
+        check(libc::tcsetattr(file.as_raw_fd(), libc::TCSANOW, &termios))?;
+        check(libc::fcntl(file.as_raw_fd(), libc::F_SETFL, 0))?;
+    }
+    Ok(file)
+}
+
+/// Returns the timeout that the driver has rounded it to.
+pub fn set_watchdog_timeout(device: &File, mut seconds: u32) -> io::Result<u32> {
+    const WDIOC_SETTIMEOUT: u32 = 0xc004_5706;
+    // SAFETY: the kernel reads and writes one int.
+    check(unsafe { libc::ioctl(device.as_raw_fd(), WDIOC_SETTIMEOUT as _, &raw mut seconds) })?;
+    Ok(seconds)
+}
+
+/// Makes the next read come from the disk.
+pub fn drop_cache(file: &File) {
+    // SAFETY: the call takes no pointer.
+    unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+}
+
+pub fn sync_file_system(dir: &Path) -> io::Result<()> {
+    let dir = File::open(dir)?;
+    // SAFETY: the call takes no pointer.
+    check(unsafe { libc::syncfs(dir.as_raw_fd()) })
 }
 
 pub fn sync() {

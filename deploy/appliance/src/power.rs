@@ -15,8 +15,9 @@ static REQUEST: AtomicI32 = AtomicI32::new(0);
 static TRIAL_TIMEOUT_SECONDS: AtomicU32 = AtomicU32::new(600);
 static IS_TRIAL_OVER: AtomicBool = AtomicBool::new(false);
 
-/// `OFF` or `REBOOT`.
+/// `OFF` or `REBOOT`. Every wait of the main thread polls this, so it is also the watchdog's heartbeat.
 pub fn requested() -> Option<libc::c_int> {
+    crate::watchdog::heartbeat();
     Some(REQUEST.load(Ordering::Relaxed)).filter(|how| *how != 0)
 }
 

@@ -8,6 +8,7 @@ use crate::devices::Drivers;
 use crate::network::Network;
 use crate::network::addresses::Addresses;
 use crate::os::{self, Context};
+use crate::recovery::Recovery;
 use crate::{power, status};
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Stdio};
@@ -24,12 +25,30 @@ const TRIAL_EXITS_MAX: u32 = 3;
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 const STOP_TIMEOUT: Duration = Duration::from_secs(330);
 const TRIAL_STOP_TIMEOUT: Duration = Duration::from_secs(30);
+/// A process that outlives SIGKILL for this long is stuck in a driver, and holds the log directories' locks.
+const KILL_TIMEOUT: Duration = Duration::from_secs(300);
+const SCAN_INTERVAL: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Prints why the broker is down, when the cause changes and every five minutes.
+#[derive(Default)]
+pub struct Outage(Option<(String, Instant)>);
+
+impl Outage {
+    pub fn report(&mut self, error: &str) {
+        if self.0.as_ref().is_none_or(|(last, at)| last != error || at.elapsed() > REPORT_INTERVAL) {
+            say!("error: {error}\nthe broker is not running");
+            self.0 = Some((error.into(), Instant::now()));
+        }
+    }
+}
 
 struct Broker {
     child: Child,
     address: Addresses,
     /// When it became ready, and its last ping.
     health: Option<(Instant, Instant)>,
+    killed: Option<Instant>,
 }
 
 /// Returns when the machine is to stop, with the broker stopped. `configure` writes `PROPERTIES` for an
@@ -39,27 +58,36 @@ pub fn run(
     network: &mut Network,
     drivers: &mut Drivers,
     clock: &mut Clock,
+    disks: &mut Recovery,
     configure: impl Fn(&Addresses) -> Result<(), String>,
 ) -> Result<(), String> {
     let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
     socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
     std::os::unix::fs::chown(SOCKET, Some(os::BROKER_ID), None).context(SOCKET)?;
     let (mut running, mut exits, mut start_at) = (None::<Broker>, 0, Instant::now());
-    let mut scanned = Instant::now();
+    let (mut scanned, mut outage, mut is_restart) = (Instant::now(), Outage::default(), false);
     while power::requested().is_none() {
         let mut buffer = [0; 64];
         let size = socket.recv(&mut buffer).unwrap_or(0);
         network.poll();
         clock.poll();
-        if scanned.elapsed() > Duration::from_secs(5) {
-            // A keyboard or a network card may be plugged in at any time.
-            drivers.load(&os::names("/sys/bus"));
+        let is_scan_due = scanned.elapsed() > SCAN_INTERVAL;
+        if is_scan_due {
+            // A disk, a keyboard or a network card may be plugged in at any time.
+            drivers.poll();
             scanned = Instant::now();
         }
         let Some(broker) = &mut running else {
             if let Some(address) = network.addresses().filter(|_| Instant::now() >= start_at) {
-                configure(&address)?;
-                running = Some(Broker::start(address)?);
+                let mounted = if std::mem::replace(&mut is_restart, true) { disks.remount() } else { Ok(()) };
+                match mounted.and_then(|()| configure(&address)).and_then(|()| Broker::start(address)) {
+                    Ok(broker) => (running, outage) = (Some(broker), Outage::default()),
+                    Err(error) if boot.is_trial => return Err(error),
+                    Err(error) => {
+                        outage.report(&error);
+                        start_at = Instant::now() + SCAN_INTERVAL;
+                    }
+                }
             }
             continue;
         };
@@ -79,18 +107,26 @@ pub fn run(
             let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
             say!("the broker exited ({status}); restarting it in {} s", backoff.as_secs());
             (running, start_at) = (None, Instant::now() + backoff);
+        } else if let Some(killed) = broker.killed {
+            if killed.elapsed() > KILL_TIMEOUT {
+                say!("error: the broker has not exited {} s after it was killed", KILL_TIMEOUT.as_secs());
+                return Ok(());
+            }
         } else if network.addresses().is_some_and(|address| address != broker.address) {
             say!("the address has changed; restarting the broker");
-            broker.stop(STOP_TIMEOUT);
-            running = None;
+            running.take_if(|broker| broker.stop(STOP_TIMEOUT));
         } else if broker.health.take_if(|(_, pinged)| pinged.elapsed() > WATCHDOG).is_some() {
             say!("the broker has not responded for {} s; killing it", WATCHDOG.as_secs());
-            let _ = broker.child.kill();
+            broker.kill();
+        } else if is_scan_due && broker.health.is_some() && disks.poll() {
+            running.take_if(|broker| broker.stop(STOP_TIMEOUT));
         }
     }
     if let Some(mut broker) = running {
         say!("stopping the broker");
-        broker.stop(if boot.is_trial { TRIAL_STOP_TIMEOUT } else { STOP_TIMEOUT });
+        if !broker.stop(if boot.is_trial { TRIAL_STOP_TIMEOUT } else { STOP_TIMEOUT }) {
+            broker.wait(SCAN_INTERVAL);
+        }
     }
     Ok(())
 }
@@ -102,7 +138,7 @@ impl Broker {
         command.env("CORELOG_RETENTION_HOLD_FILE", clock::HOLD_FILE);
         let mut child = os::spawn(command.stdout(Stdio::piped()))?;
         child.stdout.take().into_iter().for_each(console::forward);
-        Ok(Broker { child, address, health: None })
+        Ok(Broker { child, address, health: None, killed: None })
     }
 
     fn on_message(&mut self, message: &[u8]) {
@@ -117,16 +153,31 @@ impl Broker {
         }
     }
 
-    fn stop(&mut self, timeout: Duration) {
+    /// Returns whether the broker has exited. Otherwise it has been sent SIGKILL.
+    fn stop(&mut self, timeout: Duration) -> bool {
         os::terminate(&self.child);
+        let has_exited = self.wait(timeout);
+        if !has_exited {
+            say!("the broker did not stop within {} s; killing it", timeout.as_secs());
+            self.kill();
+        }
+        has_exited
+    }
+
+    fn wait(&mut self, timeout: Duration) -> bool {
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
             if let Ok(Some(status)) = self.child.try_wait() {
-                return say!("the broker has stopped ({status})");
+                say!("the broker has stopped ({status})");
+                return true;
             }
             std::thread::sleep(TICK);
         }
-        say!("the broker did not stop within {} s; killing it", timeout.as_secs());
-        let _ = self.child.kill().and_then(|()| self.child.wait());
+        false
+    }
+
+    fn kill(&mut self) {
+        let _ = self.child.kill();
+        self.killed = Some(Instant::now());
     }
 }

@@ -46,10 +46,9 @@ pub fn apply(root: &Path, config: &Config, layout: Option<&Layout>) -> Vec<Strin
                 }
                 "scheduler-ssd" | "scheduler-hdd" => {
                     for disk in &disks {
-                        let is_ssd =
-                            read(root.join(format!("sys/block/{}/queue/rotational", disk.name))) == "0";
                         paths.extend(
-                            (is_ssd == (name == "scheduler-ssd")).then(|| file.replace('*', &disk.name)),
+                            (disk.is_rotational == (name == "scheduler-hdd"))
+                                .then(|| file.replace('*', &disk.name)),
                         );
                     }
                 }

@@ -7,6 +7,7 @@
 use crate::config::{Config, FILE};
 use crate::disks::Known;
 use crate::os::Context;
+use std::fs::File;
 use std::path::Path;
 
 /// A node may move down this list, never up.
@@ -18,12 +19,21 @@ pub enum Usage {
 }
 
 impl Usage {
-    fn of(config: &Config) -> Usage {
+    pub fn of(config: &Config) -> Usage {
         match (config.has_quorum(), config.is_from_file) {
             (true, _) => Usage::Cluster,
             (false, true) => Usage::ConfigFile,
             (false, false) => Usage::Defaults,
         }
+    }
+
+    /// Call it after the log directories are formatted.
+    pub fn record(self, disk: &Path) -> std::io::Result<()> {
+        // A full disk must not stop a node that has nothing new to record.
+        if !disk.join(self.file()).exists() {
+            File::create(disk.join(self.file()))?;
+        }
+        File::open(disk)?.sync_all()
     }
 
     fn file(self) -> &'static str {
@@ -63,16 +73,6 @@ pub fn check(data: &Path, mounted: &[Known], config: &Config) -> Result<Option<U
     }
 }
 
-/// Call it after the log directories are formatted, and sync before the broker starts.
-pub fn record(data: &Path, mounted: &[Known], config: &Config) -> Result<(), String> {
-    let file = Usage::of(config).file();
-    mounted.iter().try_for_each(|Known { uuid, .. }| {
-        let path = data.join(uuid).join(file);
-        // A full disk must not stop a node that has nothing new to record.
-        if path.exists() { Ok(()) } else { std::fs::write(path, "").context(uuid) }
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -92,7 +92,7 @@ mod tests {
             "appliance.cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nnode.id=1\ncontroller.quorum.voters=1@a:1,2@b:1",
         );
         let check = |config: &Config| check(data.path(), &Known::parse("a\nnew"), config);
-        let record = |config: &Config| record(data.path(), &Known::parse("a"), config).unwrap();
+        let record = |config: &Config| Usage::of(config).record(&data.join("a")).unwrap();
 
         // A first format that was interrupted leaves a new node.
         std::fs::create_dir(data.join("a/log")).unwrap();

@@ -1,238 +1,235 @@
-//! Carries out the plan of `disks`: formats and mounts the data disks, and finds the log directories on them.
+//! Carries out the plan of `disks` at boot: repairs, mounts and formats the data disks, and records them.
+//! `recovery` takes over when the broker starts.
 //!
-//! A data disk is one XFS file system at `/data/UUID`. Each has a directory `log`, and one also has
-//! `metadata`.
+//! Invariants:
+//! - `open` can be repeated after any error;
+//! - a disk is on the lists before the broker first writes a partition to it.
 
-use crate::broker::{self, Dirs};
+use crate::boot_disk::BootDisk;
 use crate::config::Config;
 use crate::console::say;
 use crate::devices::{self, Drivers};
+use crate::disk_settings::DiskSettings;
 use crate::disks::{self, Action, Content, Disk, Known};
-use crate::inventory;
+use crate::log_dirs::{self, Located};
 use crate::os::{self, Context};
-use metadata::config::properties;
+use crate::xfs::{self, DATA};
+use crate::{inventory, job, power, usage};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
-const META: &str = "meta.properties";
 const MISSING_DISK_WAIT: Duration = Duration::from_secs(30);
 
-/// Returns the mounted data disks. With `may_format` false, a disk that needs formatting is an error.
-pub fn mount_all(
-    drivers: &mut Drivers,
-    boot_disk: &str,
-    known: &[Known],
-    config: &Config,
+/// The data disks that the broker starts with.
+pub struct Volumes {
+    pub online: Vec<Known>,
+    pub offline: Vec<Known>,
+    pub located: Located,
+    /// Neither the boot disk nor a data disk shows that this machine has been a node.
+    pub is_new: bool,
+}
+
+/// The state that lasts over the attempts of one boot.
+pub struct Opener<'a> {
+    config: &'a Config,
+    /// False if the config file has an unknown key.
     may_format: bool,
-) -> Result<Vec<Known>, String> {
-    let list = || devices::disks(Path::new("/sys")).into_iter().filter(|disk| disk.name != boot_disk);
-    let deadline = Instant::now() + MISSING_DISK_WAIT;
-    let (data, mut mounted) = (Path::new("/data"), Vec::new());
-    loop {
-        // Each disk that appears may list further ones.
-        let ours: Vec<_> =
-            list().filter_map(|disk| uuid(&disk.name).map(|it| (disk, Content::Ours(it)))).collect();
-        mount_ours(&ours, config, &mut mounted)?;
-        let expected = inventory::expected(data, known, &mounted, &ours)?;
-        let uuids: Vec<&String> = mounted.iter().map(|known| &known.uuid).collect();
-        if disks::missing(&uuids, &expected, config).is_empty() || Instant::now() >= deadline {
-            break;
-        }
-        drivers.settle();
-    }
-    let found: Vec<(Disk, Content)> = list().map(|disk| (disk.clone(), classify(&disk))).collect();
-    mount_ours(&found, config, &mut mounted)?;
-    let actions = disks::plan(&found, &inventory::expected(data, known, &mounted, &found)?, config)?;
-    if !may_format && actions.iter().any(|action| matches!(action, Action::Format | Action::Erase)) {
-        return Err("no disk is formatted while the config file has an unknown key".into());
-    }
-    for id in config.format.iter().filter(|id| !found.iter().any(|(disk, _)| disk.ids.contains(id))) {
-        say!("appliance.disks.format: no disk besides the boot disk has the id {id}");
-    }
-    for ((disk, content), action) in found.into_iter().zip(actions) {
-        let name = format!("disk {} ({} MiB, id [{}])", disk.name, disk.size_bytes >> 20, disk.ids.join(" "));
-        let outcome = match action {
-            Action::Mount(uuid) => Ok((uuid, "mounted")),
-            Action::Leave(reason) => Err(reason),
-            // A disk with two paths appears twice, and has just been formatted through the first.
-            _ if uuid(&disk.name).is_some() => Err("it is a second path to a data disk".into()),
-            Action::Format => format(&disk, &[]).map(|uuid| (uuid, "formatted")),
-            Action::Erase => check_erasable(&disk, &content)
-                .and_then(|()| format(&disk, &["-f"]))
-                .map(|uuid| (uuid, "erased and formatted")),
-        };
-        match outcome {
-            Ok((uuid, done)) => {
-                mount(&disk, &uuid, &mut mounted)?;
-                say!("{name}: {done}, at /data/{uuid}");
-            }
-            Err(reason) => say!("{name}: left alone: {reason}"),
-        }
-    }
-    mounted.sort_by(|one, other| one.uuid.cmp(&other.uuid));
-    Ok(mounted)
+    /// Until then, the start waits for a missing disk.
+    deadline: Instant,
+    repaired: BTreeSet<String>,
+    /// The results of this attempt, by UUID.
+    mounts: BTreeMap<String, Result<(), String>>,
 }
 
-/// The directories on the disks that are mounted below `data`, and the cluster id that they hold.
-pub fn locate(data: &Path, mounted: &[Known], config: &Config) -> Result<(Dirs, Option<String>), String> {
-    let all = |name: &str| -> Vec<String> {
-        mounted.iter().map(|known| data.join(&known.uuid).join(name).display().to_string()).collect()
+/// The disks after the data disks among them have been mounted.
+struct Survey {
+    online: Vec<(String, Disk)>,
+    offline: Vec<Known>,
+    listed: Vec<Known>,
+}
+
+/// The signature of every disk but the boot disk. An ignored disk is not read.
+pub fn scan(boot_disk: &str, settings: &DiskSettings) -> Vec<(Disk, Content)> {
+    let read = |disk: Disk| {
+        let content = if settings.ignores(&disk) { Content::Ignored } else { xfs::signature(&disk) };
+        (disk, content)
     };
-    let (logs, candidates) = (all("log"), all("metadata"));
-    let has_partitions =
-        |dir: &String| fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| entry.path().is_dir());
-    let mut existing = Vec::new();
-    for dir in &candidates {
-        // A metadata log that cannot be read must not be replaced by an empty one.
-        existing.extend(Path::new(dir).try_exists().context(dir)?.then_some(dir));
+    devices::disks(Path::new("/sys")).into_iter().filter(|disk| disk.name != boot_disk).map(read).collect()
+}
+
+impl<'a> Opener<'a> {
+    pub fn new(config: &'a Config, may_format: bool) -> Opener<'a> {
+        let deadline = Instant::now() + MISSING_DISK_WAIT;
+        Opener { config, may_format, deadline, repaired: BTreeSet::new(), mounts: BTreeMap::new() }
     }
-    let metadata = match existing[..] {
-        [dir] => dir,
-        [one, other, ..] => {
-            return Err(format!("both {one} and {other} exist; detach the disk of the other node"));
+
+    pub fn open(&mut self, boot: &BootDisk, drivers: &mut Drivers) -> Result<Volumes, String> {
+        let (data, config) = (Path::new(DATA), self.config);
+        self.mounts.clear();
+        let mut found = self.wait_for_disks(boot, drivers)?;
+        for (disk, content) in found.iter_mut().filter(|(_, content)| *content == Content::Other) {
+            *content = xfs::classify(disk);
         }
-        // With an empty metadata log, the broker would take every partition for a stray one.
-        [] if broker::is_only_voter(config) && logs.iter().any(has_partitions) => {
-            return Err("the disk with the only copy of the metadata log is missing".into());
+        let Survey { mut online, offline, listed } = self.survey(boot, &mut found)?;
+        let previous_usage = usage::check(data, &known(&online), config)?;
+        let actions = disks::plan(&found, &listed, &offline, &config.disks)?;
+        if !self.may_format && actions.iter().any(|action| matches!(action, Action::Format | Action::Erase)) {
+            return Err("no disk is formatted while the config file has an unknown key".into());
         }
-        [] => candidates
-            .first()
-            .ok_or("no data disk; attach a blank one, or name one in appliance.disks.format")?,
-    };
-    let cluster_id = std::iter::once(metadata).chain(&logs).find_map(|dir| {
-        let entries = properties::parse(&fs::read(Path::new(dir).join(META)).ok()?).ok()?;
-        entries.into_iter().find(|entry| entry.key == "cluster.id").map(|entry| entry.value)
-    });
-    Ok((Dirs { metadata: metadata.clone(), logs }, cluster_id))
-}
-
-/// Mounts the data disks among these, to read their lists. Formats nothing.
-fn mount_ours(found: &[(Disk, Content)], config: &Config, mounted: &mut Vec<Known>) -> Result<(), String> {
-    for ((disk, _), action) in found.iter().zip(disks::plan(found, &[], config)?) {
-        if let Action::Mount(uuid) = action {
-            mount(disk, &uuid, mounted)?;
+        disks::unmatched(&found, &config.disks).iter().for_each(|line| say!("{line}"));
+        for ((disk, content), action) in found.iter().zip(actions) {
+            let outcome = self.carry_out(disk, content, action, &mut online);
+            let outcome = outcome.unwrap_or_else(|reason| format!("left alone: {reason}"));
+            say!(
+                "disk {} ({} MiB, id [{}]): {outcome}",
+                disk.name,
+                disk.size_bytes >> 20,
+                disk.ids.join(" ")
+            );
         }
+
+        let located = log_dirs::locate(data, &online, &offline, config)?;
+        if !self.may_format && located.cluster_id.is_none() {
+            return Err("no log directory is formatted while the config file has an unknown key".into());
+        }
+        if boot.is_trial {
+            inventory::check_none_lost(&xfs::root(&located.metadata_disk), &offline)?;
+        }
+        for (_, disk) in online.iter().filter(|(uuid, _)| *uuid == located.metadata_disk) {
+            say!("the metadata log is on disk {}", disk.name);
+            if config.disks.metadata.as_ref().is_some_and(|id| !disk.ids.contains(id)) {
+                say!("warning: appliance.disks.metadata does not move an existing metadata log");
+            }
+        }
+        offline.iter().try_for_each(|known| xfs::create_mount_point(&known.uuid))?;
+        let is_new = listed.is_empty() && previous_usage.is_none();
+        Ok(Volumes { online: known(&online), offline, located, is_new })
     }
-    Ok(())
-}
 
-fn mount(disk: &Disk, uuid: &str, mounted: &mut Vec<Known>) -> Result<(), String> {
-    if mounted.iter().all(|known| known.uuid != uuid) {
-        let dir = format!("/data/{uuid}");
-        let flags = libc::MS_NOATIME | libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV;
-        os::mount(&format!("/dev/{}", disk.name), &dir, "xfs", flags, "")?;
-        std::os::unix::fs::chown(&dir, Some(os::BROKER_ID), Some(os::BROKER_ID)).context(&dir)?;
-        mounted.push(Known { uuid: uuid.into(), ids: disk.ids.clone() });
-    }
-    Ok(())
-}
-
-fn classify(disk: &Disk) -> Content {
-    let content = devices::open(&disk.name).and_then(|file| disks::classify(&file, disk.size_bytes));
-    content.unwrap_or_else(|error| Content::Unreadable(error.to_string()))
-}
-
-fn uuid(device: &str) -> Option<String> {
-    match disks::signature(&devices::open(device).ok()?) {
-        Ok(Content::Ours(uuid)) => Some(uuid),
-        _ => None,
-    }
-}
-
-fn format(disk: &Disk, options: &[&str]) -> Result<String, String> {
-    let device = format!("/dev/{}", disk.name);
-    os::run("mkfs.xfs", &[options, &["-q", "-L", disks::LABEL, &device]].concat())?;
-    uuid(&disk.name).ok_or_else(|| format!("{device} has no file system after mkfs.xfs"))
-}
-
-/// Searches the XFS and ext file systems of a disk for a log directory. They are mounted without journal
-/// replay, so nothing is written.
-fn check_erasable(disk: &Disk, content: &Content) -> Result<(), String> {
-    const DIR: &str = "/run/inspect";
-    let mut parts = vec![(&disk.name, content.clone())];
-    for (_, name) in &disk.partitions {
-        match devices::open(name).and_then(|file| disks::signature(&file)) {
-            Ok(content) => parts.push((name, content)),
-            // The extended partition of an MBR is shorter than a signature.
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
-            Err(error) => return Err(format!("{name} cannot be read: {error}")),
+    fn wait_for_disks(
+        &mut self,
+        boot: &BootDisk,
+        drivers: &mut Drivers,
+    ) -> Result<Vec<(Disk, Content)>, String> {
+        loop {
+            // Each disk that appears may list further ones.
+            let mut found = scan(&boot.disk.name, &self.config.disks);
+            let offline = self.survey(boot, &mut found)?.offline;
+            let are_present = offline.iter().all(|known| self.mounts.contains_key(&known.uuid));
+            if are_present || Instant::now() >= self.deadline || power::requested().is_some() {
+                return Ok(found);
+            }
+            drivers.settle();
         }
     }
-    for (name, content) in parts {
-        let (kind, options) = match content {
-            Content::Xfs | Content::Ours(_) => ("xfs", "norecovery,nouuid"),
-            Content::Ext => ("ext4", "noload"),
-            _ => continue,
+
+    /// Formats nothing.
+    fn survey(&mut self, boot: &BootDisk, found: &mut [(Disk, Content)]) -> Result<Survey, String> {
+        let (data, settings) = (Path::new(DATA), &self.config.disks);
+        disks::check_no_copies(found)?;
+        found.iter_mut().for_each(|(disk, content)| self.maybe_repair(disk, content));
+        let (mut online, mut listed) = (Vec::new(), Vec::new());
+        // The lists of the other disks decide whether a forgotten disk is still in use.
+        for is_forgotten in [false, true] {
+            for ((disk, _), action) in found.iter().zip(disks::plan(found, &listed, &[], settings)?) {
+                if let Action::Mount(uuid) = action
+                    && settings.forgets(&uuid) == is_forgotten
+                    && self.mount(&uuid, disk).is_ok()
+                {
+                    online.push((uuid, disk.clone()));
+                }
+            }
+            listed = inventory::listed(data, boot.known_disks(), &known(&online))?;
+        }
+        let offline = inventory::offline(data, &listed, &known(&online), found, settings)?;
+        Ok(Survey { online, offline, listed })
+    }
+
+    fn maybe_repair(&mut self, disk: &Disk, content: &mut Content) {
+        let settings = &self.config.disks;
+        let Some(uuid) = disks::to_repair(disk, content, settings) else { return };
+        if self.repaired.insert(uuid.clone()) {
+            say!("repairing disk {}", disk.name);
+            match xfs::repair(uuid, disk, settings.force_repair.contains(uuid)) {
+                Ok(()) => say!("disk {} is repaired; remove {uuid} from the config file", disk.name),
+                Err(error) => say!("warning: disk {} is not repaired: {error}", disk.name),
+            }
+            *content = xfs::classify(disk);
+        }
+    }
+
+    fn mount(&mut self, uuid: &str, disk: &Disk) -> Result<(), String> {
+        self.mounts.entry(uuid.into()).or_insert_with(|| xfs::mount(uuid, Some(disk))).clone()
+    }
+
+    /// Returns what was done. A formatted disk is added to `online`.
+    fn carry_out(
+        &mut self,
+        disk: &Disk,
+        content: &Content,
+        action: Action,
+        online: &mut Vec<(String, Disk)>,
+    ) -> Result<String, String> {
+        let done = match action {
+            Action::Leave(reason) => return Err(reason),
+            Action::Mount(uuid) => {
+                self.mount(&uuid, disk).map_err(|error| format!("{error}; {}", disks::remedies(&uuid)))?;
+                return Ok(format!("mounted, at {DATA}/{uuid}"));
+            }
+            _ if power::requested().is_some() => return Err("the machine is stopping".into()),
+            Action::Format => "formatted",
+            Action::Erase => "erased and formatted",
         };
-        let unsearchable = |error| format!("it cannot be searched for Kafka data: {error}");
-        os::mount(&format!("/dev/{name}"), DIR, kind, libc::MS_RDONLY, options).map_err(unsearchable)?;
-        let is_found = has_log_dir(Path::new(DIR)).context(name);
-        os::unmount(DIR)?;
-        if is_found.map_err(unsearchable)? {
-            return Err(format!("{name} holds a Kafka or Corelog log directory"));
-        }
+        let uuid = xfs::format(disk, content)?;
+        self.mount(&uuid, disk)?;
+        online.push((uuid.clone(), disk.clone()));
+        Ok(format!("{done}, at {DATA}/{uuid}"))
     }
-    Ok(())
 }
 
-fn has_log_dir(top: &Path) -> io::Result<bool> {
-    let mut pending = vec![top.to_path_buf()];
-    while let Some(dir) = pending.pop() {
-        for entry in fs::read_dir(dir)? {
-            let entry = entry?;
-            if entry.file_name() == META {
-                return Ok(true);
-            }
-            if entry.file_type()?.is_dir() {
-                pending.push(entry.path());
+impl Volumes {
+    /// Online and offline, by UUID.
+    pub fn all(&self) -> Vec<Known> {
+        let mut all = [&self.online[..], &self.offline].concat();
+        all.sort_by(|one, other| one.uuid.cmp(&other.uuid));
+        all
+    }
+
+    /// Records the usage and the list of disks. Call it after the log directories are formatted.
+    ///
+    /// A full or failed disk is no reason to keep the broker down, as long as another has the record.
+    pub fn record(&self, boot: &BootDisk, config: &Config) -> Result<(), String> {
+        let (all, usage) = (self.all(), usage::Usage::of(config));
+        // The directories must be durable before any disk is recorded as used.
+        self.on_each_disk("its directories", os::sync_file_system)?;
+        self.on_each_disk("its usage", move |root| usage.record(root))?;
+        let list = all.clone();
+        let on_data_disks = self.on_each_disk("the list of disks", move |root| inventory::write(root, &list));
+        if boot.known_disks().is_ok_and(|listed| listed == all) {
+            return Ok(());
+        }
+        boot.save_known_disks(&all).inspect_err(|error| say!("warning: {error}")).or(on_data_disks)
+    }
+
+    /// Fails only if it fails on every disk.
+    fn on_each_disk(
+        &self,
+        what: &str,
+        write: impl Fn(&Path) -> std::io::Result<()> + Clone + Send + 'static,
+    ) -> Result<(), String> {
+        let mut result = Err(format!("no data disk can store {what}"));
+        for Known { uuid, .. } in &self.online {
+            let (root, write) = (xfs::root(uuid), write.clone());
+            match job::run(uuid, xfs::TIMEOUT, move || write(&root).context("write")) {
+                Ok(()) => result = Ok(()),
+                Err(error) => say!("warning: {DATA}/{uuid} cannot store {what}: {error}"),
             }
         }
+        result
     }
-    Ok(false)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use it::folder::Folder;
-
-    #[test]
-    fn metadata_log_stays_on_its_disk_and_is_not_recreated_beside_partitions() {
-        let folder = Folder::new("appliance");
-        let locate = |uuids: &str| locate(folder.path(), &Known::parse(uuids), &Config::default());
-        let create = |dir: &str| fs::create_dir_all(folder.join(dir)).unwrap();
-        assert!(locate("").unwrap_err().starts_with("no data disk"));
-        assert!(locate("b\nc").unwrap().0.metadata.ends_with("b/metadata"));
-
-        create("b/metadata");
-        create("c/log/orders-0");
-        folder.file("b/metadata/meta.properties", "cluster.id=x");
-        let (dirs, cluster_id) = locate("a\nb\nc").unwrap();
-        assert!(dirs.metadata.ends_with("b/metadata"));
-        assert_eq!((dirs.logs.len(), cluster_id.as_deref()), (3, Some("x")));
-        assert!(locate("a\nc").unwrap_err().contains("only copy"));
-
-        create("a/metadata");
-        assert!(locate("a\nb").unwrap_err().contains("other node"));
-    }
-
-    #[test]
-    fn unreadable_metadata_log_is_not_taken_for_a_missing_one() {
-        let folder = Folder::new("appliance");
-        fs::create_dir(folder.join("b")).unwrap();
-        std::os::unix::fs::symlink("metadata", folder.join("b/metadata")).unwrap();
-        let error = locate(folder.path(), &Known::parse("a\nb"), &Config::default()).unwrap_err();
-        assert!(error.contains("b/metadata: "), "{error}");
-    }
-
-    #[test]
-    fn log_directory_is_found_at_any_depth() {
-        let folder = Folder::new("appliance");
-        fs::create_dir_all(folder.join("var/lib/kafka/data")).unwrap();
-        std::os::unix::fs::symlink(".", folder.join("loop")).unwrap();
-        assert!(!has_log_dir(folder.path()).unwrap());
-        folder.file("var/lib/kafka/data/meta.properties", "");
-        assert!(has_log_dir(folder.path()).unwrap());
-    }
+fn known(online: &[(String, Disk)]) -> Vec<Known> {
+    online.iter().map(|(uuid, disk)| Known { uuid: uuid.clone(), ids: disk.ids.clone() }).collect()
 }
