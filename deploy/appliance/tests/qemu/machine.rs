@@ -19,15 +19,15 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 /// The output directory of `deploy/appliance/build`.
 pub static BUILT: LazyLock<PathBuf> = LazyLock::new(|| {
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("appliance");
-    let mut build = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/build"));
-    build
-        .args(["--agent", env!("CARGO_BIN_EXE_appliance"), "--corelog"])
-        .arg(it::binary())
-        .arg("--out")
-        .arg(&out);
-    assert!(build.status().expect("bash runs").success());
+    build(&out, &[]);
     out
 });
+
+pub fn build(out: &Path, options: &[&str]) {
+    let mut build = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/build"));
+    build.args(["--agent", env!("CARGO_BIN_EXE_appliance"), "--corelog"]).arg(it::binary());
+    assert!(build.arg("--out").arg(out).args(options).status().expect("bash runs").success());
+}
 
 /// The firmware spins on each of a thousand small reads. With io_uring they need not wait for another thread
 /// to be scheduled.
@@ -85,15 +85,15 @@ impl Machine {
         let options = format!(
             "-nodefaults -machine q35 -accel tcg,thread=single -cpu qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt \
              -m 768 -display none -no-reboot -monitor stdio \
-             -serial file:console-{} -device virtio-rng-pci {},bootindex=0 {} {more}",
-            self.boots,
+             -device virtio-rng-pci {},bootindex=0,id=boot-disk {} {more} -serial file:console-{}",
             disk("boot", VIRTIO),
-            self.options
+            self.options,
+            self.boots
         );
         let mut command = Command::new("qemu-system-x86_64");
         command.args(options.split_whitespace()).current_dir(self.folder.path());
         let qemu = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::null()));
-        Boot { qemu, console, label: label.into(), start: Instant::now() }
+        Boot { qemu, console, label: label.into(), start: Instant::now(), skipped: 0 }
     }
 }
 
@@ -110,6 +110,8 @@ pub struct Boot {
     console: PathBuf,
     label: String,
     start: Instant,
+    /// The bytes of the console that `expect` no longer searches.
+    skipped: usize,
 }
 
 impl Boot {
@@ -122,13 +124,20 @@ impl Boot {
         loop {
             let has_exited = self.qemu.try_wait().unwrap().is_some();
             let console = self.console();
-            if let Some((rest, _)) = console.split_once(text).and_then(|(_, rest)| rest.split_once('\n')) {
+            let recent = &console[self.skipped..];
+            if let Some((rest, _)) = recent.split_once(text).and_then(|(_, rest)| rest.split_once('\n')) {
                 return rest.to_string();
             }
-            let is_over = has_exited || console.contains("the broker is not running\n");
+            let is_over = has_exited || recent.contains("the broker is not running\n");
             assert!(!is_over && self.start.elapsed() < TIMEOUT, "{}: no {text:?} in:\n{console}", self.label);
             std::thread::sleep(Duration::from_millis(200));
         }
+    }
+
+    /// Waits for `text`. Later waits search only the output after it.
+    pub fn skip_past(&mut self, text: &str) {
+        self.expect(text);
+        self.skipped += self.console()[self.skipped..].find(text).unwrap() + text.len();
     }
 
     /// Waits until the broker serves, and prints what the boot has cost.
@@ -160,7 +169,7 @@ impl Boot {
         self.end_with("appliance: rebooting");
     }
 
-    fn monitor(&mut self, command: &str) {
+    pub fn monitor(&mut self, command: &str) {
         writeln!(self.qemu.stdin.as_mut().unwrap(), "{command}").unwrap();
     }
 }
