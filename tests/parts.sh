@@ -35,7 +35,7 @@ long_parts() {
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     packages:{debian,cargo-install,targets} \
-    appliance:qemu \
+    appliance:{qemu,disks,board} \
     bench:{kafka,agreement} \
     memory:remote-index \
     soak:{cluster,healthy} \
@@ -200,7 +200,9 @@ long_part() {
     packages:cargo-install) need git python3; tests/packages/cargo-install;;
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
-      CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1;;
+      # A part is a module of the test, and qemu is its top level.
+      if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi
+      CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;

@@ -1,5 +1,7 @@
 //! Builds the image and boots it in QEMU, without KVM. With `--nocapture` it prints what each boot costs.
 
+mod board;
+mod disks;
 mod machine;
 mod switch;
 

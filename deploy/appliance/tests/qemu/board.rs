@@ -1,0 +1,74 @@
+//! The machine around the data disks: its serial ports, its watchdog, its boot disk, and its replacement.
+
+use crate::machine::{self, Machine, VIRTIO};
+use crate::{UEFI, single_node};
+use it::node::{CLUSTER_ID, Node};
+use std::time::Duration;
+
+/// Makes the port that the test reads the second one.
+const SECOND_PORT: &str = "-serial null";
+
+#[test]
+fn console_moves_to_the_second_port_and_the_watchdog_resets_a_hung_kernel() {
+    let (mut machine, _) = single_node("virtio-net-pci", VIRTIO);
+    machine.configure(
+        "appliance.console.port=ttyS1\nappliance.console.speed=57600\nappliance.watchdog.seconds=30\n\
+         appliance.kernel.arguments=nosmt unknown_nmi_panic\nappliance.sysctl.kernel.panic=0\n",
+    );
+    let mut boot = machine.boot("second port", SECOND_PORT);
+    boot.expect("the kernel's console and arguments change at the next boot");
+    boot.expect(", slot a");
+    boot.press_power_button();
+
+    let mut boot = machine.boot("second port, watchdog", &format!("{SECOND_PORT} -device i6300esb"));
+    boot.ready();
+    boot.expect("Loading slot a");
+    boot.expect("(i6300ESB timer) resets a machine that hangs for 30 s");
+    // The machine outlives the timeout. Then its kernel panics, and does not reboot by itself.
+    std::thread::sleep(Duration::from_secs(35));
+    boot.monitor("nmi");
+    boot.end_with("end Kernel panic");
+}
+
+#[test]
+fn image_for_4096_byte_sectors_boots_with_the_console_of_its_config() {
+    let (mut machine, _) =
+        single_node("virtio-net-pci", "nvme,logical_block_size=4096,physical_block_size=4096");
+    let config = machine.folder.file("config", "appliance.console.port=ttyS1");
+    machine::build(machine.folder.path(), &["--sector-size", "4096", "--config", config.to_str().unwrap()]);
+    machine.shell("mv corelog.img boot");
+    let sectors =
+        "-set device.boot-disk.logical_block_size=4096 -set device.boot-disk.physical_block_size=4096";
+    let mut boot = machine.boot("UEFI, 4 KiB sectors", &format!("{UEFI} {sectors} {SECOND_PORT}"));
+    boot.ready();
+    for text in ["at the next boot", "error: ", "/run/loader"] {
+        assert!(!boot.console().contains(text), "{}", boot.console());
+    }
+}
+
+#[test]
+fn replaced_standalone_controller_joins_the_existing_quorum() {
+    let mut survivor = Node::format_standalone("appliance", &[]);
+    survivor.start();
+    survivor.wait_until_it_serves();
+    // QEMU runs the relay for each connection of the guest to the survivor.
+    let mut machine = Machine::new(
+        "-netdev user,id=n,restrict=on,guestfwd=tcp:10.0.2.100:9093-cmd:./relay \
+         -device virtio-net-pci,netdev=n,romfile=",
+    );
+    let port = survivor.controller().port();
+    let relay =
+        format!("#!/bin/bash\nexec 2>&- 3<> /dev/tcp/127.0.0.1/{port}\ncat <&3 &\ncat >&3\nkill $!\n");
+    machine.folder.file("relay", &relay);
+    machine.shell("chmod +x relay");
+    machine.attach("data", VIRTIO);
+    machine.configure(&format!(
+        "appliance.cluster.id={CLUSTER_ID}\nnode.id=7\nappliance.quorum.initial=standalone\n\
+         controller.quorum.bootstrap.servers={{address}}:9093,10.0.2.100:9093\n"
+    ));
+    let mut boot = machine.boot("replaced controller", "");
+    boot.expect("appliance: cluster id ");
+    assert!(boot.console().contains("the quorum exists already"), "{}", boot.console());
+    // It follows the survivor, where a forked quorum would elect node 7.
+    assert!(boot.expect(" leader=").starts_with('1'), "{}", boot.console());
+}
