@@ -70,28 +70,26 @@ pub struct CpuTime {
 impl CpuTime {
     #[must_use]
     pub fn now(server: u32) -> Self {
-        let ticks = sys::ticks_per_second() as f64;
-        let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
-        let numbers: Vec<f64> = stat
-            .lines()
-            .next()
-            .unwrap_or_default()
-            .split_whitespace()
-            .skip(1)
-            .take(8)
-            .filter_map(|number| number.parse().ok())
-            .collect();
-        let total: f64 = numbers.iter().sum();
-        // user nice system idle iowait irq softirq steal
-        let idle = numbers.get(3).unwrap_or(&0.0) + numbers.get(4).unwrap_or(&0.0);
-        let steal = numbers.get(7).copied().unwrap_or(0.0);
+        let read = |path| fs::read_to_string(path).unwrap_or_default();
         Self {
             server: sys::cpu_seconds(server).unwrap_or(0.0),
             generator: sys::cpu_seconds(std::process::id()).unwrap_or(0.0),
-            busy: (total - idle - steal) / ticks,
-            steal: steal / ticks,
-            total: total / ticks,
+            ..Self::parse(&read("/proc/stat"), &read("/proc/uptime"), sys::ticks_per_second() as f64)
         }
+    }
+
+    /// The kernel measures idle time but only samples user and system time at its ticks, which a periodic
+    /// load can always hit or always miss. So the busy time is the elapsed time that was not idle.
+    fn parse(stat: &str, uptime: &str, ticks_per_second: f64) -> Self {
+        let number = |text: &str, index: usize| {
+            text.split_whitespace().nth(index).and_then(|number| number.parse::<f64>().ok()).unwrap_or(0.0)
+        };
+        let cpus_count = stat.lines().skip(1).filter(|line| line.starts_with("cpu")).count();
+        let total = number(uptime, 0) * cpus_count as f64;
+        // cpu user nice system idle iowait irq softirq steal
+        let idle = (number(stat, 4) + number(stat, 5)) / ticks_per_second;
+        let steal = number(stat, 8) / ticks_per_second;
+        Self { server: 0.0, generator: 0.0, busy: total - idle - steal, steal, total }
     }
 
     /// Returns the time spent since `before`.
@@ -256,9 +254,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn busy_time_includes_work_that_every_tick_missed() {
+        let cpu = CpuTime::parse("cpu 1 0 1 1200 100 0 0 200\ncpu0\ncpu1\nctxt 9\n", "10.00 12.00\n", 100.0);
+        assert_eq!((cpu.busy, cpu.steal, cpu.total), (5.0, 2.0, 20.0));
+    }
+
+    #[test]
     fn cpu_time_and_memory_of_this_process_are_read() {
         let before = CpuTime::now(std::process::id());
-        assert!(before.total > 0.0 && before.busy > 0.0 && before.server >= 0.0);
+        assert!(before.total > 0.0 && before.busy <= before.total && before.server >= 0.0);
         assert!(resident_kib(std::process::id()) > 0);
     }
 }
