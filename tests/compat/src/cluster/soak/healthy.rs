@@ -1,23 +1,26 @@
 //! No false alarm: a healthy cluster with `corelog.failover=fast` runs at saturation for `SOAK_SECONDS`, with
 //! retention, compaction and scrubbing. No partition, broker registration or active controller may change.
 //!
-//! Producers wait while their topic is over its share of the disk, so the data stays under 3 GB.
+//! Producers wait while their topic is over its share of the disk, so the data stays under 3 GB. The run goes
+//! on after a change, so that it shows all of them.
 
+use std::error::Error;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use client::{Connection, ProduceOptions};
-use it::cluster::{BOTH, Cluster, Voters, corelog};
+use it::cluster::{BOTH, Cluster, Voters, partitions};
 use it::node::free_ports;
 use it::scrape::Scrape;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 
+use super::alarms::{self, Probe};
 use crate::report::Report;
 
 /// The producers of a topic end when this is dropped.
@@ -25,6 +28,9 @@ use crate::report::Report;
 struct Load {
     is_held: AtomicBool,
     bytes: AtomicU64,
+    failures_count: AtomicU64,
+    /// The checks of the disk that held the producers.
+    held_count: AtomicU64,
 }
 
 const SETTINGS: [(&str, &str); 11] = [
@@ -47,6 +53,7 @@ const WORK_METRICS: [(&str, &str); 2] = [
     ("compaction", "kafka_utils_throttler_cleaner_io_count_total"),
     ("scrubbing", "corelog_log_scrubber_bytes_total"),
 ];
+const PRINTED_FAILURES_MAX: u64 = 10;
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns the count of failed checks.
@@ -54,82 +61,69 @@ pub fn run() -> u32 {
     let seconds = std::env::var("SOAK_SECONDS").map_or(1500, |it| it.parse().expect("a number of seconds"));
     let (cluster, admins) = start();
     let loads = TOPICS.map(|_| Arc::<Load>::default());
-    let leaders = TOPICS.map(|(topic, ..)| {
+    for (topic, ..) in TOPICS {
         let layout = format!("--partitions {PARTITIONS} --replication-factor 3");
         let create = format!("--create --topic {topic} {layout} --config cleanup.policy={topic}");
         cluster.tool("topics", &create).expect("the topic is created");
-        cluster.wait_for(topic, "all are in sync", |partition| partition.isr.len() == 3)
-    });
-    let (changes_before, mut producers) = (changes(&cluster).len(), Vec::new());
-    for (((topic, count, _), load), partitions) in TOPICS.into_iter().zip(&loads).zip(leaders) {
-        for (index, partition) in (0..).zip(&partitions).flat_map(|it| std::iter::repeat_n(it, count)) {
-            let (leader, load) = (cluster[partition.leader].address(), Arc::downgrade(load));
-            producers.push(thread::spawn(move || produce(leader, topic, index, &load)));
+        cluster.wait_for(topic, "all are in sync", |partition| partition.isr.len() == 3);
+    }
+    let (changes_before, mut producers) = (alarms::changes(&cluster).len(), Vec::new());
+    let probes = [Probe::of_cpu(), Probe::of_disk(&cluster[1].folder().join("probe"))];
+    let (began, began_ms, duration) = (Instant::now(), alarms::now(), Duration::from_secs(seconds));
+    for ((topic, count, _), load) in TOPICS.into_iter().zip(&loads) {
+        for partition in (0..PARTITIONS).flat_map(|it| std::iter::repeat_n(it, count)) {
+            let (brokers, load) = (cluster.brokers(), Arc::downgrade(load));
+            producers.push(thread::spawn(move || keep_producing(&brokers, topic, partition, &load)));
         }
     }
-    let pause_ms = Arc::new(AtomicU64::new(0));
-    watch_pauses(Arc::downgrade(&pause_ms));
 
-    let (began, duration) = (Instant::now(), Duration::from_secs(seconds));
-    let (mut size_max, mut checks_count, mut held_count, mut changed) = (0, 0_u64, 0, Vec::new());
-    let has_failed = |producers: &[JoinHandle<()>]| producers.iter().any(JoinHandle::is_finished);
-    while began.elapsed() < duration && changed.is_empty() && !has_failed(&producers) {
-        let report_at = duration.min(began.elapsed() + REPORT_INTERVAL);
+    let (mut size_max, mut checks_count, mut changes_count, mut held_percents) = (0, 0_u64, 0, [0; 2]);
+    let mut report_at = Duration::ZERO;
+    while report_at < duration {
+        report_at = duration.min(report_at + REPORT_INTERVAL);
         thread::scope(|scope| {
             // The disk stays watched while the metadata log is read.
             let reader = scope.spawn(|| {
-                while began.elapsed() < report_at && !has_failed(&producers) {
-                    thread::sleep(Duration::from_secs(1));
+                thread::sleep(report_at.saturating_sub(began.elapsed()));
+                let changes = alarms::changes(&cluster);
+                if let Some(new @ [_, ..]) = changes.get(changes_before + changes_count..) {
+                    changes_count += new.len();
+                    alarms::explain(&cluster, new, &probes, began_ms);
                 }
-                changed = changes(&cluster).split_off(changes_before);
             });
             while !reader.is_finished() {
-                let sizes = TOPICS.iter().zip(&loads).map(|((topic, _, limit), load)| {
-                    let size = size_of_topic(&cluster, topic);
-                    load.is_held.store(size > *limit, Relaxed);
-                    size
-                });
-                size_max = size_max.max(sizes.sum::<u64>());
+                size_max = size_max.max(limit_disk(&cluster, &loads));
                 checks_count += 1;
-                held_count += u64::from(loads.iter().all(|load| load.is_held.load(Relaxed)));
                 thread::sleep(Duration::from_millis(100));
             }
         });
-        let megabytes = loads.iter().map(|load| load.bytes.load(Relaxed)).sum::<u64>() as f64 / 1e6;
-        println!(
-            "{} s: {:.0} MB/s, at most {} MB on disk, producers held {} % of the time, longest host pause {} ms",
-            began.elapsed().as_secs(),
-            megabytes / began.elapsed().as_secs_f64(),
-            size_max / 1_000_000,
-            100 * held_count / checks_count.max(1),
-            pause_ms.load(Relaxed)
-        );
+        held_percents = loads.each_ref().map(|it| 100 * it.held_count.load(Relaxed) / checks_count.max(1));
+        print!("{} s: {changes_count} changes", report_at.as_secs());
+        for (((topic, ..), load), percent) in TOPICS.iter().zip(&loads).zip(held_percents) {
+            let rate = load.bytes.load(Relaxed) as f64 / 1e6 / began.elapsed().as_secs_f64();
+            print!(", {topic} {rate:.0} MB/s (held {percent} %)");
+        }
+        let delays = probes.each_ref().map(Probe::summary).join(", ");
+        println!(", at most {} MB on disk, {delays}", size_max / 1_000_000);
     }
 
-    let mut checks = vec![
-        (changed.is_empty(), format!("no leader, ISR or registration changes {}", changed.join("\n"))),
-        (!has_failed(&producers), "every write succeeds".to_owned()),
-        (2 * held_count < checks_count, "the producers run most of the time".to_owned()),
-    ];
+    let failures_count: u64 = loads.iter().map(|load| load.failures_count.load(Relaxed)).sum();
     drop(loads);
+    producers.into_iter().for_each(|producer| producer.join().expect("a producer does not panic"));
+    let mut report = Report::new("healthy");
+    let mut check = |title: &str, holds: bool, remark: String| {
+        report.check(title, || if holds { Ok(remark) } else { Err(remark) });
+    };
+    check("no leader, ISR or registration changes", changes_count == 0, format!("{changes_count} changes"));
+    check("every write succeeds", failures_count == 0, format!("{failures_count} failed"));
+    let is_loaded = held_percents.iter().any(|percent| *percent < 50);
+    check("a topic's producers run most of the time", is_loaded, format!("held {held_percents:?} %"));
     for (work, metric) in WORK_METRICS {
         let sizes = admins.map(|admin| Scrape::of(admin).sum(metric, &[]));
-        checks.push((
-            sizes.iter().all(|size| *size > 0.0),
-            format!("{work} runs on every node: {sizes:.0?} B"),
-        ));
+        let holds = sizes.iter().all(|size| *size > 0.0);
+        check(&format!("{work} runs on every node"), holds, format!("{sizes:.0?} B"));
     }
-    producers.into_iter().for_each(|producer| drop(producer.join()));
-    let mut report = Report::new("healthy");
-    for (holds, title) in &checks {
-        report.check(title, || holds.then(String::new).ok_or_else(String::new));
-    }
-    for id in cluster.ids().filter(|_| checks.iter().any(|(holds, _)| !holds)) {
-        let log = cluster[id].log();
-        let notable =
-            log.lines().filter(|line| ["=warn", "=error", "ISR", "fenc"].iter().any(|it| line.contains(it)));
-        notable.take(60).for_each(|line| println!("node {id}: {line}"));
-    }
+    alarms::print_warnings(&cluster, began_ms);
     report.close()
 }
 
@@ -139,7 +133,7 @@ fn start() -> (Cluster, [SocketAddr; 3]) {
     let admins = free_ports().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     for (id, admin) in cluster.ids().zip(admins) {
         let text = std::fs::read_to_string(cluster[id].properties()).expect("the node is formatted");
-        // The election timeout of the tests would override that of fast failover.
+        // All timing is to be the default, and the tests shorten the election timeout.
         let kept = text.split_inclusive('\n').filter(|line| !line.starts_with("controller.quorum.election"));
         let text = format!("{}corelog.admin.listener={admin}\n", String::from_iter(kept));
         std::fs::write(cluster[id].properties(), text).expect("the file is writable");
@@ -148,32 +142,35 @@ fn start() -> (Cluster, [SocketAddr; 3]) {
     (cluster, admins)
 }
 
-/// The metadata records that raise a partition epoch, fence a broker or begin a controller epoch.
-fn changes(cluster: &Cluster) -> Vec<String> {
-    let log = cluster[1].data().join("__cluster_metadata-0/00000000000000000000.log");
-    let dump = corelog(&format!("dump-log --cluster-metadata-decoder --files {}", log.display()));
-    let dump = dump.expect("the metadata log is readable");
-    assert!(dump.contains("PARTITION_RECORD") && dump.contains("LeaderChange"), "{dump:.4000}");
-    let is_change =
-        |line: &&str| ["_CHANGE_RECORD", "BROKER_RECORD", "LeaderChange"].iter().any(|it| line.contains(it));
-    dump.lines().filter(is_change).map(str::to_owned).collect()
+/// Looks up the leader again after each failure.
+fn keep_producing(brokers: &[SocketAddr], topic: &str, partition: i32, load: &Weak<Load>) {
+    for broker in brokers.iter().cycle().take_while(|_| load.strong_count() > 0) {
+        let leader = partitions(*broker, topic).and_then(|all| Some(all.get(partition as usize)?.leader));
+        if let Some(leader) = leader.filter(|id| *id > 0)
+            && let Err(error) = produce(brokers[leader as usize - 1], topic, partition, load)
+            && load.upgrade().is_some_and(|it| it.failures_count.fetch_add(1, Relaxed) < PRINTED_FAILURES_MAX)
+        {
+            println!("a write to {topic}-{partition} on node {leader} failed: {error}");
+        }
+        thread::sleep(Duration::from_millis(100));
+    }
 }
 
-fn produce(leader: SocketAddr, topic: &str, partition: i32, load: &Weak<Load>) {
-    let mut connection = Connection::connect(leader, "healthy", Duration::from_secs(30)).expect("it listens");
+fn produce(leader: SocketAddr, topic: &str, partition: i32, load: &Weak<Load>) -> Result<(), Box<dyn Error>> {
+    let mut connection = Connection::connect(leader, "healthy", Duration::from_secs(30))?;
     let options = ProduceOptions { acks: -1, ..ProduceOptions::default() };
     for round in 0_u32.. {
-        let now = Timestamp(UNIX_EPOCH.elapsed().expect("the clock is set").as_millis() as i64);
+        let now = Timestamp(alarms::now());
         let mut batch = BatchBuilder::new(Offset::ZERO);
         (0..60).for_each(|key| batch.append(now, Some(&[(round % 16) as u8, key]), Some(&[key; 1024]), []));
         let batch = batch.finish();
         // Reusing the batch leaves the CPUs to the nodes.
         for _ in 0..20 {
             match load.upgrade().map(|load| load.is_held.load(Relaxed)) {
-                None => return,
+                None => return Ok(()),
                 Some(true) => thread::sleep(Duration::from_millis(20)),
                 Some(false) => {
-                    connection.produce(topic, partition, &batch, &options).expect("the write succeeds");
+                    connection.produce(topic, partition, &batch, &options)?;
                     if let Some(load) = load.upgrade() {
                         load.bytes.fetch_add(batch.len() as u64, Relaxed);
                     }
@@ -181,19 +178,18 @@ fn produce(leader: SocketAddr, topic: &str, partition: i32, load: &Weak<Load>) {
             }
         }
     }
+    Ok(())
 }
 
-/// Keeps the longest oversleep of a thread with the nodes' priority, so it includes the wait for a CPU.
-fn watch_pauses(longest_ms: Weak<AtomicU64>) {
-    const SLEEP: Duration = Duration::from_millis(2);
-    thread::spawn(move || {
-        let mut woken = Instant::now();
-        while let Some(longest_ms) = longest_ms.upgrade() {
-            thread::sleep(SLEEP);
-            let before = std::mem::replace(&mut woken, Instant::now());
-            longest_ms.fetch_max((woken - before).saturating_sub(SLEEP).as_millis() as u64, Relaxed);
-        }
+/// Holds the producers of each topic that is over its limit. Returns the size of all topics.
+fn limit_disk(cluster: &Cluster, loads: &[Arc<Load>]) -> u64 {
+    let sizes = TOPICS.iter().zip(loads).map(|((topic, _, limit), load)| {
+        let size = size_of_topic(cluster, topic);
+        load.is_held.store(size > *limit, Relaxed);
+        load.held_count.fetch_add(u64::from(size > *limit), Relaxed);
+        size
     });
+    sizes.sum()
 }
 
 /// Includes preallocated space, and segments that await their removal.

@@ -5,6 +5,7 @@
 //!   make progress;
 //! - node 1 is paused and its disks fill up, but it never restarts, so that a leak in it adds up.
 
+mod alarms;
 mod faults;
 pub mod healthy;
 mod usage;
