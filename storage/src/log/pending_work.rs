@@ -15,6 +15,8 @@ use crate::work::{Finish, Piece, Preallocate, SidecarWrite, SidecarsDone, SyncPl
 
 /// Index entries of the active segment that may be buffered before they must be written.
 const TAIL_ENTRIES_MAX: u32 = 1024;
+/// These cover 128 KiB of small batches with the default `index.interval.bytes`.
+const FEW_ENTRIES_COUNT: u32 = 32;
 
 impl Log {
     /// Returns the next item of file work. Items for the same segment must be performed in order; others are
@@ -68,6 +70,14 @@ impl Log {
                 active.index.count() - active.index.persisted() >= TAIL_ENTRIES_MAX / 2
                     || active.aborted.len() - active.aborted_persisted >= TAIL_ENTRIES_MAX as usize / 2
             })
+    }
+
+    /// Whether the active segment buffers no aborted transaction, and only a few index entries.
+    #[must_use]
+    pub fn has_few_buffered_entries(&self) -> bool {
+        let active = self.active();
+        active.index.count() - active.index.persisted() < FEW_ENTRIES_COUNT
+            && active.aborted.len() == active.aborted_persisted
     }
 
     /// Returns a write of all buffered index entries of the active segment. Called at a flush and

@@ -5,6 +5,7 @@ use protocol::client::fetch::FetchRequest;
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, ProducerEpoch, ProducerId, Timestamp};
+use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::clients::Sent;
@@ -95,6 +96,21 @@ fn no_io_is_retried_on_a_failed_disk() {
     let before = rig.disk().digest();
     rig.pass(20_000);
     assert_eq!(rig.disk().digest(), before);
+}
+
+#[test]
+fn many_quiet_partitions_write_their_index_entries_in_batches_or_when_idle() {
+    let mut rig = Rig::shards_of(Shape { shards: 1, ..Shape::default() });
+    rig.topic("t", 1, 20);
+    (0..60).for_each(|number| rig.produce_sized("t", number % 20, 5_000));
+    (0..30).for_each(|_| rig.produce_sized("t", 0, 5_000));
+    let entries = |rig: &Rig| {
+        [0, 1].map(|index| rig.read(&format!("t-{index}/{:020}.index", 0)).map_or(0, |it| it.len() / 8))
+    };
+    rig.pass(11_000);
+    assert_eq!(entries(&rig), [32, 0]);
+    rig.pass(60_000);
+    assert_eq!(entries(&rig), [32, 2]);
 }
 
 #[test]

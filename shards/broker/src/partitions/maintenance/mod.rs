@@ -49,6 +49,9 @@ const SCRUB_CHECK_MS_MAX: i64 = 300_000;
 /// The partitions in one slice, and the pause between slices.
 const SLICE_COUNT: usize = 128;
 const SLICE_MS: i64 = 1;
+/// In a checkpoint slice of more partitions, a log keeps a few index entries in memory until it has more or
+/// is idle. Each write costs a job and six system calls, and recovery rebuilds these indexes anyway.
+const SMALL_INDEX_WRITES_MAX: usize = 16;
 
 pub(super) struct Schedule {
     intervals: Intervals,
@@ -301,7 +304,10 @@ impl Schedule {
             }
             let entries = &mut by_dir[usize::from(partition.dir)];
             entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
+            let defers_index_write =
+                is_awake && part.len() > SMALL_INDEX_WRITES_MAX && partition.log.has_few_buffered_entries();
             if partition.role != Role::Offline
+                && !defers_index_write
                 && let Some(write) = partition.log.gathered_sidecars()
             {
                 partitions.work_on(node, *key, Work::Sidecars(write), effects);
