@@ -269,16 +269,34 @@ impl FetchSession {
         slots.into_iter().for_each(|slot| self.activate(slot));
     }
 
+    /// Activates the idle partitions with stale snapshots. `indexes` has their partition indexes, if known.
+    pub fn activate_stale(&mut self, indexes: Option<impl Iterator<Item = i32>>) {
+        let indexes = indexes.map(Vec::from_iter);
+        // With many small topics, a scan is cheaper than looking each index up in each topic.
+        let Some(indexes) = indexes.filter(|it| it.len() * self.idle_topics.len() < self.len()) else {
+            return self.activate_if(IdleSnapshot::is_stale);
+        };
+        for index in indexes {
+            let slots = self.idle_topics.keys().filter_map(|topic| self.stale_slot(*topic, index));
+            let slots: Vec<u64> = slots.collect();
+            slots.into_iter().for_each(|slot| self.activate(slot));
+        }
+    }
+
     /// Activates an idle partition whose waiter has fired. Returns its slot and key.
     pub fn wake(&mut self, topic: u64, partition: i32) -> Option<(u64, IdleKey)> {
-        let slot = *self.slots.get(&(topic, partition))?;
-        self.members.get(&slot)?.idle.as_ref().filter(|snapshot| snapshot.is_stale())?;
+        let slot = self.stale_slot(topic, partition)?;
         Some((slot, self.end_idle(slot)?.0))
     }
 
     #[must_use]
     pub fn idle_count(&self) -> usize {
         self.idle_topics.values().map(|(_, count)| *count as usize).sum()
+    }
+
+    fn stale_slot(&self, topic: u64, partition: i32) -> Option<u64> {
+        let slot = *self.slots.get(&(topic, partition))?;
+        self.members.get(&slot)?.idle.as_ref()?.is_stale().then_some(slot)
     }
 
     fn end_idle(&mut self, slot: u64) -> Option<(IdleKey, u64)> {

@@ -41,12 +41,24 @@ pub struct IdleSnapshot {
 }
 
 /// For each shard, the count of stale snapshots whose `Mesh::SnapshotStale` it has not handled yet.
+///
+/// The partition indexes of consumers' snapshots are listed too, so that a fetch need not scan its session.
+/// Any shard adds to a list, but only the notified shard reads it and removes from it.
 #[derive(Clone)]
 pub struct StaleCounts(Arc<[StaleCount]>);
 
 #[derive(Default)]
 #[repr(align(128))]
-struct StaleCount(AtomicU32);
+struct StaleCount {
+    all: AtomicU32,
+    /// Consumers' snapshots that found `listed` full.
+    unlisted: AtomicU32,
+    /// Each is a partition index plus one, or 0 if it is free.
+    listed: [AtomicU32; LISTED_COUNT_MAX],
+}
+
+/// This many fill the 128 bytes of a `StaleCount`.
+const LISTED_COUNT_MAX: usize = 30;
 
 impl IdleSnapshot {
     #[must_use]
@@ -85,16 +97,76 @@ impl StaleCounts {
         Self((0..shards).map(|_| StaleCount::default()).collect())
     }
 
-    pub fn on_sent(&self, to: CoreId) {
-        self.0[usize::from(to.0)].0.fetch_add(1, Release);
+    pub fn on_sent(&self, to: CoreId, key: IdleKey) {
+        let count = &self.0[usize::from(to.0)];
+        count.all.fetch_add(1, Release);
+        if !key.is_for_followers && !count.replace(0, key.partition.partition.0 as u32 + 1) {
+            count.unlisted.fetch_add(1, Release);
+        }
     }
 
-    pub fn on_handled(&self, core: CoreId) {
-        self.0[usize::from(core.0)].0.fetch_sub(1, Release);
+    /// An unlisted snapshot may remove the entry of another with the same index, which becomes unlisted.
+    pub fn on_handled(&self, core: CoreId, key: IdleKey) {
+        let count = &self.0[usize::from(core.0)];
+        if !key.is_for_followers && !count.replace(key.partition.partition.0 as u32 + 1, 0) {
+            count.unlisted.fetch_sub(1, Release);
+        }
+        count.all.fetch_sub(1, Release);
     }
 
     #[must_use]
     pub fn has_in_flight(&self, to: CoreId) -> bool {
-        self.0[usize::from(to.0)].0.load(Acquire) > 0
+        self.0[usize::from(to.0)].all.load(Acquire) > 0
+    }
+
+    /// The partition indexes of the consumers' notifications in flight. `None` if there are too many.
+    #[must_use]
+    pub fn partition_indexes(&self, core: CoreId) -> Option<impl Iterator<Item = i32>> {
+        let count = &self.0[usize::from(core.0)];
+        let indexes = count.listed.iter().filter_map(|it| Some(it.load(Acquire).checked_sub(1)? as i32));
+        (count.unlisted.load(Acquire) == 0).then_some(indexes)
+    }
+}
+
+impl StaleCount {
+    /// Replaces one entry of the list. Returns false if none equals `old`.
+    fn replace(&self, old: u32, new: u32) -> bool {
+        let mut entries = self.listed.iter();
+        entries.any(|it| it.load(Relaxed) == old && it.compare_exchange(old, new, Release, Relaxed).is_ok())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::{PartitionIndex, Rng, Uuid};
+
+    use super::*;
+
+    #[test]
+    fn stale_partitions_are_listed_exactly_or_not_at_all() {
+        let (counts, core, mut rng) = (StaleCounts::new(1), CoreId(0), Rng::new(1));
+        let (mut in_flight, mut has_overflowed) = (Vec::new(), false);
+        for step in 0..2_000 {
+            if in_flight.is_empty() || (step % 400 < 150) != rng.one_in(4) {
+                let partition =
+                    PartitionKey { topic: Uuid::ZERO, partition: PartitionIndex(rng.below(20) as i32) };
+                let key = IdleKey { partition, is_for_followers: rng.one_in(4) };
+                counts.on_sent(core, key);
+                in_flight.push(key);
+            } else {
+                counts.on_handled(core, in_flight.swap_remove(rng.below(in_flight.len() as u64) as usize));
+            }
+            let of_consumers = in_flight.iter().filter(|key| !key.is_for_followers);
+            let mut expected: Vec<_> = of_consumers.map(|key| key.partition.partition.0).collect();
+            let Some(mut listed) = counts.partition_indexes(core).map(Vec::from_iter) else {
+                assert!(!expected.is_empty());
+                has_overflowed = true;
+                continue;
+            };
+            listed.sort_unstable();
+            expected.sort_unstable();
+            assert_eq!(listed, expected);
+        }
+        assert!(has_overflowed);
     }
 }

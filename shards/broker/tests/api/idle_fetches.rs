@@ -112,6 +112,17 @@ impl Consumer {
         produce_on_owner(rig, partition);
         assert_eq!(self.receive(rig, sent), Some(vec![(partition, 0)]));
     }
+
+    /// Fetches behind a Produce on the same connection, so the notification is still in flight.
+    fn get_pipelined_record(&mut self, rig: &mut Rig, partition: i32) {
+        let mut request = quotas::record(100);
+        request.topic_data[0].partition_data[0].index = partition;
+        rig.hold().appends = true;
+        rig.send_over(self.conn, 9, &request);
+        let sent = self.send(rig);
+        rig.release();
+        assert_eq!(self.receive(rig, sent), Some(vec![(partition, 0)]));
+    }
 }
 
 fn produce_on_owner(rig: &mut Rig, partition: i32) {
@@ -203,7 +214,8 @@ fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10()
         consumer.get_record(&mut rig, partition);
         start_counting();
         // Three fetches are too few to make the connection move to the partition's shard.
-        return (0..3).for_each(|_| consumer.get_record(&mut rig, partition));
+        (0..2).for_each(|_| consumer.get_record(&mut rig, partition));
+        return consumer.get_pipelined_record(&mut rig, partition);
     }
     if Command::new("valgrind").arg("--version").output().is_err() {
         assert!(std::env::var("CI").as_deref() != Ok("true"), "valgrind is missing");
@@ -275,15 +287,7 @@ fn a_fetch_with_max_wait_0_returns_the_record_of_a_produce_pipelined_before_it()
         let mut rig = node(shards, 4);
         let mut consumer = Consumer::start(&mut rig, 4, has_session);
         consumer.request.max_wait_ms = 0;
-        for partition in 0..4 {
-            let mut request = quotas::record(100);
-            request.topic_data[0].partition_data[0].index = partition;
-            rig.hold().appends = true;
-            rig.send_over(consumer.conn, 9, &request);
-            let sent = consumer.send(&mut rig);
-            rig.release();
-            assert_eq!(consumer.receive(&mut rig, sent), Some(vec![(partition, 0)]));
-        }
+        (0..4).for_each(|partition| consumer.get_pipelined_record(&mut rig, partition));
     }
 }
 

@@ -15,6 +15,12 @@ pub fn waiters(node: &Node, sessions: &SessionCache, waiting: &Waiting) {
     let mut of_sessions = 0;
     for (waiter, snapshot) in sessions.idle.waiters() {
         assert!(has_in_flight || !snapshot.is_stale(), "{waiter:?} has missed a wake-up by {snapshot:?}");
+        if snapshot.is_stale()
+            && !snapshot.key.is_for_followers
+            && let Some(mut indexes) = node.identity.stale_counts.partition_indexes(node.core)
+        {
+            assert!(indexes.any(|it| it == snapshot.key.partition.partition.0), "{snapshot:?} is not listed");
+        }
         if let RequesterKind::Client { conn, sequence } = waiter.kind {
             assert!(waiting.watches(RequestRef { conn, sequence }, waiter.row), "{waiter:?} has leaked");
         } else {

@@ -24,7 +24,6 @@ use super::{metrics_slot, proceed, retry_partition};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::{FetchScope, FollowerSession};
-use crate::messages::idle::IdleSnapshot;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{FetchParams, FetchResult, FetchedBy};
 use crate::messages::timer::Timer;
@@ -85,7 +84,7 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
     } else if skips {
         // The client may already know of a change whose notification is still in flight.
         if cx.node.identity.stale_counts.has_in_flight(cx.node.core) {
-            session.activate_if(IdleSnapshot::is_stale);
+            session.activate_stale(cx.node.identity.stale_counts.partition_indexes(cx.node.core));
         }
         // Skipped partitions are authorized and counted like the others.
         skips = session.idle_topics.values().all(|(topic, count)| {
