@@ -27,6 +27,7 @@ use crate::rig::Setup;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::{self, PageCache};
 use crate::rig::servers::{self, KAFKA_VERSION, Server};
+use crate::rig::workload::connect;
 use crate::{clock, sys};
 use faults::with_time_limit;
 use producer::Producer;
@@ -79,7 +80,7 @@ pub const EVENTS: [Event; 11] = {
 };
 /// The node whose log dir is on the loop device in the events that are compared with Kafka.
 const DISK_NODE: usize = 2;
-const ROUND_SECONDS_MAX: f64 = 240.0;
+const ROUND_SECONDS_MAX: f64 = 360.0;
 const WARM_PASS_SECONDS: f64 = 8.0;
 const PRODUCER_WARM_SECONDS: f64 = 3.0;
 
@@ -141,11 +142,19 @@ impl Rig<'_> {
         let mut events: Vec<Event> = compared.map(|event| event.on(Server::Kafka)).collect();
         events.dedup();
         let Some(&first) = events.first() else { return Ok(()) };
-        let mut warmed = with_time_limit(self.run.baseline.warm_seconds_max + ROUND_SECONDS_MAX, || {
-            let cluster = self.start(Server::Kafka, first)?;
-            Ok((self.warm_kafka(&cluster)?, cluster))
-        });
+        let start = |rig: &mut Self| {
+            with_time_limit(rig.run.baseline.warm_seconds_max + ROUND_SECONDS_MAX, || {
+                let cluster = rig.start(Server::Kafka, first)?;
+                Ok((rig.warm_kafka(&cluster)?, cluster))
+            })
+        };
+        let mut warmed = start(self);
         for event in events {
+            // A round that ran out of time has killed the nodes.
+            if warmed.as_ref().is_ok_and(|(_, cluster)| cluster.running().any(|it| connect(it.at).is_err())) {
+                drop(warmed);
+                warmed = start(self);
+            }
             let baseline = warmed.as_ref().ok().map(|(baseline, _)| baseline);
             let side = json!({ "version": format!("Apache Kafka {KAFKA_VERSION}"), "baseline": baseline });
             self.record(event, Server::Kafka, side, |rig| match &mut warmed {
@@ -160,9 +169,11 @@ impl Rig<'_> {
     fn warm_kafka(&mut self, cluster: &Cluster) -> io::Result<Value> {
         let baseline = self.run.baseline;
         let warmed = baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || {
-            let small = SMALL.run(cluster, baseline.workload_seconds(2));
+            if let Err(error) = SMALL.run(cluster, baseline.workload_seconds(2)) {
+                println!("kafka    warm-up     the small requests failed: {error}");
+            }
             self.producer = Some(self.load(cluster, WARM_PASS_SECONDS.min(baseline.warm_seconds_max))?);
-            cluster.clear().and(small.map(drop))
+            cluster.clear()
         })?;
         Ok(baseline.figures(warmed.warm_up().as_slice()))
     }
@@ -203,9 +214,8 @@ impl Rig<'_> {
             self.producer.take().map_or_else(|| self.load(cluster, PRODUCER_WARM_SECONDS), Ok)?;
         cluster.clear()?;
         sys::sync_filesystem(&File::open(&self.run.setup.dir)?)?;
-        self.cache.as_mut().map_or(Ok(()), PageCache::fill)?;
-        let (device, run) = (&self.device, self.run);
-        let figures = Round { cluster, producer: &mut producer, device, run }.measure(event)?;
+        let (device, cache, run) = (&self.device, self.cache.as_mut(), self.run);
+        let figures = Round { cluster, producer: &mut producer, device, cache, run }.measure(event)?;
         self.producer = Some(producer);
         Ok(figures)
     }

@@ -1,7 +1,7 @@
 //! The saved results, their goals, and their table in the manual.
 //!
 //! The JSON has a *side* for each event and server: its rounds, and how they were taken. A figure is the
-//! median of the rounds, but one round that was capped or had a failed write misses the goal.
+//! median of the rounds, but one round that was capped, overloaded or had a failed write misses the goal.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -22,6 +22,8 @@ pub struct Results(Map<String, Value>);
 #[derive(Clone, Copy)]
 pub(super) struct Side<'a>(&'a Value);
 
+/// The flags of a round that qualify its figures.
+const MARKS: [&str; 2] = ["capped", "overloaded"];
 const PAGE: &str = "docs/performance.md";
 const BEGIN: &str = "<!-- trouble: begin -->\n";
 const END: &str = "<!-- trouble: end -->\n";
@@ -129,14 +131,15 @@ impl<'a> Side<'a> {
         self.rounds().filter_map(|round| round["failed"].as_f64()).sum::<f64>() as u64
     }
 
-    fn is_capped(self) -> bool {
-        self.rounds().any(|round| round["capped"] == true)
+    fn marks(self) -> Vec<&'static str> {
+        MARKS.into_iter().filter(|mark| self.rounds().any(|round| round[*mark] == true)).collect()
     }
 
     fn cell(self, names: &[&str]) -> String {
         let mut parts: Vec<String> = names.iter().map(|name| duration(self.figure(name))).collect();
         parts.extend((self.failed_count() > 0).then(|| format!("failed writes: {}", self.failed_count())));
-        parts.join("; ") + if self.is_capped() { " (capped)" } else { "" }
+        let (figures, marks) = (parts.join("; "), self.marks().join(", "));
+        if marks.is_empty() { figures } else { format!("{figures} ({marks})") }
     }
 
     fn note(self) -> String {
@@ -195,9 +198,9 @@ fn columns(event: Event) -> (&'static str, &'static [&'static str], &'static str
     }
 }
 
-/// `None` without a goal, or without Kafka's figure for it.
+/// `None` without a goal, or without an unmarked figure of Kafka's for it.
 fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bool> {
-    if corelog.is_capped() || corelog.failed_count() > 0 {
+    if !corelog.marks().is_empty() || corelog.failed_count() > 0 {
         return Some(false);
     }
     let of = |name| corelog.figure(name);
@@ -211,7 +214,7 @@ fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bo
         Event::DiskFast => of("outage_ms") <= 2000.0,
         Event::Rebuild => of("p99_ms") <= 3.0 * of("quiet_p99_ms"),
         Event::Scrub => of("p99_ms") <= 1.2 * of("quiet_p99_ms"),
-        Event::Roll => of("p999_ms") <= kafka?.figure("p999_ms") / 10.0,
+        Event::Roll => of("p999_ms") <= kafka.filter(|it| it.marks().is_empty())?.figure("p999_ms") / 10.0,
         Event::Reassign | Event::Delete => return None,
     })
 }
@@ -235,6 +238,13 @@ mod tests {
         check(results, Event::Roll, Server::Kafka, json!({ "p999_ms": 199 }), "failed write | **missed** |");
         check(results, Event::Roll, Server::Kafka, json!({ "p999_ms": 200 }), "failed write | met |");
         check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 1, "failed": 1 }), "**missed**");
+    }
+
+    #[test]
+    fn overloaded_kafka_is_marked_and_decides_no_goal() {
+        let (results, round) = (&mut Results::default(), json!({ "p999_ms": 900, "overloaded": true }));
+        check(results, Event::Roll, Server::Kafka, round, "| 900 ms (overloaded) |");
+        check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 20 }), "failed write |  |");
     }
 
     #[test]

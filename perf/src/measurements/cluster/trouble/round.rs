@@ -1,7 +1,7 @@
 //! One round of an event: a new topic and producer, a quiet interval, the event, and the recovery.
 //!
 //! A freeze ends when the producer has caught up, or after [`FAULT_SECONDS_MAX`]. The round is then *capped*:
-//! its times are lower bounds.
+//! its times are lower bounds. It is *overloaded* if the producer had a backlog even before the event.
 
 use std::io;
 
@@ -14,6 +14,7 @@ use super::{Event, Run};
 use crate::measurements::cluster::failover::produce_to_all;
 use crate::measurements::cluster::{Cluster, NODES_COUNT};
 use crate::measurements::headline::loop_device::LoopDevice;
+use crate::rig::machine::PageCache;
 use crate::rig::servers::{RunningServer, Server};
 use crate::rig::workload;
 use crate::sys;
@@ -22,12 +23,14 @@ pub struct Round<'a> {
     pub cluster: &'a mut Cluster,
     pub producer: &'a mut Producer,
     pub device: &'a io::Result<LoopDevice>,
+    pub cache: Option<&'a mut PageCache>,
     pub run: &'a Run,
 }
 
 /// The plot begins this long before the event.
 pub const PLOT_LEAD_SECONDS: f64 = 2.0;
 pub const FAULT_SECONDS_MAX: f64 = 15.0;
+const DISCOVERY_SECONDS: f64 = 5.0;
 /// The load runs at least this long before the quiet interval.
 const LEAD_SECONDS: f64 = 1.0;
 /// The producer has caught up if no pending write is older.
@@ -38,27 +41,27 @@ const PAUSE_SECONDS: f64 = 1.0;
 impl Round<'_> {
     /// Returns the round's figures, and its latency over time as `series`.
     pub fn measure(&mut self, event: Event) -> io::Result<Value> {
-        let victim = (self.cluster.quorum()?.0 + usize::from(event != Event::Controller)) % NODES_COUNT;
         let large = match event {
             _ if event.is_compared() => None,
             Event::Scrub => Some(Placed::large(self.cluster, NODES_COUNT, SEGMENT_SIZE, false)?),
             _ => Some(Placed::large(self.cluster, 1, self.run.large_mib << 20, event == Event::Delete)?),
         };
+        // Evicting the large partition has freed its memory.
+        self.cache.as_deref_mut().map_or(Ok(()), PageCache::fill)?;
+        let victim = (self.cluster.quorum()?.0 + usize::from(event != Event::Controller)) % NODES_COUNT;
         let follower = matches!(event, Event::Stutter | Event::Follower).then_some(victim);
         let mut steady = Placed::steady(self.cluster, follower)?;
         let pid = self.cluster.node(victim)?.pid;
         let needs_quiet = large.is_some() || event == Event::Stutter;
         self.producer.begin(self.cluster, &steady.topic)?;
-        if !self.catch_up(LEAD_SECONDS, FAULT_SECONDS_MAX)? {
-            return Err(io::Error::other("the cluster does not hold the rate even before the event"));
-        }
+        let is_overloaded = !self.catch_up(LEAD_SECONDS, FAULT_SECONDS_MAX)?;
         let quiet_from = self.producer.now();
         self.producer.run_for(if needs_quiet { self.run.seconds } else { PLOT_LEAD_SECONDS })?;
         if !steady.elect(self.cluster.node(victim)?) {
             return Err(io::Error::other("a leader or an ISR changed before the event"));
         }
 
-        let (begin, mut figures) = (self.producer.now(), json!({}));
+        let (begin, mut figures) = (self.producer.now(), json!({ "overloaded": is_overloaded }));
         match (event, large) {
             (Event::Rebuild, Some(mut large)) => self.reassign(&mut large, vec![vec![0, 1]])?,
             (Event::Reassign, Some(mut large)) => self.move_replicas(&mut steady, &mut large)?,
@@ -79,7 +82,9 @@ impl Round<'_> {
                     produce_to_all(self.cluster, &steady.topic, Some(victim))?;
                     figures["elected_ms"] = json!(1e3 * (self.producer.now() - begin));
                 }
-                self.catch_up(frozen_at + PAUSE_SECONDS, begin + FAULT_SECONDS_MAX)?;
+                // After a late election the producer still needs time to find the new leader.
+                let deadline = (begin + FAULT_SECONDS_MAX).max(self.producer.now() + DISCOVERY_SECONDS);
+                self.catch_up(frozen_at + PAUSE_SECONDS, deadline)?;
                 figures["capped"] = json!(!self.producer.timeline.has_passed(frozen_at + PAUSE_SECONDS));
             }
         }
