@@ -164,6 +164,10 @@ impl Drop for AbortOnPanic {
 
 fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
     let _guard = AbortOnPanic;
+    if nice == LONG_NICE {
+        // Niceness alone lets a deletion finish its time slice while a woken thread waits.
+        sys::thread::run_in_short_slices();
+    }
     if nice > 0 {
         sys::thread::set_low_priority(nice);
     } else {

@@ -43,6 +43,11 @@ pub fn run_in_background() {
     schedule(libc::SCHED_BATCH, 10, SLICE_NS * 3 / 2);
 }
 
+/// Like [`run_in_background`], without a change of niceness.
+pub fn run_in_short_slices() {
+    schedule(libc::SCHED_BATCH, 0, SLICE_NS * 3 / 2);
+}
+
 /// The calling thread preempts no thread when it wakes, and keeps its share of the time.
 pub fn run_without_preempting() {
     schedule(libc::SCHED_BATCH, 0, 0);
