@@ -5,7 +5,7 @@
 //! backend, one at a time for each file and in order. That is the case while the kernel throttles writes to
 //! the device (`stalls.rs`), and while a worker thread may hold the file's lock and wait for the disk: for
 //! `fallocate`, and on XFS for a cold read (`volume.rs`). It also applies to a log dir that the watchdog
-//! suspects, and to the metadata log.
+//! suspects, to the metadata log, and to the backlog of a replica that catches up.
 //!
 //! Files are opened (`opens.rs`), written back (`pacing.rs`) and closed (`background.rs`) on other threads.
 //!
@@ -135,6 +135,11 @@ impl Files {
     /// Queues an open unless the file is already open. [`Files::write_out`] starts it.
     pub fn open(&mut self, file: &FileRef) {
         self.opens.queue_of(file);
+    }
+
+    /// Sends this pass's appends to `file` through the backend.
+    pub fn detour(&mut self, file: &FileRef) {
+        self.detours.entry(key_of(file)).or_default();
     }
 
     /// Queues an append for [`Files::write_out`].

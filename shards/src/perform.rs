@@ -75,7 +75,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             Effect::Drain { conn } => self.sockets.notify_drained(conn, &mut self.events),
             Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
-            Effect::Append { token, file, position, buffers } => {
+            Effect::Append { token, file, position, buffers, is_bulk } => {
+                if is_bulk {
+                    self.files.detour(&file);
+                }
                 self.files.append(token, file, position, buffers);
             }
             Effect::Allocate { file, from, len } => self.files.allocate(file, from, len),

@@ -358,3 +358,16 @@ fn range_counts_as_cached_only_if_the_next_two_mib_are_cached() {
         "the file is not open"
     );
 }
+
+#[test]
+fn bulk_append_leaves_the_core_while_other_and_later_appends_stay_inline() {
+    let mut core = Core::new("bulk", EXT4);
+    let (bulk, other) = (core.file("a/bulk"), core.file("a/other"));
+    core.files.detour(&bulk);
+    assert!(!core.append(&bulk, 0, b"old"));
+    core.advance_clock(500);
+    assert!(core.append(&other, 0, b"x"));
+    core.complete();
+    assert!(core.append(&bulk, 3, b"new"));
+    assert_eq!(std::fs::read(bulk.path()).unwrap(), b"oldnew");
+}

@@ -371,7 +371,7 @@ impl Machine for TestMachine {
         let position = self.planned_at;
         self.planned_at = self.end;
         let token = self.token(Waiting::Appends(by));
-        effects.push(Effect::Append { token, file: self.file.clone(), position, buffers });
+        effects.push(Effect::Append { token, file: self.file.clone(), position, buffers, is_bulk: false });
     }
 
     fn deadline(&self) -> Mono {

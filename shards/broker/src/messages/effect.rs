@@ -87,6 +87,8 @@ pub enum Effect {
         file: FileRef,
         position: u64,
         buffers: Vec<Bytes>,
+        /// The write is large and no client waits for it, so it is left to another thread.
+        is_bulk: bool,
     },
     /// Preallocates without changing the file's size. Errors are ignored.
     Allocate {

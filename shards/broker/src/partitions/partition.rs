@@ -510,14 +510,15 @@ impl Partition {
             *spare_bytes = spare_bytes.saturating_sub(ahead.len);
             effects.push(Effect::Allocate { file: ahead.file, from: ahead.from, len: ahead.len });
         }
-        self.write_in_flight =
-            Some(WriteInFlight { token, end: queued.end, size: queued.next - queued.position });
+        let size = queued.next - queued.position;
+        self.write_in_flight = Some(WriteInFlight { token, end: queued.end, size });
         tail.on_write(now, &mut self.tail, &queued.file, queued.position, &queued.buffers);
         effects.push(Effect::Append {
             token,
             file: queued.file,
             position: queued.position,
             buffers: queued.buffers,
+            is_bulk: self.is_bulk_write(queued.end, size),
         });
     }
 

@@ -119,7 +119,7 @@ impl Quorum {
         writes.in_flight_count = buffers.len();
         let token = self.node.token(Issuer::Quorum);
         self.operations.insert(token, Operation::Append);
-        effects.push(Effect::Append { token, file, position, buffers });
+        effects.push(Effect::Append { token, file, position, buffers, is_bulk: false });
     }
 
     /// Preallocates space after `position`.

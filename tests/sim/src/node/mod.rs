@@ -562,7 +562,7 @@ impl RunningNode {
                     self.deliver(queue, core, event);
                 }
             }
-            Effect::Append { token, file, position, buffers } => {
+            Effect::Append { token, file, position, buffers, .. } => {
                 appends.push(Append { token, file, position, buffers });
             }
             Effect::Allocate { file, from, len } => {

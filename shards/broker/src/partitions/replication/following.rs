@@ -342,6 +342,13 @@ impl Partitions {
 }
 
 impl Partition {
+    /// Whether a write up to `end` is a large part of a follower's backlog of committed records.
+    pub(in crate::partitions) fn is_bulk_write(&self, end: Offset, size: u64) -> bool {
+        // A smaller write costs less than the switch to another thread.
+        const SIZE_MIN: u64 = 64 << 10;
+        size >= SIZE_MIN && matches!(self.role, Role::Follower(..)) && end < self.following.leader_hw
+    }
+
     /// The leader and its epoch, if this replica follows another broker.
     pub(in crate::partitions) fn followed(&self) -> Option<(BrokerId, LeaderEpoch)> {
         match self.role {
