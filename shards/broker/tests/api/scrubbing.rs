@@ -159,14 +159,13 @@ fn scrubbing_continues_without_a_writable_checkpoint() {
 }
 
 #[test]
-fn eio_during_scrubbing_fails_the_log_dir_and_a_restart_skips_that_segment() {
+fn eio_during_scrubbing_skips_the_segment_and_leaves_the_log_dir_online() {
     let mut rig = small(&[]);
     rig.pass(DELAY_MS - 1_000);
     rig.fail_next(Kind::Read, LOG, Reason::Broken);
     rig.pass(2_000);
-    assert_eq!((rig.lines("failed to scrub a segment"), rig.lines("log dir failed")), (1, 1));
-    rig.restart();
-    rig.pass(DELAY_MS + 1_000);
+    assert_eq!((rig.lines("failed to scrub a segment"), rig.lines("log dir failed")), (1, 0));
+    assert_eq!((count(&rig, |it| it.errors), unreadable(&mut rig)), (1, Vec::new()));
     assert_eq!((count(&rig, |it| it.passes), count(&rig, |it| it.bytes)), (1, 4 * BATCH as u64));
 }
 

@@ -9,7 +9,8 @@
 //! - A job is an operation on its partition, so a truncation, move or deletion waits for it. No job starts
 //!   while one of those is pending.
 //! - Retention and compaction do not wait. A result counts only if its segment is still in place.
-//! - A checkpoint that cannot be read or written never stops a pass, and never fails a log dir.
+//! - A checkpoint that cannot be read or written never stops a pass.
+//! - No error fails a log dir: a bad sector that no client reads must not stop a serving broker.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +36,6 @@ use crate::partitions::{Operation, Partitions, hole_fields};
 const CHECKPOINT_INTERVAL_MS: i64 = 10_000;
 /// Every job counts as at least this many bytes, so that the rate also bounds small reads.
 const JOB_BYTES_MIN: u64 = 16 << 10;
-const EIO: i32 = 5;
 
 #[derive(Default)]
 pub(in crate::partitions) struct Scrubber {
@@ -122,10 +122,6 @@ impl Scrubber {
         let is_trusted = state.segment == Some(range.segment);
         start(partitions, node, key, effects, move |disk| {
             let result = io_result(scrub::check(disk, &range, is_trusted));
-            if matches!(result, Err(IoFailure::Broken(EIO))) {
-                // The log dir goes offline. After a restart the same sector must not fail it again at once.
-                let _ = scrub::save(disk, &dir, Progress { cursor: Some(range.end()), ..progress });
-            }
             ScrubStep::Checked(range, result)
         });
     }
@@ -181,11 +177,6 @@ impl Scrubber {
                 node.log_limiter.log(now.mono, effects, level, message, || {
                     vec![partition.name_field(), ("segment", range.segment.base.to_string()), failure.field()]
                 });
-                // Other errors may be peculiar to direct I/O.
-                if matches!(failure, IoFailure::Broken(EIO)) {
-                    let dir = partition.dir;
-                    partitions.on_io_failure(node, dir, failure, effects);
-                }
                 return None;
             }
         };
