@@ -10,6 +10,7 @@ use storage::batch::Header;
 use storage::file::read_full;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
 use storage::jobs::perform::run_lookup;
+use storage::jobs::scrub;
 use storage::log::TimestampSearch;
 use storage::lookup::Outcome;
 use storage::{Disk, Log};
@@ -538,4 +539,49 @@ fn a_read_from_a_compaction_gap_does_not_skip_the_next_hole() {
     assert_eq!(is_read, [false, false, true, false, true]);
     // Coordinators and followers rely on the list of holes.
     assert_eq!(log.holes().iter().map(|hole| (hole.from.0, hole.end.0)).collect::<Vec<_>>(), [(2, 11)]);
+}
+
+/// The corruption that one pass finds, after the active segment is closed.
+fn scrub_all(log: &mut Log, disk: &MemDisk) -> Vec<scrub::Corruption> {
+    log.roll(support::now(THEN.0));
+    support::perform(log, disk).unwrap();
+    let (mut cursor, mut found) = (log.begin_scrub(), Vec::new());
+    while let Some(range) = cursor.and_then(|cursor| log.scrub_range(cursor)) {
+        let checked = scrub::check(disk, &range, true).unwrap();
+        found.extend(checked.corruption);
+        cursor = Some(checked.cursor);
+    }
+    assert!(log.end() == log.log_start() || cursor.is_some_and(|it| it.next == log.end()));
+    found
+}
+
+#[test]
+fn scrubbing_finds_no_corruption_in_kafkas_old_compacted_or_preallocated_segments() {
+    for name in ["damaged-old-magic", "static-clean", "static-killed-1"] {
+        let archive = Archive::open(name);
+        for partition in archive.partitions().into_iter().filter(|name| is_current(name)) {
+            let disk = archive.disk(&partition);
+            let (mut log, _) = open(&archive, &disk, &partition, name == "static-clean", Offset(0));
+            assert_eq!(scrub_all(&mut log, &disk), [], "{name}, {partition}");
+        }
+    }
+}
+
+#[test]
+fn a_batch_over_16_mib_is_scrubbed_and_patched() {
+    let (disk, dir, config) = (MemDisk::default(), Path::new("/data/t-0"), storage::LogConfig::default());
+    let path = dir.join("00000000000000000000.log");
+    let mut intact = support::batch(1, 17 << 20, THEN.0);
+    // Leader epoch 0.
+    intact[12..16].fill(0);
+    disk.put(&path, intact.clone());
+    let (loaded, _) = open_log(&disk, dir, &support::options(&config, false, Offset(0))).unwrap();
+    let mut log = log_of(loaded, &config);
+    disk.open(&path, storage::OpenMode::Write).unwrap().write_at(b"x", 9 << 20).unwrap();
+    let [scrub::Corruption::Lost(hole)] = scrub_all(&mut log, &disk)[..] else { panic!("one hole") };
+    log.mark_hole(hole);
+    let (dir, bytes) = log.maybe_begin_patch(hole, &intact).unwrap();
+    scrub::patch(&disk, &dir, hole, &bytes).unwrap();
+    log.end_patch(hole, true);
+    assert_eq!((scrub_all(&mut log, &disk), log.holes()), (Vec::new(), &[][..]));
 }

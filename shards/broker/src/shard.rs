@@ -201,6 +201,9 @@ impl Shard {
             JobResult::Scrubbed(token, step) => {
                 self.partitions.on_scrubbed(now, &mut self.node, token, *step, effects);
             }
+            JobResult::Patched(token, hole, result) => {
+                self.partitions.on_patched(&mut self.node, token, *hole, result, effects);
+            }
             JobResult::Cleaned(token, stepped) => {
                 self.partitions.on_cleaned(now, &mut self.node, token, *stepped, effects);
             }

@@ -3,13 +3,13 @@
 //! The segment is opened by its path and for this step alone, so the caller must check afterwards that the
 //! file was not replaced (`Log::is_in_place`).
 //!
-//! Invariant: the only bytes written to a segment are valid batches that were just read from the same
+//! Invariant: the only bytes that a check writes are valid batches that were just read from the same
 //! descriptor at the same position.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use super::perform::missing_as_none;
+use super::perform::{ignore_missing, missing_as_none};
 use super::unsynced::never_retried;
 use super::walk::Walk;
 use crate::batch::Header;
@@ -76,6 +76,15 @@ pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Resul
     }
     let cursor = if is_inside(cursor) { cursor } else { range.end() };
     Ok(Checked { cursor, read_bytes: walk.read_bytes(), corruption })
+}
+
+/// Overwrites a hole of the log in `dir`, as planned by `Log::maybe_begin_patch`. A mark that survives a
+/// crash only causes a recovery of the segment.
+pub fn patch(disk: &dyn Disk, dir: &Path, hole: Hole, bytes: &[u8]) -> io::Result<()> {
+    let file = disk.open(&names::segment_path(dir, hole.segment, names::LOG), OpenMode::Write)?;
+    file.write_at(bytes, hole.position.into())?;
+    file.sync_data().map_err(never_retried)?;
+    ignore_missing(disk.remove_file(&names::segment_path(dir, hole.from, names::HOLE)))
 }
 
 /// Reads the progress of the log in `dir`.

@@ -204,7 +204,7 @@ impl Log {
             return Replaceable::Gone;
         }
         let has_hole = self.holes.iter().any(|hole| old.iter().any(|file| file.base == hole.segment));
-        if present < old.len() || has_hole || self.is_replacing || self.is_held {
+        if present < old.len() || has_hole || self.is_patching || self.is_replacing || self.is_held {
             return Replaceable::Changed;
         }
         self.is_replacing = true;

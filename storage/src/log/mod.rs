@@ -15,6 +15,7 @@
 mod append;
 pub mod clean;
 pub mod moving;
+mod patch;
 mod pending_work;
 mod read;
 mod retention;
@@ -183,6 +184,10 @@ pub struct Log {
     /// The checkpoint file may still list an empty epoch that was dropped when the log was opened.
     may_have_stale_epoch: bool,
     holes: Vec<Hole>,
+    /// See [`Log::is_new_hole`].
+    new_holes: Vec<Hole>,
+    /// A job writes to a closed segment by its path, so compaction must not replace that file.
+    is_patching: bool,
     /// Corruption below the log start offset. No records are missing, but look-ups must skip it.
     cleared_holes: Vec<(crate::SegmentId, Hole)>,
     /// The first dirty offset; `None` if the log was never compacted.
@@ -231,6 +236,8 @@ impl Log {
             epochs_enqueued,
             may_have_stale_epoch: true,
             holes,
+            new_holes: Vec::new(),
+            is_patching: false,
             cleared_holes: Vec::new(),
             cleaned: None,
             is_replacing: false,
@@ -456,6 +463,8 @@ impl Log {
         }
         let at = self.holes.partition_point(|known| known.from < hole.from);
         self.holes.insert(at, hole);
+        self.new_holes.retain(|new| new.end > self.holes[0].from);
+        self.new_holes.push(hole);
         self.cached_locations.clear();
     }
 

@@ -79,6 +79,8 @@ pub enum JobResult {
     Cleaned(Token, Box<CleanerStep>),
     Moved(Token, Box<MoveStep>),
     Scrubbed(Token, Box<ScrubStep>),
+    /// A follower has overwritten a hole with the leader's batches.
+    Patched(Token, Box<Hole>, IoResult<()>),
     /// A follower's log after truncation.
     Truncated(Token, IoResult<Box<Loaded>>),
     /// Logs were opened or created.

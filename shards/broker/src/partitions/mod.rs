@@ -135,6 +135,8 @@ enum Operation {
     /// Compacts the log, or removes the files of an aborted compaction.
     Clean,
     Scrub,
+    /// Overwrites a hole with the leader's batches.
+    Patch,
     /// A compacted copy takes the place of some segments.
     Replace(Box<Replacing>),
     /// File work that the log has requested.
@@ -598,6 +600,7 @@ impl Partitions {
             | Operation::CheckpointStart(_)
             | Operation::Move
             | Operation::Scrub
+            | Operation::Patch
             | Operation::Truncate
             | Operation::Append
             | Operation::Search(..)

@@ -4,6 +4,7 @@ mod catch_up;
 mod events;
 mod follower;
 mod leader;
+mod repair;
 mod resigning;
 mod script;
 mod truncation;

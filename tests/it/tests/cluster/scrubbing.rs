@@ -35,5 +35,6 @@ fn scrubbing_repairs_a_follower_and_then_a_leader_that_resigns() {
         wait_until("it is repaired", || log(id) == intact);
         cluster.wait_for("t", "the intact replica leads both", |it| it.isr.len() == 2 && it.leader != id);
         assert_eq!(cluster[id].times_logged("found corrupt batches"), 1);
+        assert_eq!(cluster[id].times_logged("truncating log at a corrupt batch"), 0);
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! A node compacts up to `log.cleaner.threads` logs at once. As in Kafka each gets an equal part of
 //! `log.cleaner.dedupe.buffer.size`, and all share `log.cleaner.io.max.bytes.per.second`. A log that cannot
-//! be read is marked uncleanable until restart; other logs are still compacted.
+//! be read is marked uncleanable until a restart or a repair; other logs are still compacted.
 //!
 //! Invariants:
 //! - a compaction belongs to one incarnation of its partition, and a partition has at most one;
@@ -89,6 +89,11 @@ pub(in crate::partitions) struct CleanerState {
 }
 
 impl CleanerState {
+    /// The batch that made the log uncleanable may be gone.
+    pub fn on_repaired(&mut self) {
+        self.uncleanable_bytes = None;
+    }
+
     pub fn uncleanable_bytes(&self) -> Option<u64> {
         self.uncleanable_bytes
     }

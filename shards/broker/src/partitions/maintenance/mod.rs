@@ -242,6 +242,7 @@ impl Schedule {
                 }
                 MaintenanceTask::Scrub => part.iter().for_each(|key| {
                     Scrubber::visit(partitions, now, node, *key);
+                    partitions.maybe_resume_repair(*key);
                     partitions.maybe_resign_for_holes(now, node, *key, effects);
                 }),
                 MaintenanceTask::IsrExpiration => {

@@ -57,6 +57,8 @@ pub(in crate::partitions) struct Following {
     /// The follower has fetched from its log end while out of sync, so the controller may have it in the ISR
     /// before the local metadata does.
     pub may_have_joined: bool,
+    /// The follower returns to the ISR with its hole, and repairs it after this many rounds of the scrubber.
+    pub repair_delay_rounds: u8,
     /// The hole from which the follower has fetched while out of sync. Even if that made it join the ISR, no
     /// later record depends on this replica.
     pub spare_from: Option<Offset>,
@@ -146,6 +148,12 @@ impl Partitions {
             return Readiness::Throttled(wait_ms);
         }
         partition.following.may_have_joined &= !is_in_sync;
+        if !is_in_sync && partition.must_postpone_repair(node) {
+            // Followers that have left the ISR together must not try again at the same time.
+            let image = node.image.partition(key.topic, key.partition);
+            let index = image.and_then(|it| it.replicas.iter().position(|id| *id == node.identity.id));
+            partition.following.repair_delay_rounds = (index.unwrap_or(0) as u8).saturating_add(1);
+        }
         let readiness = partition.readiness(node);
         match readiness {
             Readiness::Ready(at) if at.offset == partition.log.end() => {
@@ -379,7 +387,7 @@ impl Partition {
             let (offset, last_epoch, hw) = (BEYOND, leader_epoch, Offset::NONE);
             return Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw });
         }
-        if self.is_rolling_back {
+        if self.is_rolling_back || self.log.is_patching() {
             return Readiness::Paused;
         }
         if self.safe_end() < self.log.planned_end() {

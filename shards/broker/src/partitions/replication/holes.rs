@@ -1,6 +1,7 @@
 //! Repairs holes (corrupt offset ranges) in a follower's log by fetching the records again from the leader.
 //!
-//! A follower fetches from its hole, which takes it out of the ISR if those records are committed. It keeps
+//! A follower fetches from its hole, which takes it out of the ISR if those records are committed. If the
+//! response fills the hole exactly, the follower patches its segment and keeps its log. Otherwise it keeps
 //! fetching without writing until the leader has returned every record that a truncation at the hole would
 //! discard. Only then does it truncate and fetch again, so those records cross the network twice.
 //!
@@ -16,6 +17,7 @@ use protocol::client::fetch::PartitionData;
 use protocol::records::BatchBuilder;
 use protocol::{ErrorCode, LeaderEpoch, Now, Offset};
 use storage::batch::{BatchInfo, Broken, Header};
+use storage::jobs::scrub;
 use storage::log::Hole;
 use storage::producers::Origin;
 
@@ -23,13 +25,15 @@ use super::following::ReplicationFailure;
 use super::throttle::Side;
 use super::truncation::Truncation;
 use crate::messages::effect::Effects;
-use crate::messages::ids::PartitionKey;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::{IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::partition::{FetchParams, FetchedBy};
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::{Partitions, hole_fields};
+use crate::partitions::{Operation, Partitions, hole_fields};
 
 /// The result of comparing the leader's batches with a log that has a hole.
 enum Comparison {
@@ -56,6 +60,16 @@ impl Partitions {
         let records = entry.records.as_deref().unwrap_or_default();
         if partition.is_throttled {
             self.replication.throttles.record(now.mono, Side::Follower, records.len() as u64);
+        }
+        if !self.moves.is_moving(key)
+            && partition.verified_end(hole) == hole.from
+            && let Some((dir, bytes)) = partition.log.maybe_begin_patch(hole, records)
+        {
+            let token = self.begin(node, key, Operation::Patch);
+            effects.job(JobQueue::File, move |disk| {
+                JobResult::Patched(token, Box::new(hole), io_result(scrub::patch(disk, &dir, hole, &bytes)))
+            });
+            return Ok(());
         }
         let leaders_end =
             Offset(entry.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
@@ -93,6 +107,42 @@ impl Partitions {
             }
         }
         Err(ReplicationFailure::Retry)
+    }
+
+    pub fn on_patched(
+        &mut self,
+        node: &mut Node,
+        token: Token,
+        hole: Hole,
+        result: IoResult<()>,
+        effects: &mut Effects,
+    ) {
+        let Some((key, _)) = self.end(token) else { return };
+        // A move to another log dir may have copied the corrupt bytes meanwhile.
+        let is_filled = result.is_ok() && !self.moves.is_moving(key);
+        if let Some(partition) = self.get(key) {
+            partition.log.end_patch(hole, is_filled);
+            if is_filled {
+                (partition.following.spare_from, partition.following.verified_end) = (None, None);
+                partition.cleaner.on_repaired();
+                let message = "repaired corrupt batches with the leader's copy";
+                effects.log(Level::Info, message, hole_fields(partition, &hole));
+            } else if let Err(failure) = result {
+                let dir = partition.dir;
+                self.on_io_failure(node, dir, failure, effects);
+            }
+        }
+        self.replication.dirty.push(key);
+        self.step(node, key, effects);
+    }
+
+    /// Called in every round of the scrubber.
+    pub(in crate::partitions) fn maybe_resume_repair(&mut self, key: PartitionKey) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        if partition.following.repair_delay_rounds > 0 {
+            partition.following.repair_delay_rounds -= 1;
+            self.replication.dirty.push(key);
+        }
     }
 
     /// Records the high watermark of an OFFSET_MOVED_TO_TIERED_STORAGE response.
@@ -195,12 +245,29 @@ impl Partition {
         let from = self.following.holes_from.max(self.log.log_start());
         let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
         let image = node.image.partition(self.key.topic, self.key.partition)?;
+        if self.following.repair_delay_rounds > 0 || self.must_postpone_repair(node) {
+            return None;
+        }
         let own = &node.identity.id;
         let hole = Hole { from: hole.from.max(from), ..*hole };
         let is_needed =
             image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
         (self.following.spare_from == Some(hole.from) || !(is_needed || self.following.may_have_joined))
             .then_some(hole)
+    }
+
+    /// Whether the ISR needs a replica that has been serving with its holes, as Kafka's would still be. That
+    /// also ends a repair that has not truncated yet, with or without eligible leader replicas. Of three or
+    /// more replicas, a repair leaves at least two in sync.
+    pub(super) fn must_postpone_repair(&self, node: &Node) -> bool {
+        let holes = self.log.holes();
+        !holes.is_empty()
+            && node.identity.scrub.is_enabled()
+            && node.image.partition(self.key.topic, self.key.partition).is_some_and(|image| {
+                let others_count = image.isr.iter().filter(|id| **id != node.identity.id).count();
+                others_count < self.min_isr().max(if image.replicas.len() > 2 { 2 } else { 1 })
+            })
+            && holes.iter().all(|hole| self.log.is_new_hole(hole))
     }
 
     /// The offset up to which the leader is known to have the records from `hole` on.

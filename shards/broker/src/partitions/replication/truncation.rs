@@ -280,6 +280,7 @@ impl Partitions {
         }
         partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
         partition.schedule = ScheduleState::default();
+        partition.cleaner.on_repaired();
         partition.log.roll(now);
         let role = partition.role;
         entry.state = ReplicaState::Open(partition);

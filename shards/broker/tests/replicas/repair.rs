@@ -1,0 +1,148 @@
+//! How a follower repairs the holes that scrubbing finds.
+
+use protocol::client::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use sim::assemble::Shape;
+use sim::disk::Crash;
+use sim::faults::{Kind, Reason};
+use sim::rig::records::{feature, partition_in};
+
+use crate::script::{Pair, batches, fetch, isr, log, proposed, row, set, write};
+
+const FIRST: &str = "t-0/00000000000000000000.log";
+const MARK: &str = "t-0/00000000000000000001.hole.deleted";
+const ALL: &str = "0@5 1@5 2@5 3@5 4@5 5@5";
+const SCRUB: (&str, &str) = ("corelog.scrub.interval.ms", "100");
+
+/// Broker 2 has found offsets 1 and 2 corrupt, and `min.insync.replicas` needs it.
+fn with_hole(mut pair: Pair) -> Pair {
+    pair.apply(&[set("internal.segment.bytes", "280"), set("min.insync.replicas", "2")]);
+    write(&mut pair.one, "a b a c d e");
+    pair.pass(100);
+    pair.two.disk().rot(&pair.two.path(FIRST), |bytes| bytes[135..145].fill(0xff));
+    pair.pass(500);
+    assert!(pair.two.read(MARK).is_some());
+    pair
+}
+
+fn spare(pair: &mut Pair) {
+    pair.apply(&[set("min.insync.replicas", "1"), isr(&[1])]);
+}
+
+/// The number of patches, and of truncations.
+fn repairs(pair: &Pair) -> [usize; 2] {
+    ["repaired corrupt batches", "truncating log"].map(|line| pair.two.lines(line))
+}
+
+#[test]
+fn a_hole_is_patched_if_one_response_covers_it() {
+    for (fetch_bytes, expected) in [("1000", [1, 0]), ("100", [0, 1])] {
+        let mut pair = with_hole(Pair::new(&[SCRUB, ("replica.fetch.max.bytes", fetch_bytes)]));
+        spare(&mut pair);
+        pair.agree_on(ALL);
+        assert_eq!((repairs(&pair), pair.two.read(MARK)), (expected, None));
+        assert_eq!(row(&mut pair.two, &fetch(2)).error_code, 0);
+        assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
+    }
+}
+
+#[test]
+fn a_hole_is_not_patched_with_an_unclean_leaders_other_records() {
+    let mut pair = Pair::new(&[SCRUB]);
+    pair.apply(&[set("internal.segment.bytes", "280")]);
+    write(&mut pair.one, "a");
+    pair.pass(0);
+    pair.elect(2, 6);
+    write(&mut pair.two, "w x y z");
+    pair.two.disk().rot(&pair.two.path(FIRST), |bytes| bytes[135] ^= 1);
+    pair.two.pass(500);
+    assert!(pair.two.read(MARK).is_some());
+    pair.elect(1, 7);
+    write(&mut pair.one, "b c");
+    pair.agree_on("0@5 1@7 2@7");
+    assert_eq!(repairs(&pair), [0, 1]);
+}
+
+#[test]
+fn a_torn_patch_is_repaired_by_truncation() {
+    let mut pair = with_hole(Pair::new(&[SCRUB]));
+    pair.two.fail_next(Kind::Write, FIRST, Reason::NoRoom);
+    spare(&mut pair);
+    pair.agree_on(ALL);
+    assert_eq!(repairs(&pair), [0, 1]);
+}
+
+#[test]
+fn a_repair_survives_a_power_loss_after_any_job() {
+    for (fetch_bytes, jobs_count) in ["1000", "100"].into_iter().flat_map(|it| (0..8).map(move |n| (it, n))) {
+        let mut pair = with_hole(Pair::new(&[SCRUB, ("replica.fetch.max.bytes", fetch_bytes)]));
+        pair.two.hold().jobs = true;
+        spare(&mut pair);
+        for _ in 0..jobs_count {
+            pair.pass(600);
+            if pair.two.running().held_jobs() > 0 {
+                pair.two.run_job(0);
+            }
+        }
+        pair.two.hold().jobs = false;
+        pair.restart_two(Crash::Machine);
+        pair.agree_on(ALL);
+    }
+}
+
+/// Without eligible leader replicas, only the size of the ISR shows that the replica is needed.
+#[test]
+fn a_replica_that_the_isr_needs_rejoins_before_it_repairs_its_hole() {
+    for min_isr in ["1", "2"] {
+        let mut pair = with_hole(Pair::new(&[SCRUB, ("replica.fetch.max.bytes", "100")]));
+        pair.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1], 1), set("min.insync.replicas", min_isr)]);
+        pair.pass(2_000);
+        assert_eq!((repairs(&pair), proposed(&mut pair.one).is_some()), ([0, 0], true));
+        for members in [&[1, 2, 3][..], &[1, 3]] {
+            pair.apply(&[isr(members)]);
+            pair.pass(2_000);
+        }
+        pair.agree_on(ALL);
+    }
+}
+
+#[test]
+fn compaction_resumes_after_the_batch_that_stopped_it_is_repaired() {
+    let mut pair = Pair::new(&[("corelog.scrub.interval.ms", "3000"), ("log.cleaner.backoff.ms", "100")]);
+    pair.apply(&[set("internal.segment.bytes", "280")]);
+    write(&mut pair.one, "a b a c d");
+    pair.pass(100);
+    pair.two.disk().rot(&pair.two.path(FIRST), |bytes| bytes[135] ^= 1);
+    pair.apply(&[set("cleanup.policy", "compact")]);
+    pair.pass(6_000);
+    assert_eq!((pair.two.lines("log cleaner found"), repairs(&pair)), (1, [1, 0]));
+    assert_eq!(batches(&log(&pair.two)), "1@5 2@5 3@5 4@5");
+}
+
+#[test]
+fn a_hole_is_repaired_while_its_log_moves_to_another_log_dir() {
+    for head_start_ms in [0, 1_000] {
+        let two = Shape { dirs: vec![0, 1], ..Shape::with(&[SCRUB]) };
+        let mut pair = with_hole(Pair::of([Shape::with(&[]), two], 1));
+        // At this metadata version a move needs no acknowledgement from the controller.
+        pair.two.apply(&[feature("metadata.version", 14)]);
+        pair.two.hold().jobs = true;
+        spare(&mut pair);
+        pair.pass(head_start_ms);
+        let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
+        let path = pair.two.shape.log_dirs()[1].display().to_string().into();
+        pair.two.send(2, &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }] });
+        // The move's jobs overtake those of the repair.
+        for _ in 0..40 {
+            pair.pass(20);
+            if let Some(last) = pair.two.running().held_jobs().checked_sub(1) {
+                pair.two.run_job(last);
+            }
+        }
+        pair.two.run_jobs();
+        pair.two.shape.dirs.reverse();
+        pair.agree_on(ALL);
+        assert_eq!(pair.two.lines("found corrupt batches"), 1);
+    }
+}
