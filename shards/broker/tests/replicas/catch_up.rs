@@ -8,7 +8,7 @@ use protocol::client::fetch::{FetchRequest, ReplicaState};
 use sim::assemble::Shape;
 use sim::rig::records::broker;
 
-use crate::script::{Pair, broker_of, code, fetch, isr, log, produce, proposed, row, write};
+use crate::script::{Pair, broker_of, code, fetch, isr, log, produce, proposed, row, set, write};
 
 /// Partition 1 is in sync. Partition 0 is not, and the response to its fetch from offset 2 is delayed.
 fn catching_up() -> Pair {
@@ -49,6 +49,16 @@ fn a_replica_that_has_caught_up_does_not_wait_for_an_idle_fetch() {
     pair.named.clear();
     pair.pass(2_000);
     assert_eq!(pair.named, [0; 0], "idle fetches wait for their whole timeout again");
+}
+
+#[test]
+fn a_replica_that_its_partition_needs_for_min_isr_is_not_paced() {
+    let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70")]);
+    pair.apply(&[isr(&[1])]);
+    write(&mut pair.one, "a b c d e");
+    pair.apply(&[set("min.insync.replicas", "2")]);
+    pair.delays = |request| request.max_bytes < 1 << 20;
+    pair.agree_on("0@5 1@5 2@5 3@5 4@5");
 }
 
 #[test]

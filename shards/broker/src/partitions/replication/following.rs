@@ -127,11 +127,12 @@ impl Partitions {
         self.lifecycle.queue.stage >= Stage::Closing
     }
 
-    /// Whether a replica is out of sync and lacks committed records, so that no produce waits for it.
+    /// Whether a replica is out of sync and lacks committed records, so that no produce waits for it. Below
+    /// `min.insync.replicas` all of them do.
     pub fn is_catching_up(&mut self, key: PartitionKey) -> bool {
         let own = self.identity.id;
         let partition = self.get(key).filter(|it| !it.isr.members.contains(&own) && !it.is_unwritable);
-        partition.is_some_and(|it| it.log.planned_end() < it.following.leader_hw)
+        partition.is_some_and(|it| it.log.planned_end() < it.following.leader_hw && !it.is_under_min_isr())
     }
 
     pub fn readiness(&mut self, now: Now, node: &Node, key: PartitionKey) -> Readiness {

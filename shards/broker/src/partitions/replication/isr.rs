@@ -160,6 +160,11 @@ impl Isr {
 
     /// The controller has committed an ISR.
     pub fn commit(&mut self, members: &[BrokerId], partition_epoch: i32) {
+        let is_removed = |it: &&mut Follower| self.members.contains(&it.id) && !members.contains(&it.id);
+        for follower in self.followers.iter_mut().filter(is_removed) {
+            // Otherwise the high watermark would wait while a thawed broker fetches its whole backlog.
+            (follower.caught_up_at, follower.last_fetch) = (None, None);
+        }
         members.clone_into(&mut self.members);
         (self.partition_epoch, self.pending) = (partition_epoch, None);
         self.is_replaced = false;
