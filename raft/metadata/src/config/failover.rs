@@ -5,6 +5,7 @@
 use super::Props;
 use super::error::ConfigError;
 use super::settings::Settings;
+use super::static_config::StaticConfig;
 use super::value::Value;
 
 pub const KEY: &str = "corelog.failover";
@@ -66,5 +67,12 @@ impl Failover {
 
     fn overrides(self, originals: &Props, key: &str) -> bool {
         self.is_fast() && !originals.contains_key(key)
+    }
+}
+
+impl StaticConfig {
+    /// Whether `fast` is on, and no explicit interval keeps this broker from earning a short session.
+    pub fn heartbeats_fast(&self) -> bool {
+        self.failover.is_fast() && i64::from(self.fixed.broker_heartbeat_interval_ms) < HEARTBEAT_GAP_MS_MAX
     }
 }

@@ -26,6 +26,7 @@
 
 pub mod assignments;
 pub mod auto_create;
+mod contact;
 pub mod producer_ids;
 
 use std::borrow::Cow;
@@ -108,8 +109,8 @@ pub struct Lifecycle {
     rejected_since: Option<Mono>,
     /// See `quorum/stall.rs`.
     is_metadata_stalled: bool,
-    /// When a heartbeat response last showed the broker unfenced. Set only with tiered storage.
-    unfenced_at: Option<Mono>,
+    /// Used only with tiered storage.
+    contact: contact::Contact,
     assignments: Assignments,
     watchdog: Option<Watchdog>,
 }
@@ -140,7 +141,7 @@ impl Lifecycle {
             silent_from: Mono::NEVER,
             rejected_since: None,
             is_metadata_stalled: false,
-            unfenced_at: None,
+            contact: contact::Contact::default(),
         }
     }
 
@@ -503,11 +504,9 @@ impl Lifecycle {
             self.await_report(now);
         }
         self.extend_session(now);
-        // A broker that reaches the controller again may not have fetched the metadata log yet. So its
-        // metadata counts as current only as of the previous heartbeat.
         if self.identity.config.remote_log.is_some()
             && !(response.is_fenced || self.is_metadata_stalled)
-            && let Some(at) = self.unfenced_at.replace(now.mono)
+            && let Some(at) = self.contact.on_unfenced(now.mono, self.identity.config.heartbeats_fast())
         {
             for shard in (0..self.identity.shards).map(CoreId) {
                 if !node.is_stuck(shard) {

@@ -1,7 +1,7 @@
 //! Registers this controller once per run, if the metadata version supports it. The request is retried until
 //! the registration appears in the metadata log.
 
-use metadata::config::failover::{FAST_HEARTBEATS_FEATURE, HEARTBEAT_GAP_MS_MAX};
+use metadata::config::failover::FAST_HEARTBEATS_FEATURE;
 use metadata::controller::{self, Request};
 use metadata::image::Image;
 use protocol::client as wire;
@@ -115,8 +115,7 @@ fn has_registered(identity: &Identity, image: &Image) -> bool {
 fn build_request(identity: &Identity) -> wire::controller_registration::ControllerRegistrationRequest<'_> {
     let own = identity.listeners.iter().filter(|listener| listener.kind == ListenerKind::Controller);
     let listeners = own.filter_map(|listener| Some((listener, listener.advertised.as_ref()?)));
-    let is_fast = identity.config.failover.is_fast()
-        && i64::from(identity.config.fixed.broker_heartbeat_interval_ms) < HEARTBEAT_GAP_MS_MAX;
+    let is_fast = identity.config.heartbeats_fast();
     let fast_heartbeats = is_fast.then(|| wire::controller_registration::Feature {
         name: FAST_HEARTBEATS_FEATURE.into(),
         min_supported_version: 0,

@@ -294,6 +294,21 @@ fn reenabling_remote_storage_after_delete_on_disable_copies_the_local_segments_a
 }
 
 #[test]
+fn with_fast_failover_a_disabled_tier_is_deleted_after_two_seconds_of_heartbeats() {
+    let mut rig = node(&[("corelog.failover", "fast")]);
+    create_tiered(&mut rig, "t", &[]);
+    produce(&mut rig, "t", 5);
+    rig.bucket().faults.outage = Some(StoreError::Unavailable);
+    alter(&mut rig, &[("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")]);
+    rig.restart();
+    rig.bucket().faults.outage = None;
+    rig.pass(1_700);
+    assert_eq!(remote(&rig), [0, 1, 2, 3]);
+    rig.pass(ROUNDS_MS);
+    assert_eq!(remote(&rig), [0; 0]);
+}
+
+#[test]
 fn reenabling_remote_storage_during_remote_deletion_loses_no_local_segment() {
     let mut rig = tiered(&[("local.retention.bytes", &(3 * SEGMENT_BYTES).to_string())]);
     // The broker writes the records, and cannot read them back.
