@@ -54,13 +54,20 @@ impl Probation {
 
     /// Reads the signal, if any, in an authorized follower's fetch.
     #[inline]
-    pub fn on_fetch(&self, now: Mono, follower: BrokerId, wait_ms: i32) {
+    pub fn on_fetch(&self, now: Mono, own: BrokerId, follower: BrokerId, wait_ms: i32) {
         if wait_ms == STALLED_FETCH_WAIT_MS {
             self.stalled_fetches_count.fetch_add(1, Relaxed);
-        } else if wait_ms == PROBATION_FETCH_WAIT_MS
-            && self.claim(now, follower, SIGNAL_MS).is_some_and(|previous| unpack(previous).0 != follower)
-        {
-            self.relapses_count.store(0, Relaxed);
+        } else if wait_ms == PROBATION_FETCH_WAIT_MS {
+            // Two brokers that both find themselves slow would pass their leaderships back and forth.
+            if follower < own && self.broker(now) == Some(own) {
+                self.slot.store(0, Relaxed);
+            }
+            if self
+                .claim(now, follower, SIGNAL_MS)
+                .is_some_and(|previous| previous == 0 || unpack(previous).0 != follower)
+            {
+                self.relapses_count.store(0, Relaxed);
+            }
         }
     }
 

@@ -7,4 +7,5 @@ mod leader;
 mod repair;
 mod resigning;
 mod script;
+mod slow;
 mod truncation;

@@ -111,7 +111,12 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         && cx.node.identity.config.failover.is_fast()
         && replica.id != cx.node.identity.id
     {
-        cx.node.identity.probation.on_fetch(cx.now.mono, replica.id, request.max_wait_ms);
+        cx.node.identity.probation.on_fetch(
+            cx.now.mono,
+            cx.node.identity.id,
+            replica.id,
+            request.max_wait_ms,
+        );
     }
     fetch.committed = request.isolation_level == 1 && !fetch.is_from_follower();
     fetch.max_bytes = i64::from(request.max_bytes.min(cx.node.identity.config.fixed.fetch_max_bytes));

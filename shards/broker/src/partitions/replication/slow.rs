@@ -6,6 +6,8 @@
 //!
 //! Invariants:
 //! - Followers are timed in ticks, so a pause of this shard is not held against them.
+//! - A follower is compared with its peers' recent worst on any partition. Saturated followers serve
+//!   partitions in different orders, so each is the last for some.
 //! - A leader's own stalls are forgiven whenever its followers stall too.
 //! - A tick visits a bounded number of partitions.
 
@@ -30,8 +32,11 @@ const VISITS_COUNT_MAX: usize = 256;
 const SAMPLES_COUNT_MAX: usize = 64;
 /// A follower is late when it takes over this many times as long as its fastest peer, or as one tick.
 const LATE_FACTOR: u32 = 4;
-/// A late follower that has taken this long for one write is slow at once.
+/// A late follower that has taken this long for one write is slow at once, if a peer is calm.
 const FROZEN_TICKS: u32 = 24;
+/// A follower is calm when no write has taken it over `CALM_TICKS_MAX` for `CALM_MS`.
+const CALM_TICKS_MAX: u32 = FROZEN_TICKS / LATE_FACTOR;
+const CALM_MS: i64 = 30_000;
 /// A broker is slow when it has been late for this long, less one in `DECAY_DIVISOR` of the elapsed time.
 const SCORE_MS_MAX: i64 = 1_000;
 const DECAY_DIVISOR: i64 = 4;
@@ -49,6 +54,7 @@ pub struct SlowReplicas {
     idle_ticks: u32,
     /// Only positive scores, including this broker's own.
     scores_ms: BTreeMap<BrokerId, i64>,
+    delays: BTreeMap<BrokerId, Delays>,
     /// The end of this shard's last stall, so that overlapping ones count once.
     stalled_at: Mono,
     /// Fetches report that stall until then.
@@ -71,6 +77,30 @@ struct Sample {
     fastest_ticks: Option<u32>,
 }
 
+/// A follower's recent worst on all partitions of this shard.
+#[derive(Clone, Copy, Default)]
+struct Delays {
+    peak_ticks: u32,
+    peak_at: Mono,
+    calm_from: Mono,
+}
+
+impl Delays {
+    /// The peak halves every second.
+    fn recent_ticks(self, now: Mono) -> u32 {
+        self.peak_ticks >> now.since(self.peak_at).as_secs().min(31)
+    }
+
+    fn record(&mut self, now: Mono, ticks: u32) {
+        if ticks >= self.recent_ticks(now) {
+            (self.peak_ticks, self.peak_at) = (ticks, now);
+        }
+        if ticks > CALM_TICKS_MAX {
+            self.calm_from = now.after_ms(CALM_MS);
+        }
+    }
+}
+
 impl SlowReplicas {
     pub(super) fn new(identity: &Identity) -> Self {
         let config = &identity.config;
@@ -87,16 +117,15 @@ impl SlowReplicas {
         }
     }
 
-    /// The `MaxWaitMs` for a replica fetch that may wait for `wait_ms`.
+    /// The `MaxWaitMs` for a replica fetch that would wait for `wait_ms`. A signal may lengthen the wait,
+    /// which delays no record of the fetched partitions.
     #[must_use]
     pub fn fetch_wait_ms(&self, now: Mono, identity: &Identity, wait_ms: i32) -> i32 {
         match wait_ms {
-            PROBATION_FETCH_WAIT_MS..
-                if self.is_enabled && identity.probation.broker(now) == Some(identity.id) =>
-            {
+            _ if self.is_enabled && identity.probation.broker(now) == Some(identity.id) => {
                 PROBATION_FETCH_WAIT_MS
             }
-            STALLED_FETCH_WAIT_MS.. if now < self.reports_until => STALLED_FETCH_WAIT_MS,
+            _ if now < self.reports_until => STALLED_FETCH_WAIT_MS,
             PROBATION_FETCH_WAIT_MS | STALLED_FETCH_WAIT_MS => wait_ms - 1,
             _ => wait_ms,
         }
@@ -220,33 +249,47 @@ impl Partitions {
         sample.ticks += 1;
         let Some(context) = partition.isr_context(now, node) else { return false };
         let isr = &partition.isr;
-        if isr.followers.iter().any(|it| it.end >= sample.end && isr.members.contains(&it.id)) {
+        let peers = isr.followers.iter().filter(|it| it.end >= sample.end && isr.members.contains(&it.id));
+        let mut delays = peers.map(|it| slow.delays.get(&it.id).copied().unwrap_or_default());
+        let recent_ticks = delays.clone().map(|it| it.recent_ticks(now.mono)).min();
+        let is_frozen = sample.ticks >= FROZEN_TICKS && delays.any(|it| it.calm_from <= now.mono);
+        if recent_ticks.is_some() {
             sample.fastest_ticks.get_or_insert(sample.ticks);
         } else if sample.ticks > LATE_FACTOR {
             slow.scores_ms.remove(&own);
         }
         let is_late = slow.excused_until <= now.mono
-            && sample.fastest_ticks.is_some_and(|ticks| sample.ticks > LATE_FACTOR * ticks);
+            && sample.fastest_ticks.max(recent_ticks).is_some_and(|ticks| sample.ticks > LATE_FACTOR * ticks);
         let mut suspect = slow.is_slow(own).then_some(own);
         let mut is_pending = false;
         for id in isr.awaited(sample.end, &context) {
             is_pending = true;
+            slow.delays.entry(id).or_default().record(now.mono, sample.ticks);
             if is_late && !late.contains(&id) {
                 late.push(id);
             }
-            if is_late && (sample.ticks >= FROZEN_TICKS || slow.is_slow(id)) {
+            if is_late && (is_frozen || slow.is_slow(id)) {
                 suspect = Some(id);
             }
         }
         if let Some(id) = suspect.filter(|id| isr.can_spare(*id, context.min_isr)) {
             slow.impose_probation(now.mono, node, id, effects);
         }
-        self.apply_probation(now, node, sample.key, effects);
+        // A leader rejects `acks=1` while it hands over, so it begins only if its followers keep up.
+        if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| *id != own || !is_pending) {
+            self.apply_probation(now, node, sample.key, id, effects);
+        }
         is_pending && sample.ticks < IDLE_TICKS
     }
 
-    fn apply_probation(&mut self, now: Now, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(id) = node.identity.probation.broker(now.mono) else { return };
+    fn apply_probation(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        id: BrokerId,
+        effects: &mut Effects,
+    ) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let Some(context) = partition.isr_context(now, node) else { return };
         if id != node.identity.id {

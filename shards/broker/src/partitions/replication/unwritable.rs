@@ -347,7 +347,10 @@ impl Partitions {
         if isr.have_all_reached(end, context.hw) {
             return true;
         }
-        if now.mono < since.after_ms(DRAIN_MS_MAX) {
+        // A slow leader still works, which is better than an ISR below `min.insync.replicas`.
+        let is_slow =
+            self.replication.unwritable.replicas.get(&key).is_some_and(|it| it.cause == Cause::Slow);
+        if is_slow || now.mono < since.after_ms(DRAIN_MS_MAX) {
             return false;
         }
         let can_lead = |id: &BrokerId| {
