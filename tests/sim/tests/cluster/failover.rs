@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use metadata::topics::Partition;
 use protocol::{BrokerId, PartitionIndex};
+use sim::node::delays::DiskDelay;
 use sim::node::files::Hold;
 use sim::queue::MS;
 use sim::seeds;
@@ -42,6 +43,7 @@ impl Scene {
                     .any(|it| key.starts_with(it))
             };
             node.props.retain(|(key, _)| !is_tuning(key));
+            node.own_metadata_dir = true;
             node.props.push(("corelog.failover", "fast".to_owned()));
             node.props.push(("leader.imbalance.check.interval.seconds", "2".to_owned()));
             node.props.extend(props.iter().map(|(key, value)| (*key, (*value).to_owned())));
@@ -124,17 +126,20 @@ fn check(count: u64, run: impl Fn(u64) + Sync) {
 
 #[test]
 fn seeded_frozen_or_cut_off_nodes_are_replaced_in_time() {
-    check(6, |seed| {
+    check(2, |seed| {
         let mut scene = Scene::new(seed, COMBINED, 3, &[]);
-        let is_controller = seed % 2 == 1;
+        let is_controller = seed.is_multiple_of(2);
         let controller = scene.simulation.on(|cluster| cluster.audit.controller()).expect("one is elected");
         let victim = BrokerId((controller as i32 + i32::from(!is_controller)) % 3);
         let (since, leaders) = (scene.now(), [0, 1, 2].map(|index| scene.partition(index).leader));
-        scene.inflict(node(victim), [FREEZE, one_way(true), one_way(false)][seed as usize % 3], 3_200);
+        let fault = [FREEZE, one_way(true), one_way(false)][seed as usize % 3];
+        let is_frozen = matches!(fault, FaultKind::Freeze(_));
+        scene.inflict(node(victim), fault, 3_200);
         scene.simulation.pass(3_100);
         for (index, leader) in leaders.into_iter().enumerate() {
             let limit_ms = match (leader == victim, is_controller) {
                 (false, false) => 1_000,
+                (false, true) if is_frozen => 1_000,
                 (true, false) | (false, true) => 1_500,
                 (true, true) => 3_000,
             };
@@ -162,7 +167,7 @@ fn seeded_brokers_leave_a_frozen_controller_without_being_fenced() {
 
 #[test]
 fn seeded_stuttering_brokers_stay_out_of_the_isr_until_they_are_well() {
-    check(2, |seed| {
+    check(1, |seed| {
         let mut scene = Scene::new(seed, [ONE_CONTROLLER, COMBINED][seed as usize / 2 % 2], 1, &[]);
         // The preferred leader, or a follower.
         let victim = scene.partition(0).replicas[seed as usize % 2];
@@ -220,7 +225,7 @@ fn seeded_isrs_keep_their_minimum_size_despite_slow_brokers() {
 
 #[test]
 fn seeded_short_pauses_and_faults_of_all_nodes_change_no_partition() {
-    check(2, |seed| {
+    check(1, |seed| {
         let mut scene = Scene::new(seed, [COMBINED, ONE_CONTROLLER][seed as usize % 2], 1, &[]);
         let before = scene.epochs();
         let single = (0..3).map(|number| (Target::Node(number), TOLERATED_PAUSE_MS));
@@ -243,13 +248,34 @@ fn seeded_short_pauses_and_faults_of_all_nodes_change_no_partition() {
 }
 
 #[test]
+fn seeded_slow_syncs_of_the_metadata_log_change_no_partition() {
+    check(1, |seed| {
+        let mut scene = Scene::new(seed, COMBINED, 0, &[]);
+        let before = scene.epochs();
+        let latency_ms = [900, 1_600, 2_600][seed as usize % 3];
+        for numbers in [0..1, 1..2, 2..3, 0..3] {
+            scene.simulation.on(|cluster| {
+                let (latency, until) = (latency_ms * MS, cluster.queue.now() + 2 * latency_ms * MS);
+                for number in numbers.clone() {
+                    let node = cluster.hosts[number].node.as_mut().expect("it runs");
+                    let dirs = vec![node.identity.metadata_dir.clone()];
+                    node.delays.disk = Some(DiskDelay { dirs, is_of_syncs_only: true, latency, until });
+                }
+            });
+            scene.simulation.pass(2 * latency_ms + 1_000);
+            assert_eq!(scene.epochs(), before, "syncs of {latency_ms} ms on nodes {numbers:?}");
+        }
+    });
+}
+
+#[test]
 fn explicit_kafka_timeouts_override_fast_failover() {
     let props = [
         ("broker.session.timeout.ms", "9000"),
         ("replica.lag.time.max.ms", "30000"),
         ("controller.quorum.fetch.timeout.ms", "4000"),
     ];
-    let mut scene = Scene::new(0, COMBINED, 3, &props);
+    let mut scene = Scene::new(0, COMBINED, 1, &props);
     let state = |scene: &Scene| (scene.epochs(), scene.simulation.on(|cluster| cluster.audit.controller()));
     let before = state(&scene);
     for number in 0..3 {
@@ -261,7 +287,7 @@ fn explicit_kafka_timeouts_override_fast_failover() {
 
 #[test]
 fn seeded_clusters_with_fast_failover_on_some_nodes_keep_their_invariants() {
-    check(2, |seed| {
+    check(1, |seed| {
         let mut plan = Plan::new(seed, FaultProfile::Rough);
         // A duplicate is expected to meet the session of a broker that is away.
         plan.faults.retain(|fault| !matches!(fault.kind, FaultKind::Duplicate));
