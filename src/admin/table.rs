@@ -302,6 +302,8 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.server:type=Failover,name=SlowFollowersPerSec", "probations", |v, out| one(out, sum(v, |core| core.report.replication.slow_follower_probations)));
     /// Times that this broker began to hand over its leaderships for being much slower than its followers.
     meter("corelog.server:type=Failover,name=SlowLeadersPerSec", "probations", |v, out| one(out, sum(v, |core| core.report.replication.slow_leader_probations)));
+    /// Times that this controller fenced a broker before its usual session timeout.
+    meter("corelog.server:type=Failover,name=EarlyFencingsPerSec", "fencings", |v, out| one(out, sum(v, |core| core.report.quorum.as_ref().map_or(0, |q| q.early_fencings))));
     /// Size of the partition's replica set; 0 on followers.
     gauge("kafka.cluster:type=Partition,name=ReplicasCount,topic=*,partition=*", |v, out| partitions(v, out, |p| Value::Int(if p.is_led { p.replicas.into() } else { 0 }))).of_partitions();
     /// Size of the partition's ISR; 0 on followers.

@@ -247,6 +247,8 @@ pub struct QuorumReport {
     pub leaders_seen: u64,
     /// Requests that the controller has rejected because of its backlog of uncommitted records.
     pub backlog_rejections: u64,
+    /// Brokers whose short session has timed out at this controller.
+    pub early_fencings: u64,
     /// Whether this node is the active controller.
     pub is_active: bool,
 }

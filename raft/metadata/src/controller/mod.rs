@@ -219,6 +219,7 @@ pub struct Controller {
     rng: Rng,
     active: Option<Active>,
     backlog_rejections: u64,
+    early_fencings: u64,
     log_space: LogSpace,
 }
 
@@ -306,7 +307,14 @@ impl Controller {
     /// Creates a standby controller.
     #[must_use]
     pub fn new(settings: Settings, rng: Rng) -> Self {
-        Self { settings, rng, active: None, backlog_rejections: 0, log_space: LogSpace::Enough }
+        Self {
+            settings,
+            rng,
+            active: None,
+            backlog_rejections: 0,
+            early_fencings: 0,
+            log_space: LogSpace::Enough,
+        }
     }
 
     /// Updates the disk space status of the voters.
@@ -325,6 +333,12 @@ impl Controller {
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.active.is_some()
+    }
+
+    /// The number of short sessions that have timed out.
+    #[must_use]
+    pub fn early_fencings(&self) -> u64 {
+        self.early_fencings
     }
 
     /// The number of requests rejected because of the uncommitted backlog.
@@ -361,8 +375,10 @@ impl Controller {
     pub fn handle(&mut self, now: Now, event: Event<'_>, effects: &mut Vec<Effect>) {
         if let Some(active) = &mut self.active
             && let Some(since) = active.short_sessions.as_mut().and_then(|short| short.detect_pause(now.mono))
+            && since.after_ms(self.settings.session_timeout_ms / 4) <= now.mono
         {
-            // The heartbeats that were sent meanwhile may not have been read yet.
+            // The heartbeats that were sent meanwhile may not have been read yet. Short pauses do not count,
+            // or a stuttering controller would fence a dead broker later than Kafka does.
             active.sessions.values_mut().for_each(|session| session.extend(since, now.mono));
         }
         match event {
@@ -505,6 +521,7 @@ impl Controller {
         }
         let expired = active.short_sessions.as_mut().map(|short| short.expire(now.mono, &active.state));
         for broker in expired.into_iter().flatten() {
+            self.early_fencings += 1;
             let reason = "broker session timed out (corelog.failover=fast)";
             Turn::new(&self.settings, &mut self.rng, active, now).end_session(broker, reason, effects);
         }

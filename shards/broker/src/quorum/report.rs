@@ -39,6 +39,7 @@ impl Quorum {
                 snapshot: running.snapshot,
                 snapshots_read: running.snapshots_read,
                 backlog_rejections: running.controller.backlog_rejections(),
+                early_fencings: running.controller.early_fencings(),
                 is_active: running.controller.is_active(),
             }
         });

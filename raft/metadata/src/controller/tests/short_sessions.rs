@@ -38,6 +38,17 @@ fn only_a_broker_that_has_heartbeated_fast_is_fenced_early() {
     assert_eq!(s.beat(&[1], 100).fenced_ids(), [2]);
     assert_eq!(s.beat(&[1], 8_000).fenced_ids(), [2]);
     assert_eq!(s.beat(&[1], 500).fenced_ids(), [2, 3]);
+    assert_eq!(s.controller.early_fencings(), 1);
+}
+
+#[test]
+fn a_stuttering_controller_fences_a_dead_broker_as_early_as_kafka() {
+    let mut s = Script::with_short_sessions();
+    s.beat(&[1, 2, 3], 1_000);
+    for _ in 0..19 {
+        s.wait(400).committed().beat(&[1, 2], 100);
+    }
+    assert_eq!(s.fenced_ids(), [3]);
 }
 
 #[test]
