@@ -61,6 +61,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "tools",
             "console",
             "bench",
+            "fleet",
         ],
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
@@ -70,7 +71,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "bench"]),
     ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
-    ("appliance", &["protocol", "client", "metadata", "it"]),
+    ("fleet", &["tls"]),
+    ("appliance", &["protocol", "tls", "client", "metadata", "fleet", "it"]),
 ];
 
 /// Crates that any crate's tests may use.

@@ -6,30 +6,28 @@
 
 use crate::console::say;
 use crate::devices::{self, Drivers};
-use crate::disks::{self, Content, Disk, Known};
-use crate::inventory;
+use crate::disks::{Content, Disk, Known};
 use crate::os::{self, Context};
-use crate::slots::{Slot, State};
-use crate::update::{self, Manifest};
-use std::fs::{self, File};
-use std::io::Write;
+use crate::slots::Slot;
+use crate::store::{Paths, Store};
+use crate::{inventory, media, xfs};
+use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-pub const CONFIG_DIR: &str = "/boot";
+const CONFIG_DIR: &str = "/boot";
 pub const DUPLICATE: &str = "two disks hold this image; power off and detach one";
 pub const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
-const UPDATE: &str = "/boot/update.tar";
 const FLAGS: libc::c_ulong = libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV | libc::MS_NOATIME;
 const WAIT: Duration = Duration::from_secs(60);
 
 pub struct BootDisk {
     pub disk: Disk,
-    pub slot: Slot,
     pub is_trial: bool,
-    state: State,
+    pub store: Arc<Store>,
 }
 
 impl BootDisk {
@@ -52,32 +50,22 @@ impl BootDisk {
             }
         };
         os::mount(&partition(&disk, 2)?, LOADER_DIR, "vfat", FLAGS | libc::MS_RDONLY, "umask=077")?;
-        let state = State::parse(&os::read(STATE));
-        let mut boot = BootDisk { disk, slot, is_trial: is_trial(), state };
-        let version = boot.manifest(slot).map_or_else(|error| error, |manifest| manifest.version);
-        say!("{version}, slot {slot}{}", if boot.is_trial { ", on trial" } else { "" });
-        if !boot.is_trial {
-            if let Some(fallback) = boot.state.on_boot(slot) {
-                say!("{fallback}");
-            }
-            // A boot disk that has turned read-only is no reason to keep the broker down.
-            if let Err(error) = boot.save() {
-                say!("warning: {error}");
-            }
-        }
-        Ok(boot)
+        let device = |slot: Slot| partition(&disk, slot.partition()).map(Into::into);
+        let slots = [device(Slot::A)?, device(Slot::B)?];
+        let paths = Paths { state: STATE.into(), config_dir: CONFIG_DIR.into(), slots };
+        let store = Store::open(paths, slot, is_trial(), Box::new(write)).into();
+        Ok(BootDisk { disk, is_trial: is_trial(), store })
     }
 
-    /// The broker can read the partition, which may hold its key stores.
+    /// The broker can read the partition, which may hold its key stores, and can never write it.
     pub fn mount_config(&self) -> Result<(), String> {
-        let options = format!("uid={0},gid={0},umask=077", os::BROKER_ID);
+        let options = format!("uid=0,gid={},umask=027", os::BROKER_ID);
         os::mount(&partition(&self.disk, 1)?, CONFIG_DIR, "vfat", FLAGS | libc::MS_RDONLY, &options)
     }
 
     pub fn commit(&mut self) -> Result<(), String> {
-        self.state.commit(self.slot);
         self.is_trial = false;
-        self.save()
+        self.store.save(|state| state.commit(self.store.slot))
     }
 
     pub fn known_disks(&self) -> Result<Vec<Known>, String> {
@@ -89,68 +77,11 @@ impl BootDisk {
     }
 
     /// Installs an update from the config partition or an attached disk. Returns whether to reboot into it.
-    pub fn maybe_update(&mut self) -> Result<bool, String> {
-        if Path::new(UPDATE).exists() {
-            let file = File::open(UPDATE).context(UPDATE)?;
-            let is_installed = self.install(&file, &Manifest::read(&file)?)?;
-            drop(file);
-            writable(CONFIG_DIR, || fs::remove_file(UPDATE))?;
-            return self.finish(is_installed);
-        }
-        let all = devices::disks(Path::new("/sys"));
-        let mut files: Vec<File> = all.iter().filter_map(|disk| devices::open(&disk.name).ok()).collect();
-        files.retain(|file| disks::signature(file).is_ok_and(|content| content == Content::Update));
-        match &files[..] {
-            [] if self.state.attached.take().is_some() => self.finish(false),
-            [] => Ok(false),
-            [file] => {
-                let manifest = Manifest::read(file)?;
-                if self.state.attached.as_ref() == Some(&manifest.id) {
-                    return Ok(false);
-                }
-                let is_installed = self.install(file, &manifest)?;
-                self.state.attached = Some(manifest.id);
-                self.finish(is_installed)
-            }
-            _ => Err("several disks hold an update".into()),
-        }
-    }
-
-    fn install(&mut self, file: &File, manifest: &Manifest) -> Result<bool, String> {
-        if self.manifest(self.slot).is_ok_and(|running| running.id == manifest.id) {
-            say!("the update is already running");
-            return Ok(false);
-        }
-        let size = manifest.verify(file)?;
-        let slot = self.state.begin_install();
-        self.save()?;
-        let device = partition(&self.disk, slot.partition())?;
-        update::copy(file, &File::options().write(true).open(&device).context(&device)?, size)?;
-        // Closing the partition has dropped its page cache, so this reads the disk.
-        manifest.verify(&File::open(&device).context(&device)?).context(&device)?;
-        say!("installed {} in slot {slot}", manifest.version);
-        Ok(true)
-    }
-
-    fn finish(&mut self, is_installed: bool) -> Result<bool, String> {
-        if is_installed {
-            self.state.finish_install();
-        }
-        self.save().map(|()| is_installed)
-    }
-
-    fn manifest(&self, slot: Slot) -> Result<Manifest, String> {
-        let device = partition(&self.disk, slot.partition())?;
-        Manifest::read(&File::open(&device).context(&device)?)
-    }
-
-    /// Overwrites the block in place, as GRUB does.
-    fn save(&self) -> Result<(), String> {
-        writable(LOADER_DIR, || {
-            let mut file = File::options().write(true).open(STATE)?;
-            file.write_all(self.state.block().as_bytes())?;
-            file.sync_all()
-        })
+    pub fn maybe_update(&self) -> Result<bool, String> {
+        let mut all = devices::disks(Path::new("/sys"));
+        all.retain(|disk| xfs::signature(disk) == Content::Update);
+        let attached: Vec<File> = all.iter().filter_map(|disk| devices::open(&disk.name).ok()).collect();
+        media::maybe_update(&self.store, &attached)
     }
 }
 
@@ -173,8 +104,27 @@ fn loader_volume(disk: &Disk) -> Option<String> {
     Some(format!("{:02x}{:02x}-{:02x}{:02x}", id[3], id[2], id[1], id[0]))
 }
 
+fn write(path: &Path, change: &dyn Fn() -> std::io::Result<()>) -> Result<(), String> {
+    match [CONFIG_DIR, LOADER_DIR].into_iter().find(|dir| path.starts_with(dir)) {
+        Some(dir) => writable(dir, change),
+        None => change().context(&path.to_string_lossy()),
+    }
+}
+
+/// The mount is synchronous, so that a directory entry never reaches the disk before its clusters.
 pub fn writable(dir: &str, change: impl FnOnce() -> std::io::Result<()>) -> Result<(), String> {
-    os::mount("", dir, "", FLAGS | libc::MS_REMOUNT, "")?;
+    static WRITING: Mutex<()> = Mutex::new(());
+    let _writing = fleet::server::lock(&WRITING);
+    let remount = |flags| os::mount("", dir, "", FLAGS | libc::MS_REMOUNT | flags, "");
+    remount(libc::MS_SYNCHRONOUS)?;
     let result = change().and_then(|()| File::open(dir)?.sync_all()).context(dir);
-    os::mount("", dir, "", FLAGS | libc::MS_REMOUNT | libc::MS_RDONLY, "").and(result)
+    // A child that another thread has just forked keeps the file open until its exec.
+    let retry = |_| {
+        std::thread::sleep(Duration::from_secs(1));
+        remount(libc::MS_RDONLY)
+    };
+    if let Err(error) = remount(libc::MS_RDONLY).or_else(retry) {
+        say!("warning: {dir} stays writable: {error}");
+    }
+    result
 }

@@ -15,6 +15,13 @@ pub struct Dirs {
     pub logs: Vec<String>,
 }
 
+impl Dirs {
+    /// For validating a config without the data disks.
+    pub fn example() -> Dirs {
+        Dirs { metadata: "/data/metadata".into(), logs: vec!["/data/log".into()] }
+    }
+}
+
 pub fn properties(config: &Config, addresses: &Addresses, dirs: &Dirs, cpus: Option<&str>) -> String {
     let mut text = String::new();
     let mut number = 1;

@@ -6,7 +6,7 @@
 
 use crate::disk_settings::DiskSettings;
 use crate::kernel::KernelSettings;
-use crate::{log, network, watchdog};
+use crate::{log, management, network, watchdog};
 use metadata::config::properties::{self, Entry};
 use std::path::Path;
 
@@ -28,6 +28,7 @@ pub struct Config {
     pub is_untuned: bool,
     pub sysctls: Vec<(String, String)>,
     pub update_timeout_seconds: Option<u32>,
+    pub management: management::settings::Settings,
     pub broker: Vec<Entry>,
 }
 
@@ -78,6 +79,7 @@ impl Config {
             result.map_err(|error| format!("line {}: {} {error}", entry.line, entry.key))?;
         }
         config.network.finish(&entries)?;
+        config.management.validate()?;
         if config.has_quorum() && (config.cluster_id.is_none() || config.get("node.id").is_none()) {
             return Err("a node of a cluster needs node.id and appliance.cluster.id".into());
         }
@@ -113,13 +115,13 @@ impl Config {
             return Ok(());
         };
         let value = entry.value.trim();
-        let items = || value.split(',').map(str::trim).filter(|item| !item.is_empty());
         let word = |text: &str, extra: &str, error| match is_word(text, extra) {
             true => Ok(text.to_string()),
             false => Err(error),
         };
         match key {
             _ if network::settings::Settings::has_key(key) => self.network.set(key, value)?,
+            _ if self.management.set(&entry.key, value)? => {}
             "syslog.server" => self.syslog = Some(log::syslog::Server::parse(value)?),
             "clock.hold.seconds" => {
                 self.clock_hold_seconds = Some(value.parse().map_err(|_| "needs a number, at least 0")?);

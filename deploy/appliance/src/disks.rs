@@ -6,7 +6,7 @@
 //! - while a data disk is offline nothing is formatted, because any disk might be that one.
 
 use crate::disk_settings::DiskSettings;
-use crate::update;
+use fleet::update;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -107,7 +107,7 @@ pub fn signature(file: &File) -> io::Result<Content> {
     Ok(if head.starts_with(b"XFSB") {
         // Byte 126 is sb_inprogress: mkfs was interrupted, so the file system has never been mounted.
         match (&head[108..120] == LABEL.as_bytes(), head[126]) {
-            (true, 0) => Content::Ours(update::hex(&head[32..48])),
+            (true, 0) => Content::Ours(fleet::hex(&head[32..48])),
             (true, _) => Content::Other,
             (false, _) => Content::Xfs,
         }
@@ -146,7 +146,7 @@ fn damaged_uuid(file: &File, size_bytes: u64) -> io::Result<Option<String>> {
         let window = &mut buffer[..size_bytes.saturating_sub(start).min(4 * MIB) as usize];
         file.read_exact_at(window, start)?;
         if let Some(sector) = window.chunks_exact(512).find(|sector| is_ours(sector)) {
-            return Ok(Some(update::hex(&sector[32..48])));
+            return Ok(Some(fleet::hex(&sector[32..48])));
         }
     }
     Ok(None)

@@ -74,9 +74,14 @@ impl KernelSettings {
         Ok(())
     }
 
-    /// Moves init's output to the serial port, and stores the settings for the next boot.
-    pub fn apply(&self) {
+    /// Moves init's output to the serial port.
+    pub fn open_console(&self) {
         console::set_serial(self.serial);
+    }
+
+    /// Opens the console, and stores the settings for the next boot. Returns whether that changed them.
+    pub fn apply(&self) -> bool {
+        self.open_console();
         let path = format!("{LOADER_DIR}/grub/settings");
         let is_in_effect = self.is_in(&os::read("/proc/cmdline"));
         match fs::read(&path).map(|stored| stored == self.block().as_bytes()) {
@@ -95,11 +100,15 @@ impl KernelSettings {
                     file.sync_all()
                 };
                 match boot_disk::writable(LOADER_DIR, write) {
-                    Ok(()) => say!("the kernel's console and arguments change at the next boot"),
+                    Ok(()) => {
+                        say!("the kernel's console and arguments change at the next boot");
+                        return true;
+                    }
                     Err(error) => say!("warning: the kernel's console and arguments are not saved: {error}"),
                 }
             }
         }
+        false
     }
 
     fn is_in(&self, command_line: &str) -> bool {

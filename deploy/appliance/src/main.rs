@@ -21,6 +21,8 @@ mod kernel;
 mod last_run;
 mod log;
 mod log_dirs;
+mod management;
+mod media;
 mod network;
 mod os;
 mod power;
@@ -29,9 +31,9 @@ mod recovery;
 mod retry;
 mod slots;
 mod status;
+mod store;
 mod supervisor;
 mod tuning;
-mod update;
 mod usage;
 mod volumes;
 mod watchdog;
@@ -43,6 +45,7 @@ use clock::Clock;
 use config::Config;
 use console::say;
 use devices::Drivers;
+use management::child;
 use network::Network;
 use network::addresses::Addresses;
 use os::Context;
@@ -95,6 +98,7 @@ fn run_command() -> ExitCode {
     let result = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [kernel::COMMAND, path] => kernel::block_for_file(path),
         [quorum::COMMAND, cluster_id, initial] => quorum::probe(cluster_id, initial),
+        [child::COMMAND, task] => child::perform(task).map(|()| String::new()),
         _ => Err("This is the init process of the Corelog appliance. It runs only inside that image.".into()),
     };
     match &result {
@@ -162,22 +166,18 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
             Err(error) => say!("warning: the update is rejected: {error}"),
         }
     }
-    let config = Config::read(Path::new(boot_disk::CONFIG_DIR))?;
+    let Some(config) = management::start(&boot.store, drivers)? else { return Ok(()) };
     if let Some(seconds) = config.update_timeout_seconds {
         power::set_trial_timeout(seconds);
     }
     watchdog::set_timeout(config.watchdog_seconds);
-    config.kernel.apply();
     let layout = tuning::layout(Path::new("/"), &config);
     let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
     let configure = |address: &Addresses, dirs: &Dirs| {
         std::fs::write(PROPERTIES, broker::properties(&config, address, dirs, cpus.as_deref()))
             .context(PROPERTIES)
     };
-    configure(
-        &config.network.example_addresses(),
-        &Dirs { metadata: "/data/metadata".into(), logs: vec!["/data/log".into()] },
-    )?;
+    configure(&config.network.example_addresses(), &Dirs::example())?;
     let are_keys_known = check_properties()?;
 
     let mut network = Network::start(&config);

@@ -5,7 +5,7 @@ use std::ffi::CString;
 use std::fmt::Display;
 use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -46,10 +46,17 @@ pub fn command(program: &str, arguments: &[&str]) -> Command {
 
 /// `corelog` without privileges, on all CPUs.
 pub fn corelog(arguments: &[&str]) -> Command {
-    let mut command = command("/usr/bin/corelog", arguments);
-    command.uid(BROKER_ID).gid(BROKER_ID);
+    let mut command = unprivileged("/usr/bin/corelog", arguments, BROKER_ID);
+    // SAFETY: the closure only makes a system call.
+    unsafe { command.pre_exec(|| set_affinity(0, &[u64::MAX; 128])) };
+    command
+}
+
+/// `id` is the user and the group.
+pub fn unprivileged(program: &str, arguments: &[&str], id: u32) -> Command {
+    let mut command = command(program, arguments);
+    command.uid(id).gid(id);
     let prepare = || {
-        set_affinity(0, &[u64::MAX; 128])?;
         // SAFETY: the call takes no pointer.
         check(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1u64, 0u64, 0u64, 0u64) })
     };
@@ -172,6 +179,17 @@ pub fn set_watchdog_timeout(device: &File, mut seconds: u32) -> io::Result<u32> 
     // SAFETY: the kernel reads and writes one int.
     check(unsafe { libc::ioctl(device.as_raw_fd(), WDIOC_SETTIMEOUT as _, &raw mut seconds) })?;
     Ok(seconds)
+}
+
+/// A file in memory, which is freed when it is closed.
+pub fn memory_file() -> Result<File, String> {
+    // SAFETY: the name is a C string, and the new descriptor has no other owner.
+    unsafe {
+        match libc::memfd_create(c"appliance".as_ptr(), libc::MFD_CLOEXEC) {
+            ..0 => Err(io::Error::last_os_error()).context("memfd_create"),
+            descriptor => Ok(File::from_raw_fd(descriptor)),
+        }
+    }
 }
 
 /// Makes the next read come from the disk.

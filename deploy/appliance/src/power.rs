@@ -1,4 +1,4 @@
-//! Requests to stop the machine: the power button, Ctrl-Alt-Del, and the deadline of an update's trial.
+//! Requests to stop the machine: the power button, Ctrl-Alt-Del, an operator, and the deadline of a trial.
 
 use crate::console::say;
 use crate::os::{self, names, read};
@@ -10,6 +10,8 @@ pub const OFF: libc::c_int = libc::RB_POWER_OFF;
 pub const REBOOT: libc::c_int = libc::RB_AUTOBOOT;
 /// After a trial's deadline, the time for an orderly reboot before the machine is reset.
 const TRIAL_GRACE: Duration = Duration::from_secs(60);
+/// Longer than the broker and the disks may take to stop.
+const REBOOT_GRACE: Duration = Duration::from_secs(600);
 
 static REQUEST: AtomicI32 = AtomicI32::new(0);
 static TRIAL_TIMEOUT_SECONDS: AtomicU32 = AtomicU32::new(600);
@@ -19,6 +21,17 @@ static IS_TRIAL_OVER: AtomicBool = AtomicBool::new(false);
 pub fn requested() -> Option<libc::c_int> {
     crate::watchdog::heartbeat();
     Some(REQUEST.load(Ordering::Relaxed)).filter(|how| *how != 0)
+}
+
+/// Reboots even if the main thread hangs. An earlier request stands.
+pub fn request_reboot() {
+    if REQUEST.compare_exchange(0, REBOOT, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+        let _ = std::thread::Builder::new().spawn(|| {
+            std::thread::sleep(REBOOT_GRACE);
+            say!("the shutdown has timed out; resetting");
+            os::reboot(REBOOT);
+        });
+    }
 }
 
 pub fn watch_buttons() {

@@ -1,4 +1,4 @@
-//! The state of the two root slots, shared with `grub.cfg` through a GRUB environment block. Pure.
+//! The state of the two root slots and of new configs, in the environment block that `grub.cfg` reads. Pure.
 //!
 //! Invariants:
 //! - `active` changes only to a slot that is running, and an update is never written to it;
@@ -41,6 +41,27 @@ impl fmt::Display for Slot {
     }
 }
 
+/// How far a config file from `corelog appliance apply` has come.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Step {
+    /// The next boot tries it.
+    Staged,
+    /// The next boot rolls it back.
+    Trial,
+    /// It is being copied over the config file.
+    Confirmed,
+}
+
+impl Step {
+    fn key(self) -> &'static str {
+        match self {
+            Step::Staged => "config_staged",
+            Step::Trial => "config_trial",
+            Step::Confirmed => "config_confirmed",
+        }
+    }
+}
+
 /// GRUB also counts its `attempts` to boot `active`. Writing this state resets them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct State {
@@ -54,18 +75,29 @@ pub struct State {
     pub trial: Option<Slot>,
     /// The id of the update that was taken from an attached disk, so that it is tried only once.
     pub attached: Option<String>,
+    /// With the id of the file.
+    pub applied: Option<(Step, String)>,
+    /// The id of the last good config from the config server.
+    pub fetched: Option<String>,
+    /// A newer config from the server is running, and the broker has not been ready under it.
+    pub is_fetched_on_trial: bool,
 }
 
 impl State {
     pub fn parse(block: &str) -> State {
         let get = |key: &str| block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
         let slot = |key: &str| get(key).and_then(Slot::parse);
+        let id = |key: &str| get(key).filter(|id| id.len() == 64).map(String::from);
+        let steps = [Step::Staged, Step::Trial, Step::Confirmed];
         State {
             active: slot("active").unwrap_or_default(),
             spare: slot("spare"),
             next: slot("next"),
             trial: slot("trial"),
-            attached: get("attached").filter(|id| id.len() == 64).map(String::from),
+            attached: id("attached"),
+            applied: steps.into_iter().find_map(|step| Some((step, id(step.key())?))),
+            fetched: id("fetched"),
+            is_fetched_on_trial: get("fetched_trial").is_some(),
         }
     }
 
@@ -79,24 +111,37 @@ impl State {
         if let Some(id) = &self.attached {
             text += &format!("attached={id}\n");
         }
+        if let Some((step, id)) = &self.applied {
+            text += &format!("{}={id}\n", step.key());
+        }
+        if let Some(id) = &self.fetched {
+            text += &format!("fetched={id}\n");
+        }
+        if self.is_fetched_on_trial {
+            text += "fetched_trial=1\n";
+        }
         format!("{text:#<BLOCK_SIZE$}")
     }
 
     /// Records a boot that is not a trial. Returns a message if it is a fallback.
     pub fn on_boot(&mut self, booted: Slot) -> Option<String> {
-        self.next = None;
+        let untried = self.next.take();
         let trial = self.trial.take();
         if booted != self.active {
             (self.active, self.spare) = (booted, None);
             return Some(format!("slot {} does not boot; fell back to slot {booted}", booted.other()));
         }
+        if let Some(slot) = untried {
+            return Some(format!(
+                "the update in slot {slot} was not tried: the boot loader cannot write to the boot disk"
+            ));
+        }
         trial.map(|slot| format!("the update in slot {slot} failed; fell back to slot {booted}"))
     }
 
-    /// Returns the slot to overwrite. The state must be saved before that.
-    pub fn begin_install(&mut self) -> Slot {
-        self.spare = None;
-        self.active.other()
+    /// The state must be saved before the inactive slot is overwritten.
+    pub fn begin_install(&mut self) {
+        (self.spare, self.next, self.trial) = (None, None, None);
     }
 
     pub fn finish_install(&mut self) {
@@ -115,7 +160,9 @@ mod tests {
 
     fn installed() -> State {
         let mut state = State { spare: Some(Slot::B), attached: Some("0".repeat(64)), ..State::default() };
-        assert_eq!(state.begin_install(), Slot::B);
+        state.applied = Some((Step::Confirmed, "1".repeat(64)));
+        (state.fetched, state.is_fetched_on_trial) = (Some("2".repeat(64)), true);
+        state.begin_install();
         assert_eq!(state.spare, None, "a half-written slot is no fallback");
         state.finish_install();
         state
@@ -132,7 +179,7 @@ mod tests {
 
     #[test]
     fn failed_update_is_reported_once_and_its_slot_is_not_kept_as_the_spare() {
-        let mut state = installed();
+        let mut state = State { next: None, ..installed() };
         assert_eq!(state.on_boot(Slot::A).unwrap(), "the update in slot b failed; fell back to slot a");
         assert_eq!((state.active, state.spare, state.next), (Slot::A, None, None));
         assert_eq!(state.on_boot(Slot::A), None);
@@ -145,6 +192,11 @@ mod tests {
         assert_eq!(state.on_boot(Slot::B), None);
         assert_eq!((state.active, state.spare), (Slot::B, Some(Slot::A)));
         assert_eq!(state.on_boot(Slot::A).unwrap(), "slot b does not boot; fell back to slot a");
-        assert_eq!(state.begin_install(), Slot::B);
+        assert_eq!((state.active, state.spare), (Slot::A, None));
+    }
+
+    #[test]
+    fn update_is_not_blamed_if_grub_could_not_clear_next() {
+        assert!(installed().on_boot(Slot::A).unwrap().contains("was not tried"));
     }
 }

@@ -32,6 +32,22 @@ pub fn print(address: IpAddr) {
     );
 }
 
+/// Lines for `corelog appliance status`. They come from `/proc`, which a hung disk cannot block.
+pub fn describe() -> Vec<String> {
+    let (mounts, init) = (read("/proc/mounts"), read("/proc/self/status"));
+    let disks = mounts.lines().filter_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
+        [device, dir, "xfs", ..] => Some(format!("data disk: {device} at {dir}")),
+        _ => None,
+    });
+    let peak = init.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or_default();
+    let others = [
+        format!("host name: {}", read("/proc/sys/kernel/hostname")),
+        format!("uptime: {} s", read("/proc/uptime").split('.').next().unwrap_or_default()),
+        format!("peak memory of init: {}", peak.trim()),
+    ];
+    disks.chain(others).collect()
+}
+
 /// The local addresses of the sockets in `state`, from a table of `/proc/net`.
 fn listeners(table: &str, state: &str) -> Vec<SocketAddr> {
     let parse = |line: &str| {

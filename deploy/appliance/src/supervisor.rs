@@ -9,7 +9,7 @@ use crate::network::Network;
 use crate::network::addresses::Addresses;
 use crate::os::{self, Context};
 use crate::recovery::Recovery;
-use crate::{power, status};
+use crate::{management, power, status};
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
@@ -36,6 +36,7 @@ pub struct Outage(Option<(String, Instant)>);
 
 impl Outage {
     pub fn report(&mut self, error: &str) {
+        management::set_error(error);
         if self.0.as_ref().is_none_or(|(last, at)| last != error || at.elapsed() > REPORT_INTERVAL) {
             say!("error: {error}\nthe broker is not running");
             self.0 = Some((error.into(), Instant::now()));
@@ -67,6 +68,7 @@ pub fn run(
     let (mut running, mut exits, mut start_at) = (None::<Broker>, 0, Instant::now());
     let (mut scanned, mut outage, mut is_restart) = (Instant::now(), Outage::default(), false);
     while power::requested().is_none() {
+        management::set_broker_ready(running.as_ref().is_some_and(|broker| broker.health.is_some()));
         let mut buffer = [0; 64];
         let size = socket.recv(&mut buffer).unwrap_or(0);
         network.poll();
@@ -95,7 +97,7 @@ pub fn run(
         let healthy = broker.health.map_or(Duration::ZERO, |(ready, pinged)| pinged - ready);
         if boot.is_trial && healthy >= TRIAL_HEALTHY_MIN && power::end_trial() {
             match boot.commit() {
-                Ok(()) => say!("the update succeeded; slot {} is now active", boot.slot),
+                Ok(()) => say!("the update succeeded; slot {} is now active", boot.store.slot),
                 Err(error) => say!("warning: the update cannot be made permanent: {error}"),
             }
         }
@@ -106,6 +108,7 @@ pub fn run(
             }
             let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
             say!("the broker exited ({status}); restarting it in {} s", backoff.as_secs());
+            management::set_error(&format!("the broker exited ({status})"));
             (running, start_at) = (None, Instant::now() + backoff);
         } else if let Some(killed) = broker.killed {
             if killed.elapsed() > KILL_TIMEOUT {

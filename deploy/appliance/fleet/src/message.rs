@@ -1,0 +1,182 @@
+//! The management protocol. A connection carries one request and one response.
+//!
+//! A request is `CLA1`, a command byte, an argument and the body's size (both 64 bits, big-endian), and the
+//! body. A response is a byte that is 0 for success, a size, and UTF-8 text. The server decodes a request and
+//! encodes it again for init, which thus gets only valid commands of authenticated clients.
+
+use crate::update;
+use serde_json::{Value, json};
+use std::io::{self, ErrorKind, Read, Write};
+
+pub const CONFIG_SIZE_MAX: u64 = 1 << 20;
+const RESPONSE_SIZE_MAX: u64 = 4 << 20;
+const MAGIC: [u8; 4] = *b"CLA1";
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Command {
+    Status,
+    /// The response's first line is the `since` of the next request and the boot's id.
+    Logs {
+        since: u64,
+    },
+    /// Validates the config file in the body.
+    Check,
+    /// Reboots to try the config file in the body.
+    Apply,
+    /// Keeps the config file that is on trial. The body is its id.
+    Confirm,
+    /// Reboots to try the update in the body.
+    Update {
+        allows_downgrade: bool,
+    },
+    Reboot,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Request {
+    pub command: Command,
+    pub body_size: u64,
+}
+
+/// The error is the cause of a rejection.
+pub type Response = Result<String, String>;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Status {
+    pub boot_id: String,
+    pub version: String,
+    pub update_id: String,
+    pub config_id: String,
+    /// Empty for a single node.
+    pub cluster_id: String,
+    /// An update or a config would be rolled back by a reboot.
+    pub is_on_trial: bool,
+    pub is_broker_ready: bool,
+    /// Why the broker is down, if that is known.
+    pub error: String,
+    /// What this boot has rolled back or rejected.
+    pub rollbacks: Vec<String>,
+    /// Lines for people: slot, network, disks and memory.
+    pub details: Vec<String>,
+}
+
+impl Command {
+    pub fn reboots(self) -> bool {
+        matches!(self, Command::Apply | Command::Update { .. } | Command::Reboot)
+    }
+}
+
+impl Request {
+    pub fn new(command: Command, body_size: u64) -> io::Result<Request> {
+        let (size_max, error) = match command {
+            Command::Check | Command::Apply => (CONFIG_SIZE_MAX, "the config file is larger than 1 MiB"),
+            Command::Update { .. } => (update::SIZE_MAX, "the update is larger than a slot of 128 MiB"),
+            Command::Confirm => (64, "the id is too long"),
+            Command::Status | Command::Logs { .. } | Command::Reboot => (0, "the command takes no body"),
+        };
+        if body_size > size_max { Err(io::Error::other(error)) } else { Ok(Request { command, body_size }) }
+    }
+
+    pub fn read(from: &mut impl Read) -> io::Result<Request> {
+        if array(from)? != MAGIC {
+            return Err(io::Error::other("this port serves only `corelog appliance`"));
+        }
+        let ([code], argument, body_size) = (array(from)?, number(from)?, number(from)?);
+        let command = match code {
+            1 => Command::Status,
+            2 => Command::Logs { since: argument },
+            3 => Command::Check,
+            4 => Command::Apply,
+            5 => Command::Confirm,
+            6 => Command::Update { allows_downgrade: argument == 1 },
+            7 => Command::Reboot,
+            _ => return Err(io::Error::other("this version does not know the command")),
+        };
+        Request::new(command, body_size)
+    }
+
+    pub fn write(&self, body: &mut impl Read, to: &mut impl Write) -> io::Result<()> {
+        let (code, argument) = match self.command {
+            Command::Status => (1, 0),
+            Command::Logs { since } => (2, since),
+            Command::Check => (3, 0),
+            Command::Apply => (4, 0),
+            Command::Confirm => (5, 0),
+            Command::Update { allows_downgrade } => (6, allows_downgrade.into()),
+            Command::Reboot => (7, 0),
+        };
+        to.write_all(
+            &[&MAGIC[..], &[code], &argument.to_be_bytes(), &self.body_size.to_be_bytes()].concat(),
+        )?;
+        copy_exactly(body, to, self.body_size)
+    }
+}
+
+pub fn write_response(response: &Response, to: &mut impl Write) -> io::Result<()> {
+    let (Ok(text) | Err(text)) = response;
+    to.write_all(&[&[u8::from(response.is_err())][..], &(text.len() as u64).to_be_bytes()].concat())?;
+    to.write_all(text.as_bytes())
+}
+
+pub fn read_response(from: &mut impl Read) -> io::Result<Response> {
+    let ([code], size) = (array(from)?, number(from)?);
+    if size > RESPONSE_SIZE_MAX {
+        return Err(io::Error::other("the response is too large"));
+    }
+    let mut bytes = Vec::new();
+    copy_exactly(from, &mut bytes, size)?;
+    let text = String::from_utf8_lossy(&bytes).into_owned();
+    Ok(if code == 0 { Ok(text) } else { Err(text) })
+}
+
+pub fn copy_exactly(from: &mut impl Read, to: &mut impl Write, size: u64) -> io::Result<()> {
+    match io::copy(&mut from.take(size), to)? {
+        0 if size > 0 => Err(io::Error::new(ErrorKind::UnexpectedEof, "the connection was closed")),
+        copied if copied < size => Err(io::Error::other(format!("truncated at {copied} of {size} bytes"))),
+        _ => Ok(()),
+    }
+}
+
+impl Status {
+    pub fn to_json(&self) -> Value {
+        json!({
+            "boot_id": self.boot_id,
+            "version": self.version,
+            "update_id": self.update_id,
+            "config_id": self.config_id,
+            "cluster_id": self.cluster_id,
+            "on_trial": self.is_on_trial,
+            "broker_ready": self.is_broker_ready,
+            "error": self.error,
+            "rollbacks": self.rollbacks,
+            "details": self.details,
+        })
+    }
+
+    pub fn parse(json: &str) -> Option<Status> {
+        let all: Value = serde_json::from_str(json).ok()?;
+        let text = |value: &Value| value.as_str().map(String::from);
+        let list = |value: &Value| value.as_array()?.iter().map(text).collect::<Option<_>>();
+        Some(Status {
+            boot_id: text(&all["boot_id"])?,
+            version: text(&all["version"])?,
+            update_id: text(&all["update_id"])?,
+            config_id: text(&all["config_id"])?,
+            cluster_id: text(&all["cluster_id"])?,
+            is_on_trial: all["on_trial"].as_bool()?,
+            is_broker_ready: all["broker_ready"].as_bool()?,
+            error: text(&all["error"])?,
+            rollbacks: list(&all["rollbacks"])?,
+            details: list(&all["details"])?,
+        })
+    }
+}
+
+fn array<const SIZE: usize>(from: &mut impl Read) -> io::Result<[u8; SIZE]> {
+    let mut bytes = [0; SIZE];
+    copy_exactly(from, &mut &mut bytes[..], SIZE as u64).map(|()| bytes)
+}
+
+fn number(from: &mut impl Read) -> io::Result<u64> {
+    array(from).map(u64::from_be_bytes)
+}

@@ -1,0 +1,258 @@
+//! Operation from a distance: connects the commands (`node`), the choice of the config (`source`) and the
+//! unprivileged children (`child`) to this machine.
+//!
+//! Invariants:
+//! - no port is open without `appliance.management.trust`;
+//! - the port and the deadline of a config's trial do not depend on the main thread, a data disk or the
+//!   broker.
+
+pub mod child;
+mod node;
+pub mod settings;
+mod source;
+#[cfg(test)]
+mod tests;
+
+use crate::config::{Config, FILE};
+use crate::console::say;
+use crate::devices::Drivers;
+use crate::network::{self, Network};
+use crate::os::{self, Context};
+use crate::slots::Step;
+use crate::store::{Store, warn};
+use crate::{broker, power, status};
+use fleet::server::{REQUESTS_MAX, lock};
+use node::{Facts, Host, Node};
+use settings::Settings;
+use source::{Choice, Uplink};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixListener;
+use std::process::Child;
+use std::sync::{Arc, OnceLock};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+const TICK: Duration = Duration::from_secs(1);
+/// For the link, DHCP and the config server together.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(90);
+const BACKOFF: Duration = Duration::from_secs(30);
+
+static NODE: OnceLock<Node> = OnceLock::new();
+
+struct Machine;
+
+struct Startup<'a> {
+    node: &'static Node,
+    drivers: &'a mut Drivers,
+    is_port_started: bool,
+    reported: String,
+}
+
+/// Returns the config of this boot, or `None` if the machine is to stop. With a config file, the network and
+/// the management port are started.
+pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>, String> {
+    let was_applied = store.state().applied.is_some();
+    let Some(local) = store.config_for_boot()? else {
+        let config = Config::read(&store.paths.config_dir)?;
+        config.kernel.apply();
+        return Ok(Some(config));
+    };
+    let boot_id = os::read("/proc/sys/kernel/random/boot_id");
+    let facts = Facts { boot_id, config_id: fleet::id_of(&local), ..Facts::default() };
+    let node = NODE.get_or_init(|| Node::new(store.clone(), Box::new(Machine), facts));
+    let is_unconfirmed = || matches!(node.store.state().applied, Some((Step::Trial, _)));
+    if is_unconfirmed() {
+        say!("the applied config is on trial");
+        spawn(move || limit_trial(node, "the applied config was not confirmed", is_unconfirmed))?;
+    }
+    let mut startup = Startup { node, drivers, is_port_started: false, reported: String::new() };
+    let Some(Choice { config, unproven }) = source::choose(store, &local, &mut startup)? else {
+        return Ok(None);
+    };
+    set_error("");
+    // Kernel arguments take effect one boot later, and must not escape a trial or outlast its rollback.
+    if config.kernel.apply() && was_applied {
+        store.save(|state| {
+            if let Some((step @ Step::Trial, _)) = &mut state.applied {
+                *step = Step::Staged;
+            }
+        })?;
+        return Ok(None);
+    }
+    if let Some(text) = unproven {
+        spawn(move || keep_when_ready(node, &text))?;
+    }
+    Ok(Some(config))
+}
+
+pub fn set_broker_ready(is_ready: bool) {
+    let Some(mut facts) = NODE.get().map(|node| lock(&node.facts)) else { return };
+    facts.is_broker_ready = is_ready;
+    if is_ready {
+        (facts.was_broker_ready, facts.error) = (true, String::new());
+    }
+}
+
+/// Records why the broker is down.
+pub fn set_error(error: &str) {
+    let Some(mut facts) = NODE.get().map(|node| lock(&node.facts)) else { return };
+    (facts.is_broker_ready, facts.error) = (false, error.into());
+}
+
+impl Host for Machine {
+    fn check(&self, config: &Config) -> Result<(), String> {
+        const INPUT: &str = "/proc/self/fd/0";
+        child::run(child::command(child::CHECK, &config.management, &[])?)?;
+        let mut command = os::corelog(&["config", "check", INPUT]);
+        let addresses = config.network.example_addresses();
+        command.stdin(child::input(&broker::properties(config, &addresses, &broker::Dirs::example(), None))?);
+        child::run(command).map(drop).map_err(|report| report.replace(INPUT, FILE))
+    }
+
+    fn details(&self) -> Vec<String> {
+        [network::describe(), status::describe()].concat()
+    }
+
+    fn is_stopping(&self) -> bool {
+        power::requested().is_some()
+    }
+
+    fn reboot(&self) {
+        power::request_reboot();
+    }
+}
+
+impl Uplink for Startup<'_> {
+    fn connect(&mut self, config: &Config) {
+        config.kernel.open_console();
+        Network::start(config);
+        self.node.use_config(config);
+        if config.management.is_port_open() && !std::mem::replace(&mut self.is_port_started, true) {
+            warn(open_port(self.node));
+        }
+    }
+
+    fn fetch(&mut self, config: &Config) -> Result<Vec<u8>, String> {
+        let (settings, start) = (&config.management, Instant::now());
+        let attempt = || {
+            network::current().main().ok_or("the network is not up")?;
+            let serial = os::read("/sys/class/dmi/id/product_serial");
+            let urls = source::urls(&settings.url, &network::macs(), &serial)?;
+            child::run(child::command(child::FETCH, settings, &urls)?)
+        };
+        loop {
+            match attempt() {
+                Err(cause) if start.elapsed() < FETCH_TIMEOUT && power::requested().is_none() => {
+                    self.report(&format!("waiting for the config server: {cause}"));
+                    // This takes two seconds, and finds a late network card.
+                    self.drivers.settle();
+                }
+                result => return result,
+            }
+        }
+    }
+
+    fn check(&mut self, config: &Config) -> Result<(), String> {
+        Machine.check(config)
+    }
+
+    fn back_off(&mut self, cause: &str) -> bool {
+        let (macs, serial) = (network::macs().join(", "), os::read("/sys/class/dmi/id/product_serial"));
+        self.report(&format!("{cause}\nretrying; MAC addresses [{macs}], serial number [{serial}]"));
+        let start = Instant::now();
+        while start.elapsed() < BACKOFF && power::requested().is_none() {
+            sleep(TICK);
+        }
+        power::requested().is_none()
+    }
+}
+
+impl Startup<'_> {
+    fn report(&mut self, text: &str) {
+        set_error(text);
+        if std::mem::replace(&mut self.reported, text.into()) != text {
+            say!("{text}");
+        }
+    }
+}
+
+fn keep_when_ready(node: &Node, text: &[u8]) {
+    let is_unproven = || !lock(&node.facts).was_broker_ready;
+    if node.store.state().is_fetched_on_trial {
+        limit_trial(node, "the broker was not ready under the fetched config", is_unproven);
+    }
+    while is_unproven() {
+        sleep(TICK);
+    }
+    warn(
+        node.store
+            .keep_fetched_config(text)
+            .map(|()| say!("the fetched config is kept as the last good one")),
+    );
+}
+
+/// Returns at the end of the trial, or at its timeout with a reboot requested.
+fn limit_trial(node: &Node, failure: &str, is_on_trial: impl Fn() -> bool) {
+    let start = Instant::now();
+    while is_on_trial() {
+        let timeout = lock(&node.facts).settings.timeout;
+        if start.elapsed() > timeout {
+            say!("{failure} within {} s; rolling it back", timeout.as_secs());
+            return power::request_reboot();
+        }
+        sleep(TICK);
+    }
+}
+
+fn open_port(node: &'static Node) -> Result<(), String> {
+    let listener = Arc::new(UnixListener::bind(child::SOCKET).context(child::SOCKET)?);
+    fs::set_permissions(child::SOCKET, fs::Permissions::from_mode(0o600)).context(child::SOCKET)?;
+    std::os::unix::fs::chown(child::SOCKET, Some(child::ID), None).context(child::SOCKET)?;
+    for listener in std::iter::repeat_n(listener, REQUESTS_MAX) {
+        spawn(move || {
+            loop {
+                // The server reports failures.
+                if listener.accept().and_then(|(stream, _)| node.serve(stream)).is_err() {
+                    sleep(TICK);
+                }
+            }
+        })?;
+    }
+    spawn(|| supervise_server(node))
+}
+
+/// Restarts the server when it exits, and when its settings or its address change.
+fn supervise_server(node: &Node) {
+    let wanted = || {
+        let settings = Some(lock(&node.facts).settings.clone()).filter(Settings::is_port_open)?;
+        Some((network::current().expand(&settings.listener)?, settings))
+    };
+    let start = |(address, settings): &(String, Settings)| -> Result<Child, String> {
+        os::spawn(&mut child::command(child::SERVE, settings, std::slice::from_ref(address))?)
+    };
+    let mut backoff = TICK;
+    loop {
+        let Some(current) = wanted() else {
+            sleep(TICK);
+            continue;
+        };
+        let is_wanted = || wanted().as_ref() == Some(&current);
+        let ended = start(&current).and_then(|mut server| {
+            while is_wanted() && matches!(server.try_wait(), Ok(None)) {
+                sleep(TICK);
+            }
+            server.kill().and_then(|()| server.wait()).context("wait")
+        });
+        if is_wanted() {
+            let cause = ended.map_or_else(|error| error, |status| status.to_string());
+            say!("warning: the management port has closed ({cause}); retrying in {} s", backoff.as_secs());
+            sleep(backoff);
+            backoff = BACKOFF.min(backoff * 2);
+        }
+    }
+}
+
+fn spawn(work: impl FnOnce() + Send + 'static) -> Result<(), String> {
+    std::thread::Builder::new().spawn(work).map(drop).context("cannot start a thread")
+}

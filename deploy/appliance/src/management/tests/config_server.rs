@@ -1,0 +1,81 @@
+//! The config from an HTTPS address.
+
+#[path = "../../../tests/qemu/https.rs"]
+mod https;
+
+use super::*;
+use crate::config::Config;
+use crate::management::child;
+use crate::management::source::{Uplink, choose, urls};
+
+const LOCAL: &str = "appliance.config.url=https://localhost/{mac}\nb=local";
+
+/// The server has this file, or is down. A config with the key `cut` cannot reach it.
+struct Model(Option<&'static str>, bool);
+
+impl Uplink for Model {
+    fn connect(&mut self, config: &Config) {
+        self.1 = config.get("cut").is_none();
+    }
+
+    fn fetch(&mut self, _: &Config) -> Result<Vec<u8>, String> {
+        Ok(self.0.filter(|_| self.1).ok_or("down")?.into())
+    }
+
+    fn check(&mut self, config: &Config) -> Result<(), String> {
+        config.get("invalid").map_or(Ok(()), |_| Err("invalid".into()))
+    }
+
+    fn back_off(&mut self, _: &str) -> bool {
+        false
+    }
+}
+
+#[test]
+fn last_good_config_outlives_every_failure_of_the_server() {
+    let disk = Disk::new(LOCAL);
+    for (served, expected, rollback) in [
+        (None, None, ""),
+        (Some("a=0\ncut=1"), None, ""),
+        (Some("a=1\nb=server"), Some("1"), ""),
+        (None, Some("1"), ""),
+        (Some(""), Some("1"), "no settings"),
+        (Some("a=2\n\nappliance.typo=1"), Some("1"), "line 3: appliance.typo"),
+        (Some("a=2\ninvalid=1"), Some("1"), "is rejected"),
+        (Some("a=2\ncut=1"), Some("1"), "cuts the node off"),
+        (Some("a=2\ndown=1"), Some("2"), ""),
+        (Some("a=2\ndown=1"), Some("1"), "did not become ready"),
+        (Some("a=3"), Some("3"), ""),
+        (None, Some("3"), ""),
+    ] {
+        let (store, mut model) = (disk.boot(), Model(served, false));
+        let choice = choose(&store, LOCAL.as_bytes(), &mut model).unwrap();
+        assert!(model.1, "{served:?} leaves the node reachable");
+        let values = choice.as_ref().map(|it| (it.config.get("a").unwrap(), it.config.get("b").unwrap()));
+        assert_eq!(values, expected.map(|a| (a, "local")), "{served:?}");
+        let reported = store.rollbacks().concat();
+        assert!(reported.contains(rollback) && reported.is_empty() == rollback.is_empty(), "{reported}");
+        if let Some(text) = choice.filter(|it| it.config.get("down").is_none()).and_then(|it| it.unproven) {
+            store.keep_fetched_config(&text).unwrap();
+        }
+    }
+}
+
+#[test]
+fn config_is_fetched_by_any_mac_or_by_serial_number_from_a_trusted_server() {
+    let server = https::Server::start("127.0.0.1");
+    server.files.file("02-00-00-00-00-0b", "by=mac");
+    server.files.file("A%20%2F1", "by=serial");
+    server.files.file("large", &"#".repeat(2 << 20));
+    let macs = ["02:00:00:00:00:0a", "02:00:00:00:00:0b"].map(String::from);
+    let fetch = |path: &str, serial: &str, trust: &str| {
+        let urls = urls(&format!("https://127.0.0.1:{}/{path}", server.port), &macs, serial)?;
+        child::fetch(&child::https("", trust)?, &urls.iter().map(String::as_str).collect::<Vec<_>>())
+    };
+    assert_eq!(fetch("{mac}", "", &server.trust).unwrap(), b"by=mac");
+    assert_eq!(fetch("{serial}", "A /1", &server.trust).unwrap(), b"by=serial");
+    assert_fails(fetch("{serial}", "", &server.trust), "no serial number");
+    assert_fails(fetch("{serial}", "B", &server.trust), "status 404");
+    assert_fails(fetch("large", "", &server.trust), "larger than");
+    assert_fails(fetch("{mac}", "", &os::read(Keys::new().0.join(keys::TRUST_FILE))), "certificate");
+}

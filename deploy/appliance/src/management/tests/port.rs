@@ -1,0 +1,215 @@
+//! The real client, rollout, server and commands on loopback. Only the machine around them is a model.
+
+use super::*;
+use crate::config::Config;
+use crate::management::node::{Facts, Host, Node};
+use fleet::client::{Client, LogPosition};
+use fleet::message::{Command, Request};
+use fleet::rolling::{Change, Rollout};
+use fleet::server::{self, HANDSHAKES_MAX};
+use std::cell::RefCell;
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::net::UnixListener;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+const CLUSTER: &str =
+    "appliance.cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nnode.id=1\ncontroller.quorum.voters=1@a:1";
+const UPDATE: Command = Command::Update { allows_downgrade: false };
+/// A trial that does not succeed times out after this many requests.
+const TRIAL_REQUESTS_COUNT: usize = 3;
+
+#[derive(Default)]
+struct Model(AtomicBool);
+
+impl Host for Model {
+    fn check(&self, config: &Config) -> Result<(), String> {
+        config.get("invalid").map_or(Ok(()), |value| Err(format!("Invalid value {value}")))
+    }
+
+    fn details(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    fn reboot(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// The broker does not start in the version `broken`, or with the key `down`, whose value is the error.
+fn boot(disk: &Disk, number: u32) -> Node {
+    let store = disk.boot();
+    let text = store.config_for_boot().unwrap().unwrap();
+    let config = Config::parse(&text).unwrap();
+    let error = config.get("down").unwrap_or_default().to_string();
+    let is_ready = error.is_empty() && store.version() != "broken";
+    if is_ready && store.state().active != store.slot {
+        store.save(|state| state.commit(store.slot)).unwrap();
+    }
+    let mut facts =
+        Facts { boot_id: number.to_string(), config_id: fleet::id_of(&text), error, ..Facts::default() };
+    (facts.is_broker_ready, facts.was_broker_ready) = (is_ready, is_ready);
+    let node = Node::new(store.into(), Box::<Model>::default(), facts);
+    node.use_config(&config);
+    node
+}
+
+/// Returns the node's address and disk.
+fn start(config: &str) -> (String, Arc<Disk>) {
+    let (disk, settings) =
+        (Arc::new(Disk::new(config)), Config::parse(config.as_bytes()).unwrap().management);
+    let (port, socket) = (TcpListener::bind("127.0.0.1:0").unwrap(), disk.folder.join("socket"));
+    let (address, init) = (port.local_addr().unwrap().to_string(), UnixListener::bind(&socket).unwrap());
+    let context = keys::context(("key", &settings.key), ("trust", &settings.trust)).unwrap();
+    std::thread::spawn(move || server::run(&port, &context, &socket));
+    let (mut node, weak) = (boot(&disk, 0), Arc::downgrade(&disk));
+    std::thread::spawn(move || {
+        for number in 1.. {
+            for (count, stream) in (1..).zip(init.incoming()) {
+                let _ = node.serve(stream.unwrap());
+                if node.host.is_stopping() || node.store.is_on_trial() && count >= TRIAL_REQUESTS_COUNT {
+                    break;
+                }
+            }
+            let Some(disk) = weak.upgrade() else { return };
+            node = boot(&disk, number);
+        }
+    });
+    (address, disk)
+}
+
+struct Fleet {
+    keys: Keys,
+    client: Client,
+    nodes: [(String, Arc<Disk>); 3],
+}
+
+impl Fleet {
+    fn new(more: &str) -> Fleet {
+        let keys = Keys::new();
+        let nodes = [(); 3].map(|()| start(&keys.config(&format!("{CLUSTER}\n{more}"))));
+        Fleet { client: Client::new(keys.0.path()).unwrap(), keys, nodes }
+    }
+
+    /// How often each node has rebooted.
+    fn boots(&self) -> String {
+        self.nodes.iter().map(|(node, _)| self.client.status(node).unwrap().boot_id).collect()
+    }
+
+    /// Returns `boots` at each check of the cluster, which is unhealthy at every other one.
+    fn roll<'a>(&self, seconds: u64, change: impl Fn(usize) -> Change<'a>) -> Result<String, String> {
+        let checks = RefCell::new(Vec::new());
+        let check_cluster = &|_: &str| {
+            checks.borrow_mut().push(self.boots());
+            if checks.borrow().len().is_multiple_of(2) { Ok(()) } else { Err("lagging".to_string()) }
+        };
+        let (timeout, poll_interval) = (Duration::from_secs(seconds), Duration::from_millis(1));
+        let rollout =
+            Rollout { client: &self.client, check_cluster, report: &|_| {}, timeout, poll_interval };
+        rollout.run(&[0, 1, 2].map(|index| (self.nodes[index].0.as_str(), change(index))))?;
+        Ok(checks.take().join(" "))
+    }
+
+    fn update(&self, version: &str, release: u32, allows_downgrade: bool) -> Result<String, String> {
+        let file = &file(&self.keys.sign(&update(version, release)));
+        let id = &Update::read(file)?.manifest.id;
+        self.roll(120, |_| Change::Update { file, id, allows_downgrade })
+    }
+
+    fn apply(&self, lines: [&str; 3]) -> Result<String, String> {
+        let text = |index: usize| self.keys.config(&format!("{CLUSTER}\n{}", lines[index])).into();
+        self.roll(120, |index| Change::Apply { text: text(index), new_address: &self.nodes[index].0 })
+    }
+}
+
+#[test]
+fn update_waits_for_a_healthy_cluster_and_stops_at_the_first_fallback() {
+    let fleet = Fleet::new("");
+    assert_fails(fleet.roll(0, |_| Change::Reboot), "waiting for a healthy cluster: lagging");
+    assert_eq!(fleet.update("v6", 6, false).unwrap(), "000 000 100 100 110 110");
+    assert_eq!(fleet.update("v6", 6, false).unwrap(), "", "a second run skips every node");
+    assert_fails(fleet.update("broken", 7, false), "failed; fell back to slot b\nStopped before");
+    assert_fails(fleet.update("v4", 4, false), "--allow-downgrade");
+    assert_eq!(fleet.boots(), "311");
+    fleet.update("v4", 4, true).unwrap();
+    assert_eq!(fleet.roll(120, |_| Change::Reboot).unwrap(), "422 422 522 522 532 532");
+    fleet.nodes.iter().for_each(|(node, _)| assert_eq!(fleet.client.status(node).unwrap().version, "v4"));
+}
+
+#[test]
+fn apply_validates_on_all_nodes_first_and_stops_at_the_first_rollback() {
+    let fleet = Fleet::new("");
+    assert_fails(fleet.apply(["a.b=1", "a.b=1", "invalid=1"]), "Invalid value 1\nNo node was changed");
+    assert_fails(fleet.apply(["a.b=1", "a.b=1\ndown=1", "a.b=1"]), "the applied config was rolled back");
+    assert_eq!(fleet.boots(), "120");
+    assert_eq!(fleet.nodes.each_ref().map(|(_, disk)| disk.config().contains("a.b=1")), [true, false, false]);
+    assert_eq!(fleet.apply(["a.b=1"; 3]).unwrap(), "120 120 130 130");
+}
+
+#[test]
+fn apply_repairs_a_cluster_that_is_down_and_no_response_has_a_secret() {
+    let fleet = Fleet::new("ssl.key.password=swordfish\ndown=swordfish is wrong");
+    let (node, mut position) = (&fleet.nodes[0].0, LogPosition::default());
+    assert_eq!(fleet.client.status(node).unwrap().error, "[hidden] is wrong");
+    crate::console::say!("tried swordfish");
+    let mut has_line = || fleet.client.logs(node, &mut position).unwrap().contains("tried [hidden]\n");
+    assert_eq!([has_line(), has_line()], [true, false]);
+    assert_fails(fleet.apply(["a.secret=marlinspike\ninvalid=marlinspike"; 3]), "Invalid value [hidden]");
+    assert_eq!(fleet.apply([""; 3]).unwrap(), "", "there is no health to wait for");
+    assert!(fleet.client.status(node).unwrap().is_broker_ready);
+    assert!(has_line(), "after a reboot the log is read from its start");
+}
+
+#[test]
+fn bad_configs_and_updates_are_rejected_before_anything_is_written() {
+    let (keys, unsigned) = (Keys::new(), update("v6", 6));
+    let ((node, disk), client) = (start(&keys.config("")), Client::new(keys.0.path()).unwrap());
+    let (steps_left, signed) = (disk.steps_left(), keys.sign(&unsigned));
+    let config = |more: &str| keys.config(more).into_bytes();
+    for (command, body, expected) in [
+        (UPDATE, Keys::new().sign(&unsigned), "matches no key"),
+        (UPDATE, signed[..4700].to_vec(), "truncated"),
+        (Command::Update { allows_downgrade: true }, unsigned, "not signed"),
+        (Command::Apply, config("appliance.typo=1"), "line 1: appliance.typo is not a known key"),
+        (Command::Apply, config("appliance.config.url=http://localhost/"), "needs an https://"),
+        (Command::Apply, config("appliance.management.listener=9406"), "needs :PORT"),
+        (Command::Apply, config("node.id=2"), "another node's file"),
+        (Command::Apply, keys.config("").replace('\\', "").into(), "a backslash after each line"),
+        (Command::Apply, Vec::new(), "could not be confirmed"),
+        (Command::Apply, vec![b'#'; 2 << 20], "larger than 1 MiB"),
+        (Command::Confirm, b"0".into(), "another config is running"),
+    ] {
+        assert_fails(client.call(&node, command, &body), expected);
+    }
+    assert_fails(client.send(&node, UPDATE, signed.len() as u64 + 1, &mut &signed[..]), "truncated");
+    assert_eq!(client.status(&node).unwrap().boot_id, "0");
+    assert_eq!(disk.steps_left(), steps_left);
+
+    let mut header = Vec::new();
+    Request { command: UPDATE, body_size: u64::MAX }.write(&mut std::io::empty(), &mut header).unwrap_err();
+    assert_fails(Request::read(&mut &header[..]).context("request"), "larger than a slot");
+    let (keyless, _disk) = start(&keys.config("").replace("appliance.update", "#"));
+    assert_fails(client.call(&keyless, UPDATE, &signed), "need appliance.update.public.keys");
+    client.call(&node, UPDATE, &keys.sign(&update("broken", 6))).unwrap();
+    assert_fails(client.call(&node, UPDATE, &signed), "on trial");
+}
+
+#[test]
+fn client_without_the_operator_key_gets_nothing() {
+    let (keys, other) = (Keys::new(), Keys::new());
+    let (node, _disk) = start(&keys.config(""));
+    let reboot = || Client::new(other.0.path())?.call(&node, Command::Reboot, &[]);
+    assert_fails(reboot(), "certificate");
+    fs::copy(keys.0.join(keys::TRUST_FILE), other.0.join(keys::TRUST_FILE)).unwrap();
+    assert_fails(reboot(), "certificate");
+    other.0.file(keys::OPERATOR_FILE, &Config::parse(keys.config("").as_bytes()).unwrap().management.key);
+    assert_fails(reboot(), "requires a client certificate");
+
+    let _idle: Vec<_> = (0..2 * HANDSHAKES_MAX).map(|_| TcpStream::connect(&node).unwrap()).collect();
+    assert_eq!(Client::new(keys.0.path()).unwrap().status(&node).unwrap().boot_id, "0");
+    assert!(!Config::default().management.is_port_open());
+}
