@@ -33,6 +33,7 @@ pub enum Command {
     /// Compare the remote store with its metadata.
     InspectRemote(RemoteOptions),
     Cluster(cluster::Command),
+    Appliance(crate::appliance::Options),
     /// `corelog bench`, with its own arguments.
     Bench(Vec<String>),
     Stop(StopFilter),
@@ -172,6 +173,7 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         Some("start") => start(rest(), false),
         Some("config") => check_config(rest()),
         Some("inspect") => inspect(rest()),
+        Some("appliance") => crate::appliance::parse(rest()),
         Some("doctor") => crate::doctor::parse(rest()),
         Some("generate") => crate::generate::parse(rest()),
         Some("bench") => Ok(bench::help(rest().as_slice())

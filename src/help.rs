@@ -4,6 +4,7 @@
 //! `docs/reference/cli.md` is generated from these texts. The first line of each is its summary in the
 //! overview.
 
+use crate::appliance;
 use std::fmt::Write as _;
 
 pub const START: &str = "\
@@ -203,7 +204,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 19] = [
+pub const COMMANDS: [(&str, &str); 27] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -217,6 +218,14 @@ pub const COMMANDS: [(&str, &str); 19] = [
     ("cluster", CLUSTER),
     ("cluster start", CLUSTER_START),
     ("cluster recover", CLUSTER_RECOVER),
+    ("appliance", appliance::help::OVERVIEW),
+    ("appliance keys", appliance::help::KEYS),
+    ("appliance sign", appliance::help::SIGN),
+    ("appliance status", appliance::help::STATUS),
+    ("appliance logs", appliance::help::LOGS),
+    ("appliance apply", appliance::help::APPLY),
+    ("appliance update", appliance::help::UPDATE),
+    ("appliance reboot", appliance::help::REBOOT),
     ("bench", bench::HELP),
     ("bench compare", bench::HELP_COMPARE),
     ("bench merge", bench::HELP_MERGE),
@@ -226,7 +235,7 @@ pub const COMMANDS: [(&str, &str); 19] = [
 ];
 
 /// The commands that the overview lists above the tools.
-const LISTED: [&str; 10] = [
+const LISTED: [&str; 11] = [
     "start",
     "stop",
     "storage",
@@ -234,6 +243,7 @@ const LISTED: [&str; 10] = [
     "inspect",
     "doctor",
     "cluster",
+    "appliance",
     "bench",
     "link-tools",
     "generate",

@@ -8,6 +8,7 @@
 
 mod add_scram;
 mod admin;
+mod appliance;
 mod bootstrap;
 mod cli;
 mod cluster;
@@ -70,6 +71,7 @@ fn main() -> ExitCode {
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
         Command::InspectRemote(options) => inspect::remote::run(&options),
         Command::Cluster(command) => cluster::run(&command),
+        Command::Appliance(options) => appliance::run(&options),
         Command::Bench(args) => bench::main(&args),
         Command::Stop(wanted) => stop::run(&wanted),
         Command::Storage(command) => storage_tool::run(&command),

@@ -1,0 +1,80 @@
+//! Whether a cluster can spare a node, as a Kafka client sees it.
+
+use kafka_client::admin::quorum;
+use kafka_client::cluster::{Cluster, Route, Topic};
+use kafka_client::failure::Exception;
+use protocol::client::describe_quorum::ResponsePartitionData;
+
+/// An idle voter fetches twice a second.
+const VOTER_LAG_MS_MAX: i64 = 5_000;
+
+pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
+    let failed = |it: Exception| format!("{} (see --bootstrap-server and --command-config)", it.message());
+    let found = cluster.id().map_err(failed)?;
+    if found != id {
+        return Err(format!("--bootstrap-server is in cluster {found}, and the node in {id}"));
+    }
+    let response = cluster.call("describeMetadataQuorum", Route::Any, quorum::describe).map_err(failed)?;
+    check_voters(&response.topics[0].partitions[0])?;
+    check_partitions(&cluster.topics(None).map_err(failed)?)
+}
+
+fn check_voters(quorum: &ResponsePartitionData<'_>) -> Result<(), String> {
+    let voters = &quorum.current_voters;
+    let leader =
+        voters.iter().find(|it| it.replica_id == quorum.leader_id).ok_or("the quorum has no leader")?;
+    let oldest = leader.last_caught_up_timestamp.saturating_sub(VOTER_LAG_MS_MAX);
+    let behind = voters.iter().find(|voter| voter.last_caught_up_timestamp < oldest);
+    behind.map_or(Ok(()), |voter| Err(format!("controller {} is behind", voter.replica_id)))
+}
+
+fn check_partitions(topics: &[Topic]) -> Result<(), String> {
+    let all = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (&topic.name, it)));
+    let mut lagging = all.filter(|(_, it)| it.leader < 0 || it.isr.len() < it.replicas.len());
+    let Some((topic, first)) = lagging.next() else { return Ok(()) };
+    let count = 1 + lagging.count();
+    Err(format!("offline or under-replicated partitions: {count}, such as {topic}-{}", first.index))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_client::cluster::Partition;
+    use protocol::client::describe_quorum::ReplicaState;
+
+    #[test]
+    fn a_voter_that_is_behind_makes_the_cluster_unhealthy() {
+        let voter =
+            |replica_id, at| ReplicaState { replica_id, last_caught_up_timestamp: at, ..Default::default() };
+        for (leader_id, at, is_healthy) in
+            [(1, 99_000, true), (1, 90_000, false), (1, -1, false), (-1, 99_000, false)]
+        {
+            let current_voters = vec![voter(1, 100_000), voter(2, at)];
+            let quorum = ResponsePartitionData { leader_id, current_voters, ..Default::default() };
+            assert_eq!(check_voters(&quorum).is_ok(), is_healthy, "{leader_id} {at}");
+        }
+    }
+
+    #[test]
+    fn an_offline_or_under_replicated_partition_makes_the_cluster_unhealthy() {
+        for (leader, isr, is_healthy) in [(1, vec![2, 1], true), (1, vec![1], false), (-1, vec![1, 2], false)]
+        {
+            let partitions = vec![Partition {
+                index: 0,
+                error_code: 0,
+                leader,
+                leader_epoch: 0,
+                replicas: vec![1, 2],
+                isr,
+            }];
+            let topic = Topic {
+                name: "t".into(),
+                id: Default::default(),
+                is_internal: false,
+                error_code: 0,
+                partitions,
+            };
+            assert_eq!(check_partitions(&[topic]).is_ok(), is_healthy);
+        }
+    }
+}
