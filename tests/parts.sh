@@ -35,7 +35,7 @@ long_parts() {
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     packages:{debian,cargo-install,targets} \
-    appliance:{qemu,disks,board} \
+    appliance:{qemu,management,rolling,disks,board} \
     bench:{kafka,agreement} \
     memory:remote-index \
     soak:{cluster,healthy} \
@@ -200,6 +200,8 @@ long_part() {
     packages:cargo-install) need git python3; tests/packages/cargo-install;;
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
+      [ "$2" != management ] || need nc
+      [ "$2" != rolling ] || git cat-file -e '7404ebe6^{commit}' 2> /dev/null || skip needs release 7404ebe6, which a shallow clone lacks
       # A part is a module of the test, and qemu is its top level.
       if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi
       CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;

@@ -140,6 +140,11 @@ impl Boot {
         self.skipped += self.console()[self.skipped..].find(text).unwrap() + text.len();
     }
 
+    /// For a guest that boots several times in one QEMU.
+    pub fn restart_timeout(&mut self) {
+        self.start = Instant::now();
+    }
+
     /// Waits until the broker serves, and prints what the boot has cost.
     pub fn ready(&mut self) {
         let line = self.expect("appliance: ready at ");

@@ -1,8 +1,13 @@
 //! Builds the image and boots it in QEMU, without KVM. With `--nocapture` it prints what each boot costs.
 
 mod board;
+mod cluster;
 mod disks;
+mod https;
 mod machine;
+mod management;
+mod operator;
+mod rolling;
 mod switch;
 
 use client::Connection;
@@ -137,7 +142,8 @@ fn single_node_formats_only_permitted_disks_and_keeps_synced_records_across_a_re
 fn make_update(machine: &Machine, version: &str, script: &str) {
     machine.shell(&format!(
         "rm -rf slot; mkdir slot; cd slot; tar xf \"$BUILT/update.tar\"; {script}
-         (echo {version}; sha256sum arguments vmlinuz initrd) > corelog-update
+         release=$(grep ^release corelog-update)
+         (echo {version}; echo $release; sha256sum arguments vmlinuz initrd) > corelog-update
          tar --format=ustar -cf ../update.tar corelog-update arguments vmlinuz initrd"
     ));
 }
@@ -154,7 +160,7 @@ fn update_with_a_broken_kernel_root_or_broker_falls_back() {
     boot.expect("the update is rejected: vmlinuz has the wrong checksum");
     let mut ledger = write_synced(address);
     boot.press_ctrl_alt_del();
-    machine.shell("mdel -i boot@@1M ::update.tar");
+    machine.shell("mdel -i boot@@1M ::rejected.tar");
 
     // Each boot that reports a fallback also installs the next update.
     make_update(&machine, "bad-kernel", "seq 9999 > vmlinuz");
@@ -228,37 +234,9 @@ fn good_update_stays_and_the_old_slot_takes_over_when_it_is_corrupted() {
 
 #[test]
 fn three_appliances_form_a_cluster_and_survive_the_loss_of_one() {
-    let (clients, members, [port]) = (free_ports::<3>(), free_ports::<4>(), free_ports());
-    let link = |id: &str, local: u16| {
-        format!(" -netdev socket,id={id},udp=127.0.0.1:{port},localaddr=127.0.0.1:{local}")
-    };
-    switch::start(port, members);
-    // The first QEMU also connects the switch to a user network, which forwards the client ports.
-    let mut forwarder = link("switch", members[3]) + " -netdev user,id=user,restrict=on";
-    for (index, client) in clients.iter().enumerate() {
-        forwarder += &format!(",hostfwd=tcp:127.0.0.1:{client}-10.0.2.3{index}:9094");
-    }
-    forwarder += " -netdev hubport,id=a,hubid=0,netdev=user -netdev hubport,id=b,hubid=0,netdev=switch";
-    let start = |index: usize| {
-        let network = link("n", members[index]) + if index == 0 { forwarder.as_str() } else { "" };
-        let mut machine = Machine::new(&format!(
-            "{network} -device virtio-net-pci,netdev=n,romfile=,mac=52:54:00:00:00:0{index}"
-        ));
-        machine.attach("data", VIRTIO);
-        machine.configure(&format!(
-            "appliance.network.interface=52-54-00-00-00-0{index}\nappliance.network.address=10.0.2.3{index}/24\n\
-             appliance.network.gateway=10.0.2.2\nappliance.ntp.servers={}\nappliance.cluster.id={CLUSTER_ID}\nnode.id={index}\n\
-             controller.quorum.voters=0@10.0.2.30:9093,1@10.0.2.31:9093,2@10.0.2.32:9093\n\
-             listeners=PLAINTEXT://{{address}}:9092,CONTROLLER://{{address}}:9093,HOST://{{address}}:9094\n\
-             advertised.listeners=PLAINTEXT://{{address}}:9092,HOST://127.0.0.1:{}\n\
-             listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,HOST:PLAINTEXT\n\
-             min.insync.replicas=2\n",
-            switch::TIME_SERVER,
-            clients[index]
-        ));
-        (machine.boot(&format!("node {index} of three"), ""), machine)
-    };
-    let mut nodes: Vec<(Boot, Machine)> = (0..3).map(start).collect();
+    let (machines, address, _) = cluster::machines(|_| {});
+    let start = |mut machine: Machine| (machine.boot("node of three", ""), machine);
+    let mut nodes: Vec<(Boot, Machine)> = machines.into_iter().map(start).collect();
     for (boot, _) in &mut nodes {
         boot.ready();
         assert_eq!(boot.expect("processes: "), "init, chronyd, corelog");
@@ -266,7 +244,6 @@ fn three_appliances_form_a_cluster_and_survive_the_loss_of_one() {
     let listeners = nodes[0].0.expect("listeners: ");
     assert_eq!(listeners, "tcp 10.0.2.30:9092, tcp 10.0.2.30:9093, tcp 10.0.2.30:9094");
 
-    let address = SocketAddr::from(([127, 0, 0, 1], clients[0]));
     tool(&nodes[0].1, ":", "topics --create --topic lines --replica-assignment 2:1:0", address);
     let produce = "console-producer --topic lines --request-required-acks all";
     tool(&nodes[0].1, "seq 1 100", produce, address);
