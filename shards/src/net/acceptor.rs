@@ -188,7 +188,7 @@ impl Acceptor {
             // accepted before its TLS and SASL settings apply.
             let are_stores_busy = self.stores.is_busy();
             if let Some(props) = self.stores.take_resolved() {
-                self.notify_shards(&SecurityUpdate::Resolved(props));
+                self.notify_cores(&SecurityUpdate::Resolved(props));
             }
             while !are_stores_busy
                 && let Some(Configured { mut limits, listeners }) =
@@ -401,7 +401,7 @@ impl Acceptor {
                 Ok((secured, new)) => {
                     if let Some(secured) = secured {
                         let SecuredListener { endpoint, props, .. } = &*secured.listener;
-                        self.notify_shards(&SecurityUpdate::ListenerOpening(
+                        self.notify_cores(&SecurityUpdate::ListenerOpening(
                             endpoint.clone(),
                             Arc::clone(props),
                         ));
@@ -427,8 +427,8 @@ impl Acceptor {
         self.on_listeners_changed();
     }
 
-    fn notify_shards(&self, update: &SecurityUpdate) {
-        self.shards.iter().for_each(|host| host.inbox.put(Command::Security(update.clone())));
+    fn notify_cores(&self, update: &SecurityUpdate) {
+        self.hosts().for_each(|host| host.inbox.put(Command::Security(update.clone())));
     }
 
     fn hosts(&self) -> impl Iterator<Item = &Host> {

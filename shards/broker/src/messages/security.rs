@@ -30,7 +30,7 @@ pub struct SecurityVerdicts {
     pub errors: Vec<(usize, String)>,
 }
 
-/// From the I/O layer to every shard. The settings are the whole broker config, with config providers
+/// From the I/O layer to every core. The settings are the whole broker config, with config providers
 /// resolved.
 #[derive(Clone)]
 pub enum SecurityUpdate {

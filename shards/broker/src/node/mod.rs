@@ -492,11 +492,8 @@ impl Node {
             let broker = self.image.broker_config(self.identity.id).cloned().unwrap_or_default();
             self.layers = Arc::new(Layers::resolve(&self.identity.config, &cluster, &broker));
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
-            if is_first && !self.authentication.is_resolved {
-                self.authentication.configure(&self.identity, &self.layers.originals);
-                // Settings with config provider variables can be validated only after the I/O layer has
-                // resolved them.
-                self.authentication.error.take_if(|_| self.layers.has_variables());
+            if is_first {
+                self.configure_authentication();
             }
         }
         for topic in &delta.topics {

@@ -36,6 +36,16 @@ pub fn reconfigure_io(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
 }
 
 impl Node {
+    /// Applies the SASL settings of the current image, unless the I/O layer has sent resolved ones.
+    pub(crate) fn configure_authentication(&mut self) {
+        if !self.authentication.is_resolved {
+            self.authentication.configure(&self.identity, &self.layers.originals);
+            // Settings with config provider variables can be validated only after the I/O layer has resolved
+            // them.
+            self.authentication.error.take_if(|_| self.layers.has_variables());
+        }
+    }
+
     pub fn on_security_update(&mut self, update: SecurityUpdate, effects: &mut Effects) {
         let error = match update {
             SecurityUpdate::Resolved(props) => {

@@ -61,6 +61,7 @@ use crate::messages::mesh::Mesh;
 use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
+use crate::messages::security::SecurityUpdate;
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
 use crate::report::{Report, ReportRequest};
@@ -562,6 +563,9 @@ impl Machine for Quorum {
             }
             Event::Dialed { token, result } => self.on_probed(now, token, result, effects),
             Event::PeerResponse { token, result } => self.on_peer_response(now, token, result, effects),
+            Event::Security(update @ SecurityUpdate::Resolved(_)) if self.identity.config.node.is_broker => {
+                self.node.on_security_update(update, effects);
+            }
             // Controller listeners do not change at run time.
             Event::ListenerAdded { .. } | Event::Security(_) => {}
             Event::Accepted { conn, listener, address } => {
