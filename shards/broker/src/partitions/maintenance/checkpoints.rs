@@ -100,7 +100,7 @@ impl CheckpointEntries {
 
 impl CheckpointTable {
     /// Returns whether any entry has changed.
-    fn merge(&mut self, rows: Vec<CheckpointEntry>) -> bool {
+    fn merge(&mut self, rows: impl IntoIterator<Item = CheckpointEntry>) -> bool {
         let mut is_changed = false;
         for CheckpointEntry { topic, partition, offsets } in rows {
             let key = (topic, partition);
@@ -138,8 +138,8 @@ impl CheckpointTable {
 struct Files {
     /// Empty while a job has it.
     table: CheckpointTable,
-    /// Entries that arrived during a write.
-    waiting: Vec<CheckpointEntry>,
+    /// The newest entry of each partition that arrived during a write, which may hang.
+    waiting: BTreeMap<(Arc<str>, PartitionIndex), CheckpointEntry>,
     dirty: bool,
     writing: bool,
     /// The last write failed. Only the first failure is logged.
@@ -243,7 +243,9 @@ impl Dirs {
             notify_waiters(node, std::mem::take(&mut files.waiters), false);
         }
         if files.writing {
-            files.waiting.extend(entries.rows);
+            files
+                .waiting
+                .extend(entries.rows.into_iter().map(|it| ((Arc::clone(&it.topic), it.partition), it)));
         } else {
             files.dirty |= files.table.merge(entries.rows);
         }
@@ -316,7 +318,7 @@ impl Dirs {
         }
         notify_waiters(node, std::mem::take(&mut files.waiters_in_flight), result.is_ok());
         files.table = table;
-        files.dirty |= files.table.merge(std::mem::take(&mut files.waiting));
+        files.dirty |= files.table.merge(std::mem::take(&mut files.waiting).into_values());
         match result {
             Ok(is_marked) => {
                 files.failing = false;

@@ -299,12 +299,16 @@ impl Schedule {
         for key in part {
             let is_awake = Idle::check_idle(partitions, now, *key);
             let Some(partition) = partitions.entries.get_mut(key).and_then(Entry::open) else { continue };
-            partition.schedule.is_changed = is_awake;
-            if is_awake {
+            // Entries for a stuck shard would pile up in its channel.
+            let is_postponed = node.is_stuck(partitions.identity.dir_owner(partition.dir));
+            partition.schedule.is_changed = is_awake || is_postponed;
+            if partition.schedule.is_changed {
                 partitions.schedule.changed.push(*key);
             }
-            let entries = &mut by_dir[usize::from(partition.dir)];
-            entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
+            if !is_postponed {
+                let entries = &mut by_dir[usize::from(partition.dir)];
+                entries.get_or_insert_with(|| CheckpointEntries::of(partition.dir)).open(partition);
+            }
             let defers_index_write =
                 is_awake && part.len() > SMALL_INDEX_WRITES_MAX && partition.log.has_few_buffered_entries();
             if partition.role != Role::Offline
