@@ -18,6 +18,7 @@ use storage::remote::records::METADATA_TOPIC;
 use crate::api::requests::Requests;
 use crate::api::waiting::Wake;
 use crate::broker_lifecycle::producer_ids::ProducerIds;
+use crate::coordinators::in_flight::InFlight;
 use crate::coordinators::{Coordinators, SHARE_STATE_TOPIC};
 use crate::machine::Machine;
 use crate::messages::effect::{Effect, Effects};
@@ -47,6 +48,7 @@ pub struct Shard {
     requests: Requests,
     partitions: Partitions,
     coordinators: Coordinators,
+    coordinator_requests: InFlight,
     replicas: Replicas,
     shares: Shares,
     /// `None` without tiered storage.
@@ -71,6 +73,7 @@ impl Shard {
             requests,
             partitions,
             coordinators: Coordinators::new(&node, for_coordinators),
+            coordinator_requests: InFlight::default(),
             replicas: Replicas::default(),
             shares: Shares::default(),
             tiered: identity.config.remote_log.is_some().then(Box::default),

@@ -40,6 +40,16 @@ pub enum AnyResponse {
 }
 
 impl AnyResponse {
+    /// The response with this error, whether or not the request is valid.
+    #[must_use]
+    pub fn error(request: &AnyRequest, version: i16, code: ErrorCode) -> Self {
+        match request {
+            AnyRequest::Group(request) => group_errors::to_request(request, version, code).into(),
+            AnyRequest::ShareState(_) => share_state::Response::error(code).into(),
+            AnyRequest::Transaction(request) => transaction_errors::to_request(request, code).into(),
+        }
+    }
+
     /// The response if the coordinator is not here, or not loaded.
     #[must_use]
     pub fn without_coordinator(node: &Node, request: &AnyRequest, version: i16, code: ErrorCode) -> Self {

@@ -14,6 +14,7 @@ pub mod any;
 mod commit_verification;
 mod event_log;
 pub mod group_errors;
+pub mod in_flight;
 mod journal;
 pub mod kind;
 mod listing;
@@ -460,7 +461,6 @@ impl Coordinators {
         }
     }
 
-    /// Handles a partition's response to a marker.
     /// Retries the markers that wait for a stuck shard, so that they follow their partitions' new leaders.
     pub fn on_shard_stuck(&mut self, turn: &mut Turn<'_>, shard: CoreId) {
         for key in Vec::from_iter(self.hosts.keys().copied()) {
@@ -471,6 +471,7 @@ impl Coordinators {
         }
     }
 
+    /// Handles a partition's response to a marker.
     fn on_marker_response(&mut self, turn: &mut Turn<'_>, key: PartitionKey, row: u32, code: ErrorCode) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         if let State::Serving(served) = &mut host.state {

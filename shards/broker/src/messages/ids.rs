@@ -115,7 +115,7 @@ pub struct RequestRef {
 }
 
 /// The return address of a request between shards.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Requester {
     pub kind: RequesterKind,
     /// Tells the requests of one requester apart. For a client, the index of the partition's entry in its
@@ -124,7 +124,7 @@ pub struct Requester {
     pub core: CoreId,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum RequesterKind {
     /// A client request: a [`RequestRef`], flattened to save its padding.
     Client { conn: ConnId, sequence: u32 },

@@ -235,6 +235,9 @@ impl Shard {
             } else if self.node.is_stuck(to) {
                 self.send_to_stuck(now, to, message, effects);
             } else {
+                if let Mesh::CoordinatorRequest { requester, request, .. } = &message {
+                    self.coordinator_requests.on_sent(to, *requester, request);
+                }
                 effects.push(Effect::Mesh { to, message });
             }
         }
@@ -266,7 +269,11 @@ impl Shard {
                 let response = ShardResponse::LogSizes(self.partitions.sizes(wanted.as_deref()));
                 effects.push(Effect::Mesh { to: from, message: Mesh::Response { requester, response } });
             }
-            Mesh::Response { requester, response } => self.on_response(now, requester, response, effects),
+            Mesh::Response { requester, response } => {
+                if self.coordinator_requests.on_response(from, requester, &response) {
+                    self.on_response(now, requester, response, effects);
+                }
+            }
             Mesh::WatchFired(requester) => self.fired(now, requester, effects),
             Mesh::CancelWatch { requester, key } => self.partitions.unwatch(requester, key),
             Mesh::SnapshotStale(key, records) => self.on_snapshot_stale(now, key, records, effects),

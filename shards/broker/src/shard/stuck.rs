@@ -17,6 +17,7 @@ impl Shard {
     pub(super) fn on_shard_stuck(&mut self, now: Now, shard: CoreId, is_stuck: bool, effects: &mut Effects) {
         self.node.set_stuck(shard, is_stuck);
         if is_stuck {
+            self.partitions.responses.extend(self.coordinator_requests.fail(shard));
             let (requests, mut turn) = self.requests(now, effects);
             requests.on_shard_stuck(&mut turn, shard);
             let (coordinators, mut turn) = self.coordinators(now, effects);

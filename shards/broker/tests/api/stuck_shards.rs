@@ -1,10 +1,14 @@
 //! Requests for a shard that the watchdog has found stuck, on a connection of another shard.
 
+use broker::messages::ids::PartitionKey;
 use broker::messages::mesh::Mesh;
 use broker::{CoreId, Event};
-use protocol::ErrorCode;
 use protocol::client::fetch::FetchRequest;
+use protocol::client::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use protocol::{ErrorCode, PartitionIndex};
 use sim::rig::Rig;
+use sim::rig::clients::PLAIN;
+use sim::rig::records::uuid;
 
 use crate::connection_moves::{fetch, node, owner, send};
 use crate::disk_faults::fetch_from;
@@ -42,4 +46,28 @@ fn fetch_session_at_the_end_of_a_stuck_shards_partition_gets_a_retriable_error()
     assert!(fetch(&mut rig, conn, &next(1)).responses.is_empty());
     set_stuck(&mut rig, true);
     assert_eq!(fetch(&mut rig, conn, &next(2)).responses[0].partitions[0].error_code, NOT_LEADER);
+}
+
+#[test]
+fn pending_group_request_fails_only_if_its_coordinators_shard_is_stuck() {
+    for (distance, expected) in [(0, ErrorCode::NotCoordinator), (2, ErrorCode::None)] {
+        let (mut rig, _) = node(&[("group.initial.rebalance.delay.ms", "1000")]);
+        rig.topic("__consumer_offsets", 2, 1);
+        let key = PartitionKey { topic: uuid(2), partition: PartitionIndex(0) };
+        let (coordinator, shards) = (rig.running().identity.owner(key).0, rig.running().shards());
+        let conn = rig.connect((coordinator + 1) % shards, PLAIN);
+        let join = JoinGroupRequest {
+            group_id: "g".into(),
+            session_timeout_ms: 10_000,
+            rebalance_timeout_ms: 10_000,
+            protocol_type: "test".into(),
+            protocols: vec![JoinGroupRequestProtocol { name: "range".into(), ..Default::default() }],
+            ..Default::default()
+        };
+        let sent = rig.send_over(conn, 3, &join);
+        let message = Mesh::ShardStuck { shard: CoreId((coordinator + distance) % shards), is_stuck: true };
+        rig.deliver((coordinator + 1) % shards, Event::Mesh { from: CoreId(shards), message });
+        rig.pass(3_000);
+        assert_eq!(rig.take_response(sent).map(|it| it.error_code), Some(expected.code()));
+    }
 }

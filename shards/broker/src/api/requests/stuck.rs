@@ -1,8 +1,9 @@
 //! Ends the pending requests that wait for a stuck shard. Their late results find no request, and are
 //! dropped.
 //!
-//! Produce, Fetch and ListOffsets get NOT_LEADER_OR_FOLLOWER for that shard's partitions. Other requests do
-//! not record which shard they wait for, so their connections are closed, which makes clients retry too.
+//! Produce, Fetch and ListOffsets get NOT_LEADER_OR_FOLLOWER for that shard's partitions. Requests to
+//! coordinators fail in `coordinators/in_flight.rs`. The others do not record which shard they wait for, so
+//! their connections are closed, which makes clients retry too.
 
 use protocol::{ApiKey, ErrorCode, PartitionIndex};
 
@@ -15,6 +16,15 @@ use crate::partitions::partition::{error_response, list_offsets_error};
 use crate::turn::Turn;
 
 const ERROR: ErrorCode = ErrorCode::NotLeaderOrFollower;
+/// The other APIs that gather results from the owners of partitions.
+const UNTRACKED: [ApiKey; 6] = [
+    ApiKey::AlterReplicaLogDirs,
+    ApiKey::DeleteRecords,
+    ApiKey::DescribeLogDirs,
+    ApiKey::DescribeProducers,
+    ApiKey::OffsetForLeaderEpoch,
+    ApiKey::WriteTxnMarkers,
+];
 
 impl Requests {
     pub fn on_shard_stuck(&mut self, turn: &mut Turn<'_>, shard: CoreId) {
@@ -51,11 +61,8 @@ impl Requests {
                         rows.map(|row| (request, row.id, ShardResponse::Fetch(FetchResult::error(ERROR)))),
                     );
                 }
-                Wait::Gather(_)
-                | Wait::Groups(_)
-                | Wait::ShareOffsets(_)
-                | Wait::Share(_)
-                | Wait::Session(..) => {
+                Wait::Gather(gather) if !UNTRACKED.contains(&gather.head.key) => {}
+                Wait::Gather(_) | Wait::ShareOffsets(_) | Wait::Share(_) | Wait::Session(..) => {
                     turn.effects.push(Effect::Close { conn: request.conn });
                 }
                 _ => {}
