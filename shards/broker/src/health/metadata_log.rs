@@ -7,7 +7,7 @@ use protocol::Mono;
 
 use super::{Finding, Health, Probation, State};
 
-/// How long a lack of space or descriptors is tolerated: two retries. Any other stall may last a broker
+/// How long a lack of memory or descriptors is tolerated: two retries. Any other stall may last a broker
 /// session.
 const SHORTAGE_MS: i64 = 1_100;
 /// Being fenced and catching up take the place of a probation.
@@ -16,6 +16,8 @@ const PROBATION: Probation = Probation { first_ms: 0, ms_max: 0, stable_ms: 0, i
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     Shortage,
+    /// It may last a session, since controllers still name a leader for some seconds after its loss.
+    FullDisk,
     HungDisk,
     /// The leader cannot be followed, for this reason.
     Unusable(&'static str),
@@ -42,7 +44,7 @@ impl Cause {
     #[must_use]
     pub fn reason(self) -> &'static str {
         match self {
-            Self::Shortage => "no disk space or file descriptors for the metadata log",
+            Self::Shortage | Self::FullDisk => "no disk space or file descriptors for the metadata log",
             Self::HungDisk => "the disk of the metadata log does not respond",
             Self::Unusable(reason) => reason,
         }

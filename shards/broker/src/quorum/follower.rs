@@ -115,7 +115,8 @@ impl Quorum {
                     self.stall.on_failure("no file descriptors to connect to the quorum leader");
                 }
             }
-            Err(IoFailure::Full(_)) => {
+            Err(IoFailure::Full(shortage)) => {
+                self.stall.shortage = Some(shortage);
                 // A leader has none of these effects, and Raft's notification of the lost leadership is
                 // queued after this one.
                 running.control(now, controller::Event::Resigned, &mut self.controller_effects);

@@ -167,6 +167,7 @@ impl Quorum {
                 }
             }
             Err(IoFailure::Full(lack)) => {
+                self.stall.shortage = Some(lack);
                 writes.retry_at = Some(now.mono.after_ms(RETRY_MS));
                 if lack == Shortage::Space
                     && !std::mem::replace(&mut writes.has_tried_reserve, true)
@@ -264,7 +265,8 @@ impl Quorum {
         match (result, plan) {
             (Ok(()), Some(plan)) => running.log.synced(plan.upto, now),
             (Ok(()), None) => {}
-            (Err(IoFailure::Full(_)), Some(plan)) => {
+            (Err(IoFailure::Full(lack)), Some(plan)) => {
+                self.stall.shortage = Some(lack);
                 running.late_sync = Some((now.mono.after_ms(RETRY_MS), token, plan));
                 return;
             }

@@ -26,6 +26,7 @@ use super::{Quorum, Running};
 use crate::health::State;
 use crate::health::metadata_log::{Cause, MetadataHealth, Observation};
 use crate::messages::effect::Effects;
+use crate::messages::io::Shortage;
 use crate::messages::log::Level;
 
 /// Raft gets no requests or ticks while this many of its effects wait for a disk.
@@ -37,6 +38,8 @@ pub(super) struct Stall {
     disk: DiskWait,
     /// A failure other than a pending disk operation. It ends with the next applied record.
     failure: Option<&'static str>,
+    /// What the last failed disk operation lacked.
+    pub(super) shortage: Option<Shortage>,
 }
 
 /// Whether the log waits for its disk without applying a record.
@@ -113,14 +116,19 @@ impl Quorum {
         };
         let (identity, image, diskless) = (&self.identity, &self.node.image, self.diskless.as_ref());
         let is_short = self.is_out_of_resources();
+        let has_leader = diskless.is_some_and(|it| it.has_leader(now.mono));
         let (cause, has_quorum) = if is_short && !diskless.is_some_and(|it| it.is_current(now.mono)) {
-            // A node without descriptors reaches no controller, and must assume that there is one.
-            (Some(Cause::Shortage), !diskless.is_some_and(|it| it.finds_no_leader(now.mono)))
+            if self.stall.shortage == Some(Shortage::Space) {
+                (Some(Cause::FullDisk), has_leader)
+            } else {
+                // A node without descriptors reaches no controller, and must assume that there is one.
+                (Some(Cause::Shortage), !diskless.is_some_and(|it| it.finds_no_leader(now.mono)))
+            }
         } else if let Some(reason) = self.stall.failure {
             (Some(Cause::Unusable(reason)), true)
         } else {
             let is_hung = self.stall.is_hung() && !is_short;
-            (is_hung.then_some(Cause::HungDisk), diskless.is_some_and(|it| it.has_leader(now.mono)))
+            (is_hung.then_some(Cause::HungDisk), has_leader)
         };
         let seen = Observation {
             cause,
