@@ -76,13 +76,15 @@ impl Inbox {
         self.bell.is_stuck()
     }
 
-    /// For a stuck core, also ends the connections and the queries that it has yet to take.
-    pub fn set_stuck(&self, is_stuck: bool) {
+    /// For a stuck core, also ends the connections and the queries that it has yet to take. Liveness probes
+    /// succeed if `is_live`.
+    pub fn set_stuck(&self, is_stuck: bool, is_live: bool) {
         self.bell.set_stuck(is_stuck);
         let mut list = self.list.lock().unwrap_or_else(PoisonError::into_inner);
         for command in std::mem::take(&mut *list) {
             match command {
-                Command::Report(query) if is_stuck => self.last_reports.respond(query),
+                Command::Report(query) if is_stuck => self.last_reports.respond(query, is_live),
+                Command::Pulse(ack) if is_stuck && is_live => drop(ack.send(())),
                 Command::Open { ref transport, .. } if is_stuck => {
                     sys::net::shut_down(transport.socket.as_raw_fd());
                     list.push(command);

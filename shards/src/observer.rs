@@ -58,7 +58,12 @@ impl Observer {
         on_report: impl FnOnce(Observation) + Send + 'static,
     ) {
         let (inbox, query) = (&self.inboxes[core], PendingReport { request, on_report: Box::new(on_report) });
-        if inbox.is_stuck() { inbox.last_reports.respond(query) } else { inbox.put(Command::Report(query)) }
+        // A liveness probe waits for the watchdog's next sample.
+        if inbox.is_stuck() && !matches!(query.request, ReportRequest::Alive) {
+            inbox.last_reports.respond(query, false);
+        } else {
+            inbox.put(Command::Report(query));
+        }
     }
 
     /// Whether the node can serve no client.

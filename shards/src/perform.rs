@@ -124,9 +124,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.emit_notice(Notice::Configured(Box::new(configured)));
             }
             Effect::SetLogLevel(level) => self.emit_notice(Notice::LogLevel(level)),
-            Effect::ShardStuck { shard, is_stuck } => {
+            Effect::ShardStuck { shard, is_stuck, waits_for_disk } => {
                 let host = &self.hosts[usize::from(shard.0)];
-                host.inbox.set_stuck(is_stuck);
+                host.inbox.set_stuck(is_stuck, waits_for_disk);
                 if is_stuck {
                     host.load.sockets.shut_down();
                 }

@@ -61,9 +61,10 @@ impl LastReports {
     }
 
     /// Responds with the last counters, and without partitions, groups or clients. Other queries fail.
-    pub fn respond(&self, query: PendingReport) {
+    pub fn respond(&self, query: PendingReport, is_live: bool) {
         let last = lock(&self.0);
         let report = match (&query.request, &last.core) {
+            (ReportRequest::Alive, _) if is_live => Report::Alive,
             (ReportRequest::Core, Some(core)) => Report::Core(core.clone()),
             (ReportRequest::Topics(from), _) => {
                 let (rows, next) = last.topics.get(from).cloned().unwrap_or_default();

@@ -504,6 +504,7 @@ impl Lifecycle {
             self.await_report(now);
         }
         self.extend_session(now);
+        self.watchdog.iter_mut().for_each(|watchdog| watchdog.on_heartbeat(self.next));
         if self.identity.config.remote_log.is_some()
             && !(response.is_fenced || self.is_metadata_stalled)
             && let Some(at) = self.contact.on_unfenced(now.mono, self.identity.config.heartbeats_fast())

@@ -36,6 +36,8 @@ pub(super) enum Pace {
 pub(super) struct Unit {
     pub subject: Subject,
     pub pace: Pace,
+    /// False while at most the syncs of a log dir stall.
+    pub blocks_writes: bool,
     pub health: Health,
     /// A shard's turn; or a log dir's writes and syncs.
     stalls: [Stall; 2],
@@ -54,6 +56,7 @@ impl Unit {
         Self {
             subject,
             pace: Pace::Moving,
+            blocks_writes: true,
             health: Health::default(),
             stalls: Default::default(),
             probe_at: Mono(0),
@@ -76,6 +79,7 @@ impl Unit {
                 let of_writes = work.sample(progress(Operation::Write), elapsed_ms, timeout_ms);
                 let of_syncs =
                     syncs.sample(progress(Operation::Sync), elapsed_ms, timeout_ms.max(SYNC_TIMEOUT_MS_MIN));
+                self.blocks_writes = of_writes >= Pace::Suspect;
                 activity.set_suspect(of_writes.max(of_syncs) >= Pace::Suspect);
                 of_writes.max(of_syncs)
             }

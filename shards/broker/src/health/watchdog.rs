@@ -8,6 +8,7 @@
 //! Invariants:
 //! - A stall is measured in samples, so a pause of the whole process adds at most one interval to it.
 //! - A replica leaves only while another in-sync replica is known to work (`successors`).
+//! - A replica that still takes writes leaves only if its partition stays writable.
 //! - A shard is sent the suspension before the controller is sent the assignment.
 //! - No probation keeps a partition below `min.insync.replicas`.
 
@@ -46,6 +47,8 @@ pub struct Watchdog {
     successors: Successors,
     suspended: BTreeMap<PartitionKey, Suspension>,
     resignations_count: u64,
+    /// Until then a controller counts as able to elect a successor.
+    controller_until: Mono,
 }
 
 struct Suspension {
@@ -74,6 +77,7 @@ impl Watchdog {
             successors: Successors::new(timeout_ms),
             suspended: BTreeMap::new(),
             resignations_count: 0,
+            controller_until: Mono(0),
         })
     }
 
@@ -107,6 +111,11 @@ impl Watchdog {
         (self.sampled_at, self.deadline) =
             (now, now.after_ms(if is_calm { self.timeout_ms / 5 } else { SAMPLE_MS }));
         Some(leaving)
+    }
+
+    /// The controller has accepted a heartbeat, and the next one is due at `next`.
+    pub fn on_heartbeat(&mut self, next: Mono) {
+        self.controller_until = next.after_ms(ASSIGNMENT_MS);
     }
 
     pub fn on_probed(&mut self, now: Mono, node: &Node, dir: u16) {
@@ -147,12 +156,15 @@ impl Watchdog {
 
     fn sample(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) {
         let elapsed_ms = now.min(self.deadline).since(self.sampled_at).as_millis() as i64;
-        for unit in &mut self.units {
+        // The log dirs come first, since they explain a stuck shard.
+        for unit in self.units.iter_mut().rev() {
             let has_changed = unit.sample(node, elapsed_ms, self.timeout_ms, effects);
             let (Subject::Shard(shard), is_stuck) = (unit.subject, unit.is_stuck()) else { continue };
-            // The effect is repeated for connections that were still in their TLS handshake.
+            // The effect is repeated for connections that were still in their TLS handshake, and for
+            // liveness probes.
             if has_changed || is_stuck {
-                effects.push(Effect::ShardStuck { shard, is_stuck });
+                let waits_for_disk = node.identity.dirs.iter().any(|dir| dir.activity.is_suspect());
+                effects.push(Effect::ShardStuck { shard, is_stuck, waits_for_disk });
             }
             if has_changed {
                 node.set_stuck(shard, is_stuck);
@@ -168,20 +180,22 @@ impl Watchdog {
     /// Suspends the stuck in-sync replicas that have a working successor, and returns them.
     fn resign(&mut self, now: Mono, node: &mut Node, effects: &mut Effects) -> Vec<PartitionKey> {
         let (mut wanted, mut leaving, mut added) = (Vec::new(), Vec::new(), Vec::new());
-        if self.units.iter().any(|unit| unit.pace >= Pace::Suspect) {
+        if self.units.iter().any(|unit| unit.pace >= Pace::Suspect) && !would_fence_last_replica(node) {
             for (topic, index, partition) in
                 node.image.partitions().filter(|(.., it)| it.isr.contains(&node.identity.id))
             {
                 let key = PartitionKey { topic: topic.id, partition: index };
                 let Some(unit) = stalled_unit(&self.units, node, key, partition) else { continue };
-                let mut has_successor = false;
+                let mut working_count = 0;
                 for id in replica::successors(node, partition, true) {
-                    has_successor |= self.successors.is_working(now, id);
+                    working_count += usize::from(self.successors.is_working(now, id));
                     if !wanted.contains(&id) {
                         wanted.push(id);
                     }
                 }
-                if has_successor && self.units[unit].is_stuck() {
+                let may_leave = self.units[unit].blocks_writes
+                    || (now < self.controller_until && working_count >= min_isr(node, key, partition));
+                if working_count > 0 && may_leave && self.units[unit].is_stuck() {
                     leaving.push((key, unit));
                     let suspension = Suspension { unit, pending_until: now.after_ms(ASSIGNMENT_MS) };
                     added.extend(self.suspended.insert(key, suspension).is_none().then_some(key));
@@ -203,7 +217,7 @@ impl Watchdog {
         let ended = self.suspended.extract_if(.., |key, suspension| {
             let partition =
                 node.image.partition(key.topic, key.partition).filter(|it| it.replicas.contains(&own));
-            let (Some(topic), Some(partition)) = (node.topic(key.topic), partition) else { return true };
+            let Some(partition) = partition else { return true };
             if is_assigning {
                 suspension.pending_until = now.after_ms(ASSIGNMENT_MS);
             }
@@ -213,12 +227,25 @@ impl Watchdog {
             if partition.isr.contains(&own) {
                 return suspension.pending_until <= now;
             }
-            let min_isr = partition.replicas.len().min(topic.config.min_insync_replicas as usize);
-            !units[suspension.unit].health.is_out() || partition.isr.len() < min_isr
+            !units[suspension.unit].health.is_out() || partition.isr.len() < min_isr(node, *key, partition)
         });
         let ended = ended.map(|(key, _)| key).collect();
         notify_owners(node, ended, false);
     }
+}
+
+fn min_isr(node: &Node, key: PartitionKey, partition: &Partition) -> usize {
+    node.topic(key.topic)
+        .map_or(1, |topic| partition.replicas.len().min(topic.config.min_insync_replicas as usize))
+}
+
+/// Below `metadata.version` 3.7-IV2 a broker can only resign as a whole.
+fn would_fence_last_replica(node: &Node) -> bool {
+    !node.image.metadata_version().has_directory_assignment()
+        && node
+            .image
+            .partitions()
+            .any(|(.., it)| it.leader == node.identity.id && !replica::has_successor(node, it, true))
 }
 
 /// The slowest unit that a replica depends on, if that is at least suspect. A replica whose log dir the

@@ -159,6 +159,8 @@ pub enum Effect {
     ShardStuck {
         shard: CoreId,
         is_stuck: bool,
+        /// A restart would not help then, so the shard still counts as live.
+        waits_for_disk: bool,
     },
     /// This broker is registered, unfenced and caught up.
     Ready,

@@ -170,7 +170,7 @@ impl Quorum {
 
     /// Gives the shards their first image.
     pub(super) fn start_feed(&mut self, effects: &mut Effects) {
-        // The watchdog logs in to other brokers as the shards do. This core's first image may have been older.
+        // The watchdog logs in to other brokers as the shards do. This core's first image may be older.
         self.node.configure_authentication();
         self.replace_image(&Image::empty(), Arc::clone(&self.node.image), effects);
         self.feed = Feed::Live;

@@ -40,6 +40,7 @@ fn node_with_a_hung_disk_gives_up_its_partitions_and_rejoins_after_the_thaw() {
         metric("logdirectorystuck") == 1.0 && metric("suspendedreplicas") == 3.0
     });
     wait_until("the log says it", || cluster[1].times_logged("log dir is stuck") > 0);
+    assert_eq!(it::http::call(admin, "GET", "/live", "").expect("it responds").0, 200);
     // After a slow write, as on a loaded machine, appends go through worker threads and block no shard.
     if metric("shardstuck") == 1.0 {
         idle.set_read_timeout(Some(Duration::from_secs(60))).expect("it is not zero");

@@ -608,7 +608,7 @@ impl RunningNode {
             Effect::Log(line) => self.log(queue, core, &line),
             // Connections are not limited here.
             Effect::Reconfigure(..) | Effect::SetLogLevel(_) => {}
-            Effect::ShardStuck { shard, is_stuck } => {
+            Effect::ShardStuck { shard, is_stuck, .. } => {
                 let was_stuck = std::mem::replace(&mut self.cores[usize::from(shard.0)].is_stuck, is_stuck);
                 if is_stuck && !was_stuck {
                     net.disconnect_core(queue, self.run, shard.0);

@@ -184,6 +184,29 @@ fn seeded_disks_that_all_hang_or_are_only_slow_change_no_leader_and_no_isr() {
 }
 
 #[test]
+fn seeded_replicas_whose_syncs_stall_stay_if_leaving_would_stop_writes() {
+    for_seeds(|seed| {
+        let syncs = Hang { is_of_syncs_only: true, ..DATA };
+        // Too few replicas would remain; or no controller could elect another leader.
+        for second in [syncs, Hang { dirs: Dirs::Metadata, ..syncs }] {
+            let mut scenario = Scenario::new(seed, &[]);
+            let has_quorum = matches!(second.dirs, Dirs::Data);
+            scenario.hang([0], if has_quorum { syncs } else { Hang { dirs: Dirs::All, ..syncs } }, 14_000);
+            scenario.hang([1], second, if has_quorum { 14_000 } else { 14_500 });
+            for _ in 0..18 {
+                scenario.simulation.pass(1_000);
+                assert_eq!(
+                    [0, 1].map(|node| scenario.in_sync_count(node)),
+                    [partitions_of(KEPT); 2],
+                    "{second:?}"
+                );
+            }
+            scenario.finish();
+        }
+    });
+}
+
+#[test]
 fn pause_of_the_whole_process_does_not_count_as_stuck() {
     let mut scenario = Scenario::new(1, &[("broker.session.timeout.ms", "20000")]);
     let victim = scenario.victim();
@@ -240,4 +263,23 @@ fn seeded_clusters_with_hung_disks_among_other_faults_keep_their_invariants() {
         }
         crate::run_plan(plan)
     }));
+}
+
+#[test]
+fn broker_with_a_full_metadata_disk_keeps_leading_while_the_controllers_are_down() {
+    let mut scenario = Scenario::new(1, &[]);
+    let victim = scenario.victim();
+    scenario.simulation.on(|cluster| {
+        let host = &cluster.hosts[victim];
+        host.disk.set_full(Some(host.shape.metadata_dir()));
+    });
+    scenario.simulation.pass(3_000);
+    for other in [1, 2] {
+        scenario.simulation.inflict((victim + other) % 3, FaultKind::Stop, 60_000);
+    }
+    scenario.simulation.pass(25_000);
+    let errors = scenario
+        .simulation
+        .on(|cluster| format!("{:?}", cluster.hosts[victim].node.as_ref().map(|it| &it.seen.errors)));
+    assert!(errors.contains("metadata log dir is full") && !errors.contains("cannot follow"), "{errors}");
 }
