@@ -69,8 +69,6 @@ pub fn run(
     let (mut scanned, mut outage, mut is_restart) = (Instant::now(), Outage::default(), false);
     while power::requested().is_none() {
         management::set_broker_ready(running.as_ref().is_some_and(|broker| broker.health.is_some()));
-        let mut buffer = [0; 64];
-        let size = socket.recv(&mut buffer).unwrap_or(0);
         network.poll();
         clock.poll();
         let is_scan_due = scanned.elapsed() > SCAN_INTERVAL;
@@ -79,6 +77,9 @@ pub fn run(
             drivers.poll();
             scanned = Instant::now();
         }
+        // After the polls, so that a slow driver or boot disk is not taken for a broker that sends no pings.
+        let mut buffer = [0; 64];
+        let size = socket.recv(&mut buffer).unwrap_or(0);
         let Some(broker) = &mut running else {
             if let Some(address) = network.addresses().filter(|_| Instant::now() >= start_at) {
                 let mounted = if std::mem::replace(&mut is_restart, true) { disks.remount() } else { Ok(()) };
