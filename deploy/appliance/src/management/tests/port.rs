@@ -213,3 +213,18 @@ fn client_without_the_operator_key_gets_nothing() {
     assert_eq!(Client::new(keys.0.path()).unwrap().status(&node).unwrap().boot_id, "0");
     assert!(!Config::default().management.is_port_open());
 }
+
+#[test]
+fn both_operators_reach_a_node_while_its_keys_are_replaced() {
+    let (old, new) = (Keys::new(), Keys::new());
+    old.0.file(keys::TRUST_FILE, &[&old, &new].map(|it| os::read(it.0.join(keys::TRUST_FILE))).join("\n"));
+    let trust = Config::parse(old.config("").as_bytes()).unwrap().management.trust;
+    let both = new.config("").replace("management.trust=", &format!("management.trust={trust} "));
+    for (config, expected) in
+        [(old.config(""), [true, false]), (both, [true, true]), (new.config(""), [false, true])]
+    {
+        let (node, _disk) = start(&config);
+        let results = [&old, &new].map(|keys| Client::new(keys.0.path()).unwrap().status(&node));
+        assert_eq!(results.each_ref().map(Result::is_ok), expected, "{results:?}");
+    }
+}
