@@ -82,7 +82,7 @@ impl KernelSettings {
     /// Opens the console, and stores the settings for the next boot. Returns whether that changed them.
     pub fn apply(&self) -> bool {
         self.open_console();
-        let path = format!("{LOADER_DIR}/grub/settings");
+        let path = block_path();
         let is_in_effect = self.is_in(&os::read("/proc/cmdline"));
         match fs::read(&path).map(|stored| stored == self.block().as_bytes()) {
             Ok(true) | Err(_) if is_in_effect => {}
@@ -111,10 +111,20 @@ impl KernelSettings {
         false
     }
 
+    /// Whether GRUB has these arguments in its `stored` block, and left them out after two failed boots.
+    pub fn has_failed_to_boot(&self, stored: &str, command_line: &str) -> bool {
+        stored.contains(&format!("\nextra={}\n", self.arguments.join(" ")))
+            && !self.are_arguments_in(command_line)
+    }
+
     fn is_in(&self, command_line: &str) -> bool {
         let running = Serial::of_kernel(command_line);
         (running == self.serial || (running.port, self.serial.port) == (None, None))
-            && self.arguments.iter().all(|argument| command_line.split(' ').any(|word| word == argument))
+            && self.are_arguments_in(command_line)
+    }
+
+    fn are_arguments_in(&self, command_line: &str) -> bool {
+        self.arguments.iter().all(|argument| command_line.split(' ').any(|word| word == argument))
     }
 
     /// Has only the variables that differ from the defaults in `grub.cfg`.
@@ -129,6 +139,10 @@ impl KernelSettings {
         }
         format!("{text:#<1024}")
     }
+}
+
+pub fn block_path() -> String {
+    format!("{LOADER_DIR}/grub/settings")
 }
 
 pub fn block_for_file(path: &str) -> Result<String, String> {

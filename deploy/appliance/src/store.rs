@@ -165,6 +165,11 @@ impl Store {
                 return Ok(Some(text));
             }
         };
+        self.roll_back_config(&cause)
+    }
+
+    /// Drops the applied config, and returns the config file.
+    pub fn roll_back_config(&self, cause: &str) -> Result<Option<Vec<u8>>, String> {
         self.report_rollback(format!("the applied config was rolled back: {cause}"));
         lock(&self.state).applied = None;
         warn(self.forget_applied());
@@ -179,9 +184,13 @@ impl Store {
         self.save(|state| state.applied = Some((Step::Staged, id_of(text))))
     }
 
-    /// Does nothing unless a config is on trial.
+    /// Can be repeated, as a client does that has missed the response.
     pub fn confirm_config(&self) -> Result<(), String> {
-        let Some((Step::Trial, id)) = self.state().applied else { return Ok(()) };
+        let id = match self.state().applied {
+            Some((Step::Trial, id)) => id,
+            Some((Step::Staged, _)) => return Err("the trial begins at the next boot".into()),
+            _ => return Ok(()),
+        };
         let text = self.read_by_id(APPLIED, &id).ok_or_else(|| format!("{APPLIED} is corrupt"))?;
         self.save(|state| state.applied = Some((Step::Confirmed, id)))?;
         say!("the applied config is confirmed");

@@ -20,7 +20,7 @@ use crate::network::{self, Network};
 use crate::os::{self, Context};
 use crate::slots::Step;
 use crate::store::{Store, warn};
-use crate::{broker, power, status};
+use crate::{broker, kernel, power, status};
 use fleet::server::{REQUESTS_MAX, lock};
 use node::{Facts, Host, Node};
 use settings::Settings;
@@ -53,7 +53,8 @@ struct Startup<'a> {
 /// the management port are started.
 pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>, String> {
     let was_applied = store.state().applied.is_some();
-    let Some(local) = store.config_for_boot()? else {
+    let (loader_settings, command_line) = (os::read(kernel::block_path()), os::read("/proc/cmdline"));
+    let Some(local) = local_config(store, &loader_settings, &command_line)? else {
         let config = Config::read(&store.paths.config_dir)?;
         config.kernel.apply();
         return Ok(Some(config));
@@ -84,6 +85,18 @@ pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>
         spawn(move || keep_when_ready(node, &text))?;
     }
     Ok(Some(config))
+}
+
+/// The config file of this boot. An applied one must not pass its trial without its kernel arguments.
+fn local_config(store: &Store, loader_settings: &str, command_line: &str) -> Result<Option<Vec<u8>>, String> {
+    let text = store.config_for_boot()?;
+    let on_trial = text.as_ref().filter(|_| matches!(store.state().applied, Some((Step::Trial, _))));
+    match on_trial.map(|text| Config::parse(text)) {
+        Some(Ok(config)) if config.kernel.has_failed_to_boot(loader_settings, command_line) => {
+            store.roll_back_config("the machine does not boot with its appliance.kernel.arguments")
+        }
+        _ => Ok(text),
+    }
 }
 
 pub fn set_broker_ready(is_ready: bool) {

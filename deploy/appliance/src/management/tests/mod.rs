@@ -1,6 +1,7 @@
 //! A boot disk in a folder, with power cuts and a model of `grub.cfg`, for the tests below.
 
 mod config_server;
+mod kernel_arguments;
 mod port;
 mod power_cuts;
 mod updates;
