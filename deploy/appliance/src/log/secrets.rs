@@ -56,7 +56,7 @@ fn find(Entry { key, value, .. }: &Entry) -> Vec<&str> {
     let (value, mut found) = (value.trim(), Vec::new());
     let is_secret = keys::broker_key(key).map_or_else(|| is_secret_name(key), |key| key.is_secret());
     if is_secret && !value.starts_with("/boot/") {
-        found.extend([value, unquote(value)]);
+        found.extend([value, value.trim_matches(['"', '\'', ';'])]);
         // The lines of a PEM key.
         found.extend(value.split_whitespace().filter(|word| is_base64(word)));
         // The options of a JAAS entry or a connection string.
@@ -90,6 +90,7 @@ fn is_base64(word: &str) -> bool {
 
 /// The quoted string or the word that `text` begins with.
 fn unquote(text: &str) -> &str {
+    let text = &text[..text.floor_char_boundary(super::LINE_BYTES_MAX)];
     let Some(quote) = text.chars().next().filter(|c| ['"', '\''].contains(c)) else {
         return text.split([' ', '\n', ';', '&']).next().unwrap_or(text);
     };
@@ -111,8 +112,8 @@ mod tests {
             ("a.secret=12345678\nb.secret=5678abcd", "é12345678abcdé", "é#é"),
             (
                 "listener.name.a.plain.sasl.jaas.config=M required username=\"al\" password = \"p q\" user_bo=r;",
-                "al, p q, bo, r",
-                "al, #, bo, #",
+                "M, al, p q, bo, r",
+                "M, al, #, bo, #",
             ),
             ("rsm.config.storage.azure.connection.string=AccountName=n;AccountKey=k==;", "n k==", "n #"),
             (&format!("ssl.keystore.key=-----BEGIN KEY-----\\n{PEM}\\n"), PEM, "#"),
