@@ -35,7 +35,7 @@ long_parts() {
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     packages:{debian,cargo-install,targets} \
-    appliance:{qemu,management,rolling,disks,board} \
+    appliance:{qemu,network,management,rolling,disks,board} \
     bench:{kafka,agreement} \
     memory:remote-index \
     soak:{cluster,healthy} \

@@ -6,7 +6,9 @@ mod disks;
 mod https;
 mod machine;
 mod management;
+mod network;
 mod operator;
+mod rack;
 mod rolling;
 mod switch;
 

@@ -6,8 +6,8 @@ use std::net::UdpSocket;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub const TIME_SERVER: &str = "10.0.2.123";
-const IP: [u8; 4] = [10, 0, 2, 123];
-const MAC: [u8; 6] = [0x52, 0x54, 0, 0, 0, 0x7b];
+pub const IP: [u8; 4] = [10, 0, 2, 123];
+pub const MAC: [u8; 6] = [0x52, 0x54, 0, 0, 0, 0x7b];
 const SECONDS_FROM_1900_TO_1970: u64 = 2_208_988_800;
 
 /// Switches frames between the `members`, which are UDP ports. A hub would not do: QEMU's restricted user
@@ -33,7 +33,7 @@ pub fn start(port: u16, members: [u16; 4]) {
 }
 
 /// The time server's response to an ARP or NTP request.
-fn respond(frame: &[u8]) -> Option<Vec<u8>> {
+pub fn respond(frame: &[u8]) -> Option<Vec<u8>> {
     let mut reply = [frame.get(6..12)?, &MAC, frame.get(12..)?].concat();
     match frame.get(12..14)? {
         [8, 6] if frame.get(38..42)? == IP => {
