@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 const IDLE: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
-/// A new connection follows changes of the server's address and of ours, and ends one that is silently dead.
+/// A new connection follows changes of the server's address, and ends one that is silently dead.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 const BATCH_LINES_MAX: usize = 64;
 
@@ -130,8 +130,10 @@ fn run() {
 
 /// Returns when the connection is to be replaced.
 fn forward(server: &Server, is_failing: &mut bool) -> io::Result<()> {
+    let addresses = network::current();
+    let is_current = || configured().as_ref() == Some(server) && network::current() == addresses;
     let (mut connection, opened) = (server.connect()?, Instant::now());
-    while opened.elapsed() < CONNECTION_AGE_MAX && configured().as_ref() == Some(server) {
+    while opened.elapsed() < CONNECTION_AGE_MAX && is_current() {
         let (records, next) = batch(&super::lock(), NEXT.load(Ordering::Relaxed));
         if records.is_empty() {
             std::thread::sleep(IDLE);

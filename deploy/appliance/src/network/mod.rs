@@ -54,7 +54,8 @@ impl<'a> Network<'a> {
         let mut shared = lock();
         let previous = shared.settings.replace(config.network.clone());
         if previous != shared.settings {
-            shared.pending = Some((config.network.clone(), Search::new(config, saved_port.clone())));
+            let port = if shared.report.port.is_empty() { &saved_port } else { &shared.report.port }.clone();
+            shared.pending = Some((config.network.clone(), Search::new(config, port)));
             let addresses = Addresses(
                 config.network.networks.iter().flat_map(|it| it.placeholders(None, None)).collect(),
             );
