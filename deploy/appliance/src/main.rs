@@ -78,7 +78,7 @@ fn main() -> ExitCode {
         // GRUB counts each reboot as a failure of this slot, which is not to blame for a second disk.
         if error == boot_disk::DUPLICATE {
             power::watch_buttons();
-            report_until_stopped(&error, boot_disk::is_trial());
+            report_until_stopped(&error, boot_disk::is_trial(), &mut drivers);
         } else {
             say!("error: {error}");
             std::thread::sleep(Duration::from_secs(10));
@@ -87,7 +87,7 @@ fn main() -> ExitCode {
     });
     power::watch_buttons();
     if let Err(error) = run(&mut boot, &mut drivers) {
-        report_until_stopped(&error, boot.is_trial);
+        report_until_stopped(&error, boot.is_trial, &mut drivers);
     }
     shut_down()
 }
@@ -129,13 +129,15 @@ fn retry_until_stopped<T>(
 }
 
 /// A trial does not wait: it reboots into the active slot.
-fn report_until_stopped(error: &str, is_trial: bool) {
+fn report_until_stopped(error: &str, is_trial: bool, drivers: &mut Drivers) {
     let mut outage = Outage::default();
     while power::requested().is_none() {
         outage.report(error);
         if is_trial {
             break;
         }
+        // The management port may be on a card that is late.
+        drivers.poll();
         std::thread::sleep(TICK);
     }
 }

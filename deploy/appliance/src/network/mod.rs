@@ -82,15 +82,9 @@ impl<'a> Network<'a> {
         if port.is_empty() || port == self.saved_port {
             return;
         }
-        let save = || {
-            let mut file = std::fs::File::create(Path::new(LOADER_DIR).join(PORT_FILE))?;
-            file.write_all(port.as_bytes()).and_then(|()| file.sync_all())
-        };
-        match boot_disk::writable(LOADER_DIR, save) {
-            Ok(()) => say!("the port {port} is preferred from now on"),
-            Err(error) => say!("warning: the port cannot be remembered: {error}"),
-        }
-        self.saved_port = port;
+        self.saved_port.clone_from(&port);
+        // A slow boot disk must not stall the supervisor.
+        let _ = std::thread::Builder::new().spawn(move || save_port(&port));
     }
 }
 
@@ -105,6 +99,17 @@ pub fn describe() -> Vec<String> {
 
 pub fn macs() -> Vec<String> {
     ports::list(Path::new("/sys")).into_iter().map(|port| port.mac).collect()
+}
+
+fn save_port(port: &str) {
+    let save = || {
+        let mut file = std::fs::File::create(Path::new(LOADER_DIR).join(PORT_FILE))?;
+        file.write_all(port.as_bytes()).and_then(|()| file.sync_all())
+    };
+    match boot_disk::writable(LOADER_DIR, save) {
+        Ok(()) => say!("the port {port} is preferred from now on"),
+        Err(error) => say!("warning: the port cannot be remembered: {error}"),
+    }
 }
 
 fn lock() -> MutexGuard<'static, Shared> {
