@@ -23,7 +23,8 @@ use crate::workers::{Tasks, Workers};
 
 /// The niceness of file threads and of the long pool, relative to a core.
 const FILE_NICE: i32 = 5;
-const LONG_NICE: i32 = 15;
+/// A long job holds file system locks that appends and rolls need, so saturated shards must not starve it.
+const LONG_NICE: i32 = 8;
 const LONG_CPUS_MAX: usize = 32;
 /// While one thread waits for a JWKS, the other validates tokens.
 const SASL_THREADS_COUNT: usize = 2;
