@@ -39,6 +39,10 @@ pub fn choose(store: &Store, local: &[u8], uplink: &mut impl Uplink) -> Result<O
         warn(store.save(|state| state.is_fetched_on_trial = false));
     }
     if bare.management.url.is_empty() {
+        // It would be stale when a server is named again.
+        if store.state().fetched.is_some() && !store.is_on_trial() {
+            warn(store.save(|state| state.fetched = None));
+        }
         uplink.connect(&bare);
         return Ok(Some(Choice { config: bare, unproven: None }));
     }
@@ -70,7 +74,7 @@ pub fn choose(store: &Store, local: &[u8], uplink: &mut impl Uplink) -> Result<O
                 }
                 uplink.connect(&good);
             }
-            Err(cause) => say!("warning: using the last good config: {cause}"),
+            Err(cause) => store.report_rollback(format!("using the last good config: {cause}")),
         }
     }
     Ok(Some(Choice { config: good, unproven: None }))

@@ -38,7 +38,7 @@ fn last_good_config_outlives_every_failure_of_the_server() {
         (None, None, ""),
         (Some("a=0\ncut=1"), None, ""),
         (Some("a=1\nb=server"), Some("1"), ""),
-        (None, Some("1"), ""),
+        (None, Some("1"), "down"),
         (Some(""), Some("1"), "no settings"),
         (Some("a=2\n\nappliance.typo=1"), Some("1"), "line 3: appliance.typo"),
         (Some("a=2\ninvalid=1"), Some("1"), "is rejected"),
@@ -46,7 +46,7 @@ fn last_good_config_outlives_every_failure_of_the_server() {
         (Some("a=2\ndown=1"), Some("2"), ""),
         (Some("a=2\ndown=1"), Some("1"), "did not become ready"),
         (Some("a=3"), Some("3"), ""),
-        (None, Some("3"), ""),
+        (None, Some("3"), "down"),
     ] {
         let (store, mut model) = (disk.boot(), Model(served, false));
         let choice = choose(&store, LOCAL.as_bytes(), &mut model).unwrap();
@@ -59,6 +59,8 @@ fn last_good_config_outlives_every_failure_of_the_server() {
             store.keep_fetched_config(&text).unwrap();
         }
     }
+    choose(&disk.boot(), b"", &mut Model(None, false)).unwrap();
+    assert_eq!(disk.boot().fetched_config(), None, "a file without a server ends its use");
 }
 
 #[test]
