@@ -77,7 +77,10 @@ pub fn perform(task: &str) -> Result<(), String> {
     match (task, addresses) {
         (SERVE, [address]) => {
             let _ = std::fs::write("/proc/self/comm", "management");
-            let (context, listener) = (context()?, listen(address).context(address)?);
+            let context = context()?;
+            // The first session seeds the random generator, which can outlast a client's timeout.
+            context.connect(keys::NODE_NAME)?;
+            let listener = listen(address).context(address)?;
             eprintln!("management: listening on {address}");
             fleet::server::run(&listener, &context, SOCKET.as_ref())
         }

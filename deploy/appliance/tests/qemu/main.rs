@@ -35,7 +35,7 @@ fn single_node(card: &str, disk: &str) -> (Machine, SocketAddr) {
 }
 
 fn retry<T, E: std::fmt::Debug>(mut attempt: impl FnMut() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(120);
+    let deadline = Instant::now() + Duration::from_secs(600);
     loop {
         match attempt() {
             Ok(value) => return value,

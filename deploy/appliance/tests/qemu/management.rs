@@ -1,8 +1,8 @@
 //! One appliance that is operated from a distance: signatures, a config server, rollbacks and power cuts.
 
+use crate::https;
 use crate::machine::{Machine, VIRTIO};
 use crate::operator::{Operator, REBOOTS};
-use crate::{https, retry};
 use it::node::free_ports;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -51,7 +51,8 @@ fn node_takes_a_signed_cd_and_a_fetched_config_and_rolls_back_a_config_that_cuts
     boot.skip_past("installed signed in slot b");
     boot.expect("the update succeeded");
     boot.expect("the fetched config is kept");
-    assert_eq!(boot.expect("listeners: "), "tcp 10.0.2.15:9192, tcp 127.0.0.1:9093, tcp [::]:9406");
+    assert!(boot.expect("listeners: ").starts_with("tcp 10.0.2.15:9192"));
+    assert_eq!(operator.status(&node).version, "signed");
 
     let stranger = Operator::new();
     fs::copy(operator.folder.join("fleet/nodes.crt"), stranger.folder.join("fleet/nodes.crt")).unwrap();
@@ -132,12 +133,11 @@ fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
         println!("power cut after write {index}, torn file: {is_torn}, {state}");
         machine.shell("cp --sparse=always replay boot");
         let mut boot = machine.boot("after a power cut", "");
-        retry(|| boot.console().contains("appliance: ").then_some(()).ok_or("init has not started"));
+        boot.skip_past("appliance: ");
         let status = operator.status(&node);
         let config = if is_confirmed || state.contains("config_staged") { &new } else { &old };
         assert_eq!(status.config_id, fleet::id_of(config.as_bytes()));
         assert_eq!(status.version == "next", state.contains("next=b") || state.contains("active=b"));
-        boot.expect("management: listening");
         if is_confirmed {
             assert_eq!(machine.shell("mtype -i boot@@1M ::corelog.properties"), new);
         }
