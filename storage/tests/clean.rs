@@ -25,7 +25,7 @@ use storage::jobs::{perform, replace};
 use storage::log::clean::{CleanRules, Replaceable};
 use storage::lookup::Outcome;
 use storage::producers::Origin;
-use storage::{Located, Log, LogConfig};
+use storage::{Disk, Located, Log, LogConfig, OpenMode};
 use support::mem::MemDisk;
 use support::{log_of, now, options, read};
 
@@ -611,4 +611,26 @@ fn random_logs_keep_their_newest_committed_values() {
             world.write(&word);
         }
     }
+}
+
+#[test]
+fn a_hole_found_during_a_swap_is_not_patched_into_the_compacted_copy() {
+    let mut world = World::of("a=1 b=1 c=1 a=2 / z=1");
+    let leaders = world.batches();
+    let mut cleaning = world.begin(&RULES, BUDGET).unwrap();
+    let copy = world.next_copy(&mut cleaning).unwrap().unwrap();
+    let Replaceable::Yes(work) = world.log.begin_replacement(&copy.old) else { panic!("it is unchanged") };
+
+    let position = leaders[0].len() as u32;
+    let scan = world.log.scan_corruption(copy.old[0], position, Offset(1)).unwrap();
+    let file = world.disk.open(scan.file.path(), OpenMode::Write).unwrap();
+    file.write_at(b"x", u64::from(position) + 65).unwrap();
+    let hole = perform::scan_corruption(&world.disk, &scan).unwrap().unwrap();
+    world.log.mark_hole(hole);
+    replace::replace(&world.disk, &work).unwrap();
+    world.log.replaced(copy.segment, &copy.old, Timestamp(BEGIN));
+
+    assert_eq!(world.log.maybe_begin_patch(hole, &leaders[1]), None, "c=1 is at that position now");
+    assert_eq!(world.log.holes(), []);
+    assert_eq!(world.batches(), leaders[1..]);
 }

@@ -237,6 +237,11 @@ impl Log {
         let kept_from = self.recent.partition_point(|batch| batch.base < end);
         self.recent.drain(..kept_from);
         self.cached_locations.retain(|location| !old.contains(&location.segment));
+        // A read may have found a hole in an old file during the swap. The cleaner had read those batches
+        // intact, and a patch at the old position would overwrite others.
+        for holes in [&mut self.holes, &mut self.new_holes] {
+            holes.retain(|hole| old.iter().all(|file| file.base != hole.segment));
+        }
         // The cleaner checkpoint shows the next startup that gaps between segments are legitimate.
         self.cleaned.get_or_insert(self.log_start);
     }
