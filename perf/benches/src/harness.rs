@@ -387,6 +387,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         producers_max: 1 << 20,
         tail_size_max: 8 << 20,
         scrub: Default::default(),
+        probation: Default::default(),
         takes_telemetry: false,
         incarnation: Uuid([1; 16]),
         controller_incarnation: Uuid([3; 16]),
