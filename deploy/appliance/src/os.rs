@@ -111,6 +111,13 @@ pub fn unmount(dir: &str) -> Result<(), String> {
     check(unsafe { libc::umount(path.as_ptr()) }).context(&format!("unmount {dir}"))
 }
 
+/// Hides a file system that is still in use. The kernel unmounts it after the last use.
+pub fn detach(dir: &str) -> Result<(), String> {
+    let path = text(dir)?;
+    // SAFETY: `path` is a C string that outlives the call.
+    check(unsafe { libc::umount2(path.as_ptr(), libc::MNT_DETACH) }).context(&format!("detach {dir}"))
+}
+
 /// Raises the limits that children inherit, to those of `deploy/tuning.tsv`.
 pub fn raise_limits() -> Result<(), String> {
     let unlimited =

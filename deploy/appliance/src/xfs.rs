@@ -82,6 +82,16 @@ pub fn is_shut_down(uuid: &str) -> bool {
 /// Succeeds if the file system is mounted and writable afterwards. One that has failed is unmounted first,
 /// even if no `disk` holds it any more.
 pub fn mount(uuid: &str, disk: Option<&Disk>) -> Result<(), String> {
+    let result = try_mount(uuid, disk);
+    if result.is_err() && is_mounted(uuid) {
+        // The disk hangs, and so would a broker that opened its log directory.
+        let dir = format!("{DATA}/{uuid}");
+        let _ = job::run(&dir.clone(), TIMEOUT, move || os::detach(&dir));
+    }
+    result
+}
+
+fn try_mount(uuid: &str, disk: Option<&Disk>) -> Result<(), String> {
     let (name, uuid, device) = (uuid, uuid.to_string(), disk.map(|disk| format!("/dev/{}", disk.name)));
     job::run(name, TIMEOUT, move || {
         let dir = format!("{DATA}/{uuid}");
