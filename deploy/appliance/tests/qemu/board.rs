@@ -70,5 +70,5 @@ fn replaced_standalone_controller_joins_the_existing_quorum() {
     boot.expect("appliance: cluster id ");
     assert!(boot.console().contains("the quorum exists already"), "{}", boot.console());
     // It follows the survivor, where a forked quorum would elect node 7.
-    assert!(boot.expect(" leader=").starts_with('1'), "{}", boot.console());
+    boot.expect(" leader=1 ");
 }
