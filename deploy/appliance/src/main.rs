@@ -28,6 +28,8 @@ mod os;
 mod power;
 mod quorum;
 mod recovery;
+#[cfg(test)]
+mod release_tests;
 mod retry;
 mod slots;
 mod status;

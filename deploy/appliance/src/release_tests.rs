@@ -1,0 +1,70 @@
+//! Opens the files that the init process of release 7404ebe6 left on a boot disk and two data disks.
+//!
+//! `tests/data/7404ebe6` has them from one boot under QEMU, with the first sector of each data disk. The
+//! broker's logs are left out: the archives of the `storage` crate cover those.
+
+use crate::config::Config;
+use crate::disks::{self, Action, Content, Disk, Known};
+use crate::last_run::LastRun;
+use crate::log_dirs::{self, Located};
+use crate::slots::State;
+use crate::usage::{self, Usage};
+use crate::{inventory, os};
+use it::folder::Folder;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+fn fixture(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/7404ebe6").join(name)
+}
+
+fn disk(id: &str) -> (Disk, Content) {
+    let (folder, mut head) =
+        (Folder::new("appliance"), fs::read(fixture(&format!("{id}.superblock"))).unwrap());
+    head.resize(4096, 0);
+    fs::write(folder.join(id), head).unwrap();
+    let content = disks::signature(&File::open(folder.join(id)).unwrap()).unwrap();
+    // The metadata log is on the slower disk.
+    (
+        Disk { size_bytes: 1 << 30, ids: vec![id.into()], is_rotational: id == "two", ..Disk::default() },
+        content,
+    )
+}
+
+/// The decisions of a boot with these disks attached, all of which `appliance.disks.format` names.
+fn boot(ids: &[&str], on_boot_disk: Vec<Known>) -> Result<Located, String> {
+    let (data, config) = (fixture("data"), Config::read(&fixture("config"))?);
+    let found: Vec<_> = ids.iter().map(|id| disk(id)).collect();
+    let (mut online, mut known) = (Vec::new(), Vec::new());
+    for ((disk, _), action) in found.iter().zip(disks::plan(&found, &on_boot_disk, &[], &config.disks)?) {
+        let Action::Mount(uuid) = action else { panic!("{disk:?}: {action:?}") };
+        known.push(Known { uuid: uuid.clone(), ids: disk.ids.clone() });
+        online.push((uuid, disk.clone()));
+    }
+    assert_eq!(usage::check(&data, &known, &config), Ok(Some(Usage::Cluster)));
+    let listed = inventory::listed(&data, Ok(on_boot_disk), &known)?;
+    let offline = inventory::offline(&data, &listed, &known, &found, &config.disks)?;
+    log_dirs::locate(&data, &online, &offline, &config)
+}
+
+#[test]
+fn disks_of_7404ebe6_give_the_same_log_dirs_after_an_update_and_with_a_new_boot_disk() {
+    let list = inventory::read(&fixture("loader")).unwrap();
+    let roots: Vec<PathBuf> = list.iter().map(|known| fixture("data").join(&known.uuid)).collect();
+    for (ids, list) in [(&["one", "two"][..], &list[..]), (&["one", "two"], &[]), (&["two"], &list)] {
+        let Located { dirs, cluster_id, .. } = boot(ids, list.to_vec()).unwrap();
+        assert_eq!(Path::new(&dirs.metadata), roots[0].join("metadata"));
+        assert_eq!(dirs.logs, [0, 1].map(|index| roots[index].join("log").display().to_string()));
+        assert_eq!(cluster_id.as_deref(), Some("MkU3OEVBNTcwNTJENDM2Qk"));
+    }
+    assert!(LastRun::read(&roots).is_some());
+    assert_eq!(State::parse(&os::read(fixture("loader/grub/grubenv"))), State::default());
+    assert_eq!(Known::text(&list), fs::read_to_string(fixture("loader/disks")).unwrap(), "for a fallback");
+}
+
+#[test]
+fn absent_metadata_disk_of_7404ebe6_is_noticed_with_either_boot_disk() {
+    for list in [inventory::read(&fixture("loader")).unwrap(), Vec::new()] {
+        assert!(boot(&["one"], list).unwrap_err().ends_with("no other disk has the metadata log"));
+    }
+}
