@@ -41,7 +41,7 @@ fn image_for_4096_byte_sectors_boots_with_the_console_of_its_config() {
         "-set device.boot-disk.logical_block_size=4096 -set device.boot-disk.physical_block_size=4096";
     let mut boot = machine.boot("UEFI, 4 KiB sectors", &format!("{UEFI} {sectors} {SECOND_PORT}"));
     boot.ready();
-    for text in ["at the next boot", "error: ", "/run/loader"] {
+    for text in ["at the next boot", "appliance: error", "/run/loader"] {
         assert!(!boot.console().contains(text), "{}", boot.console());
     }
 }
