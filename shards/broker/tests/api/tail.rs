@@ -81,9 +81,7 @@ fn tail_stays_within_its_bound_with_10_000_busy_partitions_and_is_freed_when_the
         let (data, wanted) = (&mut produce.topic_data[0].partition_data, &mut fetch.topics[0].partitions);
         *data =
             (first..first + STEP).map(|index| PartitionProduceData { index, ..data[0].clone() }).collect();
-        *wanted = (first..first + STEP)
-            .map(|partition| FetchPartition { partition, ..wanted[0].clone() })
-            .collect();
+        *wanted = (first..first + STEP).map(|partition| FetchPartition { partition, ..wanted[0] }).collect();
         fetch.max_bytes = i32::MAX;
         rig.request_and_wait(11, &fetch);
         rig.request_and_wait(9, &produce);
