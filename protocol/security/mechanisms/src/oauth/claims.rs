@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::filter::Filter;
 use super::jwt::time_ms;
 
 /// The rules for validating a token's claims. The `exp` claim is always required.
@@ -17,6 +18,8 @@ pub struct Rules {
     pub audiences: Vec<String>,
     /// The value that `typ`, or else `token_type`, must have.
     pub token_type: Option<String>,
+    /// `oauth.custom.claim.check`.
+    pub filter: Option<Filter>,
     /// The claims that may hold the user name. The first that is present in the token is used.
     pub users: Vec<UserClaim>,
     /// Whether a number can be a user name.
@@ -58,6 +61,8 @@ impl Rules {
             "the token's audience is not the expected one"
         } else if self.token_type.as_deref().is_some_and(|own| token_type != Some(own)) {
             "the token's type is not the expected one"
+        } else if self.filter.as_ref().is_some_and(|filter| !filter.accepts(claims)) {
+            "the token's claims do not pass oauth.custom.claim.check"
         } else {
             return Ok(expires_at_ms);
         };

@@ -3,6 +3,7 @@
 mod assertion;
 mod claims;
 mod endpoint;
+mod filter;
 pub mod jwks;
 pub mod jwt;
 mod keys;

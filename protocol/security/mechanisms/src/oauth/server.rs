@@ -222,6 +222,7 @@ fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
         expected("audience")?.unwrap_or_default().split(',').map(str::trim).filter(|it| !it.is_empty());
     let skew_ms = i64::from(options.number::<u32>("sasl.oauthbearer.clock.skew.seconds", 30)?) * 1000;
     let rules = Rules {
+        filter: None,
         expiry_skew_ms: skew_ms,
         start_skew_ms: skew_ms,
         requires_issued_at: true,

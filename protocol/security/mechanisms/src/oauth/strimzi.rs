@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::claims::{Rules, UserClaim};
 use super::endpoint::{Endpoint, Request, Retries, basic, escape};
+use super::filter::Filter;
 use super::keys::{Keys, Source};
 use super::login::Credential;
 use super::message::is_token;
@@ -19,6 +20,7 @@ const JWKS: &str = "oauth.jwks.endpoint.uri";
 const INTROSPECTION: &str = "oauth.introspection.endpoint.uri";
 const USER_INFO: &str = "oauth.userinfo.endpoint.uri";
 const FORCE_JSON_PATH: &str = "oauth.force.jsonpath.username.extraction";
+const CLAIM_CHECK: &str = "oauth.custom.claim.check";
 const TOKEN_ENDPOINT: &str = "oauth.token.endpoint.uri";
 /// The accepted `oauth.*` options, without that prefix: those that are implemented, that belong to the login
 /// handler in the same JAAS entry, or that cannot change which clients authenticate. An entry that ends with
@@ -26,7 +28,8 @@ const TOKEN_ENDPOINT: &str = "oauth.token.endpoint.uri";
 const KNOWN: &str = "access.token access.token.is.jwt access.token.location audience check.access.token.type \
     check.audience check.issuer client.assertion client.assertion.location client.assertion.type \
     client.credentials.grant.type client.id client.secret config.id connect.timeout.seconds crypto.provider. \
-    enable.metrics fail.fast fallback.username.claim fallback.username.prefix force.jsonpath.username.extraction \
+    custom.claim.check enable.metrics fail.fast \
+    fallback.username.claim fallback.username.prefix force.jsonpath.username.extraction \
     groups.claim groups.claim.delimiter http.retries http.retry.pause.millis include.accept.header \
     introspection.endpoint.uri introspection.token.param.name jwks.endpoint.uri jwks.expiry.seconds jwks.ignore.key.use \
     jwks.refresh.min.pause.seconds jwks.refresh.seconds max.token.expiry.seconds password.grant. read.timeout.seconds \
@@ -63,7 +66,7 @@ pub(super) fn validator(options: Options<'_>, warn: Warn) -> Result<(Proof, Rule
     let is_known =
         |name: &str| KNOWN.split(' ').any(|it| it == name || (it.ends_with('.') && name.starts_with(it)));
     let unknown = options.with_prefix("oauth.").map(|(name, _)| name).find(|name| !is_known(name));
-    if let Some(name) = options.get("oauth.custom.claim.check").map(|_| "custom.claim.check").or(unknown) {
+    if let Some(name) = unknown {
         return Err(format!(
             "oauth.{name} is not supported, and ignoring it might accept tokens that Strimzi rejects"
         ));
@@ -72,8 +75,10 @@ pub(super) fn validator(options: Options<'_>, warn: Warn) -> Result<(Proof, Rule
     if issuer.is_none() && options.flag("oauth.check.issuer", true)? {
         return Err("set oauth.valid.issuer.uri, or oauth.check.issuer=false".into());
     }
+    let filter = options.get(CLAIM_CHECK).map(Filter::parse).transpose();
     let mut rules = Rules {
         issuer,
+        filter: filter.map_err(|cause| format!("{CLAIM_CHECK}: {cause}"))?,
         start_skew_ms: 60_000,
         users: users(options)?,
         has_numeric_users: true,
