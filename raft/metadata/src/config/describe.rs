@@ -8,6 +8,7 @@ use super::dynamic::Layers;
 use super::java::{buckets_copied_from, buckets_grown_to, sort_as_hash_map};
 use super::key::{DefaultValue, Key, Kind, Table};
 use super::keys;
+use super::prometheus_reporter::ALLOWLIST;
 use super::relations;
 use super::settings::Settings;
 use super::static_config::StaticConfig;
@@ -256,13 +257,16 @@ fn public(settings: &Settings) -> Vec<(&'static Key, Option<&Value>)> {
 }
 
 fn broker_entry(file: &StaticConfig, layers: &Layers, name: &str, value: Option<String>) -> ConfigEntry {
-    let kind = keys::broker_key(name).map(|key| key.kind);
+    // The keys of plugins are hidden, since they may be secrets. Strimzi's operator compares this one with
+    // its own value, and would set it again at every reconciliation.
+    let is_allowlist = name == ALLOWLIST;
+    let kind = keys::broker_key(name).map(|key| key.kind).or(is_allowlist.then_some(Kind::List));
     let is_sensitive = is_sensitive(kind);
     let synonyms = broker_synonyms(file, layers, name, is_sensitive);
     ConfigEntry {
         name: name.to_string(),
         value: value.filter(|_| !is_sensitive),
-        read_only: !keys::is_dynamic(name),
+        read_only: !keys::is_dynamic(name) && !is_allowlist,
         source: source_of(&synonyms),
         is_sensitive,
         synonyms,

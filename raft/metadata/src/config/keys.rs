@@ -13,7 +13,7 @@ mod server;
 pub use coordinators::NO_OP_PERSISTERS;
 
 use crate::config::key::{Class, Key, Listener, Table, Update, join, sorted};
-use crate::config::{policy, static_quotas};
+use crate::config::{policy, prometheus_reporter, static_quotas};
 
 static BROKER_KEYS: [Key; 379] = join(&[
     log::REMOTE_LOG,
@@ -127,6 +127,13 @@ pub fn is_known(name: &str) -> bool {
         || name == policy::POLICIES
         || name.starts_with(policy::PREFIX)
         || name.starts_with("config.providers.")
+        || prometheus_reporter::KEYS.contains(&name)
+        || is_listener_mechanism(name)
+}
+
+/// Whether the key is `listener.name.NAME.MECHANISM.sasl.mechanism`, which only repeats its own prefix.
+fn is_listener_mechanism(name: &str) -> bool {
+    listener_base(name).and_then(|base| base.split_once('.')).is_some_and(|(_, key)| key == "sasl.mechanism")
 }
 
 /// Returns the reason if Corelog does not support this value, given in Kafka's text form.

@@ -26,6 +26,7 @@ pub mod key;
 pub mod keys;
 pub mod listener;
 pub mod policy;
+pub mod prometheus_reporter;
 mod reconfigure;
 pub mod relations;
 pub mod remote_log;

@@ -11,6 +11,7 @@ use super::error::ConfigError;
 use super::key::Listener;
 use super::keys;
 use super::listener::{Endpoint, protocol_of};
+use super::prometheus_reporter::{self, ALLOWLIST, Allowlist};
 use super::relations::NodeConfig;
 use super::settings::Settings;
 
@@ -29,14 +30,7 @@ pub(super) fn check(
     settings: &Settings,
     node: &NodeConfig,
 ) -> Result<(), ConfigError> {
-    let reporters: Vec<String> = settings.read("metric.reporters");
-    let is_known = |name: &String| name == "org.apache.kafka.common.metrics.JmxReporter";
-    if now.settings.read::<Vec<String>>("metric.reporters") != reporters && !reporters.iter().all(is_known) {
-        return reject(
-            "Validation of dynamic config update of Set(metric.reporters) failed with class class \
-             kafka.server.DynamicMetricsReporters",
-        );
-    }
+    check_reporters(file, now, originals, settings)?;
     for pool in
         ["num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir", "background.threads"]
     {
@@ -68,6 +62,35 @@ pub(super) fn check(
                 return reject(&format!("Invalid {key} {to}"));
             }
         }
+    }
+    Ok(())
+}
+
+/// No reporter starts at run time. Those of the file are accepted, so that an outdated dynamic value can be
+/// set to the file's.
+fn check_reporters(
+    file: &Props,
+    now: &Layers,
+    originals: &Props,
+    settings: &Settings,
+) -> Result<(), ConfigError> {
+    let reporters: Vec<String> = settings.read("metric.reporters");
+    let is_known = |name: &String| {
+        name == "org.apache.kafka.common.metrics.JmxReporter"
+            || prometheus_reporter::lists_class(file, "metric.reporters", name)
+    };
+    if now.settings.read::<Vec<String>>("metric.reporters") != reporters && !reporters.iter().all(is_known) {
+        return reject(
+            "Validation of dynamic config update of Set(metric.reporters) failed with class class \
+             kafka.server.DynamicMetricsReporters",
+        );
+    }
+    if let Some(text) = originals.get(ALLOWLIST)
+        && now.originals.get(ALLOWLIST) != Some(text)
+        && prometheus_reporter::is_enabled(file)
+        && let Err(error) = Allowlist::parse(text)
+    {
+        return reject(&error.message);
     }
     Ok(())
 }

@@ -107,9 +107,9 @@ pub(super) const QUORUM: &[Key] = &[
 pub(super) const METRICS: &[Key] = &[
     int("metrics.num.samples", "2").at_least(1).tuning(),
     long("metrics.sample.window.ms", "30000").at_least(1).tuning(),
-    list("metric.reporters", "org.apache.kafka.common.metrics.JmxReporter").cluster_wide().tuning(),
+    list("metric.reporters", "org.apache.kafka.common.metrics.JmxReporter").cluster_wide(),
     string("metrics.recording.level", "INFO").tuning(),
-    list("kafka.metrics.reporters", "").tuning(),
+    list("kafka.metrics.reporters", ""),
     int("kafka.metrics.polling.interval.secs", "10").at_least(1).tuning(),
     int("telemetry.max.bytes", "1048576").at_least(1),
 ];
