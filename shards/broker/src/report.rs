@@ -251,6 +251,24 @@ pub struct QuorumReport {
     pub early_fencings: u64,
     /// Whether this node is the active controller.
     pub is_active: bool,
+    pub counts: RaftCounts,
+}
+
+/// Totals of this run for the metadata log, and for the Raft requests that this node sends.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct RaftCounts {
+    /// Records appended as the leader.
+    pub appended_records: u64,
+    /// Records appended as a follower or an observer.
+    pub fetched_records: u64,
+    /// Batches that were appended as the leader and then committed, and the sum of the times in between.
+    pub commits: u64,
+    pub commit_time_us: u64,
+    pub requests: u64,
+    pub responses: u64,
+    /// Both sizes exclude headers.
+    pub request_bytes: u64,
+    pub response_bytes: u64,
 }
 
 /// The state of one replica.

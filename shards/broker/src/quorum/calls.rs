@@ -44,6 +44,8 @@ impl Quorum {
             running.raft.handle(now, RaftEvent::CallFailed { call }, &mut self.raft_effects);
             return;
         }
+        self.counts.requests += 1;
+        self.counts.request_bytes += body.len() as u64;
         let token = self.node.token(Issuer::Quorum);
         self.calls.insert(token, Call { call, key, version });
         let peer = Peer::Voter(Arc::new(Address { host: to.host, port: to.port }));
@@ -65,6 +67,10 @@ impl Quorum {
         let Some(Call { call, key, version }) = self.calls.remove(&token) else {
             return self.registration.on_peer_response(now.mono, token);
         };
+        if let Ok(body) = &result {
+            self.counts.responses += 1;
+            self.counts.response_bytes += body.len() as u64;
+        }
         let listener = &self.identity.raft.listener;
         let event = match result.map(|body| decode_response(key, version, &body, listener)) {
             Ok(Some(Ok(response))) => {

@@ -96,7 +96,12 @@ impl Quorum {
                 effects.push(Effect::Fatal("a metadata batch does not continue the metadata log".into()));
                 return;
             };
-            running.unapplied.push_back(UnappliedBatch { end, bytes: bytes.clone() });
+            let proposed_at = running.leads(batch.leader_epoch()).then_some(now.mono);
+            match proposed_at {
+                Some(_) => self.counts.appended_records += end.0.abs_diff(base.0),
+                None => self.counts.fetched_records += end.0.abs_diff(base.0),
+            }
+            running.unapplied.push_back(UnappliedBatch { end, bytes: bytes.clone(), proposed_at });
             let Placement { file, position, .. } = placement;
             running.writes.size += bytes.len();
             running.writes.waiting.push_back(Write { end, file: FileRef::clone(&file), position, bytes });

@@ -64,7 +64,7 @@ use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityUpdate;
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
-use crate::report::{Report, ReportRequest};
+use crate::report::{RaftCounts, Report, ReportRequest};
 
 /// The rate limit on log messages that remote nodes can trigger: a count per window.
 const FAULT_LOGS_COUNT_MAX: u32 = 10;
@@ -106,6 +106,8 @@ enum Operation {
 struct UnappliedBatch {
     end: Offset,
     bytes: Bytes,
+    /// Set if this node appended it as the leader.
+    proposed_at: Option<Mono>,
 }
 
 struct Running {
@@ -223,6 +225,7 @@ pub struct Quorum {
     is_full: bool,
     fault_log_limiter: FaultLogLimiter,
     calls: Map<Token, calls::Call>,
+    counts: RaftCounts,
     lifecycle: Option<Lifecycle>,
     registration: registration::Registration,
     probes: probes::Probes,
@@ -266,6 +269,7 @@ impl Quorum {
             is_full: false,
             fault_log_limiter: FaultLogLimiter::default(),
             calls: Map::default(),
+            counts: RaftCounts::default(),
             registration: registration::Registration::default(),
             probes: probes::Probes::default(),
             feed: publish::Feed::Waiting,

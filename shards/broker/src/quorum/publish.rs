@@ -83,6 +83,10 @@ impl Quorum {
         let mut bytes = 0;
         while let Some(batch) = running.unapplied.pop_front_if(|batch| batch.end <= end) {
             bytes += batch.bytes.len() as u64;
+            if let Some(at) = batch.proposed_at {
+                self.counts.commits += 1;
+                self.counts.commit_time_us += now.mono.since(at).as_micros() as u64;
+            }
             if let Err(why) = recovery::apply(&mut running.replay, &batch.bytes, &mut running.last_timestamp)
             {
                 effects.push(Effect::Fatal(why.into()));

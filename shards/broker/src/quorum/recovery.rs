@@ -177,7 +177,7 @@ impl Quorum {
             let bytes = found.log.slice(at..at + batch.total_len());
             at += batch.total_len();
             if batch.next_offset() > applied {
-                unapplied.push_back(UnappliedBatch { end: batch.next_offset(), bytes });
+                unapplied.push_back(UnappliedBatch { end: batch.next_offset(), bytes, proposed_at: None });
             }
         }
         let log_rng = Rng::new(self.rng.next_u64());

@@ -41,6 +41,7 @@ impl Quorum {
                 backlog_rejections: running.controller.backlog_rejections(),
                 early_fencings: running.controller.early_fencings(),
                 is_active: running.controller.is_active(),
+                counts: self.counts,
             }
         });
         report
