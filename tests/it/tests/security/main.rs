@@ -10,6 +10,7 @@ mod mechanisms;
 mod moves;
 mod providers;
 mod sasl;
+mod service_accounts;
 mod tls;
 mod tokens;
 mod trust;

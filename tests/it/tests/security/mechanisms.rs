@@ -19,11 +19,11 @@ use protocol::{ApiKey, Reader};
 
 use crate::{TIMEOUT, connect, log_so_far, started, wait_for_line};
 
-const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+pub const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 const VALIDATOR: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
 const LOGIN: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
 const JAAS: &str = "listener.name.external.oauthbearer.sasl.jaas.config";
-const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/security/mechanisms/tests/data");
+pub const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/security/mechanisms/tests/data");
 
 fn oauth_node(options: &str, more: &[(&str, &str)]) -> Node {
     let entry = format!("{MODULE} {options};");

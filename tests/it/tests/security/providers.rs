@@ -21,7 +21,7 @@ const PROVIDERS: [(&str, &str); 3] = [
 ];
 
 /// Serves until the tests end. Returns the port.
-fn mock() -> u16 {
+pub fn mock(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> u16 {
     let store = data("server.pem");
     let settings =
         ::tls::Settings::of_client(&|key| key.ends_with("store.location").then_some(store.as_str()));
@@ -29,12 +29,16 @@ fn mock() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
-        listener.incoming().flatten().filter_map(|socket| serve(&context, socket)).count()
+        listener.incoming().flatten().filter_map(|socket| serve(&context, socket, &respond)).count()
     });
     port
 }
 
-fn serve(context: &::tls::Context, mut socket: TcpStream) -> Option<()> {
+fn serve(
+    context: &::tls::Context,
+    mut socket: TcpStream,
+    respond: &impl Fn(&str) -> (u16, String),
+) -> Option<()> {
     let (mut session, mut request, mut buffer) = (context.accept().unwrap(), Vec::new(), [0; 4096]);
     session.handshake(&mut socket).ok()?;
     session.drain(|bytes| request.write(bytes).unwrap());
@@ -43,12 +47,20 @@ fn serve(context: &::tls::Context, mut socket: TcpStream) -> Option<()> {
         session.decrypt(&buffer[..size], |bytes| request.write(bytes).unwrap()).ok()?;
     }
     let request = String::from_utf8(request).unwrap();
+    let (status, body) = respond(&request);
+    let response = format!("HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    session.encrypt(response.as_bytes()).ok()?;
+    session.close(&mut socket);
+    Some(())
+}
+
+fn resources(request: &str) -> (u16, String) {
     let secret = |names: &[&str]| {
         let entry =
             |name: &&str| format!("\"{name}\":\"{}\"", STANDARD.encode(std::fs::read(data(name)).unwrap()));
         format!("{{\"data\":{{{}}}}}", names.iter().map(entry).collect::<Vec<_>>().join(","))
     };
-    let (status, body) = match request.split(' ').nth(1)?.strip_prefix("/api/v1/namespaces/kafka/") {
+    match request.split(' ').nth(1).unwrap().strip_prefix("/api/v1/namespaces/kafka/") {
         _ if !request.contains(&format!("authorization: Bearer {TOKEN}\r\n")) => (401, String::new()),
         Some("secrets/node") => {
             (200, secret(&["server.key", "server.crt", "server.p12", "client.key", "renewed.crt"]))
@@ -58,11 +70,7 @@ fn serve(context: &::tls::Context, mut socket: TcpStream) -> Option<()> {
         Some("secrets/garbage") => (200, "<html>".to_owned()),
         Some("configmaps/site") => (200, r#"{"data":{"rack":"rack-7"}}"#.to_owned()),
         _ => (404, String::new()),
-    };
-    let response = format!("HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    session.encrypt(response.as_bytes()).ok()?;
-    session.close(&mut socket);
-    Some(())
+    }
 }
 
 /// A pod's environment, with every address and file named, so that nothing but the mock is contacted.
@@ -83,7 +91,7 @@ fn lines(settings: &[(&str, &str)]) -> String {
 
 #[test]
 fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
-    let (port, folder, mut node) = (mock(), Folder::new("pod"), crate::node("SSL", &[]));
+    let (port, folder, mut node) = (mock(resources), Folder::new("pod"), crate::node("SSL", &[]));
     let settings = lines(&[
         ("ssl.keystore.key", "${secrets:kafka/node:server.key}"),
         ("ssl.keystore.certificate.chain", "${secrets:node:server.crt}"),
@@ -114,7 +122,7 @@ fn secrets_and_config_maps_reach_a_node_its_dynamic_config_and_a_tool() {
 
 #[test]
 fn a_kubernetes_config_provider_error_gives_its_cause_but_never_the_token() {
-    let (port, folder) = (mock(), Folder::new("pod"));
+    let (port, folder) = (mock(resources), Folder::new("pod"));
     let (other_ca, http) = (data("other-ca.crt"), format!("http://127.0.0.1:{port}"));
     for (path, variable, cause) in [
         ("forbidden", None, "Could not read the Secret forbidden: the service account may not get it"),

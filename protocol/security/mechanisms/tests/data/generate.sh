@@ -12,6 +12,8 @@ modulus=$(openssl rsa -in rsa.key -noout -modulus | cut -d= -f2 | unhex | encode
 echo "{\"keys\":[{\"kty\":\"RSA\",\"kid\":\"rsa\",\"use\":\"sig\",\"n\":\"$modulus\",\"e\":\"AQAB\"}]}" > rsa.json
 text=$(unsigned RS256 rsa)
 printf '%s.%s' "$text" "$(printf %s "$text" | openssl dgst -sha256 -sign rsa.key | encode)" > rsa.jwt
+text=$(claims=${claims/kafka/api} unsigned RS256 rsa)
+printf '%s.%s' "$text" "$(printf %s "$text" | openssl dgst -sha256 -sign rsa.key | encode)" > other-audience.jwt
 
 openssl genpkey -quiet -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out ec.key
 coordinate() { openssl pkey -in ec.key -pubout -outform DER | tail -c 64 | "$1" -c 32 | encode; }
