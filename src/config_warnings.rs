@@ -10,7 +10,7 @@ use crate::admin::listener::METRICS;
 use crate::settings::{OWN_KEYS, Settings};
 use metadata::config::key::{Class, Listener};
 use metadata::config::properties::Entry;
-use metadata::config::{keys, policy};
+use metadata::config::{keys, policy, prometheus_reporter};
 
 /// One likely mistake.
 #[derive(Debug, PartialEq)]
@@ -41,6 +41,9 @@ pub fn find(settings: &Settings) -> Vec<Warning> {
         ];
         warnings.extend(reasons.into_iter().flatten().map(|reason| Warning { key: key.clone(), reason }));
     }
+    warnings.extend(
+        settings.reporter.warning.map(|(key, reason)| Warning { key: key.into(), reason: reason.into() }),
+    );
     let of_jvm = tls::jvm::Options::of_process().warnings();
     warnings.extend(of_jvm.into_iter().map(|(key, reason)| Warning { key, reason }));
     warnings
@@ -106,7 +109,9 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
         .iter()
         .any(|key| originals.get(*key).is_some_and(|class| class.trim() == policy::CLASS));
     if matches!(key, "metric.reporters" | "kafka.metrics.reporters") {
-        let is_custom = value.split(',').map(str::trim).any(|class| !["", JMX_REPORTER].contains(&class));
+        let is_custom = value.split(',').map(str::trim).any(|class| {
+            !["", JMX_REPORTER].contains(&class) && !prometheus_reporter::CLASSES.contains(&(key, class))
+        });
         is_custom.then_some(
             "Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead",
         )

@@ -4,6 +4,7 @@
 //! `corelog.*` keys.
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
+use crate::admin::reporter;
 use crate::{config_check, output};
 use console::config as web;
 use metadata::config::Props;
@@ -36,6 +37,8 @@ pub struct Settings {
     pub admin: Option<Listener>,
     /// `corelog.metrics.*`; `None` if that listener is off.
     pub metrics: Option<Listener>,
+    /// `prometheus.metrics.reporter.*`.
+    pub reporter: reporter::config::Config,
     /// `corelog.metrics.lag.series.max`.
     pub lag_series_max: usize,
     /// `corelog.console.*`; `None` if the web console is off, or the admin listener is.
@@ -351,7 +354,8 @@ pub fn from_props(
     own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
         text.parse::<i32>().ok().filter(|count| *count > 0)
     })?;
-    let [admin, metrics] = Listener::read_both(&props)?;
+    let [mut admin, metrics] = Listener::read_both(&props)?;
+    let reporter = reporter::config::Config::read(&props, &mut admin, metrics.as_ref());
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
         text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;
@@ -366,6 +370,7 @@ pub fn from_props(
         cpus,
         admin,
         metrics,
+        reporter,
         lag_series_max: lag_series_max.unwrap_or(LAG_SERIES_DEFAULT),
         console,
         file: file.map(str::to_string),

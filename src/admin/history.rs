@@ -157,6 +157,7 @@ mod tests {
                 rebalance_rates: [0.0; 3],
                 authorization_rates: [0.0; 2],
                 share_write_rate: 0.0,
+                raft_rates: Default::default(),
             }],
             apis: Default::default(),
             topics: Default::default(),

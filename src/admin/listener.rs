@@ -1,9 +1,10 @@
-//! The settings of the two HTTP listeners. Neither inherits settings from the other.
+//! The settings of the HTTP listeners. None inherits settings from another.
 
 use crate::admin::access::Users;
 use crate::settings::own;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use metadata::config::prometheus_reporter;
 use std::net::SocketAddr;
 
 /// The config keys of a listener.
@@ -34,6 +35,14 @@ pub const METRICS: Keys = Keys {
     users: "corelog.metrics.users",
     address_default: "",
 };
+/// Serves the names of Strimzi's metrics reporter and health checks. It has neither TLS nor users.
+pub const REPORTER: Keys = Keys {
+    name: "reporter",
+    address: prometheus_reporter::LISTENER,
+    tls: "",
+    users: "",
+    address_default: "",
+};
 
 #[derive(Clone, Debug)]
 pub struct Listener {
@@ -44,6 +53,7 @@ pub struct Listener {
     pub tls: Option<String>,
     /// Empty without authentication.
     pub users: Users,
+    pub has_jolokia: bool,
 }
 
 impl Listener {
@@ -87,10 +97,10 @@ impl Listener {
         let tls = tls.filter(|name| !name.is_empty());
         let users = Users::parse(props.get(keys.users).map_or("", String::as_str))
             .map_err(|why| ConfigError::invalid_value(keys.users, "[hidden]", why))?;
-        Ok((!address.is_empty()).then_some(Self { keys, address, tls, users }))
+        Ok((!address.is_empty()).then_some(Self { keys, address, tls, users, has_jolokia: true }))
     }
 
-    fn overlaps(&self, other: &Self) -> bool {
+    pub fn overlaps(&self, other: &Self) -> bool {
         let [port, other_port] = [self, other].map(|it| split(&it.address).map_or(0, |(_, port)| port));
         let hosts = [self, other].map(|it| if it.host() == "localhost" { "127.0.0.1" } else { it.host() });
         let has_wildcard = hosts.iter().any(|host| ["0.0.0.0", "[::]"].contains(host));

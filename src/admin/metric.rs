@@ -18,7 +18,7 @@ pub struct Metric {
     pub parts: Parts,
     /// The Prometheus names, if they cannot be derived from the bean's name.
     pub names: &'static [&'static str],
-    /// An extra Prometheus label that is not a key of the bean.
+    /// An extra Prometheus label that is not a wildcard of the bean.
     pub label: Option<(&'static str, &'static str)>,
     fill: Fill,
 }

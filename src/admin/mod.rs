@@ -21,8 +21,10 @@ mod metric;
 mod names;
 mod process;
 mod prometheus;
+mod raft_rates;
 #[cfg(test)]
 mod reference;
+pub mod reporter;
 mod server;
 mod socket;
 mod table;
@@ -72,7 +74,8 @@ impl Lifecycle {
 pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecycle, Receiver<String>) {
     let (lifecycle, (url_sender, console_url)) = (Lifecycle::starting(), channel());
     // The metrics listener binds first, so that the console is never served on its address.
-    let listeners: Vec<Listener> = settings.metrics.iter().chain(&settings.admin).cloned().collect();
+    let listeners: Vec<Listener> =
+        settings.metrics.iter().chain(&settings.reporter.listener).chain(&settings.admin).cloned().collect();
     if listeners.is_empty() {
         return (lifecycle, console_url);
     }
@@ -89,6 +92,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
     let (console, lag_series_max, own_lifecycle) =
         (settings.console.clone(), settings.lag_series_max, lifecycle.clone());
     let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
+    let reporter = reporter::Reporter::new(settings.config.originals());
     let serve = move || {
         let open = |config: &Listener| -> std::io::Result<_> {
             let (socket, tls) = (listen(config)?, observer.listener_tls(config.keys.name));
@@ -125,7 +129,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
             facts.node_id,
             if facts.is_broker { lag_series_max } else { 0 },
         );
-        Server::new(observer, facts, own_lifecycle, lag).run(endpoints)
+        Server::new(observer, facts, own_lifecycle, lag, reporter).run(endpoints)
     };
     let failed =
         |error: std::io::Error| log::error("cannot serve metrics and health checks", &[("why", &error)]);

@@ -18,6 +18,7 @@ pub fn of(metric: &Metric) -> Vec<String> {
         // The exporter's rules for these types drop the dashes.
         let of_type = match of_type {
             "raft-metrics" => "raftmetrics",
+            "raft-channel-metrics" => "raftchannelmetrics",
             "broker-metadata-metrics" => "brokermetadatametrics",
             other => other,
         };
@@ -38,7 +39,7 @@ pub fn labels(metric: &Metric) -> Vec<String> {
     keys.filter(|(_, value)| *value == "*").map(|(key, _)| safe_label(key)).collect()
 }
 
-fn safe(name: &str) -> String {
+pub fn safe(name: &str) -> String {
     safe_label(name).to_ascii_lowercase()
 }
 

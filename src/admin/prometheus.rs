@@ -30,54 +30,61 @@ pub struct Family {
 /// Renders the body of `/metrics`.
 pub fn text(view: &View, history: &History) -> String {
     let mut families = Families::default();
-    for metric in TABLE {
-        let (names, labels) = (names::of(metric), names::labels(metric));
-        let totals =
-            names.first().filter(|_| metric.is_histogram()).map(|name| format!("{name}_count_total"));
-        let totals = totals.map(|name| families.index(name, "counter", COUNT_HELP));
-        let indexes: Vec<usize> =
-            names.into_iter().map(|name| families.index(name, kind_of(metric), metric.help)).collect();
-        let window = history.window_of(metric, view);
-        metric.values(view, &mut |keys, value| {
-            let mut label_text = String::new();
-            let all = labels.iter().map(String::as_str).zip(keys.iter().copied()).chain(metric.label);
-            all.for_each(|(name, value)| label(&mut label_text, name, value));
-            for &index in &indexes {
-                let Family { name, series, .. } = &mut families.list[index];
-                match value {
-                    Value::Histogram(spread, unit) => {
-                        let new = window
-                            .as_ref()
-                            .map_or_else(|| spread.clone(), |window| window.new_in(keys, spread));
-                        for (part, _, quantile) in QUANTILES {
-                            let mut label_text = label_text.clone();
-                            label(&mut label_text, "quantile", quantile);
-                            line(series, name, "", &label_text, new.quantile(part) * unit);
-                        }
-                        let count = spread.count() as f64;
-                        line(series, name, "_count", &label_text, count);
-                        if let Some(totals) = totals {
-                            let Family { name, series, .. } = &mut families.list[totals];
-                            line(series, name, "", &label_text, count);
-                        }
-                    }
-                    Value::Word(word) if metric.kind == Kind::Attribute => {
-                        let mut label_text = label_text.clone();
-                        label(&mut label_text, &metric.attribute.replace('-', "_"), word);
-                        line(series, name, "", &label_text, 1.0);
-                    }
-                    // The JMX exporter omits other string values.
-                    Value::Word(_) => {}
-                    Value::Int(number) => line(series, name, "", &label_text, number as f64),
-                    Value::Usage(bytes) => line(series, name, "", &label_text, bytes as f64),
-                    Value::Scaled(number, unit) => line(series, name, "", &label_text, number as f64 / unit),
-                    Value::Float(number) => line(series, name, "", &label_text, number),
-                }
-            }
-        });
-    }
+    TABLE.iter().for_each(|metric| write(metric, view, history, &mut families));
     clients::write(&view.clients, &mut families);
     families.text()
+}
+
+/// Adds a metric's series under the JMX exporter's names.
+pub fn write(metric: &Metric, view: &View, history: &History, families: &mut Families) {
+    let (names, labels) = (names::of(metric), names::labels(metric));
+    let totals = names.first().filter(|_| metric.is_histogram()).map(|name| format!("{name}_count_total"));
+    let totals = totals.map(|name| families.index(name, "counter", COUNT_HELP));
+    let indexes: Vec<usize> =
+        names.into_iter().map(|name| families.index(name, kind_of(metric), metric.help)).collect();
+    let window = history.window_of(metric, view);
+    metric.values(view, &mut |keys, value| {
+        let label_text = labels_of(metric, &labels, keys);
+        for &index in &indexes {
+            let Family { name, series, .. } = &mut families.list[index];
+            match value {
+                Value::Histogram(spread, unit) => {
+                    let new =
+                        window.as_ref().map_or_else(|| spread.clone(), |window| window.new_in(keys, spread));
+                    for (part, _, quantile) in QUANTILES {
+                        let mut label_text = label_text.clone();
+                        label(&mut label_text, "quantile", quantile);
+                        line(series, name, "", &label_text, new.quantile(part) * unit);
+                    }
+                    let count = spread.count() as f64;
+                    line(series, name, "_count", &label_text, count);
+                    if let Some(totals) = totals {
+                        let Family { name, series, .. } = &mut families.list[totals];
+                        line(series, name, "", &label_text, count);
+                    }
+                }
+                Value::Word(word) if metric.kind == Kind::Attribute => {
+                    let mut label_text = label_text.clone();
+                    label(&mut label_text, &metric.attribute.replace('-', "_"), word);
+                    line(series, name, "", &label_text, 1.0);
+                }
+                // The JMX exporter omits other string values.
+                Value::Word(_) => {}
+                Value::Int(number) => line(series, name, "", &label_text, number as f64),
+                Value::Usage(bytes) => line(series, name, "", &label_text, bytes as f64),
+                Value::Scaled(number, unit) => line(series, name, "", &label_text, number as f64 / unit),
+                Value::Float(number) => line(series, name, "", &label_text, number),
+            }
+        }
+    });
+}
+
+/// The label list of one series, from the names and values of its bean's wildcards.
+pub fn labels_of(metric: &Metric, names: &[String], keys: &[&str]) -> String {
+    let mut label_text = String::new();
+    let all = names.iter().map(String::as_str).zip(keys.iter().copied()).chain(metric.label);
+    all.for_each(|(name, value)| label(&mut label_text, name, value));
+    label_text
 }
 
 #[derive(Default)]
@@ -103,7 +110,7 @@ impl Families {
         &mut self.list[index]
     }
 
-    fn text(self) -> String {
+    pub fn text(self) -> String {
         let size = |family: &Family| family.series.len() + 2 * family.name.len() + family.help.len() + 32;
         let mut text = String::with_capacity(self.list.iter().map(size).sum());
         for Family { name, kind, help, series } in self.list.iter().filter(|family| !family.series.is_empty())

@@ -3,7 +3,8 @@
 use crate::admin::access::{Access, Denial};
 use crate::admin::console::Service;
 use crate::admin::history::History;
-use crate::admin::listener::Listener;
+use crate::admin::listener::{Listener, REPORTER};
+use crate::admin::reporter::Reporter;
 use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
 use crate::admin::{Lifecycle, jolokia, lag, prometheus};
@@ -18,7 +19,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde_json::Value;
 use shards::{ListenerTls, Observer};
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -53,6 +54,7 @@ pub struct Server {
     facts: Arc<Facts>,
     lifecycle: Lifecycle,
     lag: lag::Monitor,
+    reporter: RefCell<Reporter>,
     /// Locked while a view is taken, so that each shard has at most one query in flight.
     history: Mutex<History>,
     /// Whether `/ready?replicated` has succeeded since the start.
@@ -115,12 +117,19 @@ impl Endpoint {
 }
 
 impl Server {
-    pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle, lag: lag::Monitor) -> Server {
+    pub fn new(
+        observer: Observer,
+        facts: Arc<Facts>,
+        lifecycle: Lifecycle,
+        lag: lag::Monitor,
+        reporter: Reporter,
+    ) -> Server {
         Server {
             observer,
             facts,
             lifecycle,
             lag,
+            reporter: RefCell::new(reporter),
             history: Mutex::default(),
             was_replicated: Cell::new(false),
         }
@@ -222,6 +231,9 @@ impl Server {
                 State::Starting => text(StatusCode::SERVICE_UNAVAILABLE, "starting"),
                 State::Stopping => text(StatusCode::SERVICE_UNAVAILABLE, "stopping"),
             },
+            _ if !endpoint.config.has_jolokia => {
+                text(StatusCode::NOT_FOUND, "there are /metrics, /live and /ready")
+            }
             _ => {
                 match path.strip_prefix("/jolokia").filter(|rest| rest.is_empty() || rest.starts_with('/')) {
                     // Telegraf posts to `/jolokia/read`; the path of a POST is ignored.
@@ -263,12 +275,17 @@ impl Server {
 
     async fn metrics(&self, endpoint: &Endpoint) -> HttpResponse {
         let capacity = endpoint.capacity().await;
-        let lag = self.lag(Parts::ALL).await;
+        let reporter = (*endpoint.config.keys == REPORTER).then_some(&self.reporter);
+        let parts = reporter.map_or(Parts::ALL, |it| it.borrow().parts());
+        let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
-        match self.take_view(&history, Parts::ALL).await {
+        match self.take_view(&history, parts).await {
             Ok(view) => {
                 let view = View { lag, ..view };
-                let label_text = prometheus::text(&view, &history);
+                let label_text = match reporter {
+                    Some(reporter) => reporter.borrow_mut().text(&view, &history),
+                    None => prometheus::text(&view, &history),
+                };
                 history.keep(view);
                 respond(StatusCode::OK, prometheus::CONTENT_TYPE, label_text, capacity)
             }

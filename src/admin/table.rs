@@ -19,8 +19,8 @@ use shards::metrics::Histogram;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
-    one_level, partitions, quorum, quorum_idle, rebalance_rate, remote_all, remote_each, remote_percent,
-    requests, states, sum, throttled, throttles, times, traffic, uncleanable, zeros,
+    one_level, partitions, quorum, quorum_idle, raft_rate, rebalance_rate, remote_all, remote_each,
+    remote_percent, requests, states, sum, throttled, throttles, times, traffic, uncleanable, zeros,
 };
 
 /// The JMX exporter's current and former name for this metric.
@@ -486,6 +486,20 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=raft-metrics", "uncommitted-voter-change", |v, out| quorum(v, out, |q| q.has_uncommitted_voters.into()));
     /// Idle time of the quorum thread since the previous scrape, from 0 to 1.
     attribute("kafka.server:type=raft-metrics", "poll-idle-ratio-avg", quorum_idle);
+    /// Metadata records per second that this node appended as the leader, since an earlier scrape.
+    attribute("kafka.server:type=raft-metrics", "append-records-rate", |v, out| raft_rate(v, out, |r| r.appended_records));
+    /// Metadata records per second that this node fetched from the leader, since an earlier scrape.
+    attribute("kafka.server:type=raft-metrics", "fetch-records-rate", |v, out| raft_rate(v, out, |r| r.fetched_records));
+    /// Mean milliseconds from the leader's append to the commit, since an earlier scrape; 0 without one.
+    attribute("kafka.server:type=raft-metrics", "commit-latency-avg", |v, out| raft_rate(v, out, |r| r.commit_latency_ms));
+    /// Raft requests from this node to others.
+    total("kafka.server:type=raft-channel-metrics", "request-total", |v, out| quorum(v, out, |q| q.counts.requests.into()));
+    /// Responses to this node's Raft requests.
+    total("kafka.server:type=raft-channel-metrics", "response-total", |v, out| quorum(v, out, |q| q.counts.responses.into()));
+    /// Bytes of this node's Raft requests, without headers.
+    total("kafka.server:type=raft-channel-metrics", "outgoing-byte-total", |v, out| quorum(v, out, |q| q.counts.request_bytes.into()));
+    /// Bytes of the responses to this node's Raft requests, without headers.
+    total("kafka.server:type=raft-channel-metrics", "incoming-byte-total", |v, out| quorum(v, out, |q| q.counts.response_bytes.into()));
     // Transactions and groups.
     /// Longest load of a __transaction_state partition since the node started, in milliseconds.
     attribute("kafka.server:type=transaction-coordinator-metrics", "partition-load-time-max", |v, out| one(out, most(v, |s| s.loads[0].ms_max)));
@@ -519,12 +533,12 @@ pub static TABLE: &[Metric] = table! {
     attribute("kafka.server:type=share-coordinator-metrics", "write-latency-max", |v, out| one(out, most(v, |s| s.share_writes.ms_max)));
     /// Mean time of a write of share-partition state since the node started, in milliseconds.
     attribute("kafka.server:type=share-coordinator-metrics", "write-latency-avg", |v, out| mean_load(v, out, |s| s.share_writes));
-    /// Partitions of __share_group_state whose coordinator is loading on this broker.
-    attribute("kafka.server:type=share-coordinator-metrics,state=loading", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[0])));
+    /// Partitions of __share_group_state whose coordinator is in this state on this broker.
+    attribute("kafka.server:type=share-coordinator-metrics,state=loading", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[0]))).labelled("state", "loading");
     /// Partitions of __share_group_state whose coordinator is active on this broker.
-    attribute("kafka.server:type=share-coordinator-metrics,state=active", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[1])));
+    attribute("kafka.server:type=share-coordinator-metrics,state=active", "num-partitions", |v, out| one(out, of_shards(v, |s| s.share_coordinators[1]))).labelled("state", "active");
     /// Always 0: a load that fails is retried.
-    attribute("kafka.server:type=share-coordinator-metrics,state=failed", "num-partitions", |_, out| one(out, 0_u64));
+    attribute("kafka.server:type=share-coordinator-metrics,state=failed", "num-partitions", |_, out| one(out, 0_u64)).labelled("state", "failed");
     /// Committed offsets of the groups that this broker coordinates.
     attribute("kafka.server:type=group-coordinator-metrics", "offset-count", |v, out| one(out, v.offsets_count)).of_groups();
     /// Classic groups that this broker coordinates.

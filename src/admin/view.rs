@@ -5,6 +5,7 @@
 
 use crate::admin::lag::Lags;
 use crate::admin::process::Process;
+use crate::admin::raft_rates::RaftRates;
 use crate::log;
 use crate::settings::wall_clock;
 use metadata::image::Image;
@@ -95,6 +96,7 @@ pub struct Core {
     pub rebalance_rates: [f64; 3],
     /// Share-partition state writes per second, over the same interval.
     pub share_write_rate: f64,
+    pub raft_rates: RaftRates,
 }
 
 pub struct View {
@@ -169,6 +171,7 @@ impl View {
                 [0, 1, 2].map(|kind| rate(&|report| report.shard.map_or(0, |it| it.rebalances[kind])));
             let share_write_rate = rate(&|report| report.shard.map_or(0, |shard| shard.share_writes.count));
             cores.push(Core {
+                raft_rates: RaftRates::between(before.map(|view| &view.cores[number].report), &report, time),
                 report: *report,
                 traffic: seen.traffic,
                 loop_,

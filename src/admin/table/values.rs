@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::admin::metric::{Out, Value};
+use crate::admin::raft_rates::RaftRates;
 use crate::admin::view::{Core, View};
 use shards::metrics::{ApiCounts, Histogram, LoadTimes, TopicCounts};
 use shards::report::{PartitionReport, QuorumReport, RemoteReport, ShardReport};
@@ -73,6 +74,10 @@ pub fn cores(view: &View, out: &mut Out<'_>, of: fn(&Core) -> Value<'_>) {
 pub fn idle(view: &View) -> Value<'static> {
     let shards = view.shards();
     Value::Float(shards.iter().map(|core| core.idle).sum::<f64>() / shards.len().max(1) as f64)
+}
+
+pub fn raft_rate(view: &View, out: &mut Out<'_>, of: fn(RaftRates) -> f64) {
+    out(&[], Value::Float(view.cores.last().map_or(0.0, |core| of(core.raft_rates))));
 }
 
 pub fn quorum_idle(view: &View, out: &mut Out<'_>) {

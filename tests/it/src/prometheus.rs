@@ -16,7 +16,12 @@ const OF_CLIENTS: &str = r#"topic!="__cluster_metadata",listener!="CONTROLLER""#
 pub fn dashboard_series() -> impl Iterator<Item = (&'static str, Vec<&'static str>)> {
     let lists =
         [include_str!("../dashboards/strimzi-kafka.txt"), include_str!("../dashboards/grafana-721.txt")];
-    lists.into_iter().flat_map(str::lines).filter(|line| !line.starts_with('#')).map(|line| {
+    lists.into_iter().flat_map(series_of)
+}
+
+/// Parses a list of `dashboards/`.
+pub fn series_of(list: &str) -> impl Iterator<Item = (&str, Vec<&str>)> {
+    list.lines().filter(|line| !line.starts_with('#')).map(|line| {
         let (name, labels) = line.split_once(' ').unwrap_or((line, ""));
         (name, labels.split_whitespace().collect())
     })

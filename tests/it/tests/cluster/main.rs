@@ -10,6 +10,7 @@ mod operator;
 mod queue;
 mod quorum;
 mod scrubbing;
+mod strimzi;
 
 /// For tests that wait for a broker session to expire.
 const SHORT_SESSIONS: [(&str, &str); 2] =
