@@ -9,10 +9,11 @@ use metadata::config::keys;
 
 /// These files look keys up under a prefix or through a constant, so any key that they mention counts as
 /// read.
-const READERS: [&str; 6] = [
+const READERS: [&str; 7] = [
     "protocol/security/sasl/src/sasl/classes.rs",
     "protocol/security/sasl/src/sasl/settings.rs",
     "protocol/security/tls/src/settings.rs",
+    "raft/metadata/src/config/prometheus_reporter.rs",
     "raft/metadata/src/config/remote_log.rs",
     "raft/metadata/src/config/sasl.rs",
     "storage/objects/src/config.rs",

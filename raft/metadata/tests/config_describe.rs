@@ -5,6 +5,8 @@
 use metadata::config::Props;
 use metadata::config::describe::{self, ConfigEntry, Source};
 use metadata::config::dynamic::Layers;
+use metadata::config::key::DefaultValue;
+use metadata::config::keys;
 use metadata::config::static_config::StaticConfig;
 
 /// One row of a file: resource type, resource, and the entry as text.
@@ -272,4 +274,30 @@ fn unsupported_dynamic_configs_are_reported() {
     let layers = Layers::resolve(&file, &Props::new(), &broker);
     assert_eq!(layers.ignored, None);
     assert_eq!(layers.unsupported()[0].key, "listeners");
+}
+
+/// Strimzi's operator alters a key, or restarts the node, on any other result.
+#[test]
+fn setting_a_key_describes_its_text_and_leaves_unset_keys_at_the_default_source() {
+    let base = [
+        ("process.roles", "broker"),
+        ("node.id", "1"),
+        ("broker.id", "1"),
+        ("controller.listener.names", "CONTROLLER"),
+        ("controller.quorum.voters", "2@localhost:9093"),
+    ];
+    let mut checked_count = 0;
+    for key in keys::BROKER.keys().iter().filter(|key| !key.is_secret()) {
+        let text = if let DefaultValue::Text(text) = key.default { text } else { "1" };
+        let props: Props =
+            [(key.name, text)].into_iter().chain(base).map(|(k, v)| (k.into(), v.into())).collect();
+        let Ok((file, _)) = StaticConfig::load(props.clone()) else { continue };
+        let described =
+            describe::describe_broker(&file, &Layers::resolve(&file, &Props::new(), &Props::new()));
+        let set = described.into_iter().filter(|entry| entry.source != Source::Default);
+        let set: Props = set.map(|entry| (entry.name, entry.value.unwrap())).collect();
+        assert_eq!(set, props, "{}", key.name);
+        checked_count += 1;
+    }
+    assert!(checked_count > 350, "{checked_count}");
 }
