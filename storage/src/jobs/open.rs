@@ -194,7 +194,18 @@ impl Files {
 
 /// Opens the log in `dir`.
 pub fn open_log(disk: &dyn Disk, dir: &Path, options: &OpenRules) -> io::Result<(Loaded, OpenReport)> {
-    let opened = open(disk, dir, options, Effort::Full)?;
+    open_log_with_progress(disk, dir, options, &mut |_| {})
+}
+
+/// Like [`open_log`]. Before a segment is recovered, `on_progress` gets the number of segments left,
+/// including that one.
+pub fn open_log_with_progress(
+    disk: &dyn Disk,
+    dir: &Path,
+    options: &OpenRules,
+    on_progress: &mut dyn FnMut(usize),
+) -> io::Result<(Loaded, OpenReport)> {
+    let opened = open(disk, dir, options, Effort::Full, on_progress)?;
     Ok(opened.expect("only a quick open defers a log"))
 }
 
@@ -204,7 +215,7 @@ pub fn try_open_log_quickly(
     dir: &Path,
     options: &OpenRules,
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
-    open(disk, dir, options, Effort::Quick)
+    open(disk, dir, options, Effort::Quick, &mut |_| {})
 }
 
 /// How much work an open may do.
@@ -220,6 +231,7 @@ fn open(
     dir: &Path,
     options: &OpenRules,
     effort: Effort,
+    on_progress: &mut dyn FnMut(usize),
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
     let listed = disk.list(dir)?;
     let interrupted = finish_interrupted(disk, dir, &listed)?;
@@ -242,7 +254,8 @@ fn open(
         disk.sync_dir(dir)?;
         files = Files::list(disk, dir)?;
     }
-    let segments = load_segments(disk, &mut files, options, effort, epochs.as_mut(), &mut report)?;
+    let segments =
+        load_segments(disk, &mut files, options, effort, epochs.as_mut(), &mut report, on_progress)?;
     let Some(mut segments) = segments else { return Ok(None) };
     hole_marks::retain(disk, &files, options, &segments.holes)?;
     let mut end = segments.loaded.last().map_or(Offset::ZERO, |segment| segment.end);
@@ -400,6 +413,7 @@ fn load_segments(
     effort: Effort,
     mut epochs: Option<&mut Epochs>,
     report: &mut OpenReport,
+    on_progress: &mut dyn FnMut(usize),
 ) -> io::Result<Option<Segments>> {
     let mut segments = Segments::default();
     let bases = files.bases.clone();
@@ -429,6 +443,7 @@ fn load_segments(
             Some(opened) => opened,
             None if effort == Effort::Quick => return Ok(None),
             None => {
+                on_progress(bases.len() - at);
                 let task = recover::Task {
                     base,
                     next_base,

@@ -215,6 +215,7 @@ pub fn read(
         scrub: super::scrub::ScrubLimits::new(&origin.config),
         cold_bytes: Default::default(),
         probation: Default::default(),
+        recovery: Default::default(),
         retention_hold: Default::default(),
         owners: super::owners::Owners::new(origin.shards),
         loads: super::moves::Loads::new(origin.shards),

@@ -19,6 +19,7 @@ pub mod owners;
 pub mod probation;
 pub mod quotas;
 pub mod reconfigure;
+pub mod recovery_progress;
 pub mod retention_hold;
 pub mod scrub;
 pub mod token_credentials;
@@ -228,6 +229,7 @@ pub struct Identity {
     pub cleaner_throttle: Bucket,
     pub scrub: scrub::ScrubLimits,
     pub retention_hold: retention_hold::RetentionHold,
+    pub recovery: Arc<recovery_progress::RecoveryProgress>,
     pub probation: probation::Probation,
     pub owners: Owners,
     /// Bytes of cold reads that all shards hold between disks and sockets.

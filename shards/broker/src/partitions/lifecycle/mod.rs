@@ -236,6 +236,9 @@ impl Partitions {
         }
         let is_awaited = self.lifecycle.queue.stage == Stage::Blank;
         self.lifecycle.queue.awaited += u32::from(is_awaited);
+        if is_awaited {
+            self.identity.recovery.on_log_queued();
+        }
         // Directories found at startup belong to the topics of the first image. Later partitions start empty.
         let found = &self.identity.found;
         let found = if is_awaited { found.dir_of(&topic, key.partition, key.topic) } else { None };
@@ -259,6 +262,7 @@ impl Partitions {
             && std::mem::take(&mut entry.is_awaited)
         {
             self.lifecycle.queue.awaited -= 1;
+            self.identity.recovery.on_log_opened();
         }
     }
 

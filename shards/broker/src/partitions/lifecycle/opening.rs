@@ -26,6 +26,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::timer::Timer;
 use crate::node::found::FoundDir;
+use crate::node::recovery_progress::RecoveryProgress;
 use crate::node::{LogDir, Node};
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::moves::Moves;
@@ -61,6 +62,7 @@ struct Unknown {
     stray: String,
     /// A hole from this offset on is a torn write, even if valid batches follow it.
     torn_from: Option<Offset>,
+    progress: Arc<RecoveryProgress>,
 }
 
 impl Partitions {
@@ -166,6 +168,7 @@ impl Partitions {
                     own_stray: own_stray.map(|(_, name)| name),
                     stray: DirName::marked(&topic.name, key.partition, self.random(), DirKind::Stray),
                     torn_from,
+                    progress: Arc::clone(&self.identity.recovery),
                 }),
             };
             let token = self.begin(node, key, Operation::Open(dir_index));
@@ -425,7 +428,7 @@ impl Opening {
 
 impl Unknown {
     fn recover(&self, disk: &dyn Disk, path: &Path, rules: &OpenRules) -> io::Result<(Loaded, OpenReport)> {
-        let (loaded, mut report) = open::open_log(disk, path, rules)?;
+        let (loaded, mut report) = self.progress.open_log(disk, path, rules)?;
         let is_torn = |at: &Offset| self.torn_from.is_some_and(|from| *at >= from.max(loaded.log_start));
         let Some(end) = loaded.holes.iter().map(|hole| hole.from).find(is_torn) else {
             return Ok((loaded, report));
@@ -474,7 +477,7 @@ impl Unknown {
                 rules.log_start = log_start::by_epochs(disk, &stray)?;
             }
             dir::rename_partition(disk, &stray, name)?;
-            let (loaded, report) = open::open_log(disk, &path, &rules)?;
+            let (loaded, report) = self.progress.open_log(disk, &path, &rules)?;
             return Ok(OpenedLog::Log(loaded, Some(report), Some(DirResolution::Restored(own))));
         }
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
