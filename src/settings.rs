@@ -58,9 +58,10 @@ const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
 const LAG_SERIES_DEFAULT: usize = 2000;
-/// This key and the next five are only validated here.
+/// This key and the next six are only validated here.
 const TELEMETRY: &str = "corelog.client.telemetry";
 const WATCHDOG: &str = "corelog.watchdog";
+pub const SHUTDOWN_TIMEOUT: &str = "corelog.controlled.shutdown.timeout.ms";
 const PRODUCERS: &str = "corelog.producers.max";
 const TAIL: &str = "corelog.tail.bytes";
 const SCRUB_RATE: &str = "corelog.scrub.bytes.per.second";
@@ -82,7 +83,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 23] = [
+pub const OWN_KEYS: [OwnKey; 24] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -94,6 +95,13 @@ pub const OWN_KEYS: [OwnKey; 23] = [
         doc: ["`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"],
     },
     OwnKey { name: WATCHDOG, doc: ["`true`", "Whether a stuck shard or log dir gives up its partitions"] },
+    OwnKey {
+        name: SHUTDOWN_TIMEOUT,
+        doc: [
+            "`300000`; `15000` under Strimzi",
+            "How long a stopping broker waits for the controller's approval before it closes its logs",
+        ],
+    },
     OwnKey {
         name: ADMIN.address,
         doc: [
@@ -351,9 +359,11 @@ pub fn from_props(
             text.parse::<i64>().ok().filter(|it| *it >= 0)
         })?;
     }
-    own(&props, PRODUCERS, "Must be a number from 1 to 2147483647", |text| {
-        text.parse::<i32>().ok().filter(|count| *count > 0)
-    })?;
+    for key in [PRODUCERS, SHUTDOWN_TIMEOUT] {
+        own(&props, key, "Must be a number from 1 to 2147483647", |text| {
+            text.parse::<i32>().ok().filter(|count| *count > 0)
+        })?;
+    }
     let [mut admin, metrics] = Listener::read_both(&props)?;
     let reporter = reporter::config::Config::read(&props, &mut admin, metrics.as_ref());
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {

@@ -65,6 +65,8 @@ const SILENCE_MS: i64 = 5_000;
 /// The timeout of a controlled shutdown while the controller responds. Kafka with KRaft has a fixed five
 /// minutes, and then shuts down anyway.
 const CONTROLLED_SHUTDOWN_MS: i64 = 300_000;
+/// Replaces [`CONTROLLED_SHUTDOWN_MS`], for which Kafka has no key.
+const SHUTDOWN_TIMEOUT: &str = "corelog.controlled.shutdown.timeout.ms";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -612,7 +614,9 @@ impl Lifecycle {
             State::Fenced | State::Running => {
                 self.state = State::Leaving;
                 self.next = now.mono;
-                self.leave_by = now.mono.after_ms(CONTROLLED_SHUTDOWN_MS);
+                let timeout = self.identity.config.originals().get(SHUTDOWN_TIMEOUT);
+                let timeout_ms = timeout.and_then(|text| text.trim().parse().ok());
+                self.leave_by = now.mono.after_ms(timeout_ms.unwrap_or(CONTROLLED_SHUTDOWN_MS));
                 self.extend_session(now);
             }
             State::Registering => self.close(node, effects),
