@@ -20,6 +20,7 @@ pub enum Command {
     },
     /// `start --from-env`.
     StartFromEnv(crate::container::Args),
+    Strimzi(crate::strimzi::Args),
     /// Validate a config file without starting a node.
     CheckConfig {
         file: String,
@@ -174,6 +175,7 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         Some("config") => check_config(rest()),
         Some("inspect") => inspect(rest()),
         Some("appliance") => crate::appliance::parse(rest()),
+        Some("strimzi") => crate::strimzi::parse(rest()),
         Some("doctor") => crate::doctor::parse(rest()),
         Some("generate") => crate::generate::parse(rest()),
         Some("bench") => Ok(bench::help(rest().as_slice())

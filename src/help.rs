@@ -204,7 +204,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 27] = [
+pub const COMMANDS: [(&str, &str); 28] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -230,12 +230,13 @@ pub const COMMANDS: [(&str, &str); 27] = [
     ("bench compare", bench::HELP_COMPARE),
     ("bench merge", bench::HELP_MERGE),
     ("link-tools", LINK_TOOLS),
+    ("strimzi", crate::strimzi::HELP),
     ("doctor", crate::doctor::HELP),
     ("generate", crate::generate::HELP),
 ];
 
 /// The commands that the overview lists above the tools.
-const LISTED: [&str; 11] = [
+const LISTED: [&str; 12] = [
     "start",
     "stop",
     "storage",
@@ -244,6 +245,7 @@ const LISTED: [&str; 11] = [
     "doctor",
     "cluster",
     "appliance",
+    "strimzi",
     "bench",
     "link-tools",
     "generate",

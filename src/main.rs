@@ -40,6 +40,7 @@ mod signal;
 mod start_script;
 mod stop;
 mod storage_tool;
+mod strimzi;
 mod systemd;
 
 use cli::Command;
@@ -67,6 +68,7 @@ fn main() -> ExitCode {
         Command::Develop(options) => start(development::prepare(&options.overrides), &options),
         Command::Start { file, options } => start(settings::load(&file, &options.overrides), &options),
         Command::StartFromEnv(args) => container::run(args, start),
+        Command::Strimzi(args) => strimzi::run(&args),
         Command::CheckConfig { file, overrides } => config_check::run(&file, &overrides),
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
         Command::InspectRemote(options) => inspect::remote::run(&options),

@@ -8,14 +8,14 @@ use crate::log_dirs::LogDirs;
 use crate::settings::{self, Settings};
 use crate::{config_warnings, development, environment, log, os, output, signal, start_script, systemd};
 use shards::assemble::{self, Parts};
-use shards::{Notice, Running};
+use shards::{Notice, Observer, Running};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 /// Runs a node until shutdown, and returns the exit code.
 pub fn run_node(settings: Settings, is_script: bool) -> u8 {
-    match run(&settings, is_script) {
+    match run(&settings, is_script, |_, _| {}) {
         Ok(()) => 0,
         Err(why) => {
             log::error(&why, &[]);
@@ -24,7 +24,12 @@ pub fn run_node(settings: Settings, is_script: bool) -> u8 {
     }
 }
 
-fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
+/// Runs a node until shutdown. `on_started` is called once the listeners are bound, before the logs are open.
+pub fn run(
+    settings: &Settings,
+    is_script: bool,
+    on_started: impl FnOnce(&Observer, &Lifecycle),
+) -> Result<(), String> {
     report_ineffective(settings);
     let mut config = settings.check_supported()?;
     crate::sasl::start(&mut config)?;
@@ -62,7 +67,8 @@ fn run(settings: &Settings, is_script: bool) -> Result<(), String> {
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
-    let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer);
+    let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
+    on_started(&observer, &lifecycle);
     if let Some(why) = running.fallback() {
         log::warn("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }

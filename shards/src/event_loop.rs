@@ -23,6 +23,7 @@ use broker::machine::Machine;
 use broker::messages::effect::Effects;
 use broker::messages::event::Event;
 use broker::messages::ids::CoreId;
+use broker::messages::mesh::Mesh;
 use broker::messages::peer::DialError;
 use broker::report::ReportRequest;
 use broker::turn;
@@ -270,6 +271,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                         self.inbox.last_reports.record(&query.request, &report, &traffic);
                         (query.on_report)(Observation { report, traffic });
                     }
+                }
+                Command::SetLogLevel { logger, level } => {
+                    let message = Mesh::SetLogLevel { logger, level };
+                    events.push(Event::Mesh { from: self.channels.me(), message });
                 }
                 Command::Stop => events.push(Event::Stop),
                 Command::Force => {

@@ -40,6 +40,8 @@ pub enum Command {
     Pulse(mpsc::Sender<()>),
     /// Sends a report to the node's observer.
     Report(PendingReport),
+    /// Sets or clears a logger's level.
+    SetLogLevel { logger: u8, level: Option<u8> },
     /// Begin the controlled shutdown.
     Stop,
     /// Shut down immediately.

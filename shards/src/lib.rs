@@ -35,6 +35,7 @@ mod workers;
 pub use backend::Calls;
 pub use backend::ring::{RingSize, RingUnavailable, probe_ring};
 pub use broker::messages::log::{Level, LogLine};
+pub use broker::node::loggers;
 pub use broker::{metrics, report};
 pub use event_loop::Notify;
 pub use files::disk::RealDisk;

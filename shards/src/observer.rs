@@ -66,6 +66,17 @@ impl Observer {
         }
     }
 
+    /// Sets or clears a logger's level on all cores. The numbers are those of [`crate::loggers`].
+    pub fn set_log_level(&self, logger: u8, level: Option<u8>) {
+        self.inboxes.iter().for_each(|inbox| inbox.put(Command::SetLogLevel { logger, level }));
+    }
+
+    /// The numbers of logs and segments that startup has yet to recover.
+    #[must_use]
+    pub fn remaining_recovery(&self) -> (usize, usize) {
+        self.identity.recovery.remaining()
+    }
+
     /// Whether the node can serve no client.
     #[must_use]
     pub fn are_all_shards_stuck(&self) -> bool {

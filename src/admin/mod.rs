@@ -2,7 +2,8 @@
 //!
 //! It serves `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers, and
 //! `/jolokia/` for JMX collectors. Values come from a [`view::View`] of the node, and `table.rs` defines all
-//! metrics. `console/` serves the web console, on the admin listener only.
+//! metrics. `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a
+//! Strimzi pod.
 //!
 //! Shards are queried asynchronously, and serve clients with or without this server. A port that is in use is
 //! logged.
@@ -10,8 +11,10 @@
 //! Bounds: a fixed number of connections, one view at a time, request bodies of 1 MiB.
 
 mod access;
+pub mod agent;
 mod bean;
 mod clients;
+mod connections;
 mod console;
 mod history;
 mod jolokia;

@@ -1,52 +1,39 @@
-//! Accepts and routes the admin server's HTTP requests.
+//! Routes the admin server's HTTP requests.
 
 use crate::admin::access::{Access, Denial};
 use crate::admin::console::Service;
 use crate::admin::history::History;
 use crate::admin::listener::{Listener, REPORTER};
 use crate::admin::reporter::Reporter;
-use crate::admin::socket::Socket;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
-use crate::admin::{Lifecycle, jolokia, lag, prometheus};
+use crate::admin::{Lifecycle, connections, jolokia, lag, prometheus};
 use crate::log;
 use console::{Console, Peer};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
 use serde_json::Value;
 use shards::{ListenerTls, Observer};
 use std::cell::{Cell, RefCell};
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinHandle;
 
-pub const CONNECTIONS_MAX: usize = 64;
 /// Bounds the responses in flight whose size grows with the partition count. Further requests wait.
 const LARGE_RESPONSES_MAX: usize = 8;
 const BODY_SIZE_MAX: usize = 1 << 20;
 /// Once a bulk response has this many values, its remaining requests fail.
 const BULK_VALUES_MAX: usize = 200_000;
-/// Covers a connection's single request and its response.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a connection may stay without a request while another waits for its slot.
-const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
-/// The backoff after a failed accept.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// At most one failed authentication is logged in this time.
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json; charset=utf-8";
 
-type HttpResponse = Response<Full<Bytes>>;
+pub type HttpResponse = Response<Full<Bytes>>;
 
 /// The state that all connections share.
 pub struct Server {
@@ -142,75 +129,30 @@ impl Server {
         runtime.block_on(async {
             for (listener, endpoint) in endpoints {
                 let listener = tokio::net::TcpListener::from_std(listener)?;
-                tasks.spawn_local(Rc::clone(&plane).accept(listener, Rc::new(endpoint)));
+                let (plane, tls) = (Rc::clone(&plane), endpoint.tls.clone());
+                let route = async move |request, peer| plane.serve(&endpoint, request, peer).await;
+                tasks.spawn_local(connections::accept(listener, tls, route));
             }
             tasks.await;
             Ok(())
         })
     }
 
-    async fn accept(self: Rc<Self>, listener: tokio::net::TcpListener, endpoint: Rc<Endpoint>) {
-        let capacity = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        let mut silent: Vec<(JoinHandle<()>, Rc<Cell<bool>>)> = Vec::new();
-        loop {
-            let Ok((socket, client)) = listener.accept().await else {
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-                continue;
-            };
-            // Idle connections are closed in favour of a new one, which may be a liveness probe.
-            let permit = tokio::time::timeout(IDLE_TIMEOUT, capacity.clone().acquire_owned()).await;
-            silent.retain(|(task, has_request)| !task.is_finished() && !has_request.get());
-            let permit = match permit {
-                Ok(permit) => permit,
-                Err(_) => {
-                    silent.drain(..).for_each(|(task, _)| task.abort());
-                    capacity.clone().acquire_owned().await
-                }
-            };
-            let has_request = Rc::new(Cell::new(false));
-            let (plane, endpoint, calls) = (self.clone(), endpoint.clone(), has_request.clone());
-            let task = tokio::task::spawn_local(async move {
-                let _ = tokio::time::timeout(REQUEST_TIMEOUT, plane.serve(&endpoint, socket, client, &calls))
-                    .await;
-                drop(permit);
-            });
-            silent.push((task, has_request));
-        }
-    }
-
-    async fn serve(
-        &self,
-        endpoint: &Endpoint,
-        stream: tokio::net::TcpStream,
-        client: SocketAddr,
-        has_request: &Cell<bool>,
-    ) {
-        let Ok(socket) = Socket::accept(stream, endpoint.tls.as_deref()).await else { return };
-        let peer = Peer { address: client, has_tls: socket.has_tls() };
+    async fn serve(&self, endpoint: &Endpoint, request: Request<Incoming>, peer: Peer) -> HttpResponse {
         let lacks_tls = endpoint.tls.is_some() && !peer.has_tls;
-        let service = service_fn(|request: Request<Incoming>| async move {
-            has_request.set(true);
-            let path = request.uri().path();
-            let console = endpoint.console.as_ref().filter(|_| Console::serves(path));
-            let access =
-                if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
-            let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-            Ok::<_, Infallible>(
-                match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
-                    (Ok(()), Some(console)) => {
-                        let user = authorization.and_then(|header| endpoint.config.users.find(header));
-                        console.serve(request, peer, user).await.map(Full::new)
-                    }
-                    (Ok(()), None) => self.response(endpoint, request).await,
-                    (Err(denial), _) => endpoint.deny(&denial, client),
-                },
-            )
-        });
-        let mut http = http1::Builder::new();
-        // One request per connection, so that earlier requests do not use up a later one's timeout.
-        http.timer(TokioTimer::new()).keep_alive(false);
-        // Errors are ignored, since a client may disconnect in the middle of a response.
-        let _ = http.serve_connection(TokioIo::new(socket), service).await;
+        let path = request.uri().path();
+        let console = endpoint.console.as_ref().filter(|_| Console::serves(path));
+        let access =
+            if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
+        let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
+        match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
+            (Ok(()), Some(console)) => {
+                let user = authorization.and_then(|header| endpoint.config.users.find(header));
+                console.serve(request, peer, user).await.map(Full::new)
+            }
+            (Ok(()), None) => self.response(endpoint, request).await,
+            (Err(denial), _) => endpoint.deny(&denial, peer.address),
+        }
     }
 
     async fn response(&self, endpoint: &Endpoint, request: Request<Incoming>) -> HttpResponse {
@@ -368,14 +310,14 @@ fn respond(
     response
 }
 
-fn text(status: StatusCode, line: &str) -> HttpResponse {
+pub fn text(status: StatusCode, line: &str) -> HttpResponse {
     respond(status, TEXT, format!("{line}\n"), None)
 }
 
-fn json(value: &Value, capacity: Option<OwnedSemaphorePermit>) -> HttpResponse {
+pub fn json(value: &Value, capacity: Option<OwnedSemaphorePermit>) -> HttpResponse {
     respond(StatusCode::OK, JSON, value.to_string(), capacity)
 }
 
-fn unresponsive_error(Unresponsive(core): &Unresponsive) -> HttpResponse {
+pub fn unresponsive_error(Unresponsive(core): &Unresponsive) -> HttpResponse {
     text(StatusCode::SERVICE_UNAVAILABLE, &format!("core {core} does not answer"))
 }

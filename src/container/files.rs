@@ -41,13 +41,18 @@ pub fn maybe_exec_with_java_options() -> Result<(), String> {
     for name in ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS"] {
         let of_file = format!("{name}{SUFFIX}");
         let Some(path) = std::env::var_os(&of_file).filter(|path| !path.is_empty()) else { continue };
-        let failed = |error| format!("{of_file}: {error}");
-        let (mut command, mut args) =
-            (Command::new(std::env::current_exe().map_err(failed)?), std::env::args_os());
-        command.arg0(args.next().unwrap_or_default()).args(args);
-        return Err(failed(command.env(name, read(&of_file, Path::new(&path))?).env_remove(&of_file).exec()));
+        exec_with(name, &read(&of_file, Path::new(&path))?, &of_file)?;
     }
     Ok(())
+}
+
+/// Re-executes this process with the variable `name` set, and without the variable that its value came from.
+pub fn exec_with(name: &str, value: &str, origin: &str) -> Result<(), String> {
+    let failed = |error| format!("{origin}: {error}");
+    let (mut command, mut args) =
+        (Command::new(std::env::current_exe().map_err(failed)?), std::env::args_os());
+    command.arg0(args.next().unwrap_or_default()).args(args);
+    Err(failed(command.env(name, value).env_remove(origin).exec()))
 }
 
 /// The text of a file that `variable` names, without its last line breaks.

@@ -16,6 +16,9 @@ mod tests;
 mod variables;
 mod zookeeper;
 
+pub use files::exec_with;
+pub use storage::holds_partitions;
+
 use crate::cli::{self, Command, StartOptions};
 use crate::log::{self, Level};
 use crate::settings::{self, Settings};

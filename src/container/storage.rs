@@ -156,7 +156,7 @@ pub fn check_owner(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
-fn holds_partitions(dir: &Path) -> bool {
+pub fn holds_partitions(dir: &Path) -> bool {
     std::fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_partition = name.rsplit_once('-').is_some_and(|(_, index)| index.parse::<u32>().is_ok());

@@ -193,7 +193,7 @@ impl SecurityValidator for Stores {
 }
 
 impl ListenerTls {
-    pub(super) fn new(name: &str, context: Context, is_between_nodes: bool, notify: Notify) -> Self {
+    pub fn new(name: &str, context: Context, is_between_nodes: bool, notify: Notify) -> Self {
         let tls = Self {
             name: name.to_owned(),
             failures: AtomicU64::new(0),

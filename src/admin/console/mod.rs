@@ -30,7 +30,7 @@ use tokio::task::{spawn_blocking, spawn_local};
 use tokio::time::{sleep, timeout};
 
 /// The most requests in flight, each counted from its headers until its response is sent. More are rejected.
-const REQUESTS_COUNT_MAX: usize = super::server::CONNECTIONS_MAX / 2;
+const REQUESTS_COUNT_MAX: usize = super::connections::CONNECTIONS_MAX / 2;
 /// Threads that wait for brokers. They inherit the admin thread's background priority.
 const CLUSTER_THREADS_COUNT_MAX: usize = 8;
 const NODE_THREADS_COUNT_MAX: usize = 2;

@@ -1,0 +1,152 @@
+//! The routes of Strimzi's agent: the broker state for the operator, and the pod's probes on loopback.
+//!
+//! They are served before the node starts, from a thread that touches no log dir and builds no scrape.
+//!
+//! Invariants:
+//! - a node that works on its log dirs at startup is live and in RECOVERY, so that nothing restarts it;
+//! - a node that waits for the quorum is STARTING, so that the operator may restart it with a new config.
+
+use crate::admin::server::{HttpResponse, json, text, unresponsive_error};
+use crate::admin::view::{State, check_liveness};
+use crate::admin::{BACKLOG, Lifecycle, connections};
+use crate::log;
+use console::Peer;
+use hyper::body::Incoming;
+use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
+use hyper::{Method, Request, StatusCode};
+use serde_json::{Value, json};
+use shards::{ListenerTls, Observer};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+
+pub const LIVE: &str = "/v1/live";
+pub const READY: &str = "/v1/ready";
+const BROKER_STATE: &str = "/v1/broker-state";
+/// Kafka's `BrokerState.RECOVERY`.
+const RECOVERY: u8 = 2;
+const TOKEN_CHECKS_MAX: usize = 4;
+
+/// Validates a bearer token, and may block. The error is the reason for the log.
+pub type TokenCheck = Arc<dyn Fn(&str) -> Result<(), String> + Send + Sync>;
+
+/// How the operator authenticates.
+pub struct Security {
+    pub tls: Option<Arc<ListenerTls>>,
+    pub token_check: Option<TokenCheck>,
+}
+
+pub struct Agent {
+    security: Security,
+    is_broker: bool,
+    /// Unset while the log dirs are formatted, locked and scanned.
+    node: OnceLock<(Observer, Lifecycle)>,
+    /// The permits that enforce [`TOKEN_CHECKS_MAX`].
+    token_checks: Arc<Semaphore>,
+}
+
+impl Agent {
+    /// Opens both listeners, and serves until the process ends.
+    pub fn start(
+        operator: SocketAddr,
+        probes: SocketAddr,
+        security: Security,
+        is_broker: bool,
+    ) -> io::Result<Arc<Self>> {
+        let token_checks = Arc::new(Semaphore::new(TOKEN_CHECKS_MAX));
+        let agent = Arc::new(Self { security, is_broker, node: OnceLock::new(), token_checks });
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (operator, probes) = {
+            let _context = runtime.enter();
+            (listen(operator)?, listen(probes)?)
+        };
+        let (for_operator, for_probes) = (Arc::clone(&agent), Arc::clone(&agent));
+        std::thread::Builder::new().name("agent".into()).spawn(move || {
+            let (tasks, tls) = (tokio::task::LocalSet::new(), for_operator.security.tls.clone());
+            let route = async move |request, peer| for_operator.serve_operator(request, peer).await;
+            tasks.spawn_local(connections::accept(operator, tls, route));
+            let route = async move |request, _| for_probes.serve_probe(request).await;
+            tasks.spawn_local(connections::accept(probes, None, route));
+            runtime.block_on(tasks);
+        })?;
+        Ok(agent)
+    }
+
+    pub fn on_started(&self, observer: &Observer, lifecycle: &Lifecycle) {
+        self.node.get_or_init(|| (observer.clone(), lifecycle.clone()));
+    }
+
+    async fn serve_operator(&self, request: Request<Incoming>, peer: Peer) -> HttpResponse {
+        if self.security.tls.is_some() && !peer.has_tls {
+            return text(StatusCode::FORBIDDEN, "use HTTPS");
+        }
+        if let Err(reason) = self.check_token(request.headers().get(AUTHORIZATION)).await {
+            log::debug(
+                "HTTP authentication failed",
+                &[("listener", &"agent"), ("client", &peer.address), ("reason", &reason)],
+            );
+            let mut response =
+                text(StatusCode::UNAUTHORIZED, "the token of an allowed service account is required");
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+            return response;
+        }
+        match (request.method(), request.uri().path().trim_end_matches('/')) {
+            (&Method::GET, BROKER_STATE) => json(&self.broker_state(), None),
+            _ => text(StatusCode::NOT_FOUND, "there is only GET /v1/broker-state"),
+        }
+    }
+
+    async fn check_token(&self, header: Option<&HeaderValue>) -> Result<(), String> {
+        let Some(check) = self.security.token_check.clone() else { return Ok(()) };
+        let token = header.and_then(|header| header.to_str().ok()?.strip_prefix("Bearer "));
+        let token = token.ok_or("no bearer token")?.trim().to_owned();
+        let permit = Arc::clone(&self.token_checks).acquire_owned().await;
+        let checked = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            check(&token)
+        });
+        checked.await.map_err(|error| error.to_string())?
+    }
+
+    /// The operator rejects unknown fields, and numbers beyond 32 bits.
+    fn broker_state(&self) -> Value {
+        let node = self.node.get();
+        let counts =
+            match node.map(|(observer, lifecycle)| (lifecycle.state(), observer.remaining_recovery())) {
+                // Nothing has been counted yet.
+                None => [0, 0],
+                Some((State::Starting, (logs @ 1.., segments))) => [logs, segments],
+                Some((state, _)) => return json!({ "brokerState": state.broker_state() }),
+            };
+        let [logs, segments] = counts.map(|count| i32::try_from(count).unwrap_or(i32::MAX));
+        let progress = json!({ "remainingLogsToRecover": logs, "remainingSegmentsToRecover": segments });
+        json!({ "brokerState": RECOVERY, "recoveryState": progress })
+    }
+
+    async fn serve_probe(&self, request: Request<Incoming>) -> HttpResponse {
+        let passed = text(StatusCode::NO_CONTENT, "");
+        let failed = |reason| text(StatusCode::SERVICE_UNAVAILABLE, reason);
+        let node = self.node.get().map(|(observer, lifecycle)| (observer, lifecycle.state()));
+        match (request.uri().path().trim_end_matches('/'), node) {
+            (LIVE, Some((observer, State::Ready))) => match check_liveness(observer).await {
+                Ok(()) => passed,
+                Err(silent) => unresponsive_error(&silent),
+            },
+            (LIVE, _) => passed,
+            (READY, Some((_, State::Stopping))) => failed("stopping"),
+            // A controller is ready without a quorum, or the operator could not bring a majority back.
+            (READY, Some(_)) if !self.is_broker => passed,
+            (READY, Some((observer, _))) if observer.are_all_shards_stuck() => failed("all shards are stuck"),
+            (READY, Some((_, State::Ready))) => passed,
+            (READY, _) => failed("starting"),
+            _ => text(StatusCode::NOT_FOUND, "there are /v1/live and /v1/ready"),
+        }
+    }
+}
+
+fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = shards::listen(address, BACKLOG, None);
+    TcpListener::from_std(socket.map_err(|error| io::Error::other(format!("{address}: {error}")))?.into())
+}
