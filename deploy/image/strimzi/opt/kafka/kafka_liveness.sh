@@ -1,0 +1,2 @@
+#!/bin/sh
+exec /usr/bin/corelog strimzi live
