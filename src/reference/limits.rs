@@ -71,7 +71,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("Nodes of `corelog cluster start`", "src/cluster/local.rs", "NODES_MAX"),
     ]),
     ("Admin listener", &[
-        ("Connections", "src/admin/server.rs", "CONNECTIONS_MAX"),
+        ("Connections", "src/admin/connections.rs", "CONNECTIONS_MAX"),
         ("A request body", "src/admin/server.rs", "BODY_SIZE_MAX"),
         ("Jolokia requests in one body", "src/admin/jolokia.rs", "REQUESTS_MAX"),
         ("An MBean name or pattern", "src/admin/jolokia.rs", "BEAN_SIZE_MAX"),

@@ -91,7 +91,11 @@ fn a_plugin_stops_the_pod_and_names_its_field() {
         ("corelog.controlled.shutdown.timeout.ms", "config"),
         ("config.providers=vault\nconfig.providers.vault.class", "config"),
         ("listener.name.apps-9092.principal.builder.class", "listeners[apps]"),
-        ("listener.name.apps-9092.ssl.engine.factory.class", "listeners[apps]"),
+        (
+            "listener.security.protocol.map=CONTROLPLANE-9090:PLAINTEXT,REPLICATION-9091:PLAINTEXT,APPS-9092:SSL\n\
+             listener.name.apps-9092.ssl.engine.factory.class",
+            "listeners[apps]",
+        ),
         ("listener.name.apps-9092.sasl.enabled.mechanisms", "listeners[apps]"),
         ("listener.name.apps-9092.scram-sha-512.sasl.jaas.config", "listeners[apps]"),
         ("listener.name.apps-9092.scram-sha-512.sasl.server.callback.handler.class", "listeners[apps]"),

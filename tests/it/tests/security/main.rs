@@ -11,6 +11,7 @@ mod moves;
 mod providers;
 mod sasl;
 mod service_accounts;
+mod strimzi;
 mod tls;
 mod tokens;
 mod trust;

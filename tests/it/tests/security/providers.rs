@@ -54,7 +54,7 @@ fn serve(
     Some(())
 }
 
-fn resources(request: &str) -> (u16, String) {
+pub fn resources(request: &str) -> (u16, String) {
     let secret = |names: &[&str]| {
         let entry =
             |name: &&str| format!("\"{name}\":\"{}\"", STANDARD.encode(std::fs::read(data(name)).unwrap()));
@@ -65,6 +65,10 @@ fn resources(request: &str) -> (u16, String) {
         Some("secrets/node") => {
             (200, secret(&["server.key", "server.crt", "server.p12", "client.key", "renewed.crt"]))
         }
+        None if request.starts_with("GET /openid/v1/jwks ") => {
+            (200, std::fs::read_to_string(format!("{}/rsa.json", crate::mechanisms::DATA)).unwrap())
+        }
+        Some("secrets/server") => (200, secret(&["server.key", "server.crt"])),
         Some("secrets/cas") => (200, secret(&["other-ca.crt", "ca.crt", "client.key"])),
         Some("secrets/forbidden") => (403, String::new()),
         Some("secrets/garbage") => (200, "<html>".to_owned()),
@@ -74,7 +78,7 @@ fn resources(request: &str) -> (u16, String) {
 }
 
 /// A pod's environment, with every address and file named, so that nothing but the mock is contacted.
-fn in_pod<'a>(command: &'a mut Command, port: u16, folder: &Folder) -> &'a mut Command {
+pub fn in_pod<'a>(command: &'a mut Command, port: u16, folder: &Folder) -> &'a mut Command {
     command
         .env_remove("KUBERNETES_MASTER")
         .env_remove("KUBERNETES_AUTH_TOKEN")
