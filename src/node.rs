@@ -70,7 +70,8 @@ pub fn run(
     let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
     on_started(&observer, &lifecycle);
     if let Some(why) = running.fallback() {
-        log::warn("io_uring is refused; falling back to epoll", &[("why", &why)]);
+        let write = if settings.expects_epoll { log::info } else { log::warn };
+        write("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
     let result = serve(settings, &mut running, &seen, &lifecycle, &console_url, is_script);
     drop(running);

@@ -29,6 +29,8 @@ pub struct Settings {
     pub notices: Notices,
     /// `corelog.runtime`; `None` selects the backend automatically.
     pub runtime: Option<Runtime>,
+    /// Whether the fallback from io_uring is normal where the node runs, and gets no warning.
+    pub expects_epoll: bool,
     /// `corelog.shards`.
     pub shards: Option<u16>,
     /// `corelog.cpus`.
@@ -376,6 +378,7 @@ pub fn from_props(
         config,
         notices,
         runtime,
+        expects_epoll: false,
         shards,
         cpus,
         admin,

@@ -30,5 +30,7 @@ pub fn load(pod: &Pod) -> Result<Settings, String> {
     }
     // The pod's `KAFKA_*` variables are not configs, so they get no warning.
     settings.container_notes = Some(Vec::new());
+    // The default seccomp profiles of container runtimes block io_uring.
+    settings.expects_epoll = true;
     Ok(settings)
 }
