@@ -38,7 +38,7 @@ impl Pod {
     fn configure(&self, lines: &str) {
         let text = "node.id=0\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n\
                     controller.quorum.voters=0@$controller\nlisteners=PLAINTEXT://$broker,CONTROLLER://$controller\n\
-                    log.dirs=$data\ncorelog.shards=1\ncorelog.runtime=epoll\ncorelog.admin.listener=127.0.0.1:0\n";
+                    log.dirs=$data\ncorelog.shards=1\ncorelog.admin.listener=127.0.0.1:0\n";
         let text = format!("{text}{lines}")
             .replace("$controller", &self.node.controller().to_string())
             .replace("$broker", &self.node.address().to_string())
@@ -59,7 +59,7 @@ impl Pod {
             .arg(self.node.folder().path())
             .arg(format!("--agent-listener=127.0.0.1:{}", self.agent))
             .arg(format!("--probe-listener=127.0.0.1:{}", self.probes));
-        self.node.start_program(command, |_| {});
+        self.node.start_program(command, it::seccomp::without_io_uring);
     }
 
     fn wait_for(&mut self, probe: &str) {
