@@ -237,11 +237,21 @@ pub fn resolve(props: &mut Props) -> Result<(), Exception> {
     Ok(())
 }
 
-fn check(location: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), Exception> {
+/// Whether any of Kafka's clients has this config.
+#[must_use]
+pub fn is_key(key: &str) -> bool {
+    support_of(key).is_some()
+}
+
+fn support_of(key: &str) -> Option<Support> {
     let is_it = |name: &&str| key == *name || (name.ends_with('.') && key.starts_with(name));
-    let support = TABLE.iter().find(|(_, names)| names.iter().any(is_it)).map(|(support, _)| *support);
+    TABLE.iter().find(|(_, names)| names.iter().any(is_it)).map(|(support, _)| *support)
+}
+
+/// Rejects a config that cannot be ignored, and warns of one without effect. Messages start with `location`.
+pub fn check(location: &str, key: &str, value: &str, clients: &[Client]) -> Result<(), Exception> {
     let is = |expected: &str| value.trim().eq_ignore_ascii_case(expected);
-    let why = match support {
+    let why = match support_of(key) {
         _ if clients.contains(&Client::Controller) && keys::BROKER.get(key).is_some() => return Ok(()),
         Some(UsedBy(users)) if users.iter().any(|user| clients.contains(user)) => return Ok(()),
         Some(Security) => return Ok(()),

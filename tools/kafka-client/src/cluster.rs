@@ -12,7 +12,7 @@ use crate::address::{self, Address};
 use crate::client_config::{self, Client};
 use crate::failure::Exception;
 use crate::signals;
-use crate::{calendar, dial};
+use crate::{calendar, dial, warning};
 use client::{Connection, Error, Security};
 use metadata::config::Props;
 use protocol::client::describe_cluster::DescribeClusterRequest;
@@ -20,7 +20,6 @@ use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use protocol::{ApiKey, ErrorCode, Uuid};
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::net::ToSocketAddrs;
 use std::time::{Duration, Instant};
 
@@ -175,6 +174,11 @@ impl Cluster {
     /// Sets the time limit of a request, including its retries.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.api_timeout = timeout;
+    }
+
+    /// Replaces the credentials of the config, for later connections.
+    pub fn set_security(&mut self, security: Security) {
+        self.security = security;
     }
 
     /// Connects to a node at this `host:port` instead of its advertised one.
@@ -501,10 +505,8 @@ fn resolvable(servers: &str, key: &str) -> Result<Vec<String>, Exception> {
     }
 }
 
-/// Logs a warning in the format of Kafka's client. A failed write to standard error is ignored.
 fn warn(text: &str, class: &str) {
-    let time = calendar::log_time(calendar::now());
-    let _ = std::io::stderr().write_all(format!("[{time}] WARN {text} ({class})\n").as_bytes());
+    warning::log("WARN", text, class);
 }
 
 /// Reads the `--command-config` file of an admin client, if one is given.

@@ -1,11 +1,41 @@
 //! Warnings about input that a tool accepts but does not use as the user may expect.
 //!
-//! They go to standard error, so the output that programs read stays Kafka's.
+//! They go to standard error, so the output that programs read stays Kafka's. A node redirects them to
+//! its log.
 
+use crate::calendar;
 use std::io::Write as _;
+use std::sync::OnceLock;
+
+/// What a message is about.
+#[derive(Clone, Copy, Debug)]
+pub enum Subject {
+    Input,
+    /// A failed connection or request, which the client may still retry.
+    Cluster,
+}
+
+static SINK: OnceLock<fn(Subject, &str)> = OnceLock::new();
+
+/// Passes the messages of all clients in this process to `sink`. Only the first call has an effect.
+pub fn redirect(sink: fn(Subject, &str)) {
+    SINK.get_or_init(|| sink);
+}
+
+/// Logs in the format of Kafka's client. A failed write to standard error is ignored.
+pub(crate) fn log(level: &str, text: &str, class: &str) {
+    if let Some(sink) = SINK.get() {
+        return sink(Subject::Cluster, text);
+    }
+    let time = calendar::log_time(calendar::now());
+    let _ = std::io::stderr().write_all(format!("[{time}] {level} {text} ({class})\n").as_bytes());
+}
 
 /// Prints one line. Control characters, which come from the user's text, are escaped.
 pub fn warn(text: &str) {
+    if let Some(sink) = SINK.get() {
+        return sink(Subject::Input, text);
+    }
     let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
     let text: String = text.chars().map(escape).collect();
     PRINTED.with_borrow_mut(|printed| {

@@ -128,7 +128,8 @@ fn text<'p>(props: &'p Props, key: &str) -> Option<&'p str> {
     props.get(key).map(|value| value.trim())
 }
 
-fn flag(key: &str, value: &str) -> Result<bool, Exception> {
+/// Parses the value of a boolean config.
+pub fn flag(key: &str, value: &str) -> Result<bool, Exception> {
     match value.to_ascii_lowercase().as_str() {
         "true" => Ok(true),
         "false" => Ok(false),

@@ -18,7 +18,7 @@ mod partitioner;
 #[cfg(test)]
 mod tests;
 
-pub use config::{ProducerConfig, ms, number};
+pub use config::{ProducerConfig, flag, ms, number};
 pub use partitioner::of_key as partition_of_key;
 
 use crate::calendar;
@@ -33,7 +33,6 @@ use partition::{Identity, OpenBatch, Partition};
 use protocol::records::Header;
 use protocol::{Rng, Timestamp};
 use std::collections::{BTreeMap, VecDeque};
-use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -378,10 +377,6 @@ impl<M> Producer<M> {
     }
 
     fn log(&self, level: &str, text: &str, class: &str) {
-        let time = calendar::log_time(calendar::now());
-        let message =
-            format!("[{time}] {level} [Producer clientId={}] {text} ({class})\n", self.config.client_id);
-        // A failed write loses only a log message.
-        let _ = std::io::stderr().write_all(message.as_bytes());
+        crate::warning::log(level, &format!("[Producer clientId={}] {text}", self.config.client_id), class);
     }
 }
