@@ -75,6 +75,10 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         notices.without_authorizer.iter().map(|key| row(key, None)).collect(),
     );
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
+    if let Some(cause) = crate::services::cruise_control::config_error(settings) {
+        let _ =
+            writeln!(report, "Cruise Control's reporter would be disabled:\n  {}", output::visible(&cause));
+    }
     let count = settings.entries.len();
     let insecure = settings.secured().err();
     if let Some(cause) = &insecure {

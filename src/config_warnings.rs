@@ -7,6 +7,7 @@
 //! listeners. No warning quotes a value, which may be a secret.
 
 use crate::admin::listener::METRICS;
+use crate::services::cruise_control;
 use crate::settings::{OWN_KEYS, Settings};
 use metadata::config::key::{Class, Listener};
 use metadata::config::properties::Entry;
@@ -110,11 +111,15 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
         .any(|key| originals.get(*key).is_some_and(|class| class.trim() == policy::CLASS));
     if matches!(key, "metric.reporters" | "kafka.metrics.reporters") {
         let is_custom = value.split(',').map(str::trim).any(|class| {
-            !["", JMX_REPORTER].contains(&class) && !prometheus_reporter::CLASSES.contains(&(key, class))
+            !["", JMX_REPORTER].contains(&class)
+                && !prometheus_reporter::CLASSES.contains(&(key, class))
+                && (key, class) != ("metric.reporters", cruise_control::CLASS)
         });
         is_custom.then_some(
             "Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead",
         )
+    } else if cruise_control::is_key(key) {
+        cruise_control::warning(&settings.config, key)
     } else if [METRICS.tls, METRICS.users].contains(&key) && settings.metrics.is_none() {
         Some("no effect unless corelog.metrics.listener is set")
     } else if keys::STATIC_QUOTA.get(key).is_some() && settings.config.quotas.is_none() {

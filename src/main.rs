@@ -35,6 +35,7 @@ mod reference;
 mod remote_metadata;
 mod retention_hold;
 mod sasl;
+mod services;
 mod settings;
 mod signal;
 mod start_script;

@@ -3,8 +3,10 @@
 //! Invariants: directories are locked before they are read, and released after all writers have stopped. The
 //! exit code is 0 only after a controlled shutdown.
 
+use crate::admin::view::Facts;
 use crate::admin::{self, Lifecycle};
 use crate::log_dirs::LogDirs;
+use crate::services::{self, Host};
 use crate::settings::{self, Settings};
 use crate::{config_warnings, development, environment, log, os, output, signal, start_script, systemd};
 use shards::assemble::{self, Parts};
@@ -66,14 +68,16 @@ pub fn run(
         resolve: kafka_client::providers::resolve_dynamic,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
+    let services = services::enabled(settings);
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
+    let services = Host::new(services, observer.clone(), Facts::new(settings, &dirs.cluster_id));
     let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
     on_started(&observer, &lifecycle);
     if let Some(why) = running.fallback() {
         let write = if settings.expects_epoll { log::info } else { log::warn };
         write("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
-    let result = serve(settings, &mut running, &seen, &lifecycle, &console_url, is_script);
+    let result = serve(settings, &mut running, services, &seen, &lifecycle, &console_url, is_script);
     drop(running);
     if result.is_ok() {
         dirs.release(if node.is_broker { &node.log_dirs } else { &[] });
@@ -92,6 +96,7 @@ enum NodeEvent {
 fn serve(
     settings: &Settings,
     running: &mut Running,
+    mut services: Host,
     seen: &Receiver<NodeEvent>,
     lifecycle: &Lifecycle,
     console_url: &Receiver<String>,
@@ -102,6 +107,7 @@ fn serve(
             Ok(NodeEvent::Ready) => {
                 lifecycle.ready();
                 greet(settings, running, console_url);
+                services.start();
                 if is_script || settings.container_notes.is_some() {
                     start_script::announce(settings);
                 }
@@ -111,6 +117,7 @@ fn serve(
             Err(_) => break,
         }
     }
+    drop(services);
     systemd::stopping();
     lifecycle.stopping();
     running.stopper().request();

@@ -5,6 +5,7 @@
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
 use crate::admin::reporter;
+use crate::services::cruise_control;
 use crate::{config_check, output};
 use console::config as web;
 use metadata::config::Props;
@@ -228,7 +229,8 @@ impl Settings {
     /// which stay hidden.
     fn printable_key(&self, key: &str) -> String {
         let is_secret = |entry: &Entry| {
-            let is_password = keys::broker_key(&entry.key).is_some_and(|known| known.is_secret());
+            let key = entry.key.strip_prefix(cruise_control::PRODUCER_PREFIX).unwrap_or(&entry.key);
+            let is_password = keys::broker_key(key).is_some_and(|known| known.is_secret());
             is_password
                 || [ADMIN.users, METRICS.users].contains(&&*entry.key)
                 || entry.key.ends_with(".sasl.jaas.config")
@@ -371,7 +373,8 @@ pub fn from_props(
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
         text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;
-    let (config, notices) = StaticConfig::load(props)?;
+    let (config, mut notices) = StaticConfig::load(props)?;
+    notices.unknown.retain(|key| !cruise_control::is_key(key));
     let admin_host = admin.as_ref().map(Listener::host);
     let console = web::Config::read(&config, admin_host.unwrap_or_default())?.filter(|_| admin.is_some());
     Ok(Settings {

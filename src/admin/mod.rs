@@ -20,7 +20,7 @@ mod history;
 mod jolokia;
 mod lag;
 pub mod listener;
-mod metric;
+pub mod metric;
 mod names;
 mod process;
 mod prometheus;
@@ -31,7 +31,7 @@ pub mod reporter;
 mod server;
 mod socket;
 mod table;
-mod view;
+pub mod view;
 
 pub use console::url as console_url;
 
@@ -45,7 +45,6 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Instant;
 use view::{Facts, State};
 
 /// Shares the node's lifecycle state with the admin server.
@@ -82,16 +81,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
     if listeners.is_empty() {
         return (lifecycle, console_url);
     }
-    let node = &settings.config.node;
-    let facts = Arc::new(Facts {
-        cluster: cluster.to_owned(),
-        node_id: node.id,
-        is_broker: node.is_broker,
-        is_controller: node.is_controller,
-        log_dirs: node.log_dirs.iter().map(|dir| shards::report::log_dir_name(dir.as_ref())).collect(),
-        started: Instant::now(),
-        started_ms: crate::settings::wall_clock().0,
-    });
+    let facts = Arc::new(Facts::new(settings, cluster));
     let (console, lag_series_max, own_lifecycle) =
         (settings.console.clone(), settings.lag_series_max, lifecycle.clone());
     let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);

@@ -706,6 +706,8 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.shards:type=Core,name=LanePausesPerSec,core=*", "turns", |v, out| cores(v, out, |core| core.loop_.channel_pauses.into()));
     /// Files that each core appends to through worker threads, because writing inline would block.
     gauge("corelog.shards:type=Core,name=DetouredFiles,core=*", |v, out| cores(v, out, |core| core.loop_.detours.into()));
+    /// 1 if the last round of a service, such as Cruise Control's reporter, succeeded; otherwise 0.
+    gauge("corelog.server:type=Service,name=Up,service=*", |_, out| crate::services::health().into_iter().for_each(|(name, is_up)| out(&[name], is_up.into())));
     /// Connections, requests and other items dropped or rejected at a limit, by item and reason.
     meter("corelog.server:type=Bounds,name=DropsPerSec,what=*,reason=*", "drops", |v, out| {
         out(&["connection", "idle"], sum(v, |core| core.loop_.closed_idle).into());

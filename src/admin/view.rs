@@ -7,7 +7,7 @@ use crate::admin::lag::Lags;
 use crate::admin::process::Process;
 use crate::admin::raft_rates::RaftRates;
 use crate::log;
-use crate::settings::wall_clock;
+use crate::settings::{Settings, wall_clock};
 use metadata::image::Image;
 use shards::metrics::{ApiCounts, TopicCounts};
 use shards::report::{ClientReport, CoreReport, GroupCount, PartitionReport, Report, ReportRequest};
@@ -32,6 +32,21 @@ pub struct Facts {
     pub started: Instant,
     /// The start time, in milliseconds since 1970.
     pub started_ms: i64,
+}
+
+impl Facts {
+    pub fn new(settings: &Settings, cluster: &str) -> Self {
+        let node = &settings.config.node;
+        Self {
+            cluster: cluster.to_owned(),
+            node_id: node.id,
+            is_broker: node.is_broker,
+            is_controller: node.is_controller,
+            log_dirs: node.log_dirs.iter().map(|dir| shards::report::log_dir_name(dir.as_ref())).collect(),
+            started: Instant::now(),
+            started_ms: wall_clock().0,
+        }
+    }
 }
 
 /// The node's lifecycle state.

@@ -4,6 +4,7 @@
 
 use super::Series;
 use crate::log;
+use crate::services::inter_broker::InterBroker;
 use client::{Connection, Error, Security};
 use kafka_client::admin::offsets::{self, EARLIEST, LATEST};
 use kafka_client::admin::share_groups::ShareOffset;
@@ -15,7 +16,6 @@ use protocol::client::offset_for_leader_epoch::{
 };
 use protocol::enums::IsolationLevel;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch};
-use shards::report::BrokersReport;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::thread;
@@ -71,17 +71,11 @@ struct Exchange {
 }
 
 impl Brokers {
-    pub fn query(
-        &mut self,
-        cluster: &BrokersReport,
-        tls: Option<Arc<tls::Context>>,
-        queries: BTreeMap<BrokerId, Queries>,
-    ) -> Vec<Results> {
-        let security = &Security::new(tls, cluster.login.clone());
+    pub fn query(&mut self, cluster: &InterBroker, queries: BTreeMap<BrokerId, Queries>) -> Vec<Results> {
+        let security = &cluster.security;
         let (mut open, mut exchanges) = (std::mem::take(&mut self.connections), Vec::new());
         for (broker, queries) in queries {
-            let Some(endpoint) = cluster.image.endpoint(broker, &cluster.listener) else { continue };
-            let address = format!("{}:{}", endpoint.host, endpoint.port);
+            let Some(address) = cluster.address(broker) else { continue };
             let connection = open.remove(&address);
             exchanges.push(Exchange {
                 address,

@@ -5,6 +5,7 @@
 
 use super::brokers::{Bounds, Brokers, PartitionId, Queries};
 use super::{Lags, Series};
+use crate::services::inter_broker::{InterBroker, query};
 use metadata::image::Image;
 use protocol::{BrokerId, PartitionIndex};
 use shards::Observer;
@@ -12,8 +13,7 @@ use shards::report::positions::Positions;
 use shards::report::{Report, ReportRequest};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, mpsc};
-use std::time::Duration;
+use std::sync::Arc;
 
 /// The maximum number of partitions, summed over all pairs of group and topic. It bounds the memory and the
 /// duration of a measurement.
@@ -21,7 +21,6 @@ const PARTITIONS_COUNT_MAX: usize = 500_000;
 const SHARE_GROUPS_COUNT_MAX: usize = 1000;
 /// The maximum length of a reported group id, which is repeated as a label in each of the group's series.
 const GROUP_ID_SIZE_MAX: usize = 1000;
-const SHARD_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct Measurer {
     observer: Observer,
@@ -52,7 +51,7 @@ impl Measurer {
 
     /// `None` if a shard does not respond.
     pub fn measure(&mut self) -> Option<Lags> {
-        let Report::Brokers(cluster) = self.query(0, ReportRequest::Brokers)? else { return None };
+        let cluster = InterBroker::read(&self.observer)?;
         let groups = self.read_groups(&cluster.image)?;
         let mut queries = groups.queries_by_leader(&cluster.image);
         let leads_some = queries.remove(&self.node).is_some();
@@ -61,8 +60,7 @@ impl Measurer {
             queries.entry(self.node).or_default().share_groups.clone_from(&groups.share_groups);
         }
         let mut lags = Lags { series: Vec::new(), omitted: groups.omitted + groups.share_groups.len() };
-        let tls = self.observer.listener_tls(&cluster.listener).map(|tls| tls.context());
-        for results in self.brokers.query(&cluster, tls, queries) {
+        for results in self.brokers.query(&cluster, queries) {
             bounds.extend(results.bounds);
             lags.series.extend(results.share_series);
             lags.omitted = lags.omitted.saturating_sub(results.share_groups_count);
@@ -84,7 +82,9 @@ impl Measurer {
         for shard in 0..self.observer.cores_count() - 1 {
             let mut request = Some(ReportRequest::Positions(None));
             while let Some(current) = request {
-                let Report::Positions { slice, next } = self.query(shard, current)? else { return None };
+                let Report::Positions { slice, next } = query(&self.observer, shard, current)? else {
+                    return None;
+                };
                 groups.add(slice, image);
                 request = next.is_some().then_some(ReportRequest::Positions(next));
             }
@@ -97,7 +97,7 @@ impl Measurer {
     fn read_local_bounds(&self, image: &Image) -> Option<HashMap<PartitionId, Bounds>> {
         let mut bounds = HashMap::new();
         for (shard, request) in self.observer.partitions_of(image) {
-            let Report::Partitions(partitions) = self.query(shard, request)? else { return None };
+            let Report::Partitions(partitions) = query(&self.observer, shard, request)? else { return None };
             bounds.extend(partitions.into_iter().filter(|it| it.is_led).map(|it| {
                 (
                     (it.topic, it.partition),
@@ -106,12 +106,6 @@ impl Measurer {
             }));
         }
         Some(bounds)
-    }
-
-    fn query(&self, shard: usize, request: ReportRequest) -> Option<Report> {
-        let (sender, receiver) = mpsc::channel();
-        self.observer.request_report(shard, request, move |seen| drop(sender.send(seen.report)));
-        receiver.recv_timeout(SHARD_TIMEOUT).ok()
     }
 }
 

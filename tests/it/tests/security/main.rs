@@ -3,6 +3,7 @@
 mod admin;
 mod cluster;
 mod console;
+mod cruise_control;
 mod dynamic;
 mod lag;
 mod local;
