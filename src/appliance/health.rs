@@ -1,12 +1,9 @@
 //! Whether a cluster can spare a node, as a Kafka client sees it.
 
-use kafka_client::admin::quorum;
-use kafka_client::cluster::{Cluster, Route, Topic};
+use kafka_client::cluster::{Cluster, Topic};
 use kafka_client::failure::Exception;
-use protocol::client::describe_quorum::ResponsePartitionData;
-
-/// An idle voter fetches twice a second.
-const VOTER_LAG_MS_MAX: i64 = 5_000;
+use kafka_client::health::partitions::Degraded;
+use kafka_client::health::quorum::{self, Quorum};
 
 pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
     let failed = |it: Exception| format!("{} (see --bootstrap-server and --command-config)", it.message());
@@ -14,23 +11,18 @@ pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
     if found != id {
         return Err(format!("--bootstrap-server is in cluster {found}, and the node in {id}"));
     }
-    let response = cluster.call("describeMetadataQuorum", Route::Any, quorum::describe).map_err(failed)?;
-    check_voters(&response.topics[0].partitions[0])?;
+    check_voters(&quorum::load(cluster).map_err(failed)?)?;
     check_partitions(&cluster.topics(None).map_err(failed)?)
 }
 
-fn check_voters(quorum: &ResponsePartitionData<'_>) -> Result<(), String> {
-    let voters = &quorum.current_voters;
-    let leader =
-        voters.iter().find(|it| it.replica_id == quorum.leader_id).ok_or("the quorum has no leader")?;
-    let oldest = leader.last_caught_up_timestamp.saturating_sub(VOTER_LAG_MS_MAX);
-    let behind = voters.iter().find(|voter| voter.last_caught_up_timestamp < oldest);
-    behind.map_or(Ok(()), |voter| Err(format!("controller {} is behind", voter.replica_id)))
+fn check_voters(quorum: &Quorum) -> Result<(), String> {
+    let behind = quorum::voters_behind(quorum).ok_or("the quorum has no leader")?;
+    behind.first().map_or(Ok(()), |(voter, _)| Err(format!("controller {} is behind", voter.replica_id)))
 }
 
 fn check_partitions(topics: &[Topic]) -> Result<(), String> {
-    let all = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (&topic.name, it)));
-    let mut lagging = all.filter(|(_, it)| it.leader < 0 || it.isr.len() < it.replicas.len());
+    let degraded = Degraded::find(topics);
+    let mut lagging = degraded.offline.iter().chain(&degraded.under_replicated);
     let Some((topic, first)) = lagging.next() else { return Ok(()) };
     let count = 1 + lagging.count();
     Err(format!("offline or under-replicated partitions: {count}, such as {topic}-{}", first.index))
@@ -50,7 +42,7 @@ mod tests {
             [(1, 99_000, true), (1, 90_000, false), (1, -1, false), (-1, 99_000, false)]
         {
             let current_voters = vec![voter(1, 100_000), voter(2, at)];
-            let quorum = ResponsePartitionData { leader_id, current_voters, ..Default::default() };
+            let quorum = Quorum { leader_id, current_voters, ..Default::default() };
             assert_eq!(check_voters(&quorum).is_ok(), is_healthy, "{leader_id} {at}");
         }
     }

@@ -330,7 +330,7 @@ mod tests {
             yaml.split("- alert: ").skip(1).map(|alert| alert.split_once('\n').unwrap()).collect();
         for (name, text) in &alerts {
             if let Some((_, kind)) = OF_THE_CLUSTER.iter().find(|(alert, _)| alert == name) {
-                assert!(file("tools/console/src/kafka/problems.rs").contains(&format!("{kind:?}")), "{name}");
+                assert!(file("tools/kafka-client/src/health/problems.rs").contains(&format!("{kind:?}")), "{name}");
                 continue;
             }
             let rule = RULES.iter().find(|rule| rule.kind.replace('_', "") == name.to_lowercase());

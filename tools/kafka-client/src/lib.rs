@@ -14,6 +14,7 @@ pub mod drain;
 pub mod failure;
 pub mod files;
 pub mod hashed;
+pub mod health;
 pub mod json;
 mod leaders;
 mod node_connection;

@@ -10,10 +10,8 @@
 use crate::access::lock;
 use crate::call::Failure;
 use client::{Connection, Error, Security};
-use kafka_client::cluster::{Cluster, Route, checked, exception_of};
-use protocol::ApiKey;
-use protocol::client::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest};
-use protocol::enums::AclOperation;
+use kafka_client::cluster::exception_of;
+use kafka_client::health::brokers::{Registry, address};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -24,44 +22,6 @@ const CLIENT_ID: &str = "corelog-console";
 const IDLE_COUNT_MAX: usize = 2;
 /// A new connection authenticates again, so that a deleted user loses access.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
-
-/// The registered brokers, fenced ones included.
-#[derive(Debug)]
-pub struct Registry {
-    pub cluster_id: String,
-    pub brokers: BTreeMap<i32, DescribeClusterBroker<'static>>,
-    /// A bit for each `AclOperation` that the user is allowed on the cluster.
-    operations: i32,
-}
-
-impl Registry {
-    pub fn load(cluster: &mut Cluster) -> Result<Self, Failure> {
-        let response = cluster.call("describeCluster", Route::Any, |connection| {
-            let version = connection.version(ApiKey::DescribeCluster, i16::MAX)?;
-            let request = DescribeClusterRequest {
-                include_cluster_authorized_operations: true,
-                include_fenced_brokers: version >= 2,
-                ..Default::default()
-            };
-            let response = connection.call(&request, version)?;
-            checked(response.error_code, response.error_message.as_deref())?;
-            Ok(response.into_owned())
-        })?;
-        Ok(Self {
-            cluster_id: response.cluster_id.into_owned(),
-            brokers: response.brokers.into_iter().map(|broker| (broker.broker_id, broker)).collect(),
-            operations: response.cluster_authorized_operations,
-        })
-    }
-
-    pub fn allows(&self, operation: AclOperation) -> bool {
-        self.operations & (1 << operation.code()) != 0
-    }
-
-    pub fn is_unfenced(&self, id: i32) -> bool {
-        self.brokers.get(&id).is_some_and(|broker| !broker.is_fenced)
-    }
-}
 
 /// One user's connections, by `host:port`.
 #[derive(Debug, Default)]
@@ -139,11 +99,7 @@ impl Brokers {
         let Some(broker) = self.registry.brokers.get(&id).filter(|broker| !broker.is_fenced) else {
             return Err(Failure::unavailable(format!("Broker {id} is not running.")));
         };
-        let address = match &broker.host {
-            _ if id == self.home.0 => self.home.1.clone(),
-            host if host.contains(':') => format!("[{host}]:{}", broker.port),
-            host => format!("{host}:{}", broker.port),
-        };
+        let address = if id == self.home.0 { self.home.1.clone() } else { address(broker) };
         let attempt = |idle: Option<(Instant, Connection)>| {
             let (opened, mut connection) = match idle {
                 Some(idle) => idle,
@@ -227,6 +183,7 @@ fn is_silence(error: &Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use protocol::client::describe_cluster::DescribeClusterBroker;
     use std::net::TcpListener;
     use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -1,6 +1,6 @@
 //! The state that the routes share: the user's caches, and the brokers and topics of the cluster.
 
-use super::brokers::{Brokers, Pool, Registry};
+use super::brokers::{Brokers, Pool};
 use super::cache::{Cached, Responses};
 use super::log_dirs::LogDirs;
 use super::records::Cursors;
@@ -8,6 +8,7 @@ use super::transactions::Hanging;
 use crate::access::Access;
 use crate::call::{Failure, Kind};
 use kafka_client::cluster::{Cluster, Partition, Topic};
+use kafka_client::health::brokers::Registry;
 use protocol::ErrorCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -89,7 +90,7 @@ impl<'a> Context<'a> {
 
     pub fn brokers(&mut self) -> Result<Brokers, Failure> {
         let state = Arc::clone(&self.state);
-        let registry = state.registry.get(Duration::from_secs(1), || Registry::load(self.cluster()))?;
+        let registry = state.registry.get(Duration::from_secs(1), || Ok(Registry::load(self.cluster())?))?;
         let security = self.cluster().security().clone();
         Ok(Brokers::new(registry, Arc::clone(&state.pool), security, self.home()))
     }

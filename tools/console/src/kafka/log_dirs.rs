@@ -2,10 +2,11 @@
 
 use super::brokers::Brokers;
 use super::offsets::ByPartition;
-use super::page::{known, sum};
-use super::warnings::{Warnings, checked};
+use super::page::sum;
+use super::warnings::Warnings;
 use crate::call::{Failure, Kind};
 use kafka_client::cluster::{self, Topic};
+use kafka_client::health::brokers::LogDir;
 use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use std::collections::BTreeMap;
 
@@ -14,16 +15,6 @@ pub struct LogDirs {
     /// The log directories of each unfenced broker.
     pub brokers: BTreeMap<i32, Result<Vec<LogDir>, Failure>>,
     pub sizes: ByPartition<Size>,
-}
-
-#[derive(Debug)]
-pub struct LogDir {
-    pub path: String,
-    pub error: Option<String>,
-    pub total_bytes: Option<i64>,
-    pub usable_bytes: Option<i64>,
-    pub size_bytes: i64,
-    pub replica_count: usize,
 }
 
 /// The size of a partition, in bytes.
@@ -51,24 +42,13 @@ impl LogDirs {
         for (id, results) in responses {
             let described = results.map(|results| {
                 let dirs = results.into_iter().map(|result| {
-                    let mut dir = LogDir {
-                        path: result.log_dir.into_owned(),
-                        error: checked(result.error_code, None).err().map(|failure| failure.message),
-                        total_bytes: known(result.total_bytes),
-                        usable_bytes: known(result.usable_bytes),
-                        size_bytes: 0,
-                        replica_count: 0,
-                    };
+                    let dir = LogDir::new(&result);
                     for topic in result.topics {
                         let sizes = sizes.topic_mut(topic.name.into_owned());
-                        for replica in topic.partitions {
-                            dir.size_bytes = dir.size_bytes.saturating_add(replica.partition_size);
-                            if !replica.is_future_key {
-                                dir.replica_count += 1;
-                                let size = sizes.entry(replica.partition_index).or_default();
-                                size.largest_replica = size.largest_replica.max(replica.partition_size);
-                                size.all_replicas = size.all_replicas.saturating_add(replica.partition_size);
-                            }
+                        for replica in topic.partitions.iter().filter(|replica| !replica.is_future_key) {
+                            let size = sizes.entry(replica.partition_index).or_default();
+                            size.largest_replica = size.largest_replica.max(replica.partition_size);
+                            size.all_replicas = size.all_replicas.saturating_add(replica.partition_size);
                         }
                     }
                     dir

@@ -17,7 +17,6 @@ mod offsets;
 mod overview;
 mod page;
 mod principals;
-mod problems;
 mod records;
 mod topics;
 mod transactions;

@@ -10,7 +10,8 @@ use crate::call::{Call, Failure};
 use kafka_client::admin::configs::{Entry, Resource};
 use kafka_client::admin::offsets::{EARLIEST, EARLIEST_LOCAL, LATEST};
 use kafka_client::calendar;
-use kafka_client::cluster::{Partition, Topic};
+use kafka_client::cluster::Topic;
+use kafka_client::health::partitions::{is_offline, is_under_replicated};
 use protocol::enums::ConfigSource;
 use serde_json::{Value, json};
 
@@ -73,15 +74,6 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     response["configs"] = configs.into();
     response["warnings"] = warnings.to_json();
     Ok(response)
-}
-
-pub fn is_offline(partition: &Partition) -> bool {
-    partition.leader < 0
-}
-
-/// An offline partition does not count as under-replicated too.
-pub fn is_under_replicated(partition: &Partition) -> bool {
-    !is_offline(partition) && partition.isr.len() < partition.replicas.len()
 }
 
 /// Log start offsets and high watermarks.

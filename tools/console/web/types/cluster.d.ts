@@ -83,6 +83,7 @@ export interface LogDir {
   path: string;
   /** Why it is offline. */
   error: string | null;
+  cordoned: boolean;
   totalBytes: number | null;
   usableBytes: number | null;
   /** The size of the replicas in it. */

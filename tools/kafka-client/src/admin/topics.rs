@@ -121,6 +121,15 @@ impl Cluster {
         &mut self,
         of: Option<&[(String, i32)]>,
     ) -> Result<BTreeMap<(String, i32), Reassignment>, Exception> {
+        self.reassignments_at(Route::Controller, of)
+    }
+
+    /// Like `reassignments`, through a chosen broker. `Route::Controller` can be one that hangs.
+    pub fn reassignments_at(
+        &mut self,
+        route: Route<'_>,
+        of: Option<&[(String, i32)]>,
+    ) -> Result<BTreeMap<(String, i32), Reassignment>, Exception> {
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for (topic, index) in of.unwrap_or_default() {
             topics.entry(topic).or_default().push(*index);
@@ -133,7 +142,7 @@ impl Cluster {
             timeout_ms: 30_000,
             topics: of.is_some().then(|| topics.collect()),
         };
-        self.call("listPartitionReassignments", Route::Controller, |connection| {
+        self.call("listPartitionReassignments", route, |connection| {
             let response = connection.call_highest(&request)?;
             checked(response.error_code, response.error_message.as_deref())?;
             let mut out = BTreeMap::new();

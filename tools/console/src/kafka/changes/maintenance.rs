@@ -8,10 +8,10 @@
 use super::{confirm, integer, required};
 use crate::access::lock;
 use crate::call::{Call, Failure};
-use crate::kafka::brokers::Registry;
 use crate::kafka::context::{Context, Topics};
 use crate::kafka::page::counted;
 use kafka_client::drain::{self, Report, file_name};
+use kafka_client::health::brokers::Registry;
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,10 +3,10 @@
 use crate::call::Failure;
 use crate::kafka::brokers::Brokers;
 use crate::kafka::context::Topics;
-use crate::kafka::topics::is_offline;
 use crate::kafka::warnings::Warnings;
 use client::{Connection, Error};
 use kafka_client::admin::groups;
+use kafka_client::health::partitions::is_offline;
 use std::collections::BTreeMap;
 
 /// Groups in one request, so that no request occupies a coordinator for long.

@@ -1,26 +1,11 @@
 //! Diagnoses a cluster's problems, each with its cause and a link to the manual. It sends no request.
 
-use super::brokers::Registry;
-use super::log_dirs::{LogDir, LogDirs};
-use super::page::counted;
-use crate::call::{Failure, Kind};
-use kafka_client::cluster::Partition;
-use protocol::client::describe_quorum::ResponsePartitionData;
+use super::brokers::{Broker, LogDir, State};
+use super::partitions::Degraded;
+use super::quorum::{Quorum, voters_behind};
+use crate::failure::Exception;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
-
-pub type Partitions<'a> = Vec<(&'a str, &'a Partition)>;
-
-pub struct Health<'a> {
-    pub registry: &'a Registry,
-    /// The brokers that are registered or have a replica.
-    pub broker_ids: Vec<i32>,
-    pub dirs: &'a LogDirs,
-    pub quorum: &'a Result<ResponsePartitionData<'static>, Failure>,
-    pub offline: &'a Partitions<'a>,
-    pub under_min_isr: &'a Partitions<'a>,
-    pub under_replicated: &'a Partitions<'a>,
-}
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of each problem and its page of the manual.
 const MANUAL: [(&str, &str); 9] = [
@@ -36,60 +21,77 @@ const MANUAL: [(&str, &str); 9] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Severity {
+pub enum Severity {
     Critical,
     Warning,
 }
 
 #[derive(Debug)]
-struct Problem {
-    severity: Severity,
-    kind: &'static str,
-    title: String,
-    cause: String,
+pub struct Problem {
+    pub severity: Severity,
+    pub kind: &'static str,
+    pub title: String,
+    pub cause: String,
 }
 
 /// Returns the problems, the critical ones first.
-pub fn find(health: &Health<'_>) -> Value {
-    let mut problems = of_quorum(health.quorum);
-    problems.extend(of_partitions(health));
-    for &id in &health.broker_ids {
-        problems.extend(of_broker(health, id));
-        let dirs = health.dirs.brokers.get(&id).into_iter().flatten().flatten();
-        problems.extend(dirs.filter_map(|dir| of_log_dir(id, dir)));
+#[must_use]
+pub fn find(
+    brokers: &BTreeMap<i32, Broker>,
+    quorum: &Result<Quorum, Exception>,
+    degraded: &Degraded<'_>,
+) -> Vec<Problem> {
+    let mut problems = of_quorum(quorum);
+    problems.extend(of_partitions(degraded, brokers));
+    for (&id, broker) in brokers {
+        problems.extend(of_broker(id, broker));
+        problems.extend(broker.dirs.iter().flatten().filter_map(|dir| of_log_dir(id, dir)));
     }
-    let place = |problem: &Problem| MANUAL.iter().position(|(kind, _)| *kind == problem.kind);
-    problems.sort_by_key(|problem| (problem.severity, place(problem)));
-    let rows = problems.iter().map(|problem| {
+    problems.sort_by_key(|problem| (problem.severity, problem.rank()));
+    problems
+}
+
+impl Severity {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+        }
+    }
+}
+
+impl Problem {
+    #[must_use]
+    pub fn to_json(&self) -> Value {
         json!({
-            "severity": if problem.severity == Severity::Critical { "critical" } else { "warning" },
-            "kind": problem.kind,
-            "title": problem.title,
-            "cause": problem.cause,
-            "manual": place(problem).map(|at| MANUAL[at].1),
+            "severity": self.severity.name(),
+            "kind": self.kind,
+            "title": self.title,
+            "cause": self.cause,
+            "manual": self.rank().map(|at| MANUAL[at].1),
         })
-    });
-    rows.collect()
+    }
+
+    fn rank(&self) -> Option<usize> {
+        MANUAL.iter().position(|(kind, _)| *kind == self.kind)
+    }
 }
 
-/// Why a broker did not respond. An error code is a response.
-pub fn unreachable(dirs: &LogDirs, id: i32) -> Option<&Failure> {
-    dirs.brokers.get(&id)?.as_ref().err().filter(|failure| failure.kafka.is_none())
-}
-
-fn of_broker(health: &Health<'_>, id: i32) -> Option<Problem> {
-    let (kind, title, cause) = if health.registry.is_unfenced(id) {
-        let failure = &unreachable(health.dirs, id)?.message;
-        let cause = format!(
-            "{failure} It has just stopped, it hangs, or this node cannot reach its advertised address."
-        );
-        ("broker_unreachable", format!("Broker {id} is unreachable"), cause)
-    } else {
-        let cause =
-            "The controller has fenced it: it has stopped, sends no heartbeats, or is still starting.";
-        ("broker_down", format!("Broker {id} is down"), cause.to_owned())
+fn of_broker(id: i32, broker: &Broker) -> Option<Problem> {
+    let (kind, state, cause) = match &broker.state {
+        State::Up => return None,
+        State::Unreachable(why) => {
+            let causes = "It has just stopped, it hangs, or its advertised address is unreachable from here.";
+            ("broker_unreachable", "unreachable", format!("{why} {causes}"))
+        }
+        State::Fenced => {
+            let cause =
+                "The controller has fenced it: it has stopped, sends no heartbeats, or is still starting.";
+            ("broker_down", "down", cause.to_owned())
+        }
     };
-    Some(Problem { severity: Severity::Warning, kind, title, cause })
+    Some(Problem { severity: Severity::Warning, kind, title: format!("Broker {id} is {state}"), cause })
 }
 
 fn of_log_dir(id: i32, dir: &LogDir) -> Option<Problem> {
@@ -116,11 +118,10 @@ fn of_log_dir(id: i32, dir: &LogDir) -> Option<Problem> {
     })
 }
 
-fn of_quorum(quorum: &Result<ResponsePartitionData<'_>, Failure>) -> Vec<Problem> {
-    const BEHIND_MS_MAX: i64 = 5_000;
+fn of_quorum(quorum: &Result<Quorum, Exception>) -> Vec<Problem> {
     let quorum = match quorum {
         Ok(quorum) => quorum,
-        Err(failure) if failure.kind == Kind::Unavailable => {
+        Err(exception) if exception.is("Timeout") => {
             return vec![Problem {
                 severity: Severity::Critical,
                 kind: "quorum_no_leader",
@@ -132,45 +133,40 @@ fn of_quorum(quorum: &Result<ResponsePartitionData<'_>, Failure>) -> Vec<Problem
         }
         Err(_) => return Vec::new(),
     };
-    let Some(leader) = quorum.current_voters.iter().find(|voter| voter.replica_id == quorum.leader_id) else {
-        return Vec::new();
-    };
-    let behind = quorum.current_voters.iter().filter_map(|voter| {
-        let behind_ms = leader.last_caught_up_timestamp.saturating_sub(voter.last_caught_up_timestamp);
+    let behind = voters_behind(quorum).into_iter().flatten().map(|(voter, behind_ms)| {
         let since = match voter.last_caught_up_timestamp {
-            _ if behind_ms <= BEHIND_MS_MAX => return None,
             ..0 => "since the last election".to_owned(),
             _ => format!("for {} s", behind_ms / 1_000),
         };
-        Some(Problem {
+        Problem {
             severity: Severity::Warning,
             kind: "quorum_voter_behind",
             title: format!("Controller {} is behind", voter.replica_id),
             cause: format!(
                 "It has not caught up with the metadata log {since}. It is down, slow or cut off."
             ),
-        })
+        }
     });
     behind.collect()
 }
 
-fn of_partitions(health: &Health<'_>) -> Vec<Problem> {
+fn of_partitions(degraded: &Degraded<'_>, brokers: &BTreeMap<i32, Broker>) -> Vec<Problem> {
     let kinds = [
         (
-            health.offline,
+            &degraded.offline,
             Severity::Critical,
             "offline_partitions",
             "without a leader",
             "Reads and writes fail. ",
         ),
         (
-            health.under_min_isr,
+            &degraded.under_min_isr,
             Severity::Critical,
             "under_min_isr",
             "under min ISR",
             "Producers with acks=all are rejected. ",
         ),
-        (health.under_replicated, Severity::Warning, "under_replicated", "under-replicated", ""),
+        (&degraded.under_replicated, Severity::Warning, "under_replicated", "under-replicated", ""),
     ];
     let problems = kinds.into_iter().filter(|(partitions, ..)| !partitions.is_empty());
     let problems = problems.map(|(partitions, severity, kind, state, effect)| {
@@ -184,24 +180,27 @@ fn of_partitions(health: &Health<'_>) -> Vec<Problem> {
                     .copied()
             })
             .collect();
-        let causes: Vec<String> = missing.into_iter().map(|id| why_missing(health, id)).collect();
+        let plural = if partitions.len() == 1 { "" } else { "s" };
+        let causes: Vec<String> =
+            missing.into_iter().filter_map(|id| Some(why_missing(id, brokers.get(&id)?))).collect();
         Problem {
             severity,
             kind,
-            title: format!("{} {state}", counted(partitions.len(), "partition")),
+            title: format!("{} partition{plural} {state}", partitions.len()),
             cause: format!("{effect}{}", causes.join(" ")),
         }
     });
     problems.collect()
 }
 
-fn why_missing(health: &Health<'_>, id: i32) -> String {
-    let mut dirs = health.dirs.brokers.get(&id).into_iter().flatten().flatten();
-    let why = match () {
-        () if !health.registry.is_unfenced(id) => "is down",
-        () if unreachable(health.dirs, id).is_some() => "is unreachable",
-        () if dirs.any(|dir| dir.error.is_some()) => "has an offline log directory",
-        () => "runs, but its replicas are not in sync: it is catching up, slow or out of disk space",
+fn why_missing(id: i32, broker: &Broker) -> String {
+    let why = match broker.state {
+        State::Fenced => "is down",
+        State::Unreachable(_) => "is unreachable",
+        State::Up if broker.dirs.iter().flatten().any(|dir| dir.error.is_some()) => {
+            "has an offline log directory"
+        }
+        State::Up => "runs, but its replicas are not in sync: it is catching up, slow or out of disk space",
     };
     format!("Broker {id} {why}.")
 }
@@ -228,14 +227,7 @@ mod tests {
     fn disk_full_severity_depends_on_free_space() {
         let severity = |usable_mib: i64| {
             let (total_bytes, usable_bytes) = (Some(100_000 << 20), Some(usable_mib << 20));
-            let dir = LogDir {
-                path: "/data".into(),
-                error: None,
-                total_bytes,
-                usable_bytes,
-                size_bytes: 0,
-                replica_count: 0,
-            };
+            let dir = LogDir { total_bytes, usable_bytes, ..LogDir::default() };
             of_log_dir(1, &dir).map(|problem| problem.severity)
         };
         assert_eq!(

@@ -1,0 +1,100 @@
+//! Finds the partitions that lack a leader or in-sync replicas.
+
+use crate::admin::configs::Resource;
+use crate::admin::offsets::PartitionName;
+use crate::admin::topics::Reassignment;
+use crate::cluster::{Cluster, Partition, Route, Topic};
+use crate::failure::Exception;
+use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+const SAMPLE_COUNT_MAX: usize = 50;
+const REQUEST_TOPICS_MAX: usize = 100;
+
+pub type Partitions<'a> = Vec<(&'a str, &'a Partition)>;
+
+#[derive(Debug)]
+pub struct Degraded<'a> {
+    pub offline: Partitions<'a>,
+    /// Empty until `load_under_min_isr`.
+    pub under_min_isr: Partitions<'a>,
+    pub under_replicated: Partitions<'a>,
+}
+
+impl<'a> Degraded<'a> {
+    #[must_use]
+    pub fn find(topics: &'a [Topic]) -> Self {
+        let all =
+            || topics.iter().flat_map(|topic| topic.partitions.iter().map(|it| (topic.name.as_str(), it)));
+        Self {
+            offline: all().filter(|(_, partition)| is_offline(partition)).collect(),
+            under_min_isr: Vec::new(),
+            under_replicated: all().filter(|(_, partition)| is_under_replicated(partition)).collect(),
+        }
+    }
+
+    /// Finds the partitions that reject `acks=all`, and returns the errors that left topics out. A partition
+    /// with a full ISR never rejects it, because brokers cap the minimum at the replica count.
+    pub fn load_under_min_isr(&mut self, cluster: &mut Cluster) -> Vec<Exception> {
+        let mut names: Vec<&str> = self.under_replicated.iter().map(|(topic, _)| *topic).collect();
+        names.dedup();
+        let (mut minimums, mut errors) = (BTreeMap::<String, usize>::new(), Vec::new());
+        for names in names.chunks(REQUEST_TOPICS_MAX) {
+            let resources = names.iter().map(|&name| DescribeConfigsResource {
+                resource_type: Resource::Topic as i8,
+                resource_name: name.into(),
+                configuration_keys: Some(vec!["min.insync.replicas".into()]),
+            });
+            let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
+            let response = cluster.call("describeConfigs", Route::Any, |connection| {
+                Ok(connection.call_highest(&request)?.into_owned())
+            });
+            let Ok(response) = response.map_err(|exception| errors.push(exception)) else { break };
+            for result in response.results {
+                errors.extend((result.error_code != 0).then(|| Exception::of_code(result.error_code, None)));
+                let minimum = result.configs.first().and_then(|config| config.value.as_deref()?.parse().ok());
+                minimums.extend(minimum.map(|minimum| (result.resource_name.into_owned(), minimum)));
+            }
+        }
+        self.under_min_isr.clone_from(&self.under_replicated);
+        self.under_min_isr.retain(|(topic, partition)| {
+            minimums.get(*topic).is_some_and(|minimum| partition.isr.len() < *minimum)
+        });
+        errors
+    }
+
+    /// A replica that a reassignment is still copying does not make its partition under-replicated (KIP-352).
+    pub fn ignore_adding_replicas(&mut self, moves: &BTreeMap<PartitionName, Reassignment>) {
+        self.under_replicated.retain(|(topic, partition)| {
+            let Some(moving) = moves.get(&((*topic).to_owned(), partition.index)) else { return true };
+            partition.replicas.iter().any(|id| !partition.isr.contains(id) && !moving.adding.contains(id))
+        });
+    }
+}
+
+#[must_use]
+pub fn is_offline(partition: &Partition) -> bool {
+    partition.leader < 0
+}
+
+/// An offline partition does not count as under-replicated too.
+#[must_use]
+pub fn is_under_replicated(partition: &Partition) -> bool {
+    !is_offline(partition) && partition.isr.len() < partition.replicas.len()
+}
+
+/// The count, and the first partitions.
+#[must_use]
+pub fn sample(partitions: &Partitions<'_>) -> Value {
+    let rows = partitions.iter().take(SAMPLE_COUNT_MAX).map(|(topic, partition)| {
+        json!({
+            "topic": topic,
+            "partition": partition.index,
+            "leader": (partition.leader >= 0).then_some(partition.leader),
+            "replicas": partition.replicas,
+            "isr": partition.isr,
+        })
+    });
+    json!({"count": partitions.len(), "partitions": rows.collect::<Value>()})
+}

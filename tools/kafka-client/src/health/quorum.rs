@@ -1,0 +1,57 @@
+//! The state of the metadata quorum, and the voters that lag.
+
+use crate::admin::quorum::describe;
+use crate::cluster::{Cluster, Route, exception_of};
+use crate::failure::Exception;
+use protocol::client::describe_quorum::{ReplicaState, ResponsePartitionData};
+use serde_json::{Value, json};
+
+pub type Quorum = ResponsePartitionData<'static>;
+
+/// An idle voter fetches twice a second.
+const BEHIND_MS_MAX: i64 = 5_000;
+
+/// The broker forwards the request, so it times out while no controller leads.
+pub fn load(cluster: &mut Cluster) -> Result<Quorum, Exception> {
+    let response = cluster.call("describeMetadataQuorum", Route::Any, describe)?;
+    let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
+    partition.ok_or_else(|| exception_of(&client::Error::Missing("partition")))
+}
+
+/// The voters that lag, each with its lag in ms. `None` if no voter leads.
+#[must_use]
+pub fn voters_behind(quorum: &Quorum) -> Option<Vec<(&ReplicaState, i64)>> {
+    let voters = &quorum.current_voters;
+    let now = voters.iter().find(|voter| voter.replica_id == quorum.leader_id)?.last_caught_up_timestamp;
+    let lags = voters.iter().map(|voter| (voter, now.saturating_sub(voter.last_caught_up_timestamp)));
+    Some(lags.filter(|(_, lag_ms)| *lag_ms > BEHIND_MS_MAX).collect())
+}
+
+/// Offsets are strings, because they can exceed the integers of JavaScript.
+#[must_use]
+pub fn to_json(quorum: &Quorum) -> Value {
+    let known = |number: i64| (number >= 0).then_some(number);
+    let end = quorum.current_voters.iter().map(|voter| voter.log_end_offset).max().unwrap_or(0);
+    let row = |replica: &ReplicaState, role: &str| {
+        json!({
+            "id": replica.replica_id,
+            "role": role,
+            "logEndOffset": replica.log_end_offset.to_string(),
+            "lag": end.saturating_sub(replica.log_end_offset.max(0)).max(0),
+            "lastFetchMs": known(replica.last_fetch_timestamp),
+            "lastCaughtUpMs": known(replica.last_caught_up_timestamp),
+        })
+    };
+    let role =
+        |voter: &ReplicaState| if voter.replica_id == quorum.leader_id { "leader" } else { "follower" };
+    let voters = quorum.current_voters.iter().map(|voter| row(voter, role(voter)));
+    let mut replicas: Vec<Value> =
+        voters.chain(quorum.observers.iter().map(|observer| row(observer, "observer"))).collect();
+    replicas.sort_by_key(|replica| (replica["role"] == "observer", replica["id"].as_i64()));
+    json!({
+        "leaderId": known(quorum.leader_id.into()),
+        "leaderEpoch": quorum.leader_epoch,
+        "highWatermark": quorum.high_watermark.to_string(),
+        "replicas": replicas,
+    })
+}
