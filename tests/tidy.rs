@@ -66,6 +66,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
+    ("planner", &[]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
     ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "bench"]),
@@ -122,6 +123,7 @@ const PURE: &[&str] = &[
     "raft/metadata/src",
     "shards/broker/src",
     "shards/coordinator/src",
+    "tools/planner/src",
 ];
 
 /// Where sockets and clocks may appear.

@@ -1,0 +1,115 @@
+//! The planner's input: a description of the cluster, and the goals. Any values are accepted.
+
+/// As in the Admin API.
+pub type BrokerId = i32;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Cluster {
+    /// A broker that only a partition names counts as fenced, with an unknown rack.
+    pub brokers: Vec<Broker>,
+    pub topics: Vec<Topic>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Broker {
+    pub id: BrokerId,
+    /// The brokers without a rack count as one rack. Rack repair waits until every target has a rack.
+    pub rack: Option<String>,
+    pub state: BrokerState,
+    /// Its online log dirs. If there are none, its space is unknown and sets no limit.
+    pub dirs: Vec<LogDir>,
+}
+
+/// Only an active broker gets replicas and leaderships, and only active brokers are evened out.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum BrokerState {
+    #[default]
+    Active,
+    /// It has handed over its leaderships for maintenance.
+    Drained,
+    /// It is stopped or shutting down.
+    Fenced { for_ms: u64 },
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LogDir {
+    pub path: String,
+    /// Of the volume. 0 means unknown, and sets no limit.
+    pub total_bytes: u64,
+    pub usable_bytes: u64,
+    /// It gets no replicas (KIP-1066). A broker whose dirs are all cordoned is not evened out.
+    pub cordoned: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Topic {
+    pub name: String,
+    pub internal: bool,
+    pub partitions: Vec<Partition>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Partition {
+    pub index: i32,
+    /// `None` if the partition is offline.
+    pub leader: Option<BrokerId>,
+    /// In the order of the metadata, so with those that a reassignment adds and removes.
+    pub replicas: Vec<Replica>,
+    /// A partition with a reassignment in flight is never moved, and counts as if it had finished.
+    pub adding: Vec<BrokerId>,
+    pub removing: Vec<BrokerId>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Replica {
+    pub broker: BrokerId,
+    pub in_sync: bool,
+    /// Local bytes, or 0 if unknown. A new replica is expected to grow to the partition's largest.
+    pub size_bytes: u64,
+    /// An index into the broker's `dirs`.
+    pub dir: Option<usize>,
+    /// A move to another log dir that is in flight. It is treated like a reassignment in flight.
+    pub future: Option<FutureReplica>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FutureReplica {
+    pub dir: usize,
+    pub size_bytes: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Goals {
+    /// The brokers to empty.
+    pub leaving: Vec<BrokerId>,
+    /// Replaces the replicas of a broker that has been fenced for this long.
+    pub replace_fenced_after_ms: Option<u64>,
+    /// No move fills a disk past this, and a disk above it is relieved.
+    pub disk_percent_max: u8,
+    /// What a full disk is relieved to. Evening out fills no disk past this.
+    pub disk_percent_target: u8,
+    pub scope: Scope,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// Every rule.
+    All,
+    /// Copies only replicas of leaving and dead brokers, then evens out leaders.
+    Evacuate,
+    /// Copies replicas only to this broker, until it has its share, then evens out leaders. It skips
+    /// under-replicated partitions instead of waiting for them.
+    Fill(BrokerId),
+}
+
+impl Default for Goals {
+    fn default() -> Self {
+        Self {
+            leaving: Vec::new(),
+            replace_fenced_after_ms: None,
+            disk_percent_max: 80,
+            disk_percent_target: 75,
+            scope: Scope::All,
+        }
+    }
+}

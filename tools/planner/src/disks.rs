@@ -1,0 +1,63 @@
+//! The space of a log dir while a plan is made. Each log dir is taken to have a volume of its own.
+
+use crate::cluster::{Goals, LogDir};
+
+#[derive(Clone, Copy)]
+pub(crate) enum Limit {
+    Target,
+    Max,
+}
+
+/// Byte counts are wide and signed, because the reported sizes of replicas and volumes need not add up.
+pub(crate) struct Disk<'a> {
+    pub dir: &'a LogDir,
+    /// When all moves have finished.
+    pub used_bytes: i128,
+    /// When all copies have been made and nothing has been deleted yet. At least `used_bytes`.
+    pub peak_bytes: i128,
+    pub replicas_count: usize,
+    /// This stage relieves it, so what has left must not return.
+    pub relieved: bool,
+    target_bytes: i128,
+    max_bytes: i128,
+}
+
+impl<'a> Disk<'a> {
+    pub fn new(dir: &'a LogDir, goals: &Goals) -> Self {
+        let used_bytes = dir.total_bytes.saturating_sub(dir.usable_bytes).into();
+        let share = |percent: u8| match dir.total_bytes {
+            0 => i128::MAX / 2,
+            total => i128::from(total) * i128::from(percent.min(100)) / 100,
+        };
+        Self {
+            dir,
+            used_bytes,
+            peak_bytes: used_bytes,
+            replicas_count: 0,
+            relieved: false,
+            target_bytes: share(goals.disk_percent_target.min(goals.disk_percent_max)),
+            max_bytes: share(goals.disk_percent_max),
+        }
+    }
+
+    pub fn accepts(&self, size_bytes: u64, limit: Limit) -> bool {
+        !self.dir.cordoned && self.peak_bytes + i128::from(size_bytes) <= self.limit_bytes(limit)
+    }
+
+    /// Negative below the limit.
+    pub fn excess_bytes(&self, limit: Limit) -> i128 {
+        self.used_bytes - self.limit_bytes(limit)
+    }
+
+    pub fn percent(&self) -> Option<u8> {
+        let total = i128::from(self.dir.total_bytes);
+        (total > 0).then(|| ((self.used_bytes * 100 + total - 1) / total).clamp(0, 100) as u8)
+    }
+
+    fn limit_bytes(&self, limit: Limit) -> i128 {
+        match limit {
+            Limit::Target => self.target_bytes,
+            Limit::Max => self.max_bytes,
+        }
+    }
+}

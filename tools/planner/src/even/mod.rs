@@ -1,0 +1,272 @@
+//! Evens out replicas or preferred leaders: per topic first, then in all, then at the lowest price.
+//!
+//! This is a minimum-cost flow from partitions to brokers, solved in three steps to keep it fast. Sweeps make
+//! the cheapest direct moves, which is nearly all of the work. `chains` finds what only several moves
+//! together achieve. `exchanges` then trades moves for cheaper ones.
+//!
+//! Invariant: each change lowers the sum of the squared counts per topic, or keeps it and lowers that of the
+//! totals, or keeps both and lowers the price.
+
+mod chains;
+mod exchanges;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use crate::disks::Limit;
+use crate::model::Model;
+use crate::placement::{Placement, Slot};
+use crate::plan::{Obstacle, Reason};
+use crate::repair::Findings;
+
+/// What may move.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unit {
+    Replicas,
+    /// Only those that the stage copies anyway.
+    NewReplicas,
+    ReplicasTo(usize),
+    Leaders,
+}
+
+pub(crate) struct Spread<'m, 'a> {
+    model: &'m mut Model<'a>,
+    unit: Unit,
+    /// The nodes that are evened out, sorted.
+    members: Vec<usize>,
+    /// For each member, the partitions of which it has a unit that may move.
+    held: Vec<BTreeSet<usize>>,
+}
+
+#[derive(Clone, Copy)]
+struct Step {
+    partition: usize,
+    from: usize,
+    to: usize,
+}
+
+/// The squares per topic, the squares of the totals, and the price, compared in this order.
+type Cost = (i64, i64, i64);
+
+/// Keeps sums of prices within an `i64`.
+const PRICE_MAX: u64 = 1 << 48;
+
+impl<'m, 'a> Spread<'m, 'a> {
+    pub fn new(model: &'m mut Model<'a>, unit: Unit) -> Self {
+        let is_member = |node: usize| match unit {
+            Unit::Leaders => model.nodes[node].takes_leaders(),
+            _ => model.nodes[node].takes_replicas(),
+        };
+        let mut held = vec![Vec::new(); model.nodes.len()];
+        for (partition, placement) in model.placements.iter().enumerate() {
+            for (position, slot) in placement.slots.iter().enumerate() {
+                let may_move = match unit {
+                    Unit::Replicas | Unit::ReplicasTo(_) => placement.is_healthy(),
+                    Unit::NewReplicas => placement.original(slot.node).is_none(),
+                    Unit::Leaders => position == placement.leader && placement.is_healthy(),
+                };
+                if may_move && placement.frozen.is_none() && is_member(slot.node) {
+                    held[slot.node].push(partition);
+                }
+            }
+        }
+        let members = (0..model.nodes.len()).filter(|&node| is_member(node)).collect();
+        Self { model, unit, members, held: held.into_iter().map(BTreeSet::from_iter).collect() }
+    }
+
+    pub fn even_out(&mut self) {
+        if self.held.iter().all(BTreeSet::is_empty) {
+            return;
+        }
+        let mut search = chains::Search::new(self.model);
+        for topic in self.topics_then_all() {
+            if !self.is_even(topic) {
+                // A member that is filled past its share would have to pass units on.
+                self.sweep(topic, self.share(topic));
+                while self.sweep(topic, u32::MAX) {}
+                search.even_out(self, topic);
+            }
+        }
+        if self.model.placements.iter().any(Placement::is_changed) {
+            exchanges::lower_price(self);
+        }
+    }
+
+    /// Fills no member past its share, however uneven the others are.
+    pub fn fill(&mut self) {
+        for topic in self.topics_then_all() {
+            while self.sweep(topic, self.share(topic)) {}
+        }
+    }
+
+    /// Reports the partitions whose move would make the cluster more even if there were space.
+    pub fn report_lack_of_space(&self, findings: &mut Findings) {
+        let mut blocked = BTreeSet::new();
+        for topic in self.topics_then_all().filter(|&topic| !self.is_even(topic)) {
+            for &from in &self.members {
+                blocked.extend(self.held_by(from, topic).filter(|&partition| {
+                    self.improvements(topic, partition, from).any(|Step { to, .. }| {
+                        !self.model.has_space(partition, to, Limit::Target)
+                            && self.model.suits(partition, from, to)
+                    })
+                }));
+            }
+        }
+        for partition in blocked {
+            findings.add_unreachable(Reason::Replicas, Obstacle::NoSpace, partition);
+        }
+    }
+
+    /// Offers each unit once, always the cheapest of the fullest member, to the emptiest member below
+    /// `ceiling`. Returns whether any moved.
+    fn sweep(&mut self, topic: Option<usize>, ceiling: u32) -> bool {
+        let mut offers: Vec<Option<Vec<usize>>> = vec![None; self.held.len()];
+        let mut sources = self.members.clone();
+        let mut moved = false;
+        while let Some(from) = self.fullest(topic, &sources) {
+            let offers = offers[from].get_or_insert_with(|| self.cheapest_last(from, topic));
+            let (counts, totals) = (self.counts(topic), self.counts(None));
+            let step = std::iter::from_fn(|| offers.pop()).find_map(|partition| {
+                let mut best = None;
+                for step in self.improvements(topic, partition, from) {
+                    let rank = (counts[step.to], totals[step.to]);
+                    if rank.0 < ceiling && best.is_none_or(|(best, _)| rank < best) && self.allows(step) {
+                        best = Some((rank, step));
+                    }
+                }
+                best
+            });
+            match step {
+                Some((_, step)) => moved |= self.apply(&[step]).is_ok(),
+                None => sources.retain(|&source| source != from),
+            }
+        }
+        moved
+    }
+
+    fn cheapest_last(&self, node: usize, topic: Option<usize>) -> Vec<usize> {
+        let mut partitions: Vec<usize> = self.held_by(node, topic).collect();
+        partitions
+            .sort_by_cached_key(|&partition| Reverse(self.weight(partition) - self.price(partition, node)));
+        partitions
+    }
+
+    /// The fullest of `sources`, if it has at least two more than some member.
+    fn fullest(&self, topic: Option<usize>, sources: &[usize]) -> Option<usize> {
+        let (counts, totals) = (self.counts(topic), self.counts(None));
+        let fullest = sources.iter().copied().max_by_key(|&node| (counts[node], totals[node]))?;
+        self.members.iter().any(|&node| counts[node] + 2 <= counts[fullest]).then_some(fullest)
+    }
+
+    fn is_even(&self, topic: Option<usize>) -> bool {
+        self.partitions(topic).len() < 2 || self.fullest(topic, &self.members).is_none()
+    }
+
+    /// The mean over the members, rounded up.
+    fn share(&self, topic: Option<usize>) -> u32 {
+        let counts = self.counts(topic);
+        self.members.iter().map(|&node| counts[node]).sum::<u32>().div_ceil(self.members.len().max(1) as u32)
+    }
+
+    fn topics_then_all(&self) -> impl Iterator<Item = Option<usize>> + use<> {
+        (0..self.model.topics.len()).map(Some).chain([None])
+    }
+
+    fn counts(&self, topic: Option<usize>) -> &[u32] {
+        if self.unit == Unit::Leaders { &self.model.leaders } else { &self.model.replicas }.of(topic)
+    }
+
+    fn partitions(&self, topic: Option<usize>) -> Range<usize> {
+        topic.map_or(0..self.model.placements.len(), |topic| self.model.topics[topic].1.clone())
+    }
+
+    fn held_by(&self, node: usize, topic: Option<usize>) -> impl Iterator<Item = usize> {
+        self.held[node].range(self.partitions(topic)).copied()
+    }
+
+    /// The steps to consider for a unit. `allows` has the last word.
+    fn steps(&self, partition: usize, from: usize) -> impl Iterator<Item = Step> {
+        let (nodes, slots): (&[usize], &[Slot]) = match &self.unit {
+            Unit::Replicas | Unit::NewReplicas => (&self.members, &[]),
+            Unit::ReplicasTo(to) if self.model.nodes[*to].takes_replicas() => (std::slice::from_ref(to), &[]),
+            Unit::ReplicasTo(_) => (&[], &[]),
+            Unit::Leaders => (&[], &self.model.placements[partition].slots),
+        };
+        nodes.iter().copied().chain(slots.iter().map(|slot| slot.node)).map(move |to| Step {
+            partition,
+            from,
+            to,
+        })
+    }
+
+    /// The steps that make `topic`, or the totals, more even, and the unit's own topic no less so.
+    fn improvements(
+        &self,
+        topic: Option<usize>,
+        partition: usize,
+        from: usize,
+    ) -> impl Iterator<Item = Step> {
+        let (counts, own) = (self.counts(topic), self.counts(Some(self.model.placements[partition].topic)));
+        self.steps(partition, from)
+            .filter(move |step| counts[step.to] + 2 <= counts[from] && own[step.to] < own[from])
+    }
+
+    fn allows(&self, Step { partition, from, to }: Step) -> bool {
+        match self.unit {
+            Unit::Leaders => from != to && self.model.nodes[to].takes_leaders(),
+            _ => self.model.suits(partition, from, to) && self.model.has_space(partition, to, Limit::Target),
+        }
+    }
+
+    /// The price of a unit anywhere but at its origin. Even an empty replica is better left where it is.
+    fn weight(&self, partition: usize) -> i64 {
+        match self.unit {
+            Unit::Leaders => 1,
+            _ => 1 + self.model.placements[partition].size_bytes.min(PRICE_MAX) as i64,
+        }
+    }
+
+    fn price(&self, partition: usize, node: usize) -> i64 {
+        let placement = &self.model.placements[partition];
+        let is_origin = match self.unit {
+            Unit::Leaders => placement.origin[0].node == node,
+            _ => placement.original(node).is_some(),
+        };
+        if is_origin { 0 } else { self.weight(partition) }
+    }
+
+    /// Takes all steps or none. Steps that are allowed one by one may compete for a unit, a rack or space, or
+    /// together break the invariant. The error is the partition of a step to do without.
+    fn apply(&mut self, steps: &[Step]) -> Result<(), usize> {
+        let mut taken: Vec<(Step, Slot)> = Vec::new();
+        let mut cost: Cost = (0, 0, 0);
+        for &step @ Step { partition, from, to } in steps {
+            if !self.held[from].contains(&partition) || !self.allows(step) {
+                break;
+            }
+            let growth = |counts: &[u32]| 2 * (i64::from(counts[to]) + 1 - i64::from(counts[from]));
+            cost.0 += growth(self.counts(Some(self.model.placements[partition].topic)));
+            cost.1 += growth(self.counts(None));
+            cost.2 = cost.2.saturating_add(self.price(partition, to) - self.price(partition, from));
+            let slot = self.model.slot_on(partition, to, Limit::Target);
+            taken.push((step, self.put(partition, from, slot)));
+        }
+        let Some(failed) = steps.get(taken.len()).or(steps.first().filter(|_| cost >= (0, 0, 0))) else {
+            return Ok(());
+        };
+        for (step, previous) in taken.into_iter().rev() {
+            self.put(step.partition, step.to, previous);
+        }
+        Err(failed.partition)
+    }
+
+    fn put(&mut self, partition: usize, from: usize, slot: Slot) -> Slot {
+        self.held[from].remove(&partition);
+        self.held[slot.node].insert(partition);
+        match self.unit {
+            Unit::Leaders => self.model.prefer(partition, slot.node),
+            _ => self.model.replace(partition, from, slot),
+        }
+    }
+}

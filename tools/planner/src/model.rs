@@ -1,0 +1,333 @@
+//! The cluster as the rules change it, with the counts and disk space that follow from each change.
+//!
+//! A rule may move a replica many times. Only the difference between a stage's start and end becomes a move.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::cluster::{Broker, BrokerId, BrokerState, Cluster, Goals, Partition, Replica, Topic};
+use crate::disks::{Disk, Limit};
+use crate::placement::{Placement, Slot};
+use crate::plan::{Load, Move, Obstacle, Reason};
+
+pub(crate) struct Model<'a> {
+    /// Sorted by id.
+    pub nodes: Vec<Node<'a>>,
+    /// Each topic with its range of `placements`, which is sorted by size.
+    pub topics: Vec<(&'a Topic, Range<usize>)>,
+    pub placements: Vec<Placement>,
+    pub replicas: Tally,
+    pub leaders: Tally,
+}
+
+pub(crate) struct Node<'a> {
+    pub id: BrokerId,
+    /// `None` for a broker that is not registered.
+    pub rack: Option<usize>,
+    pub state: BrokerState,
+    pub disks: Vec<Disk<'a>>,
+    /// Why it is to be emptied.
+    pub evacuation: Option<Reason>,
+}
+
+/// The rack of the brokers that have none.
+pub(crate) const NO_RACK: usize = 0;
+
+/// A count for each node, per topic and in all.
+pub(crate) struct Tally {
+    cells: Vec<u32>,
+    totals: Vec<u32>,
+}
+
+impl Tally {
+    fn new(topics_count: usize, nodes_count: usize) -> Self {
+        Self { cells: vec![0; topics_count * nodes_count], totals: vec![0; nodes_count] }
+    }
+
+    /// By node, for one topic or for all.
+    #[inline]
+    pub fn of(&self, topic: Option<usize>) -> &[u32] {
+        let width = self.totals.len();
+        topic.map_or(&self.totals, |topic| &self.cells[topic * width..][..width])
+    }
+
+    fn add(&mut self, topic: usize, node: usize) {
+        self.cells[topic * self.totals.len() + node] += 1;
+        self.totals[node] += 1;
+    }
+
+    fn shift(&mut self, topic: usize, from: usize, to: usize) {
+        self.cells[topic * self.totals.len() + from] -= 1;
+        self.totals[from] -= 1;
+        self.add(topic, to);
+    }
+}
+
+impl Node<'_> {
+    pub fn takes_leaders(&self) -> bool {
+        self.state == BrokerState::Active && self.evacuation.is_none()
+    }
+
+    pub fn takes_replicas(&self) -> bool {
+        self.takes_leaders() && (self.disks.is_empty() || self.disks.iter().any(|disk| !disk.dir.cordoned))
+    }
+
+    /// Counts what a move in flight has yet to copy. If its log dir is unknown, every one keeps the space.
+    fn expect_bytes(&mut self, target: Option<usize>, bytes: u64) {
+        for (index, disk) in self.disks.iter_mut().enumerate() {
+            if target.is_none_or(|target| target == index) {
+                disk.peak_bytes += i128::from(bytes);
+            }
+            if target == Some(index) {
+                disk.used_bytes += i128::from(bytes);
+            }
+        }
+    }
+
+    fn known_disk(&self, dir: Option<usize>) -> Option<usize> {
+        if self.disks.len() == 1 { Some(0) } else { dir.filter(|&dir| dir < self.disks.len()) }
+    }
+}
+
+impl<'a> Model<'a> {
+    pub fn new(cluster: &'a Cluster, goals: &Goals) -> Self {
+        let nodes = nodes(cluster, goals);
+        let tally = || Tally::new(cluster.topics.len(), nodes.len());
+        let (replicas, leaders) = (tally(), tally());
+        let mut model = Self { nodes, topics: Vec::new(), placements: Vec::new(), replicas, leaders };
+        // The order of a Metadata response must not decide between equally good plans.
+        let mut topics: Vec<&Topic> = cluster.topics.iter().collect();
+        topics.sort_by_key(|topic| &topic.name);
+        for topic in topics {
+            let start = model.placements.len();
+            for partition in &topic.partitions {
+                model.add_partition(model.topics.len(), partition);
+            }
+            model.placements[start..].sort_by_key(|placement| (placement.size_bytes, placement.index));
+            model.topics.push((topic, start..model.placements.len()));
+        }
+        model
+    }
+
+    pub fn racks_count(&self, slots: &[Slot]) -> usize {
+        self.count_racks(slots.len(), |position| slots[position].node)
+    }
+
+    /// The partition's number of racks if the replica of `from` were on `to`.
+    pub fn racks_after(&self, partition: usize, from: usize, to: usize) -> usize {
+        let slots = &self.placements[partition].slots;
+        self.count_racks(slots.len(), |at| if slots[at].node == from { to } else { slots[at].node })
+    }
+
+    /// Whether the replica of `from` may go to `to`, space apart.
+    pub fn suits(&self, partition: usize, from: usize, to: usize) -> bool {
+        let placement = &self.placements[partition];
+        placement.position(to).is_none()
+            && (self.nodes[from].rack == self.nodes[to].rack
+                || self.racks_after(partition, from, to) >= placement.racks_min)
+    }
+
+    pub fn has_space(&self, partition: usize, node: usize, limit: Limit) -> bool {
+        let (placement, disks) = (&self.placements[partition], &self.nodes[node].disks);
+        match placement.original(node) {
+            Some(original) => original.disk.is_none_or(|disk| !disks[disk].relieved),
+            None => disks.is_empty() || disks.iter().any(|disk| disk.accepts(placement.size_bytes, limit)),
+        }
+    }
+
+    /// A new replica in the emptiest log dir of `node` that has the space, if there is one.
+    pub fn new_slot(&self, partition: usize, node: usize, limit: Limit) -> Slot {
+        let (size_bytes, disks) = (self.placements[partition].size_bytes, &self.nodes[node].disks);
+        let disk = (0..disks.len())
+            .filter(|&disk| disks[disk].accepts(size_bytes, limit))
+            .min_by_key(|&disk| (disks[disk].percent(), disks[disk].replicas_count));
+        Slot { node, disk, size_bytes, in_sync: true }
+    }
+
+    /// The replica that `node` had at the start of the stage, or else a new one.
+    pub fn slot_on(&self, partition: usize, node: usize, limit: Limit) -> Slot {
+        self.placements[partition].original(node).unwrap_or_else(|| self.new_slot(partition, node, limit))
+    }
+
+    /// Puts `slot` in the place of the replica of `from`, and returns that replica.
+    pub fn replace(&mut self, partition: usize, from: usize, slot: Slot) -> Slot {
+        let placement = &mut self.placements[partition];
+        let leader = placement.slots[placement.leader].node;
+        let replaced = placement.replace(from, slot);
+        self.replicas.shift(placement.topic, from, slot.node);
+        self.leaders.shift(placement.topic, leader, placement.slots[placement.leader].node);
+        for (slot, sign) in [(replaced, -1), (slot, 1)] {
+            let Some(disk) = slot.disk.map(|disk| &mut self.nodes[slot.node].disks[disk]) else { continue };
+            let bytes = sign as i128 * i128::from(slot.size_bytes);
+            disk.replicas_count = disk.replicas_count.saturating_add_signed(sign);
+            disk.used_bytes += bytes;
+            if !placement.origin.contains(&slot) {
+                disk.peak_bytes += bytes;
+            }
+        }
+        replaced
+    }
+
+    /// Makes `node` the preferred leader, and returns the previous one.
+    pub fn prefer(&mut self, partition: usize, node: usize) -> Slot {
+        let placement = &mut self.placements[partition];
+        let previous = placement.slots[placement.leader];
+        placement.leader = placement.position(node).expect("only a replica becomes the leader");
+        self.leaders.shift(placement.topic, previous.node, node);
+        previous
+    }
+
+    /// Returns the stage's moves, and takes them as finished.
+    pub fn finish_stage(&mut self) -> Vec<Move> {
+        let mut moves = Vec::new();
+        for partition in 0..self.placements.len() {
+            let placement = &mut self.placements[partition];
+            if !placement.is_changed() {
+                continue;
+            }
+            placement.slots[..=std::mem::take(&mut placement.leader)].rotate_right(1);
+            moves.push(self.describe(&self.placements[partition]));
+            let racks_count = self.racks_count(&self.placements[partition].slots);
+            let placement = &mut self.placements[partition];
+            for deleted in placement.origin.iter().filter(|slot| !placement.slots.contains(slot)) {
+                if let Some(disk) = deleted.disk {
+                    self.nodes[deleted.node].disks[disk].peak_bytes -= i128::from(deleted.size_bytes);
+                }
+            }
+            placement.origin.clone_from(&placement.slots);
+            placement.racks_min = racks_count;
+            placement.reason = None;
+        }
+        moves.sort_by_key(|planned| planned.reason);
+        moves
+    }
+
+    pub fn loads(&self) -> Vec<Load> {
+        let load = |(index, node): (usize, &Node)| Load {
+            broker: node.id,
+            replicas: self.replicas.of(None)[index] as usize,
+            leaders: self.leaders.of(None)[index] as usize,
+            bytes: 0,
+            disk_percent: node.disks.iter().filter_map(Disk::percent).max(),
+        };
+        let mut loads: Vec<Load> = self.nodes.iter().enumerate().map(load).collect();
+        for slot in self.placements.iter().flat_map(|placement| &placement.slots) {
+            loads[slot.node].bytes = loads[slot.node].bytes.saturating_add(slot.size_bytes);
+        }
+        loads
+    }
+
+    fn describe(&self, placement: &Placement) -> Move {
+        let ids = |slots: &[Slot]| slots.iter().map(|slot| self.nodes[slot.node].id).collect();
+        let dir = |slot: &Slot| {
+            let node = &self.nodes[slot.node];
+            slot.disk
+                .filter(|_| node.disks.len() > 1)
+                .map(|disk| (node.id, node.disks[disk].dir.path.clone()))
+        };
+        let copies_count = placement.copies().count() as u64;
+        Move {
+            topic: self.topics[placement.topic].0.name.clone(),
+            partition: placement.index,
+            from: ids(&placement.origin),
+            to: ids(&placement.slots),
+            dirs: placement.copies().filter_map(dir).collect(),
+            bytes: placement.size_bytes.saturating_mul(copies_count),
+            reason: placement.reason.unwrap_or(if copies_count > 0 {
+                Reason::Replicas
+            } else {
+                Reason::Leaders
+            }),
+        }
+    }
+
+    fn count_racks(&self, count: usize, node_at: impl Fn(usize) -> usize) -> usize {
+        let rack = |position| self.nodes[node_at(position)].rack;
+        (0..count)
+            .filter(|&at| rack(at).is_some() && (0..at).all(|earlier| rack(earlier) != rack(at)))
+            .count()
+    }
+
+    fn add_partition(&mut self, topic: usize, partition: &Partition) {
+        let size_bytes = partition.replicas.iter().map(|replica| replica.size_bytes).max().unwrap_or(0);
+        let mut slots: Vec<Slot> = Vec::with_capacity(partition.replicas.len());
+        for replica in &partition.replicas {
+            if slots.iter().all(|slot| self.nodes[slot.node].id != replica.broker) {
+                slots.extend(self.add_replica(topic, partition, replica, size_bytes));
+            }
+        }
+        let Some(first) = slots.first() else { return };
+        self.leaders.add(topic, first.node);
+        let in_flight = slots.len() < partition.replicas.len()
+            || !partition.adding.is_empty()
+            || partition.replicas.iter().any(|replica| replica.future.is_some());
+        self.placements.push(Placement {
+            topic,
+            index: partition.index,
+            size_bytes,
+            racks_min: self.racks_count(&slots),
+            origin: slots.clone(),
+            slots,
+            leader: 0,
+            frozen: match partition.leader {
+                None => Some(Obstacle::Offline),
+                Some(_) => in_flight.then_some(Obstacle::Reassigning),
+            },
+            reason: None,
+        });
+    }
+
+    /// Returns the replica as it will be after the moves in flight, unless they remove it.
+    fn add_replica(
+        &mut self,
+        topic: usize,
+        of: &Partition,
+        replica: &Replica,
+        full_bytes: u64,
+    ) -> Option<Slot> {
+        let index = self.nodes.partition_point(|node| node.id < replica.broker);
+        let node = &mut self.nodes[index];
+        let (adding, removing) = (of.adding.contains(&node.id), of.removing.contains(&node.id));
+        let mut disk = node.known_disk(replica.dir);
+        if let Some(disk) = disk.filter(|_| removing || replica.future.is_some()) {
+            node.disks[disk].used_bytes -= i128::from(replica.size_bytes);
+        }
+        if removing {
+            return None;
+        }
+        if let Some(future) = replica.future {
+            disk = node.known_disk(Some(future.dir));
+            node.expect_bytes(disk, full_bytes.saturating_sub(future.size_bytes));
+        } else if adding || !replica.in_sync {
+            node.expect_bytes(disk, full_bytes - replica.size_bytes);
+        }
+        if let Some(disk) = disk {
+            node.disks[disk].replicas_count += 1;
+        }
+        self.replicas.add(topic, index);
+        let size_bytes = if adding || !replica.in_sync { full_bytes } else { replica.size_bytes };
+        Some(Slot { node: index, disk, size_bytes, in_sync: replica.in_sync || adding })
+    }
+}
+
+/// The registered brokers, and those that only a partition names.
+fn nodes<'a>(cluster: &'a Cluster, goals: &Goals) -> Vec<Node<'a>> {
+    let mut brokers: BTreeMap<BrokerId, Option<&Broker>> =
+        cluster.brokers.iter().map(|broker| (broker.id, Some(broker))).collect();
+    let partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
+    for replica in partitions.flat_map(|partition| &partition.replicas) {
+        brokers.entry(replica.broker).or_default();
+    }
+    let mut racks = BTreeMap::from([(None, NO_RACK)]);
+    let node = |(id, broker): (BrokerId, Option<&'a Broker>)| {
+        let next_rack = racks.len();
+        Node {
+            id,
+            rack: broker.map(|broker| *racks.entry(broker.rack.as_deref()).or_insert(next_rack)),
+            state: broker.map_or(BrokerState::Fenced { for_ms: 0 }, |broker| broker.state),
+            disks: broker.iter().flat_map(|broker| &broker.dirs).map(|dir| Disk::new(dir, goals)).collect(),
+            evacuation: goals.leaving.contains(&id).then_some(Reason::Decommission(id)),
+        }
+    };
+    brokers.into_iter().map(node).collect()
+}

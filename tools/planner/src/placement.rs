@@ -1,0 +1,65 @@
+//! Where the replicas of one partition are when a stage begins, and where the stage puts them.
+
+use crate::plan::{Obstacle, Reason};
+
+/// One replica. Nodes, topics and disks are indices into the model.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Slot {
+    pub node: usize,
+    pub disk: Option<usize>,
+    pub size_bytes: u64,
+    pub in_sync: bool,
+}
+
+pub(crate) struct Placement {
+    pub topic: usize,
+    pub index: i32,
+    /// What a new replica copies.
+    pub size_bytes: u64,
+    pub origin: Vec<Slot>,
+    /// As long as `origin`, and never empty. A node that is in both has the same position in both.
+    pub slots: Vec<Slot>,
+    /// The position of the preferred leader.
+    pub leader: usize,
+    /// No move may leave it with fewer racks.
+    pub racks_min: usize,
+    /// Why it cannot move.
+    pub frozen: Option<Obstacle>,
+    /// The first repair that has changed it in this stage.
+    pub reason: Option<Reason>,
+}
+
+impl Placement {
+    pub fn is_healthy(&self) -> bool {
+        self.frozen != Some(Obstacle::Offline) && self.origin.iter().all(|slot| slot.in_sync)
+    }
+
+    pub fn is_changed(&self) -> bool {
+        self.leader != 0 || self.slots != self.origin
+    }
+
+    #[inline]
+    pub fn position(&self, node: usize) -> Option<usize> {
+        self.slots.iter().position(|slot| slot.node == node)
+    }
+
+    #[inline]
+    pub fn original(&self, node: usize) -> Option<Slot> {
+        self.origin.iter().find(|slot| slot.node == node).copied()
+    }
+
+    /// The replicas that the stage creates, on another broker or in another log dir.
+    pub fn copies(&self) -> impl Iterator<Item = &Slot> {
+        self.slots.iter().filter(|slot| !self.origin.contains(slot))
+    }
+
+    /// Returns the replica that `from` had.
+    pub fn replace(&mut self, from: usize, slot: Slot) -> Slot {
+        let position = self.position(from).expect("only a node with a replica is a source");
+        let replaced = std::mem::replace(&mut self.slots[position], slot);
+        if let Some(home) = self.origin.iter().position(|original| original.node == slot.node) {
+            self.slots.swap(position, home);
+        }
+        replaced
+    }
+}

@@ -1,0 +1,153 @@
+//! The planner's output: moves with their reasons, the goals that it cannot reach, and each broker's load.
+
+use std::fmt;
+
+use crate::cluster::BrokerId;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// At most one for each partition, the most urgent first. Any of them may run, in any order: none needs
+    /// the space that another frees.
+    pub moves: Vec<Move>,
+    /// What becomes possible when `moves` have freed space or restored replication, in order. A driver only
+    /// shows these: they are among the `moves` of a later plan.
+    pub later: Vec<Move>,
+    /// What is left after `moves` and `later`.
+    pub problems: Vec<Problem>,
+    /// By broker id. Moves in flight count as finished.
+    pub before: Vec<Load>,
+    pub after: Vec<Load>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Move {
+    pub topic: String,
+    pub partition: i32,
+    pub from: Vec<BrokerId>,
+    /// As long as `from`, and equal to it if only log dirs change. The first is the preferred leader.
+    pub to: Vec<BrokerId>,
+    /// For AlterReplicaLogDirs: the path for each replica that changes its log dir, and for each new replica
+    /// on a broker that has several.
+    pub dirs: Vec<(BrokerId, String)>,
+    /// What is copied, over all replicas.
+    pub bytes: u64,
+    /// The most urgent one, if there are several.
+    pub reason: Reason,
+}
+
+/// In order of priority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reason {
+    Decommission(BrokerId),
+    DeadBroker(BrokerId),
+    FullDisk(BrokerId),
+    Racks,
+    Replicas,
+    /// Only the order changes, so nothing is copied.
+    Leaders,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Problem {
+    /// The goal is out of reach for `count` partitions, of which one is named.
+    Unreachable { goal: Reason, obstacle: Obstacle, count: usize, topic: String, partition: i32 },
+    /// The log dir is still above the limit after the plan.
+    DiskStaysFull { broker: BrokerId, path: String, percent: u8 },
+    /// So many brokers are fenced that an outage is likelier than their loss. None is replaced.
+    TooManyFenced { brokers: Vec<BrokerId> },
+    /// Rack repair and evening out wait for this many offline or under-replicated partitions.
+    Postponed { partitions: usize },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Obstacle {
+    TooFewBrokers,
+    TooFewRacks,
+    NoSpace,
+    Offline,
+    /// This one passes: the partition can be planned when its move in flight has ended.
+    Reassigning,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    pub broker: BrokerId,
+    pub replicas: usize,
+    /// The partitions of which it is the preferred leader.
+    pub leaders: usize,
+    pub bytes: u64,
+    /// Of its fullest log dir, rounded up.
+    pub disk_percent: Option<u8>,
+}
+
+impl Plan {
+    /// What `moves` and `later` copy.
+    pub fn bytes(&self) -> u64 {
+        self.moves.iter().chain(&self.later).fold(0, |sum, planned| sum.saturating_add(planned.bytes))
+    }
+}
+
+impl Reason {
+    /// For JSON and metric labels.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Decommission(_) => "decommission",
+            Self::DeadBroker(_) => "dead_broker",
+            Self::FullDisk(_) => "full_disk",
+            Self::Racks => "racks",
+            Self::Replicas => "replicas",
+            Self::Leaders => "leaders",
+        }
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Decommission(broker) => write!(f, "empty broker {broker}"),
+            Self::DeadBroker(broker) => write!(f, "replace dead broker {broker}"),
+            Self::FullDisk(broker) => write!(f, "relieve a full disk of broker {broker}"),
+            Self::Racks => f.write_str("repair rack placement"),
+            Self::Replicas => f.write_str("even out replicas"),
+            Self::Leaders => f.write_str("even out leaders"),
+        }
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::TooFewBrokers => "too few brokers are available for the replication factor",
+            Self::TooFewRacks => "too few racks are available",
+            Self::NoSpace => "no suitable broker has enough disk space",
+            Self::Offline => "there is no leader to copy from",
+            Self::Reassigning => "a reassignment is in flight",
+        })
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unreachable { goal, obstacle, count: 0 | 1, topic, partition } => {
+                write!(f, "cannot {goal}: {obstacle} ({topic}-{partition})")
+            }
+            Self::Unreachable { goal, obstacle, count, topic, partition } => {
+                write!(f, "cannot {goal}: {obstacle} ({topic}-{partition} and {} more)", count - 1)
+            }
+            Self::DiskStaysFull { broker, path, percent } => {
+                write!(f, "{path} on broker {broker} stays {percent}% full: no more replicas can move off it")
+            }
+            Self::TooManyFenced { brokers } => write!(
+                f,
+                "no dead broker is replaced: the fenced brokers {brokers:?} are in several racks or over a \
+                 third of the cluster"
+            ),
+            Self::Postponed { partitions } => write!(
+                f,
+                "rack repair and evening out are postponed: {partitions} {} offline or under-replicated",
+                if *partitions == 1 { "partition is" } else { "partitions are" }
+            ),
+        }
+    }
+}

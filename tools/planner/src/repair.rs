@@ -1,0 +1,216 @@
+//! The rules that force a replica to move: leaving and dead brokers, full disks and rack placement.
+//!
+//! Each takes the target with the fewest replicas. Evening out may redirect the move afterwards at no cost.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::cluster::{BrokerState, Goals};
+use crate::disks::Limit;
+use crate::model::{Model, NO_RACK};
+use crate::placement::Slot;
+use crate::plan::{Obstacle, Problem, Reason};
+
+/// The problems of one stage.
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// The first partition, and the number of all.
+    unreachable: BTreeMap<(Reason, Obstacle), (usize, usize)>,
+    others: Vec<Problem>,
+}
+
+impl Findings {
+    pub fn add(&mut self, problem: Problem) {
+        self.others.push(problem);
+    }
+
+    pub fn add_unreachable(&mut self, goal: Reason, obstacle: Obstacle, partition: usize) {
+        self.unreachable.entry((goal, obstacle)).or_insert((partition, 0)).1 += 1;
+    }
+
+    pub fn into_problems(self, model: &Model) -> Vec<Problem> {
+        let unreachable = self.unreachable.into_iter().map(|((goal, obstacle), (first, count))| {
+            let placement = &model.placements[first];
+            let topic = model.topics[placement.topic].0.name.clone();
+            Problem::Unreachable { goal, obstacle, count, topic, partition: placement.index }
+        });
+        unreachable.chain(self.others).collect()
+    }
+}
+
+pub(crate) fn mark_dead_brokers(model: &mut Model, goals: &Goals, findings: &mut Findings) {
+    let Some(limit_ms) = goals.replace_fenced_after_ms else { return };
+    let (mut fenced, mut racks, mut dead) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut live_count = 0;
+    for (node, &replicas_count) in model.nodes.iter_mut().zip(model.replicas.of(None)) {
+        let BrokerState::Fenced { for_ms } = node.state else {
+            live_count += 1;
+            continue;
+        };
+        if replicas_count > 0 && !goals.leaving.contains(&node.id) {
+            fenced.push(node.id);
+            racks.extend(node.rack);
+            dead.extend((for_ms >= limit_ms).then_some(node));
+        }
+    }
+    if racks.len() <= 1 && fenced.len() * 2 <= live_count {
+        for node in dead {
+            node.evacuation = Some(Reason::DeadBroker(node.id));
+        }
+    } else if !dead.is_empty() {
+        findings.add(Problem::TooManyFenced { brokers: fenced });
+    }
+}
+
+/// The largest replicas go first, while there is the most space to choose from.
+pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
+    let mut replicas = Vec::new();
+    for (partition, placement) in model.placements.iter().enumerate() {
+        for slot in &placement.slots {
+            if let Some(reason) = model.nodes[slot.node].evacuation {
+                let is_dead = matches!(reason, Reason::DeadBroker(_));
+                replicas.push((is_dead, Reverse(placement.size_bytes), partition, slot.node, reason));
+            }
+        }
+    }
+    replicas.sort_unstable();
+    for (_, _, partition, from, reason) in replicas {
+        match choose_target(model, partition, from, model.placements[partition].racks_min, Limit::Max) {
+            Ok(slot) => relocate(model, partition, from, slot, reason),
+            Err(obstacle) => findings.add_unreachable(reason, obstacle, partition),
+        }
+    }
+}
+
+pub(crate) fn relieve_disks(model: &mut Model, findings: &mut Findings) {
+    let mut full: BTreeMap<(usize, usize), Vec<(u64, usize)>> = BTreeMap::new();
+    for (index, node) in model.nodes.iter_mut().enumerate() {
+        let stays_up = node.evacuation.is_none() && !matches!(node.state, BrokerState::Fenced { .. });
+        for (dir, disk) in node.disks.iter_mut().enumerate() {
+            disk.relieved = stays_up && disk.excess_bytes(Limit::Max) > 0;
+            if disk.relieved {
+                full.insert((index, dir), Vec::new());
+            }
+        }
+    }
+    for (partition, placement) in model.placements.iter().enumerate() {
+        for slot in placement.origin.iter().filter(|slot| slot.size_bytes > 0 && placement.frozen.is_none()) {
+            if let Some(replicas) = slot.disk.and_then(|disk| full.get_mut(&(slot.node, disk))) {
+                replicas.push((slot.size_bytes, partition));
+            }
+        }
+    }
+    for ((node, disk), replicas) in full {
+        let (internal, others): (Vec<_>, Vec<_>) = replicas
+            .into_iter()
+            .partition(|&(_, partition)| model.topics[model.placements[partition].topic].0.internal);
+        let mut groups = [others, internal];
+        // Other disks are filled past the target only as far as this one is above the maximum.
+        for limit in [Limit::Target, Limit::Max] {
+            for replicas in &mut groups {
+                relieve(model, node, disk, replicas, limit);
+            }
+        }
+        let (broker, disk) = (model.nodes[node].id, &model.nodes[node].disks[disk]);
+        if let Some(percent) = disk.percent().filter(|_| disk.excess_bytes(Limit::Max) > 0) {
+            findings.add(Problem::DiskStaysFull { broker, path: disk.dir.path.clone(), percent });
+        }
+    }
+}
+
+/// Moves the largest replicas that the excess covers, then the smallest that covers the rest. `replicas`
+/// has sizes and partitions, and keeps those that stay.
+fn relieve(model: &mut Model, node: usize, disk: usize, replicas: &mut Vec<(u64, usize)>, limit: Limit) {
+    let mut untried: BTreeSet<(u64, usize)> = replicas.drain(..).collect();
+    while let Ok(excess @ 1..) = u64::try_from(model.nodes[node].disks[disk].excess_bytes(limit)) {
+        let smaller = untried.range(..=(excess, usize::MAX));
+        let mut sum = 0_u64;
+        let suffice = smaller.clone().rev().take(LOOKAHEAD_COUNT).enumerate().any(|(index, &(size, _))| {
+            sum = sum.saturating_add(size);
+            sum >= excess || index + 1 == LOOKAHEAD_COUNT
+        });
+        let larger = if suffice { None } else { untried.range((excess, 0)..).next() };
+        let Some(&replica @ (_, partition)) = larger.or(smaller.clone().next_back()) else { break };
+        untried.remove(&replica);
+        let local = model.new_slot(partition, node, limit);
+        let target = match local.disk {
+            Some(_) if model.nodes[node].takes_replicas() => Ok(local),
+            _ => choose_target(model, partition, node, model.placements[partition].racks_min, limit),
+        };
+        match target {
+            Ok(slot) => relocate(model, partition, node, slot, Reason::FullDisk(model.nodes[node].id)),
+            Err(_) => replicas.push(replica),
+        }
+    }
+    replicas.extend(untried);
+}
+
+/// How many small replicas are added up to see whether a large one has to move anyway.
+const LOOKAHEAD_COUNT: usize = 256;
+
+pub(crate) fn repair_racks(model: &mut Model, findings: &mut Findings) {
+    let targets = model.nodes.iter().filter(|node| node.takes_replicas());
+    let racks: BTreeSet<usize> = targets.filter_map(|node| node.rack).collect();
+    // While `broker.rack` is rolled out, the first broker with a rack would get a replica of everything.
+    if racks.contains(&NO_RACK) {
+        return;
+    }
+    for partition in 0..model.placements.len() {
+        while let placement = &model.placements[partition]
+            && placement.frozen.is_none()
+            && placement.racks_min < racks.len().min(placement.slots.len())
+        {
+            let rack = |slot: &Slot| model.nodes[slot.node].rack;
+            let shares_rack =
+                |slot: &&Slot| placement.slots.iter().filter(|other| rack(other) == rack(slot)).count() > 1;
+            let sources = placement.slots.iter().filter(shares_rack).map(|slot| slot.node);
+            let Some(from) = sources.max_by_key(|&node| load(model, partition, node)) else { break };
+            match choose_target(model, partition, from, placement.racks_min + 1, Limit::Max) {
+                Ok(slot) => relocate(model, partition, from, slot, Reason::Racks),
+                Err(obstacle) => {
+                    findings.add_unreachable(Reason::Racks, obstacle, partition);
+                    break;
+                }
+            }
+        }
+    }
+}
+
+fn choose_target(
+    model: &Model,
+    partition: usize,
+    from: usize,
+    racks_min: usize,
+    limit: Limit,
+) -> Result<Slot, Obstacle> {
+    let placement = &model.placements[partition];
+    if let Some(obstacle) = placement.frozen {
+        return Err(obstacle);
+    }
+    let mut obstacle = Obstacle::TooFewBrokers;
+    let candidates = (0..model.nodes.len())
+        .filter(|&to| model.nodes[to].takes_replicas() && placement.position(to).is_none());
+    let ranked = candidates.filter_map(|to| {
+        let racks_count = model.racks_after(partition, from, to);
+        obstacle =
+            obstacle.max(if racks_count < racks_min { Obstacle::TooFewRacks } else { Obstacle::NoSpace });
+        (racks_count >= racks_min && model.has_space(partition, to, limit)).then(|| {
+            let is_tight = !model.has_space(partition, to, Limit::Target);
+            (Reverse(racks_count), is_tight, load(model, partition, to), to)
+        })
+    });
+    ranked.min().map(|(.., to)| model.slot_on(partition, to, limit)).ok_or(obstacle)
+}
+
+/// The node's replicas of the partition's topic, and of all topics.
+fn load(model: &Model, partition: usize, node: usize) -> (u32, u32) {
+    (model.replicas.of(Some(model.placements[partition].topic))[node], model.replicas.of(None)[node])
+}
+
+fn relocate(model: &mut Model, partition: usize, from: usize, slot: Slot, reason: Reason) {
+    model.replace(partition, from, slot);
+    let racks_count = model.racks_count(&model.placements[partition].slots);
+    let placement = &mut model.placements[partition];
+    placement.racks_min = racks_count;
+    placement.reason.get_or_insert(reason);
+}
