@@ -2,14 +2,15 @@
 //!
 //! Invariants:
 //! - syntax that is not implemented fails the parse, and so the start;
-//! - an operator that cannot be applied to a claim rejects the token, also under a negation.
+//! - where Strimzi fails, or its result could differ, the result here is `None`. That rejects the token, also
+//!   under a negation.
 
 mod parser;
 
 use std::cmp::Ordering;
 
 use fancy_regex::Regex;
-use serde_json::{Number, Value};
+use serde_json::Value;
 
 pub enum Filter {
     Any(Vec<Filter>),
@@ -26,26 +27,32 @@ pub enum Operand {
     Literal(Value),
 }
 
-/// Returns `None` if it does not apply to values of these types.
+/// A double holds this many decimal digits exactly.
+const DIGITS_MAX: u8 = 15;
+
 type Operator = fn(&Value, &Value) -> Option<bool>;
 
 const OPERATORS: [(&str, Operator); 14] = [
-    ("==", |left, right| Some(equals(left, right))),
-    ("!=", |left, right| Some(!equals(left, right))),
-    ("<", |left, right| Some(order(left, right).is_some_and(Ordering::is_lt))),
-    ("<=", |left, right| Some(order(left, right).is_some_and(Ordering::is_le))),
-    (">", |left, right| Some(order(left, right).is_some_and(Ordering::is_gt))),
-    (">=", |left, right| Some(order(left, right).is_some_and(Ordering::is_ge))),
-    ("in", |left, right| Some(has(right.as_array()?, left))),
-    ("nin", |left, right| Some(!has(right.as_array()?, left))),
-    ("anyof", |left, right| Some(shared_count(left, right)? > 0)),
-    ("noneof", |left, right| Some(shared_count(left, right)? == 0)),
-    ("subsetof", |left, right| Some(shared_count(left, right)? == left.as_array()?.len())),
+    ("==", equals),
+    ("!=", |left, right| Some(!equals(left, right)?)),
+    ("<", |left, right| compare(left, right, Ordering::is_lt)),
+    ("<=", |left, right| compare(left, right, Ordering::is_le)),
+    (">", |left, right| compare(left, right, Ordering::is_gt)),
+    (">=", |left, right| compare(left, right, Ordering::is_ge)),
+    ("in", |left, right| has(elements(right)?, left)),
+    ("nin", |left, right| Some(!has(elements(right)?, left)?)),
+    ("anyof", intersects),
+    ("noneof", |left, right| Some(!intersects(left, right)?)),
+    ("subsetof", |left, right| {
+        let right = elements(right)?;
+        Some(!any(elements(left)?, |it| Some(!has(right, it)?))?)
+    }),
     ("contains", |left, right| match (left, right) {
         (Value::String(text), Value::String(part)) => Some(text.contains(part)),
-        _ => Some(left.as_array().is_some_and(|list| has(list, right))),
+        (Value::Array(_), _) => has(elements(left)?, right),
+        _ => Some(false),
     }),
-    ("size", |left, right| Some(size(left)? as u64 == right.as_u64()?)),
+    ("size", |left, right| Some(size(left)? == u32::try_from(right.as_u64()?).ok()? as usize)),
     ("empty", |left, right| Some((size(left)? == 0) == right.as_bool()?)),
 ];
 
@@ -62,7 +69,7 @@ impl Filter {
             Self::Exists(claim) => Some(claim.find(claims).is_some()),
             Self::Compare(left, operator, right) => operator(left.value(claims), right.value(claims)),
             Self::Matches(operand, regex) => match operand.value(claims) {
-                Value::Array(list) => list.iter().try_fold(false, |any, it| Some(any || matches(regex, it)?)),
+                list @ Value::Array(_) => any(elements(list)?, |it| matches(regex, it)),
                 value => matches(regex, value),
             },
         }
@@ -83,38 +90,66 @@ impl Operand {
 }
 
 /// As in Strimzi, the right value is converted to the left one's type, between strings and numbers.
-fn equals(left: &Value, right: &Value) -> bool {
+fn equals(left: &Value, right: &Value) -> Option<bool> {
+    let may_be_number = |text: &str| text.chars().all(|c| c.is_numeric() || "+-.eE".contains(c));
     match (left, right) {
-        (Value::Number(_), Value::Number(_)) => order(left, right) == Some(Ordering::Equal),
-        (Value::Number(_), Value::String(text)) => {
-            let integer = text.parse::<i64>().ok().map(Number::from);
-            let number = integer.or_else(|| Number::from_f64(text.parse().ok()?));
-            number.is_some_and(|number| equals(left, &Value::Number(number)))
+        (Value::Number(_), Value::Number(_)) => compare(left, right, Ordering::is_eq),
+        (Value::Number(_), Value::String(text)) if may_be_number(text) => {
+            equals(left, &text.parse::<i64>().ok()?.into())
         }
-        (Value::String(text), Value::Number(number)) => *text == number.to_string(),
-        _ => left == right,
+        (Value::String(text), Value::Number(number)) if may_be_number(text) => {
+            Some(*text == number.as_i128()?.to_string())
+        }
+        (Value::Array(list), Value::Array(_)) => list.iter().all(Value::is_string).then(|| left == right),
+        (Value::Object(_), Value::Object(_)) => None,
+        _ => Some(left == right),
     }
 }
 
-fn order(left: &Value, right: &Value) -> Option<Ordering> {
-    match (left, right) {
-        (Value::String(left), Value::String(right)) => Some(left.encode_utf16().cmp(right.encode_utf16())),
-        (Value::Number(left), Value::Number(right)) => match left.as_i128().zip(right.as_i128()) {
-            Some((left, right)) => Some(left.cmp(&right)),
-            None => left.as_f64()?.partial_cmp(&right.as_f64()?),
+fn compare(left: &Value, right: &Value, holds: fn(Ordering) -> bool) -> Option<bool> {
+    let double = |value: &Value| value.as_f64().filter(|it| it.abs() < 10_f64.powi(DIGITS_MAX.into()));
+    Some(holds(match (left, right) {
+        (Value::String(left), Value::String(right)) => left.encode_utf16().cmp(right.encode_utf16()),
+        (Value::Number(first), Value::Number(second)) => match first.as_i128().zip(second.as_i128()) {
+            Some((first, second)) => first.cmp(&second),
+            None => double(left)?.partial_cmp(&double(right)?)?,
         },
-        _ => None,
+        _ => return Some(false),
+    }))
+}
+
+/// Strimzi fails on a list with a nested value or a malformed `\u` escape, whatever else it holds.
+fn elements(list: &Value) -> Option<&[Value]> {
+    let fails =
+        |it: &Value| it.is_array() || it.is_object() || it.as_str().is_some_and(|it| it.contains(r"\u"));
+    list.as_array().map(Vec::as_slice).filter(|list| !list.iter().any(fails))
+}
+
+/// Strimzi parses each string of a list again: as a path, as JSON, or as a quoted string with escapes.
+fn is_reparsed(text: &str) -> bool {
+    text.contains('\\') || text.trim_start_matches(|c| c <= ' ').starts_with(['@', '$', '[', '{', '\'', '"'])
+}
+
+/// One element that passes decides, even if the result for others is unknown.
+fn any(list: &[Value], passes: impl Fn(&Value) -> Option<bool>) -> Option<bool> {
+    let mut result = Some(false);
+    for element in list {
+        match passes(element).filter(|_| !element.as_str().is_some_and(is_reparsed)) {
+            Some(true) => return Some(true),
+            Some(false) => {}
+            None => result = None,
+        }
     }
+    result
 }
 
-fn has(list: &[Value], value: &Value) -> bool {
-    list.iter().any(|element| equals(value, element))
+fn has(list: &[Value], value: &Value) -> Option<bool> {
+    any(list, |element| equals(value, element))
 }
 
-/// How many elements of the left list are in the right one.
-fn shared_count(left: &Value, right: &Value) -> Option<usize> {
-    let (left, right) = (left.as_array()?, right.as_array()?);
-    Some(left.iter().filter(|value| has(right, value)).count())
+fn intersects(left: &Value, right: &Value) -> Option<bool> {
+    let right = elements(right)?;
+    any(elements(left)?, |it| has(right, it))
 }
 
 fn size(value: &Value) -> Option<usize> {
@@ -125,7 +160,8 @@ fn size(value: &Value) -> Option<usize> {
 fn matches(regex: &Regex, value: &Value) -> Option<bool> {
     let text = match value {
         Value::String(text) => text.clone(),
-        Value::Number(_) | Value::Bool(_) => value.to_string(),
+        Value::Number(number) => number.as_i128()?.to_string(),
+        Value::Bool(flag) => flag.to_string(),
         _ => String::new(),
     };
     text.bytes().all(|byte| (b' '..=b'~').contains(&byte)).then(|| regex.is_match(&text).ok())?
@@ -139,6 +175,8 @@ mod tests {
         let claims = serde_json::json!({
             "aud": ["strimzi.io", "api"], "sub": "app", "level": 7, "id": 9_007_199_254_740_993_u64,
             "kubernetes.io": {"name-space": "prod"}, "admin": false, "unit": "\u{212a}", "url": "a/b",
+            "odd": ["@ops", "'banned'", "dev"], "nested": ["dev", {}], "escaped": ["dev", "corp\\users"],
+            "large": 1e20, "ratio": 0.5,
         });
         for text in filters {
             assert_eq!(Filter::parse(text).expect(text).accepts(&claims), expected, "{text}");
@@ -159,6 +197,8 @@ mod tests {
                 "@.sub == 'app' || @.absent && @.absent",
                 "!(@.absent && @.absent anyof ['x'])",
                 r"@.sub =~ /A.+/i && @.aud =~ /ap./ && @.url =~ /a\/b/",
+                "'dev' in @.odd && @.aud == ['strimzi.io', 'api'] && @.ratio >= 0.5",
+                r"@.sub =~ /(?!x)(?:[a-c_]|\d)p{1,2}.*?/",
                 "@.aud size 2 && @.sub empty false",
             ],
         );
@@ -180,8 +220,34 @@ mod tests {
 
     #[test]
     fn an_operator_that_does_not_apply_rejects_the_token_under_negation_too() {
-        for text in ["@.sub anyof ['app']", "@.absent noneof ['x']", "'x' nin @.absent", "@.unit =~ /k/i"] {
+        for text in [
+            "@.sub anyof ['app']",
+            "@.absent noneof ['x']",
+            "'x' nin @.absent",
+            "@.unit =~ /k/i",
+            "'@ops' in @.odd",
+            "'banned' nin @.odd",
+            "@.odd =~ /@.*/",
+            "@.nested contains 'dev'",
+            "@.escaped anyof ['dev']",
+            "@.large > 1",
+            "'0.5' == 0.50",
+            "@.level == '7.00000000000000000001'",
+            "@.ratio =~ /.*/",
+            "@.aud size 4294967298",
+        ] {
             check(false, &[text, &format!("!({text})")]);
+        }
+    }
+
+    #[test]
+    fn syntax_with_another_meaning_in_strimzi_is_an_error() {
+        let filters =
+            "['a'] == @.a;['a'] != @.a;@.a&&@.b;@.a\t== 1;@.a in ['\t'];@.a < 1.00000000000000000001";
+        let patterns = r"[[:alpha:]] [a-z--b] [a~~b] []a] \h \<a \p{Punct} (?U)a a{,2} a{2}{2} (a)\1";
+        let patterns = patterns.split(' ').chain(["\u{212a}"]).map(|pattern| format!("@.a =~ /{pattern}/i"));
+        for text in filters.split(';').map(String::from).chain(patterns) {
+            assert!(Filter::parse(&text).is_err(), "{text}");
         }
     }
 

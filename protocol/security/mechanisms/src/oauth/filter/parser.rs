@@ -3,10 +3,20 @@
 use fancy_regex::Regex;
 use serde_json::Value;
 
-use super::{Filter, OPERATORS, Operand};
+use super::{DIGITS_MAX, Filter, OPERATORS, Operand};
 
 /// Bounds the nesting of parentheses, and so the stack.
 const DEPTH_MAX: usize = 32;
+
+/// The regular expressions that mean the same in Java. By line: anchors and the starts of groups, other
+/// characters, escapes, classes, and a quantifier for the last three.
+const PORTABLE_REGEX: &str = concat!(
+    r"^(?:[|^$]|\\b|\((?:\?(?::|<?[=!]))?",
+    r"|(?:[^\\\[({|^$*+?]",
+    r"|\\(?:[dDsSwW]|[^\w<>])",
+    r"|\[(?:\^|(?!\^))(?:(?!--|~~|&&)[^\\\[\]]|\\(?:[dDsSwW]|[^\w<>]))+\]",
+    r")(?:(?:[*+?]|\{\d+(?:,\d*)?\})\??)?)*$",
+);
 
 /// A method that returns `None` leaves `rest` near the error.
 struct Parser<'a> {
@@ -52,6 +62,10 @@ impl<'a> Parser<'a> {
         if name.is_empty() && matches!(left, Operand::Claim(_)) {
             return Some(Filter::Exists(left));
         }
+        // In Strimzi, a literal list on the left equals nothing.
+        if matches!((&left, name), (Operand::Literal(Value::Array(_)), "==" | "!=")) {
+            return None;
+        }
         let (_, operator) = OPERATORS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
         Some(Filter::Compare(left, operator, self.operand()?))
     }
@@ -74,7 +88,8 @@ impl<'a> Parser<'a> {
             } else if self.skip(".") {
                 Some(self.take_while(|c| c.is_alphanumeric() || "_-:/".contains(c)))
             } else {
-                return Some(path);
+                // Strimzi takes any other character as part of the name, even `&` or a tab.
+                return self.rest.chars().next().is_none_or(|c| " )=!<>".contains(c)).then_some(path);
             };
             path.push(name.filter(|name| !name.is_empty())?.to_owned());
         }
@@ -91,14 +106,17 @@ impl<'a> Parser<'a> {
         self.rest = self.rest.trim_start();
         match self.take_while(|c| c.is_ascii_alphanumeric() || "-.".contains(c)) {
             "" => self.string().map(Value::from),
-            word => serde_json::from_str(word).ok(),
+            word => {
+                let is_exact = word.len() <= DIGITS_MAX.into() && !word.contains(['e', 'E']);
+                serde_json::from_str(word).ok().filter(|value: &Value| is_exact || !value.is_f64())
+            }
         }
     }
 
-    /// A quoted string without escapes.
+    /// A quoted string without escapes or control characters.
     fn string(&mut self) -> Option<&'a str> {
         let quote = ["'", "\""].into_iter().find(|quote| self.token(quote))?;
-        let text = self.take_while(|c| c != '\\' && !quote.contains(c));
+        let text = self.take_while(|c| c != '\\' && !c.is_control() && !quote.contains(c));
         self.skip(quote).then_some(text)
     }
 
@@ -111,6 +129,8 @@ impl<'a> Parser<'a> {
             is_inside
         });
         self.skip("/").then_some(())?;
+        let is_portable = pattern.is_ascii() && Regex::new(PORTABLE_REGEX).ok()?.is_match(pattern).ok()?;
+        is_portable.then_some(())?;
         let flags = if self.skip("i") { "i" } else { "" };
         // Unbalanced parentheses would escape the anchors.
         Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?{flags}:{pattern})$"))).ok()
