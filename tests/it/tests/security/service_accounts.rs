@@ -14,8 +14,10 @@ const VALIDATOR: &str = "io.strimzi.kafka.oauth.server.JaasServerOauthValidatorC
 
 fn client(token_file: &str) -> String {
     format!(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.login.callback.handler.class={LOGIN}\n\
-         sasl.jaas.config={MODULE} oauth.access.token.location=\"{token_file}\";\n"
+        "security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\nsasl.login.callback.handler.class={LOGIN}\n\
+         sasl.jaas.config={MODULE} oauth.access.token.location=\"{token_file}\";\n\
+         ssl.truststore.type=PEM\nssl.truststore.location={}\n",
+        data("ca.crt")
     )
 }
 
@@ -54,8 +56,13 @@ fn cluster(folder: &Folder) -> Cluster {
     ];
     let prefixed = ["plaintext", "controller"]
         .map(|name| of_listener.map(|(key, value)| (format!("listener.name.{name}.{key}"), value)));
+    let (keystore, truststore) = (data("server.pem"), data("ca.crt"));
     let mut settings = vec![
-        ("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT"),
+        ("ssl.keystore.type", "PEM"),
+        ("ssl.keystore.location", keystore.as_str()),
+        ("ssl.truststore.type", "PEM"),
+        ("ssl.truststore.location", truststore.as_str()),
+        ("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL"),
         ("sasl.enabled.mechanisms", ""),
         ("sasl.mechanism.inter.broker.protocol", "OAUTHBEARER"),
         ("sasl.mechanism.controller.protocol", "OAUTHBEARER"),
