@@ -1,0 +1,127 @@
+//! One small cluster for each rule and each problem.
+
+use super::clusters::{brokers, dir, partition};
+use super::rules::balance;
+use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Scope, Topic};
+
+/// One topic, from the replicas and the size of each partition.
+fn cluster(racks: &str, partitions: &[(&[BrokerId], u64)]) -> Cluster {
+    let partitions = (0..).zip(partitions).map(|(index, &(ids, size))| partition(index, ids, size)).collect();
+    Cluster { brokers: brokers(racks), topics: vec![Topic { name: "t".into(), internal: false, partitions }] }
+}
+
+fn fence(cluster: &mut Cluster, id: BrokerId) {
+    cluster.brokers[id as usize].state = BrokerState::Fenced { for_ms: 1000 };
+    for partition in &mut cluster.topics[0].partitions {
+        partition.replicas.iter_mut().for_each(|replica| replica.in_sync &= replica.broker != id);
+        partition.leader = partition.replicas.iter().find(|replica| replica.in_sync).map(|r| r.broker);
+    }
+}
+
+fn leaving(id: BrokerId) -> Goals {
+    Goals { leaving: vec![id], ..Goals::default() }
+}
+
+#[track_caller]
+fn check(cluster: &Cluster, goals: &Goals, expected: &[&str]) {
+    let plan = balance(&mut cluster.clone(), goals);
+    let show = |m: &Move| {
+        let dirs: String = m.dirs.iter().map(|(_, path)| path.as_str()).collect();
+        format!("{}-{} to {:?}{dirs}: {}", m.topic, m.partition, m.to, m.reason)
+    };
+    let mut lines: Vec<String> = plan.moves.iter().map(show).collect();
+    lines.extend(plan.later.iter().map(|planned| format!("later {}", show(planned))));
+    lines.extend(plan.problems.iter().map(ToString::to_string));
+    assert_eq!(lines, expected);
+}
+
+#[test]
+fn decommission_names_its_obstacle() {
+    let cannot = |cluster: &Cluster, why: &str| {
+        let goals = Goals { scope: Scope::Evacuate, ..leaving(0) };
+        check(cluster, &goals, &[&format!("cannot empty broker 0: {why} (t-0)")]);
+    };
+    cannot(&cluster("--", &[(&[0, 1], 10)]), "too few brokers are available for the replication factor");
+    cannot(&cluster("abb", &[(&[0, 1], 10)]), "too few racks are available");
+    let mut tight = cluster("--", &[(&[0], 10)]);
+    tight.brokers[1].dirs = vec![dir("/a", 70, 100)];
+    check(&tight, &leaving(0), &["t-0 to [1]: empty broker 0"]);
+    tight.brokers[1].dirs = vec![dir("/a", 71, 100)];
+    cannot(&tight, "no suitable broker has enough disk space");
+    fence(&mut tight, 0);
+    cannot(&tight, "there is no leader to copy from");
+}
+
+#[test]
+fn dead_broker_is_replaced_only_on_request_and_not_in_an_outage() {
+    let after = |ms| Goals { replace_fenced_after_ms: Some(ms), ..Goals::default() };
+    let postponed = "rack repair and evening out are postponed: 1 partition is offline or under-replicated";
+    let outage = "no dead broker is replaced: the fenced brokers [0, 1] are in several racks or over a third of the cluster";
+    for racks in ["-----", "abcabc"] {
+        let mut cluster = cluster(racks, &[(&[0, 1, 2], 10)]);
+        fence(&mut cluster, 0);
+        check(&cluster, &Goals::default(), &[postponed]);
+        check(&cluster, &after(1001), &[postponed]);
+        check(&cluster, &after(1000), &["t-0 to [3, 1, 2]: replace dead broker 0"]);
+        fence(&mut cluster, 1);
+        check(&cluster, &after(1000), &[outage, postponed]);
+    }
+}
+
+#[test]
+fn full_disk_is_relieved_within_its_broker_first() {
+    let mut cluster = cluster("--", &[(&[0], 1), (&[0], 12), (&[0], 40), (&[1], 1), (&[1], 1)]);
+    cluster.brokers[0].dirs = vec![dir("/a", 80, 100), dir("/b", 0, 100)];
+    check(&cluster, &Goals::default(), &[]);
+    cluster.brokers[0].dirs[0] = dir("/a", 85, 100);
+    check(&cluster, &Goals::default(), &["t-1 to [0]/b: relieve a full disk of broker 0"]);
+    cluster.brokers[0].dirs[1].cordoned = true;
+    check(&cluster, &Goals::default(), &["t-1 to [1]: relieve a full disk of broker 0"]);
+    cluster.brokers[1].dirs = vec![dir("/a", 80, 100)];
+    check(&cluster, &Goals::default(), &["/a on broker 0 stays 85% full: no more replicas can move off it"]);
+}
+
+#[test]
+fn internal_topics_leave_a_full_disk_last() {
+    let mut cluster = cluster("--", &[(&[0], 30)]);
+    cluster.topics.push(Topic { name: "i".into(), internal: true, partitions: vec![partition(0, &[0], 10)] });
+    cluster.brokers[0].dirs = vec![dir("/a", 85, 100)];
+    check(&cluster, &Goals::default(), &["t-0 to [1]: relieve a full disk of broker 0"]);
+}
+
+#[test]
+fn move_that_needs_freed_space_comes_later() {
+    let mut cluster = cluster("--", &[(&[0], 50), (&[1], 1)]);
+    cluster.brokers[0].dirs = vec![dir("/a", 90, 100)];
+    let expected = ["t-0 to [1]: relieve a full disk of broker 0", "later t-1 to [0]: even out replicas"];
+    check(&cluster, &Goals::default(), &expected);
+}
+
+#[test]
+fn racks_are_repaired_once_every_broker_has_one() {
+    check(&cluster("--b", &[(&[0, 1], 1)]), &Goals::default(), &[]);
+    check(&cluster("aab", &[(&[0, 1], 1)]), &Goals::default(), &["t-0 to [0, 2]: repair rack placement"]);
+}
+
+#[test]
+fn cordoned_broker_takes_leaderships_and_drained_broker_does_not() {
+    let mut cluster = cluster("--", &[(&[0, 1], 1), (&[0], 1), (&[0], 1)]);
+    cluster.brokers[1].dirs = vec![dir("/a", 1, 100)];
+    cluster.brokers[1].dirs[0].cordoned = true;
+    check(&cluster, &Goals::default(), &["t-0 to [1, 0]: even out leaders"]);
+    cluster.brokers[1].state = BrokerState::Drained;
+    check(&cluster, &Goals::default(), &[]);
+}
+
+#[test]
+fn fill_gives_one_broker_its_share_or_says_why_not() {
+    let mut cluster = cluster("----", &[(&[0], 4), (&[0], 1), (&[0], 3), (&[0], 2)]);
+    let goals = Goals { scope: Scope::Fill(2), ..Goals::default() };
+    check(&cluster, &goals, &["t-1 to [2]: even out replicas"]);
+    cluster.brokers[2].dirs = vec![dir("/a", 75, 100)];
+    check(
+        &cluster,
+        &goals,
+        &["cannot even out replicas: no suitable broker has enough disk space (t-1 and 3 more)"],
+    );
+}

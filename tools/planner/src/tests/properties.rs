@@ -1,0 +1,146 @@
+//! What holds for every seeded random cluster.
+
+use protocol::Rng;
+
+use super::clusters::{brokers, for_seeds, partitions, topics, troubled};
+use super::optimum::least_bytes;
+use super::rules::{assert_within_one, balance, carry_out, find, ids, racks_count};
+use crate::{BrokerId, Cluster, FutureReplica, Goals, Move, Problem, Reason, Replica, Scope, plan};
+
+#[test]
+fn plans_keep_the_rules_and_reach_or_report_each_goal() {
+    for_seeds(200, |rng| {
+        let (mut cluster, goals) = troubled(rng);
+        let plan = balance(&mut cluster, &goals);
+        for load in &plan.after {
+            let id = load.broker;
+            let left = partitions(&cluster).filter(|p| ids(p).contains(&id) && !p.removing.contains(&id));
+            assert_eq!(load.replicas, left.count());
+            if goals.leaving.contains(&id) && !matches!(goals.scope, Scope::Fill(_)) {
+                let reported = plan.problems.iter().map(|problem| match problem {
+                    Problem::Unreachable { goal, count, .. } if *goal == Reason::Decommission(id) => *count,
+                    _ => 0,
+                });
+                assert_eq!(load.replicas, reported.sum());
+            }
+        }
+    });
+}
+
+/// Checks the plan against the optimum. Leaders can be even for certain only with one replication factor.
+fn resize(cluster: &mut Cluster, count: BrokerId, factors: &[u64]) {
+    let staying: Vec<BrokerId> = (0..count).collect();
+    let goals = Goals { leaving: (count..cluster.brokers.len() as BrokerId).collect(), ..Goals::default() };
+    let least = least_bytes(cluster, &staying);
+    let plan = balance(cluster, &goals);
+    assert!((least..=least + least / 10).contains(&plan.bytes()), "{} bytes for {least}", plan.bytes());
+    assert_eq!((plan.later, plan.problems), (vec![], vec![]));
+    assert_within_one(cluster, &staying, usize::MAX);
+    if factors.len() == 1 {
+        assert_within_one(cluster, &staying, 1);
+    }
+}
+
+fn factors(rng: &mut Rng) -> &'static [u64] {
+    [&[1][..], &[2], &[3], &[1, 2, 3]][rng.below(4) as usize]
+}
+
+#[test]
+fn three_brokers_grow_to_four_and_shrink_with_the_fewest_bytes() {
+    for_seeds(16, |rng| {
+        let factors = factors(rng);
+        let mut cluster = Cluster { brokers: brokers("----"), topics: topics(rng, 5, 3, factors) };
+        for count in [3, 4, 3] {
+            resize(&mut cluster, count, factors);
+        }
+    });
+}
+
+#[test]
+fn any_placement_is_evened_out_with_the_fewest_bytes() {
+    for_seeds(12, |rng| {
+        let (factors, in_use) = (factors(rng), 3 + rng.below(7));
+        let mut cluster = Cluster { brokers: brokers("---------"), topics: topics(rng, 6, in_use, factors) };
+        resize(&mut cluster, 3 + rng.below(7) as BrokerId, factors);
+    });
+}
+
+#[test]
+fn unequal_racks_are_repaired_and_even_within() {
+    for_seeds(30, |rng| {
+        let mut cluster = Cluster { brokers: brokers("abbcccc"), topics: topics(rng, 5, 6, &[1, 2, 3, 4]) };
+        assert_eq!(balance(&mut cluster, &Goals::default()).problems, []);
+        for partition in partitions(&cluster) {
+            assert_eq!(racks_count(&cluster, &ids(partition)), partition.replicas.len().min(3));
+        }
+        assert_within_one(&cluster, &[1, 2], usize::MAX);
+        assert_within_one(&cluster, &[3, 4, 5, 6], usize::MAX);
+    });
+}
+
+/// The cluster as it is described while the moves are in flight.
+fn with_moves_in_flight(cluster: &Cluster, moves: &[Move]) -> Cluster {
+    let mut cluster = cluster.clone();
+    for planned in moves {
+        let partition = find(&mut cluster, planned);
+        partition.adding = planned.to.iter().copied().filter(|id| !planned.from.contains(id)).collect();
+        partition.removing = planned.from.iter().copied().filter(|id| !planned.to.contains(id)).collect();
+        partition
+            .replicas
+            .extend(partition.adding.iter().map(|&broker| Replica { broker, ..Replica::default() }));
+        partition
+            .replicas
+            .sort_by_key(|r| planned.to.iter().position(|&id| id == r.broker).unwrap_or(usize::MAX));
+    }
+    cluster
+}
+
+#[test]
+fn replanning_in_mid_move_copies_no_more_than_the_first_plan() {
+    for_seeds(12, |rng| {
+        let racks = if rng.one_in(2) { "------" } else { "abcabc" };
+        let mut cluster = Cluster { brokers: brokers(racks), topics: topics(rng, 4, 5, &[2, 3]) };
+        let goals = Goals { leaving: Vec::from_iter(rng.one_in(2).then_some(0)), ..Goals::default() };
+        let (mut bytes_left, mut moves_left) =
+            (plan(&cluster, &goals).bytes(), 2 * partitions(&cluster).count());
+        let mut in_flight = Vec::new();
+        loop {
+            let next = plan(&with_moves_in_flight(&cluster, &in_flight), &goals);
+            assert_eq!(next.bytes(), bytes_left);
+            carry_out(&mut cluster, &goals, &in_flight);
+            if next.moves.is_empty() && in_flight.is_empty() {
+                break;
+            }
+            in_flight = next.moves.into_iter().take(1 + rng.below(4) as usize).collect();
+            bytes_left -= in_flight.iter().map(|planned| planned.bytes).sum::<u64>();
+            moves_left = moves_left.checked_sub(in_flight.len()).expect("the moves end");
+        }
+    });
+}
+
+#[test]
+fn inconsistent_descriptions_are_planned_without_a_panic() {
+    for_seeds(100, |rng| {
+        let (mut cluster, mut goals) = troubled(rng);
+        let extreme = |rng: &mut Rng| [0, 1, 1 << 40, u64::MAX][rng.below(4) as usize];
+        (goals.disk_percent_max, goals.disk_percent_target) = (rng.below(256) as u8, rng.below(256) as u8);
+        cluster.brokers.retain(|_| !rng.one_in(8));
+        cluster.brokers.extend(cluster.brokers.first().cloned());
+        for dir in cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs) {
+            (dir.total_bytes, dir.usable_bytes) = (extreme(rng), extreme(rng));
+        }
+        for partition in cluster.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            match rng.below(12) {
+                0 => partition.replicas.clear(),
+                1 => partition.replicas[0].broker = rng.below(4) as BrokerId - 1,
+                2 => partition.replicas[0].dir = Some(usize::MAX),
+                3 => partition.replicas[0].future = Some(FutureReplica { dir: 9, size_bytes: u64::MAX }),
+                4 => partition.removing = ids(partition),
+                _ => partition.replicas[0].size_bytes = extreme(rng),
+            }
+        }
+        for planned in plan(&cluster, &goals).moves {
+            assert_eq!(planned.to.len(), find(&mut cluster, &planned).replicas.len());
+        }
+    });
+}
