@@ -14,7 +14,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="prometheus quotas suites kafka-tests appliance bench memory year soak"
+LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS"
@@ -30,6 +30,7 @@ long_parts() {
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
+    strimzi:{pod,cluster,switch} \
     browser:scale \
     prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
@@ -191,6 +192,10 @@ long_part() {
       compat tools "${scripts[@]%.txt}";;
     tools:* | suites:*) compat "$1" "$2";;
     container:*) need helm; container;;
+    strimzi:*)
+      need etcd kube-apiserver
+      local classpath
+      classpath=$(tests/compat/peer/kafka classpath) && KAFKA_CLASSPATH=$classpath container "strimzi.test_$2";;
     browser:scale) browser tests/console/scale.js;;
     prometheus:*) need prometheus; compat dashboards;;
     packages:debian)

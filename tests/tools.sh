@@ -32,7 +32,7 @@ debian_package() {
     man) echo man-db;;
     aarch64-linux-gnu-gcc) echo gcc-aarch64-linux-gnu;;
     musl-gcc) echo musl-tools;;
-    cargo | cargo-deny | rustup | helm | weed | apt-get | */*) ;;
+    cargo | cargo-deny | rustup | helm | etcd | kube-apiserver | weed | apt-get | */*) ;;
     *) echo "$1";;
   esac
 }
@@ -86,6 +86,8 @@ fetch_tool() {
         { unpack_debian "$1" "$plugins/libgssapiv2.so" && export SASL_PATH=$TOOLS/debian/$plugins; };;
     weed) fetch_conda "$1" seaweedfs;;
     cargo-deny) fetch_conda "$1" "$1" || cargo install -q --locked --root "$TOOLS" "$1";;
+    etcd) fetch_conda "$1" "$1";;
+    kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;
     *) return 1;;
   esac

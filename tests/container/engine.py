@@ -46,6 +46,8 @@ def scratch():
     Path("/run/netns").mkdir(exist_ok=True)
     sh("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
     sh("ip", "-batch", "-", input="link set lo up\nlink add br0 type bridge\naddr add 192.0.2.1/24 dev br0\nlink set br0 up\n")
+    # Otherwise the bridge takes the lowest address of its ports, and a new host can cut off the running ones.
+    sh("ip", "link", "set", "br0", "address", "02:00:00:00:00:01")
     (path / "hosts").write_text("127.0.0.1 localhost\n")
     (path / "hosts").chmod(0o644)
     sh("mount", "--bind", path / "hosts", "/etc/hosts")
@@ -53,11 +55,12 @@ def scratch():
 
 
 @functools.cache
-def image():
-    """The root file system, and the instructions of the Containerfile's last stage."""
-    root = scratch() / "image"
-    sh(REPOSITORY / "deploy/image/assemble", os.environ["CORELOG_BIN"], root)
-    stage = (REPOSITORY / "deploy/Containerfile").read_text().split("\nFROM ")[-1]
+def image(variant=None):
+    """The root file system, and the instructions of the Containerfile's last stage, or of the stage named `variant`."""
+    root = scratch() / (variant or "image")
+    sh(REPOSITORY / "deploy/image/assemble", *([f"--{variant}"] if variant else []), os.environ["CORELOG_BIN"], root)
+    stages = (REPOSITORY / "deploy/Containerfile").read_text().split("\nFROM ")
+    stage = next(it for it in stages if f" AS {variant}\n" in it) if variant else stages[-1]
     return root, dict(re.findall(r"^([A-Z]+) (.*)$", stage, re.MULTILINE))
 
 
@@ -125,8 +128,8 @@ class Host:
 class Container:
     """Has no capabilities and, as under the engines' default seccomp profile, no io_uring. `mounts` maps targets to sources."""
 
-    def __init__(self, host, command=None, env=None, mounts=None, user=None, read_only=False):
-        source, instructions = image()
+    def __init__(self, host, command=None, env=None, mounts=None, user=None, read_only=False, variant=None):
+        source, instructions = image(variant) if variant else image()
         self.name = f"corelog-test-{os.getpid()}-{next(numbers)}"
         self.bundle = host.case.dir / self.name
         self.root = self.bundle / "rootfs"
@@ -134,7 +137,7 @@ class Container:
         # Hard links for the programs, and copies of what a container may edit.
         sh("cp", "-al", source, self.root)
         sh("cp", "-a", "--remove-destination", source / "etc", self.root)
-        mounts = {target: None for target in json.loads(instructions["VOLUME"])} | (mounts or {})
+        mounts = {target: None for target in json.loads(instructions.get("VOLUME", "[]"))} | (mounts or {})
         mounts = {target: path or self.bundle / f"volume{next(numbers)}" for target, path in mounts.items()}
         for target, path in mounts.items():
             # A new volume starts as a copy of the image's directory, with its owner.
