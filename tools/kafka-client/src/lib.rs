@@ -5,6 +5,7 @@
 
 pub mod address;
 pub mod admin;
+pub mod balance;
 pub mod calendar;
 pub mod client_config;
 pub mod cluster;

@@ -14,21 +14,18 @@ mod file;
 mod record;
 
 pub use file::DrainFile;
+pub(crate) use record::drained_broker_of;
 
 use crate::admin::offsets::{PartitionName, shown};
 use crate::admin::reassignment_plan::Assignment;
-use crate::admin::replicas::{describe_log_dirs, elect, partitions, reassign};
+use crate::admin::replicas::{describe_log_dirs, partitions};
+use crate::balance::{self, hidden_topics};
 use crate::cluster::{Cluster, Partition};
 use crate::failure::Exception;
-use protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
-
-/// The partitions per request. A controller rejects more than 10,000 changes at once.
-const PARTITIONS_MAX: usize = 2_000;
-const PREFERRED: i8 = 0;
 
 /// How a drain or a restore ended.
 #[derive(Debug)]
@@ -296,9 +293,8 @@ fn hidden_count(cluster: &mut Cluster, broker: i32) -> Result<usize, Exception> 
 fn retain_hidden(cluster: &mut Cluster, orders: &mut Assignment) -> Result<(), Exception> {
     let mut names: Vec<&str> = orders.keys().map(|(topic, _)| topic.as_str()).collect();
     names.dedup();
-    let mut topics = cluster.topics(Some(&names))?;
-    topics.retain(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
-    orders.retain(|(name, _), _| topics.binary_search_by(|topic| topic.name.cmp(name)).is_ok());
+    let hidden = hidden_topics(cluster, &names)?;
+    orders.retain(|(name, _), _| hidden.contains(name));
     Ok(())
 }
 
@@ -327,15 +323,7 @@ fn needs_restore(now: &Partition, before: &[i32], broker: i32) -> bool {
 /// Reassigns the replica orders and elects the preferred leaders. The metadata shows the result a moment
 /// later.
 fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> {
-    let names: Vec<PartitionName> = wanted.keys().cloned().collect();
-    for names in names.chunks(PARTITIONS_MAX) {
-        let orders = names.iter().map(|name| (name.clone(), wanted.get(name).cloned())).collect();
-        let mut errors = reassign(cluster, &orders, true)?.into_values();
-        if let Some(error) = errors.find(|error| !error.is("UnknownTopicOrPartition")) {
-            return Err(error);
-        }
-        elect(cluster, PREFERRED, Some(names))?;
-    }
+    balance::reorder(cluster, wanted)?;
     std::thread::sleep(Duration::from_millis(200));
     Ok(())
 }

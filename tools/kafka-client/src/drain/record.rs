@@ -8,6 +8,7 @@
 
 use crate::admin::configs::{Op, Resource};
 use crate::admin::reassignment_plan::Assignment;
+use crate::balance::DOT;
 use crate::cluster::Cluster;
 use crate::failure::Exception;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +22,6 @@ const PREFIX: &str = "corelog.drained.";
 const KEY_SIZE: usize = 4 << 10;
 /// The limit per broker. Every node keeps the keys in memory, and returns them with its configs.
 const KEYS_COUNT_MAX: usize = 128;
-/// Stands for a dot in a topic name, because brokers classify a key by the words between its dots.
-const DOT: &str = "~";
 /// How long to wait for a broker to apply a change that the controller has committed.
 const PROPAGATION: Duration = Duration::from_secs(3);
 
@@ -47,7 +46,7 @@ pub(super) fn write(
     }
     let stored = |cluster: &mut Cluster| {
         let mut keys = keys(cluster)?;
-        keys.retain(|key| decode(key).is_some_and(|(id, _)| id == broker));
+        keys.retain(|key| drained_broker_of(key) == Some(broker));
         Ok::<_, Exception>(keys)
     };
     let before = stored(cluster)?;
@@ -62,6 +61,11 @@ pub(super) fn write(
         std::thread::sleep(Duration::from_millis(50));
     }
     Ok(())
+}
+
+/// The broker whose record has this key. `None` for any other config.
+pub(crate) fn drained_broker_of(key: &str) -> Option<i32> {
+    decode(key).map(|(broker, _)| broker)
 }
 
 fn keys(cluster: &mut Cluster) -> Result<BTreeSet<String>, Exception> {

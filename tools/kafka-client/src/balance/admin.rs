@@ -1,0 +1,158 @@
+//! The requests that the driver sends, and their implementation by the admin client.
+
+use crate::admin::configs::{Op, Resource};
+use crate::admin::offsets::PartitionName;
+use crate::admin::topics::Reassignment;
+use crate::admin::{entry_result, quorum, replicas};
+use crate::cluster::{Cluster, Route, Topic, checked};
+use crate::failure::Exception;
+use protocol::ApiKey;
+use protocol::client::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use protocol::client::describe_cluster::DescribeClusterRequest;
+use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
+use protocol::client::unregister_broker::UnregisterBrokerRequest;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A config's name, the operation and its value.
+pub type Change = (String, Op, Option<String>);
+pub(super) type Configs = BTreeMap<String, Option<String>>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Registration {
+    pub id: i32,
+    pub rack: Option<String>,
+    pub is_fenced: bool,
+}
+
+/// One request per method. A request that fails may have taken effect. Reads may lag behind the controller,
+/// but those that any broker can serve should stay with one broker.
+pub trait Admin {
+    /// DescribeCluster, with the fenced brokers.
+    fn brokers(&mut self) -> Result<Vec<Registration>, Exception>;
+    /// DescribeQuorum.
+    fn voters(&mut self) -> Result<Vec<i32>, Exception>;
+    /// Metadata, with the topics sorted by name and their partitions by index.
+    fn metadata(&mut self, names: Option<&[&str]>) -> Result<Vec<Topic>, Exception>;
+    /// ListConfigResources, which ignores the ACLs of topics.
+    fn topic_names(&mut self) -> Result<Vec<String>, Exception>;
+    fn list_reassignments(&mut self) -> Result<BTreeMap<PartitionName, Reassignment>, Exception>;
+    fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception>;
+    /// DescribeConfigs. A hidden value is `None`.
+    fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception>;
+    /// IncrementalAlterConfigs.
+    fn alter(&mut self, resource: Resource, name: &str, changes: &[Change]) -> Result<(), Exception>;
+    /// AlterPartitionReassignments that may not change a replication factor. `None` cancels. Returns the
+    /// partitions that were rejected.
+    fn reassign(
+        &mut self,
+        targets: &BTreeMap<PartitionName, Option<Vec<i32>>>,
+    ) -> Result<BTreeMap<PartitionName, Exception>, Exception>;
+    /// AlterReplicaLogDirs.
+    fn move_to_dir(&mut self, broker: i32, name: &PartitionName, path: &str) -> Result<(), Exception>;
+    /// ElectLeaders for the preferred replicas. Errors of single partitions are ignored.
+    fn elect(&mut self, names: &[PartitionName]) -> Result<(), Exception>;
+    fn unregister(&mut self, broker: i32) -> Result<(), Exception>;
+}
+
+/// Whether a later step may succeed where one failed with this error.
+#[must_use]
+pub fn is_transient(error: &Exception) -> bool {
+    ["Timeout", "Network", "NotController", "BrokerNotAvailable", "UnknownTopicOrPartition"]
+        .iter()
+        .any(|name| error.is(name))
+}
+
+/// A broker that has died is not fenced at once, and must not hold a step up until the lease expires.
+const LOG_DIRS_TIMEOUT: Duration = Duration::from_secs(8);
+const PREFERRED: i8 = 0;
+
+impl Admin for Cluster {
+    fn brokers(&mut self) -> Result<Vec<Registration>, Exception> {
+        self.call("describeCluster", Route::Any, |connection| {
+            let version = connection.version(ApiKey::DescribeCluster, i16::MAX)?;
+            let request =
+                DescribeClusterRequest { include_fenced_brokers: version >= 2, ..Default::default() };
+            let response = connection.call(&request, version)?;
+            checked(response.error_code, response.error_message.as_deref())?;
+            let brokers = response.brokers.iter().map(|broker| Registration {
+                id: broker.broker_id,
+                rack: broker.rack.as_deref().map(str::to_owned),
+                is_fenced: broker.is_fenced,
+            });
+            Ok(brokers.collect())
+        })
+    }
+
+    fn voters(&mut self) -> Result<Vec<i32>, Exception> {
+        let response = self.call("describeMetadataQuorum", Route::Any, quorum::describe)?;
+        Ok(response.topics[0].partitions[0].current_voters.iter().map(|voter| voter.replica_id).collect())
+    }
+
+    fn metadata(&mut self, names: Option<&[&str]>) -> Result<Vec<Topic>, Exception> {
+        self.topics(names)
+    }
+
+    fn topic_names(&mut self) -> Result<Vec<String>, Exception> {
+        self.config_resources(Resource::Topic)
+    }
+
+    fn list_reassignments(&mut self) -> Result<BTreeMap<PartitionName, Reassignment>, Exception> {
+        self.reassignments(None)
+    }
+
+    fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception> {
+        let timeout = self.timeout();
+        self.set_timeout(timeout.min(LOG_DIRS_TIMEOUT));
+        let response = replicas::describe_log_dirs(self, broker);
+        self.set_timeout(timeout);
+        response
+    }
+
+    fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception> {
+        let entries = self.describe_configs(resource, name, false)?;
+        Ok(entries.into_iter().map(|entry| (entry.name, entry.value)).collect())
+    }
+
+    fn alter(&mut self, resource: Resource, name: &str, changes: &[Change]) -> Result<(), Exception> {
+        self.alter_configs(resource, name, changes)
+    }
+
+    fn reassign(
+        &mut self,
+        targets: &BTreeMap<PartitionName, Option<Vec<i32>>>,
+    ) -> Result<BTreeMap<PartitionName, Exception>, Exception> {
+        let cause = |mut error: Exception| error.cause.take().map_or(error, |cause| *cause);
+        match replicas::reassign(self, targets, false).map_err(cause) {
+            // Version 0 cannot guard the replication factor.
+            Err(error) if error.is("UnsupportedVersion") => {
+                replicas::reassign(self, targets, true).map_err(cause)
+            }
+            result => result,
+        }
+    }
+
+    fn move_to_dir(&mut self, broker: i32, name: &PartitionName, path: &str) -> Result<(), Exception> {
+        let topics = vec![AlterReplicaLogDirTopic { name: name.0.as_str().into(), partitions: vec![name.1] }];
+        let request =
+            AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: path.into(), topics }] };
+        self.call("alterReplicaLogDirs", Route::Live(broker), |connection| {
+            let response = connection.call_highest(&request)?;
+            let result = response.results.first().and_then(|topic| topic.partitions.first());
+            entry_result(result.ok_or(client::Error::Missing("partition"))?.error_code, None)
+        })?
+    }
+
+    fn elect(&mut self, names: &[PartitionName]) -> Result<(), Exception> {
+        replicas::elect(self, PREFERRED, Some(names)).map(drop)
+    }
+
+    fn unregister(&mut self, broker: i32) -> Result<(), Exception> {
+        self.call("unregisterBroker", Route::Controller, |connection| {
+            let response = connection.call_highest(&UnregisterBrokerRequest { broker_id: broker })?;
+            entry_result(response.error_code, response.error_message.as_deref())
+        })?
+    }
+}

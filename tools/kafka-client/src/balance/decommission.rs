@@ -1,0 +1,158 @@
+//! What a decommission does to the broker itself: mark it as leaving, cordon it, and unregister it.
+//!
+//! The mark keeps every driver from filling the broker, and the cordon (KIP-1066) keeps new topics off it.
+//! Without a cordon, their replicas are moved as they appear. Only a running broker can be uncordoned, so the
+//! cordon stays recorded after the decommission, and is lifted when a broker with that id is up again.
+
+use super::admin::{Admin, is_transient};
+use super::driver::Task;
+use super::record::{self, Entry, Record};
+use super::snapshot::Snapshot;
+use super::status::{Event, State};
+use crate::admin::configs::{Op, Resource};
+use crate::failure::Exception;
+use std::collections::BTreeSet;
+
+pub(super) const CORDON: &str = "cordoned.log.dirs";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Mark(i32),
+    Cordon(i32),
+    Unregister(i32),
+    /// Deletes the mark and the drain record of a broker that is gone.
+    Forget(i32),
+    Unmark(i32),
+    Uncordon(i32),
+}
+
+/// What a run does only once.
+#[derive(Debug, Default)]
+pub(super) struct Brokers {
+    cordon_tried: BTreeSet<i32>,
+    has_checked_voters: bool,
+}
+
+impl Brokers {
+    pub(super) fn maybe_warn_of_voters(
+        &mut self,
+        admin: &mut dyn Admin,
+        task: &Task,
+    ) -> Result<Vec<Event>, Exception> {
+        let (Task::Decommission(brokers), false) = (task, self.has_checked_voters) else {
+            return Ok(Vec::new());
+        };
+        let voters = admin.voters()?.into_iter().filter(|id| brokers.contains(id));
+        self.has_checked_voters = true;
+        let notice = |id| {
+            Event::Notice(format!(
+                "Node {id} is also a voter of the metadata quorum, and stays one. Before you stop it for good, \
+                 run `corelog metadata-quorum remove-controller`"
+            ))
+        };
+        Ok(voters.map(notice).collect())
+    }
+
+    pub(super) fn due(&self, task: &Task, snapshot: &Snapshot) -> Vec<Action> {
+        let Record { leaving, cordoned, .. } = &snapshot.record;
+        let (to_remove, to_keep): (&[i32], &[i32]) = match task {
+            Task::Balance => (&[], &[]),
+            Task::Decommission(brokers) => (brokers, &[]),
+            Task::Cancel(brokers) => (&[], brokers),
+        };
+        let action = |id: i32| {
+            let is_empty = snapshot.hidden_topics.is_empty() && snapshot.replica_count(id) == 0;
+            if is_empty && !snapshot.brokers.contains_key(&id) {
+                return leaving.contains(&id).then_some(Action::Forget(id));
+            }
+            match (to_remove.contains(&id), leaving.contains(&id)) {
+                (true, false) => Some(Action::Mark(id)),
+                (true, true) if is_empty && snapshot.is_fenced(id) => Some(Action::Unregister(id)),
+                (true, true) => {
+                    (snapshot.is_up(id) && !self.cordon_tried.contains(&id)).then_some(Action::Cordon(id))
+                }
+                (false, true) => to_keep.contains(&id).then_some(Action::Unmark(id)),
+                (false, false) => snapshot.is_up(id).then_some(Action::Uncordon(id)),
+            }
+        };
+        let ids: BTreeSet<i32> = leaving.iter().chain(cordoned).chain(to_remove).copied().collect();
+        ids.into_iter().filter_map(action).collect()
+    }
+
+    pub(super) fn apply(
+        &mut self,
+        admin: &mut dyn Admin,
+        action: Action,
+        record: &Record,
+    ) -> Result<Option<Event>, Exception> {
+        match action {
+            Action::Mark(id) => record::write(admin, [Entry::Leaving(id).set()]).map(|()| None),
+            Action::Unmark(id) => record::write(admin, [Entry::Leaving(id).delete()]).map(|()| None),
+            Action::Forget(id) => {
+                let drain =
+                    record.drains.get(&id).into_iter().flatten().map(|key| (key.clone(), Op::Delete, None));
+                record::write(admin, drain.chain([Entry::Leaving(id).delete()])).map(|()| None)
+            }
+            Action::Cordon(id) => {
+                let obstacle = cordon(admin, id)?;
+                self.cordon_tried.insert(id);
+                Ok(obstacle.map(|why| {
+                    Event::Notice(format!("Broker {id} is not cordoned, so replicas of new topics will be moved off it too: {why}"))
+                }))
+            }
+            Action::Uncordon(id) => uncordon(admin, id).map(|()| None),
+            Action::Unregister(id) => match admin.unregister(id) {
+                Err(error) if !error.is("BrokerIdNotRegistered") => Err(error),
+                _ => Ok(Some(Event::Unregistered(id))),
+            },
+        }
+    }
+}
+
+/// Whether a reassignment in flight names a broker to decommission.
+pub(super) fn awaits_reassignment(task: &Task, snapshot: &Snapshot) -> bool {
+    let mut replicas = snapshot.reassignments.values().flat_map(|reassignment| &reassignment.replicas);
+    matches!(task, Task::Decommission(brokers) if replicas.any(|id| brokers.contains(id)))
+}
+
+/// The state of a decommission that has nothing left to send.
+pub(super) fn state(brokers: &[i32], snapshot: &Snapshot, problems: &mut Vec<String>) -> State {
+    let counts = brokers.iter().map(|id| (id, snapshot.replica_count(*id))).filter(|(_, count)| *count > 0);
+    let held: Vec<String> =
+        counts.map(|(id, count)| format!("broker {id} still holds {count} replicas")).collect();
+    if !held.is_empty() || !snapshot.hidden_topics.is_empty() {
+        problems.extend(held);
+        return State::Incomplete;
+    }
+    let running: Vec<i32> = brokers.iter().copied().filter(|id| snapshot.brokers.contains_key(id)).collect();
+    if running.is_empty() { State::Done } else { State::AwaitingStop(running) }
+}
+
+/// Returns why the broker cannot be cordoned.
+fn cordon(admin: &mut dyn Admin, broker: i32) -> Result<Option<String>, Exception> {
+    match cordoned_dirs(admin, broker)?.as_deref() {
+        None => return Ok(Some(format!("it does not know {CORDON}"))),
+        Some("*") => return Ok(None),
+        Some("") => {}
+        Some(_) => return Ok(Some(format!("{CORDON} is already set, and is kept"))),
+    }
+    record::write(admin, [Entry::Cordon(broker).set()])?;
+    match admin.alter(Resource::Broker, &broker.to_string(), &[(CORDON.into(), Op::Set, Some("*".into()))]) {
+        Err(error) if !is_transient(&error) => {
+            record::write(admin, [Entry::Cordon(broker).delete()])?;
+            Ok(Some(error.message().to_owned()))
+        }
+        result => result.map(|()| None),
+    }
+}
+
+fn uncordon(admin: &mut dyn Admin, broker: i32) -> Result<(), Exception> {
+    if cordoned_dirs(admin, broker)?.as_deref() == Some("*") {
+        admin.alter(Resource::Broker, &broker.to_string(), &[(CORDON.into(), Op::Delete, None)])?;
+    }
+    record::write(admin, [Entry::Cordon(broker).delete()])
+}
+
+fn cordoned_dirs(admin: &mut dyn Admin, broker: i32) -> Result<Option<String>, Exception> {
+    Ok(admin.configs(Resource::Broker, &broker.to_string())?.remove(CORDON).map(Option::unwrap_or_default))
+}

@@ -1,0 +1,365 @@
+//! The driver's step: read the cluster, decide what is due, take the lease, and send it.
+
+use super::admin::Admin;
+use super::decommission::{self, Action};
+use super::lease::{Claim, Lease};
+use super::moves::{self, Phase};
+use super::progress::Progress;
+use super::queue::Queue;
+use super::record::{Record, RecordedMove};
+use super::snapshot::Snapshot;
+use super::status::{Event, Stall, State, Status};
+use super::throttle;
+use crate::admin::offsets::PartitionName;
+use crate::failure::Exception;
+use planner::{Goals, Move, Plan, Scope};
+use std::collections::BTreeMap;
+use std::mem::take;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Also empties the brokers whose decommission has begun, but does not unregister them.
+    Balance,
+    Decommission(Vec<i32>),
+    /// Takes the lease from any other driver, cancels the recorded moves, and ends the decommission of these
+    /// brokers.
+    Cancel(Vec<i32>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    pub goals: Goals,
+    /// Per broker and direction. A rate that is already set is kept.
+    pub throttle_bytes_per_second: u64,
+    /// The copies that one broker sends or receives at a time.
+    pub moves_per_broker_max: usize,
+    /// A move is stalled when it has come no closer to its end for this long.
+    pub stall_after_ms: u64,
+    /// A move is cancelled when its target has been down for this long.
+    pub cancel_after_ms: u64,
+}
+
+#[derive(Debug)]
+pub struct Driver {
+    /// May change between steps.
+    pub settings: Settings,
+    task: Task,
+    lease: Lease,
+    outages: Outages,
+    /// Kept when a step fails, for the next status.
+    events: Vec<Event>,
+    run: Run,
+}
+
+/// The state that is reset when a run ends.
+#[derive(Debug, Default)]
+struct Run {
+    queue: Queue,
+    progress: Progress,
+    brokers: decommission::Brokers,
+    /// When a move was last in flight or something was last sent.
+    active_ms: Option<u64>,
+}
+
+/// When each broker that is down was first seen so.
+#[derive(Debug, Default)]
+struct Outages(BTreeMap<i32, u64>);
+
+/// What one step sends.
+#[derive(Default, PartialEq)]
+struct Work {
+    brokers: Vec<Action>,
+    cancel: Vec<(RecordedMove, String)>,
+    ended: Vec<(RecordedMove, Phase)>,
+    start: Vec<Move>,
+    elect: Vec<PartitionName>,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            goals: Goals::default(),
+            throttle_bytes_per_second: 50 << 20,
+            moves_per_broker_max: 2,
+            stall_after_ms: 60_000,
+            cancel_after_ms: 300_000,
+        }
+    }
+}
+
+impl Outages {
+    fn update(&mut self, snapshot: &Snapshot, now_ms: u64) {
+        let since_ms = |id| (id, self.0.get(&id).copied().unwrap_or(now_ms));
+        self.0 = snapshot.down_brokers().into_iter().map(since_ms).collect();
+    }
+
+    fn down_ms(&self, broker: i32, now_ms: u64) -> u64 {
+        self.0.get(&broker).map_or(0, |since_ms| now_ms.saturating_sub(*since_ms))
+    }
+}
+
+impl Driver {
+    /// `name` is shown to other drivers. No two that run at once may share it, and a driver takes over at once
+    /// from a crashed one of the same name.
+    #[must_use]
+    pub fn new(name: &str, task: Task, settings: Settings) -> Self {
+        let (lease, run) = (Lease::new(name), Run::default());
+        Self { settings, task, lease, outages: Outages::default(), events: Vec::new(), run }
+    }
+
+    /// The moves that a run would start from this state.
+    #[must_use]
+    pub fn plan(&self, snapshot: &Snapshot) -> Plan {
+        planner::plan(&snapshot.describe(|_| 0), &self.goals(snapshot))
+    }
+
+    /// Call this about once a second until the state is final, also after an error that `is_transient`.
+    /// `now_ms` is of any monotonic clock.
+    pub fn step(&mut self, admin: &mut dyn Admin, now_ms: u64) -> Result<Status, Exception> {
+        let record = Record::read(admin)?;
+        let is_forced = matches!(self.task, Task::Cancel(_));
+        let (state, problems) = match self.lease.check(admin, &record, is_forced, now_ms)? {
+            Claim::Free | Claim::Held => self.advance(admin, record, now_ms)?,
+            Claim::Pending => (self.run.progress.state(), self.run.queue.problems()),
+            Claim::Taken(other) => {
+                (State::Waiting(format!("the run of {other} to end, or its lease to expire")), Vec::new())
+            }
+            Claim::Lost => {
+                (State::Incomplete, vec!["another run has cancelled this one or taken it over".into()])
+            }
+        };
+        let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
+        if state.is_final() {
+            self.run = Run::default();
+        }
+        Ok(Status { state, problems, events: take(&mut self.events), ..counts })
+    }
+
+    /// Gives up the lease, so that the next driver need not wait for it to expire. Moves in flight go on.
+    pub fn release(&mut self, admin: &mut dyn Admin) -> Result<(), Exception> {
+        self.lease.release(admin)
+    }
+
+    fn goals(&self, snapshot: &Snapshot) -> Goals {
+        let mut goals = self.settings.goals.clone();
+        goals.leaving.extend(&snapshot.record.leaving);
+        if let Task::Decommission(brokers) = &self.task {
+            goals.leaving.extend(brokers);
+            goals.scope = Scope::Evacuate;
+        }
+        goals.leaving.sort_unstable();
+        goals.leaving.dedup();
+        goals
+    }
+
+    fn advance(
+        &mut self,
+        admin: &mut dyn Admin,
+        record: Record,
+        now_ms: u64,
+    ) -> Result<(State, Vec<String>), Exception> {
+        let snapshot = Snapshot::read_after(admin, record)?;
+        self.outages.update(&snapshot, now_ms);
+        self.events.extend(self.run.brokers.maybe_warn_of_voters(admin, &self.task)?);
+
+        let mut work = self.review_moves(&snapshot, now_ms);
+        self.schedule(&snapshot, &mut work, now_ms);
+        let has_work = work != Work::default() || throttle::is_rate_outdated(&snapshot, &self.settings);
+        if !has_work && self.run.progress.is_idle() && !self.lease.must_evict() {
+            self.lease.release(admin)?;
+            return Ok(self.conclude(&snapshot, now_ms));
+        }
+        self.run.active_ms = Some(now_ms);
+        if !self.lease.is_held() {
+            self.lease.claim(admin, now_ms)?;
+        } else if !has_work {
+            self.lease.maybe_renew(admin, now_ms)?;
+        } else if self.lease.begin_writes(admin)? {
+            self.send(admin, &snapshot, work, now_ms)?;
+            self.lease.heartbeat(admin, now_ms)?;
+        }
+        Ok((self.run.progress.state(), self.run.queue.problems()))
+    }
+
+    /// Finds the recorded moves that have ended or must be cancelled, and measures the others.
+    fn review_moves(&mut self, snapshot: &Snapshot, now_ms: u64) -> Work {
+        let mut work = Work::default();
+        self.run.progress.retain_recorded(snapshot);
+        for recorded in snapshot.visible_moves() {
+            let phase = moves::phase(recorded, snapshot);
+            if !matches!(phase, Phase::InFlight | Phase::Ending) {
+                work.ended.push((recorded.clone(), phase));
+                continue;
+            }
+            let stall =
+                self.run.progress.measure(recorded, snapshot, &self.settings, now_ms, &mut self.events);
+            let why = match stall {
+                Some(_) if phase == Phase::Ending => {
+                    work.ended.push((recorded.clone(), Phase::Overtaken));
+                    continue;
+                }
+                _ if phase == Phase::Ending => continue,
+                _ if matches!(self.task, Task::Cancel(_)) => "on request".to_owned(),
+                Some(Stall::TargetDown(id))
+                    if self.outages.down_ms(id, now_ms) < self.settings.cancel_after_ms =>
+                {
+                    continue;
+                }
+                Some(cause @ (Stall::TargetDown(_) | Stall::TargetFull(_))) => cause.to_string(),
+                _ => continue,
+            };
+            if !self.run.queue.is_backing_off(&recorded.name(), now_ms) {
+                work.cancel.push((recorded.clone(), why));
+            }
+        }
+        work
+    }
+
+    /// Adds the changes to brokers, the new moves and the elections that are due.
+    fn schedule(&mut self, snapshot: &Snapshot, work: &mut Work, now_ms: u64) {
+        work.brokers = self.run.brokers.due(&self.task, snapshot);
+        if matches!(self.task, Task::Cancel(_)) {
+            return;
+        }
+        let goals = self.goals(snapshot);
+        let plan =
+            |goals: &Goals| planner::plan(&snapshot.describe(|id| self.outages.down_ms(id, now_ms)), goals);
+        self.run.queue.refresh(snapshot, goals, now_ms, plan);
+        if self.is_blocked(snapshot) || self.unresponsive_broker(snapshot, now_ms).is_some() {
+            work.brokers.clear();
+        } else if work.brokers.is_empty() {
+            let in_flight =
+                snapshot.visible_moves().filter(|own| work.ended.iter().all(|(ended, _)| ended != *own));
+            work.start = self.run.queue.next(snapshot, in_flight, self.settings.moves_per_broker_max, now_ms);
+            work.elect = self.run.queue.elections(snapshot);
+        }
+    }
+
+    /// Whether a decommission cannot succeed, so that it starts nothing.
+    fn is_blocked(&self, snapshot: &Snapshot) -> bool {
+        matches!(&self.task, Task::Decommission(brokers)
+            if !snapshot.hidden_topics.is_empty() || self.run.queue.cannot_empty(brokers))
+    }
+
+    /// A broker that has just stopped responding, and will be either fenced or back soon.
+    fn unresponsive_broker(&self, snapshot: &Snapshot, now_ms: u64) -> Option<i32> {
+        let mut unfenced = self.outages.0.keys().copied().filter(|id| !snapshot.is_fenced(*id));
+        unfenced.find(|id| self.outages.down_ms(*id, now_ms) < self.settings.stall_after_ms)
+    }
+
+    fn send(
+        &mut self,
+        admin: &mut dyn Admin,
+        snapshot: &Snapshot,
+        work: Work,
+        now_ms: u64,
+    ) -> Result<(), Exception> {
+        for action in work.brokers {
+            self.events.extend(self.run.brokers.apply(admin, action, &snapshot.record)?);
+        }
+        for (recorded, why) in work.cancel {
+            let event = moves::cancel(admin, snapshot, &recorded, &why)?;
+            self.run.queue.on_failed(recorded.name(), why, now_ms);
+            self.events.extend(event);
+        }
+        moves::clean_up(admin, &work.ended)?;
+        work.ended.into_iter().for_each(|(recorded, phase)| self.on_ended(recorded, phase, now_ms));
+        throttle::update_rates(admin, snapshot, &work.start, &self.settings)?;
+        if let Some(notice) = throttle::kept_rate(snapshot).filter(|_| !work.start.is_empty())
+            && self.run.progress.is_at_start()
+        {
+            self.events.push(notice);
+        }
+        self.start(admin, snapshot, work.start, now_ms)?;
+        if !work.elect.is_empty() {
+            admin.elect(&work.elect)?;
+            self.run.queue.on_elected(work.elect);
+        }
+        Ok(())
+    }
+
+    fn start(
+        &mut self,
+        admin: &mut dyn Admin,
+        snapshot: &Snapshot,
+        batch: Vec<Move>,
+        now_ms: u64,
+    ) -> Result<(), Exception> {
+        let mut rejected = moves::start(admin, snapshot, &batch)?;
+        self.run.queue.on_started(&batch);
+        for planned in batch {
+            let name = moves::name(&planned);
+            if let Some(error) = rejected.remove(&name) {
+                self.run.queue.on_failed(name, error.message().to_owned(), now_ms);
+                self.events.push(Event::Abandoned(planned, error.message().to_owned()));
+                continue;
+            }
+            self.run.progress.on_started(&planned, now_ms);
+            self.events.push(Event::Started(planned.clone()));
+            if !moves::copies(&planned) {
+                self.run.progress.on_ended(&name, true);
+                self.events.push(Event::Completed(planned));
+            }
+        }
+        Ok(())
+    }
+
+    fn on_ended(&mut self, recorded: RecordedMove, phase: Phase, now_ms: u64) {
+        let name = recorded.name();
+        self.run.progress.on_ended(&name, phase == Phase::Completed);
+        let why = match phase {
+            Phase::Completed => return self.events.push(Event::Completed(recorded.planned)),
+            Phase::TopicDeleted => "its topic was deleted",
+            // The cause has been reported.
+            _ if self.run.queue.has_failed(&name) => return,
+            Phase::Undone => "it never started, or another tool cancelled it",
+            _ => "another tool reassigned the partition",
+        };
+        self.run.queue.on_failed(name, why.to_owned(), now_ms);
+        self.events.push(Event::Abandoned(recorded.planned, why.to_owned()));
+    }
+
+    /// The state and the problems when nothing is in flight and nothing can be sent.
+    fn conclude(&self, snapshot: &Snapshot, now_ms: u64) -> (State, Vec<String>) {
+        let mut problems = self.run.queue.problems();
+        problems.extend(snapshot.hidden_topics_problem());
+        let state = match (&self.task, self.awaited(snapshot, now_ms)) {
+            (Task::Cancel(_), _) if snapshot.record.moves.is_empty() => return (State::Done, Vec::new()),
+            (Task::Cancel(_), _) => State::Incomplete,
+            (_, Some(what)) => State::Waiting(what),
+            (Task::Decommission(brokers), None) => decommission::state(brokers, snapshot, &mut problems),
+            (Task::Balance, None) => {
+                let down = snapshot
+                    .brokers
+                    .keys()
+                    .filter(|id| !snapshot.is_up(**id) && !snapshot.record.leaving.contains(id));
+                problems.extend(down.map(|id| format!("broker {id} is down")));
+                if problems.is_empty() { State::Done } else { State::Incomplete }
+            }
+        };
+        (state, problems)
+    }
+
+    /// An obstacle that is likely to pass.
+    fn awaited(&self, snapshot: &Snapshot, now_ms: u64) -> Option<String> {
+        let queue = &self.run.queue;
+        let was_active =
+            self.run.active_ms.is_some_and(|ms| now_ms.saturating_sub(ms) < self.settings.stall_after_ms);
+        if let Some(id) = self.unresponsive_broker(snapshot, now_ms) {
+            Some(format!("broker {id}, which does not respond"))
+        } else if self.is_blocked(snapshot) {
+            let down =
+                self.outages.0.keys().find(|id| {
+                    was_active && self.outages.down_ms(**id, now_ms) < self.settings.cancel_after_ms
+                });
+            down.map(|id| format!("broker {id}, which is down"))
+        } else if !queue.pending().is_empty() {
+            Some("the next attempt at a move".to_owned())
+        } else if queue.awaits_reassignment() || decommission::awaits_reassignment(&self.task, snapshot) {
+            Some("a reassignment of another tool".to_owned())
+        } else {
+            (self.task == Task::Balance && was_active && queue.is_postponed())
+                .then(|| "all replicas to be in sync".to_owned())
+        }
+    }
+}

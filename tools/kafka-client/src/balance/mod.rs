@@ -1,0 +1,36 @@
+//! Carries out the planner's moves through the Admin API, for the commands and the automatic balancer.
+//!
+//! [`Driver::step`] reads the cluster, sends what is due and returns a [`Status`]. The caller sleeps between
+//! steps and passes the time. Every request goes through [`Admin`].
+//!
+//! Invariants:
+//! - A move, a throttle or a cordon is in the cluster's [`Record`] before it is made, and until it is gone.
+//!   So a driver may stop after any request, and any other continues its work.
+//! - A reassignment, throttle or cordon that is not in the record is never changed.
+//! - Only the driver that holds the lease writes. A driver with nothing to do takes no lease.
+//! - A broker is unregistered only if it is fenced, no partition names it, and ACLs hide no topic.
+
+mod admin;
+mod decommission;
+mod driver;
+mod lease;
+mod moves;
+mod progress;
+mod queue;
+mod record;
+mod replication_factor;
+mod snapshot;
+mod status;
+#[cfg(test)]
+mod tests;
+mod throttle;
+
+pub use admin::{Admin, Change, Registration, is_transient};
+pub use driver::{Driver, Settings, Task};
+pub use record::{Record, RecordedMove};
+pub use replication_factor::with_replication_factor;
+pub use snapshot::{Snapshot, hidden_topics};
+pub use status::{Event, MoveStatus, Stall, State, Status};
+
+pub(crate) use moves::reorder;
+pub(crate) use record::DOT;

@@ -1,0 +1,224 @@
+//! The cluster as one step reads it, and its description for the planner.
+
+use super::admin::{Admin, Registration, is_transient};
+use super::record::{Record, RecordedMove};
+use crate::admin::offsets::PartitionName;
+use crate::admin::topics::Reassignment;
+use crate::cluster::{Partition, Topic};
+use crate::failure::Exception;
+use planner::{BrokerState, FutureReplica, LogDir};
+use protocol::ErrorCode;
+use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug)]
+pub struct Snapshot {
+    pub record: Record,
+    pub brokers: BTreeMap<i32, Registration>,
+    /// Sorted by name.
+    pub topics: Vec<Topic>,
+    /// The topics that the user may not describe.
+    pub hidden_topics: BTreeSet<String>,
+    pub reassignments: BTreeMap<PartitionName, Reassignment>,
+    /// Of the brokers that are unfenced and have responded.
+    disks: BTreeMap<i32, Disks>,
+}
+
+#[derive(Debug, Default)]
+struct Disks {
+    dirs: Vec<LogDir>,
+    /// By topic, then by partition and whether it is a future replica.
+    logs: BTreeMap<String, BTreeMap<(i32, bool), Log>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Log {
+    /// An index into the broker's dirs.
+    pub dir: usize,
+    pub size_bytes: u64,
+}
+
+/// Those of `names` that ACLs hide from the user, as opposed to those that are visible or deleted.
+pub fn hidden_topics(admin: &mut dyn Admin, names: &[&str]) -> Result<BTreeSet<String>, Exception> {
+    let mut topics = if names.is_empty() { Vec::new() } else { admin.metadata(Some(names))? };
+    topics.retain(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
+    Ok(topics.into_iter().map(|topic| topic.name).collect())
+}
+
+impl Snapshot {
+    /// For a plan that is only shown. Without DescribeConfigs on the cluster, the record is empty.
+    pub fn read(admin: &mut dyn Admin) -> Result<Self, Exception> {
+        let record = if_available(Record::read(admin))?;
+        Self::read_after(admin, record)
+    }
+
+    /// The metadata is at least as new as `record`.
+    pub(super) fn read_after(admin: &mut dyn Admin, record: Record) -> Result<Self, Exception> {
+        let brokers: BTreeMap<_, _> =
+            admin.brokers()?.into_iter().map(|broker| (broker.id, broker)).collect();
+        let mut disks = BTreeMap::new();
+        for broker in brokers.values().filter(|broker| !broker.is_fenced) {
+            match admin.log_dirs(broker.id) {
+                Ok(response) => disks.extend([(broker.id, Disks::of(&response))]),
+                Err(error) if is_transient(&error) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let listed = if_available(admin.topic_names())?;
+        let (reassignments, topics) = (admin.list_reassignments()?, admin.metadata(None)?);
+        let mut snapshot =
+            Self { record, brokers, topics, hidden_topics: BTreeSet::new(), reassignments, disks };
+        let stored = snapshot.disks.values().flat_map(|disks| disks.logs.keys());
+        let names = listed.iter().chain(stored).map(String::as_str);
+        let missing: BTreeSet<&str> = names.filter(|name| snapshot.topic(name).is_none()).collect();
+        snapshot.hidden_topics = hidden_topics(admin, &Vec::from_iter(missing))?;
+        Ok(snapshot)
+    }
+
+    /// The planner's input. `down_ms` says for how long a broker has been down.
+    #[must_use]
+    pub fn describe(&self, down_ms: impl Fn(i32) -> u64) -> planner::Cluster {
+        let ids: BTreeSet<i32> = self.brokers.keys().copied().chain(self.down_brokers()).collect();
+        let topics = self.topics.iter().map(|topic| planner::Topic {
+            name: topic.name.clone(),
+            internal: topic.is_internal,
+            partitions: topic
+                .partitions
+                .iter()
+                .map(|now| self.describe_partition(&topic.name, now))
+                .collect(),
+        });
+        let brokers = ids.into_iter().map(|id| self.describe_broker(id, down_ms(id)));
+        planner::Cluster { brokers: brokers.collect(), topics: topics.collect() }
+    }
+
+    /// Of the visible topics.
+    #[must_use]
+    pub fn replica_count(&self, broker: i32) -> usize {
+        self.replicas().filter(|id| *id == broker).count()
+    }
+
+    #[must_use]
+    pub fn hidden_topics_problem(&self) -> Option<String> {
+        let count = self.hidden_topics.len();
+        (count > 0).then(|| {
+            format!("you are not authorized to describe {count} of the topics, so their replicas cannot move")
+        })
+    }
+
+    pub(super) fn topic(&self, name: &str) -> Option<&Topic> {
+        self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok().map(|at| &self.topics[at])
+    }
+
+    pub(super) fn partition(&self, (topic, index): &PartitionName) -> Option<&Partition> {
+        let partitions = &self.topic(topic)?.partitions;
+        partitions.binary_search_by_key(index, |partition| partition.index).ok().map(|at| &partitions[at])
+    }
+
+    /// The others stay in the record for a user who may describe their topics.
+    pub(super) fn visible_moves(&self) -> impl Iterator<Item = &RecordedMove> {
+        self.record.moves.iter().filter(|recorded| !self.hidden_topics.contains(&recorded.planned.topic))
+    }
+
+    pub(super) fn is_up(&self, broker: i32) -> bool {
+        self.disks.contains_key(&broker)
+    }
+
+    /// Also true if it is not registered.
+    pub(super) fn is_fenced(&self, broker: i32) -> bool {
+        self.brokers.get(&broker).is_none_or(|broker| broker.is_fenced)
+    }
+
+    pub(super) fn down_brokers(&self) -> BTreeSet<i32> {
+        self.brokers.keys().copied().chain(self.replicas()).filter(|id| !self.is_up(*id)).collect()
+    }
+
+    pub(super) fn dirs(&self, broker: i32) -> &[LogDir] {
+        self.disks.get(&broker).map_or(&[], |disks| &disks.dirs)
+    }
+
+    pub(super) fn log(&self, broker: i32, name: &PartitionName) -> Option<Log> {
+        self.disks.get(&broker)?.logs.get(&name.0)?.get(&(name.1, false)).copied()
+    }
+
+    pub(super) fn future_log(&self, broker: i32, name: &PartitionName) -> Option<Log> {
+        self.disks.get(&broker)?.logs.get(&name.0)?.get(&(name.1, true)).copied()
+    }
+
+    fn replicas(&self) -> impl Iterator<Item = i32> {
+        self.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|now| now.replicas.iter().copied())
+    }
+
+    fn describe_broker(&self, id: i32, down_ms: u64) -> planner::Broker {
+        let state = if !self.is_up(id) {
+            // A broker that only this client cannot reach is never replaced as dead.
+            BrokerState::Fenced { for_ms: if self.is_fenced(id) { down_ms } else { 0 } }
+        } else if self.record.drains.contains_key(&id) {
+            BrokerState::Drained
+        } else {
+            BrokerState::Active
+        };
+        let mut dirs = self.dirs(id).to_vec();
+        // The driver lifts the cordon of an earlier decommission before it moves anything.
+        if self.record.cordoned.contains(&id) && !self.record.leaving.contains(&id) {
+            dirs.iter_mut().for_each(|dir| dir.cordoned = false);
+        }
+        planner::Broker {
+            id,
+            rack: self.brokers.get(&id).and_then(|broker| broker.rack.clone()),
+            state,
+            dirs,
+        }
+    }
+
+    fn describe_partition(&self, topic: &str, now: &Partition) -> planner::Partition {
+        let name = (topic.to_owned(), now.index);
+        let at_rest = || Reassignment { replicas: now.replicas.clone(), ..Reassignment::default() };
+        let Reassignment { replicas, adding, removing } =
+            self.reassignments.get(&name).cloned().unwrap_or_else(at_rest);
+        let replicas = replicas.into_iter().map(|broker| {
+            let (log, future) = (self.log(broker, &name), self.future_log(broker, &name));
+            planner::Replica {
+                broker,
+                in_sync: now.isr.contains(&broker),
+                size_bytes: log.map_or(0, |log| log.size_bytes),
+                dir: log.map(|log| log.dir),
+                future: future.map(|Log { dir, size_bytes }| FutureReplica { dir, size_bytes }),
+            }
+        });
+        let leader = (now.leader >= 0).then_some(now.leader);
+        planner::Partition { index: now.index, leader, replicas: replicas.collect(), adding, removing }
+    }
+}
+
+impl Disks {
+    fn of(response: &DescribeLogDirsResponse<'_>) -> Self {
+        let bytes = |value: i64| u64::try_from(value).unwrap_or(0);
+        let mut disks = Self::default();
+        for (dir, result) in response.results.iter().filter(|result| result.error_code == 0).enumerate() {
+            disks.dirs.push(LogDir {
+                path: result.log_dir.to_string(),
+                total_bytes: bytes(result.total_bytes),
+                usable_bytes: bytes(result.usable_bytes),
+                cordoned: result.is_cordoned,
+            });
+            for topic in &result.topics {
+                let logs = topic.partitions.iter().map(|log| {
+                    (
+                        (log.partition_index, log.is_future_key),
+                        Log { dir, size_bytes: bytes(log.partition_size) },
+                    )
+                });
+                disks.logs.entry(topic.name.to_string()).or_default().extend(logs);
+            }
+        }
+        disks
+    }
+}
+
+fn if_available<T: Default>(result: Result<T, Exception>) -> Result<T, Exception> {
+    match result {
+        Err(error) if error.is("ClusterAuthorization") || error.is("UnsupportedVersion") => Ok(T::default()),
+        result => result,
+    }
+}

@@ -1,0 +1,372 @@
+//! The driver against a fake cluster: crashes after every request, rivals, and clusters in trouble.
+
+mod fake;
+
+use super::throttle::{LISTS, RATES};
+use super::*;
+use crate::admin::configs::Resource;
+use fake::{Fake, MIB};
+
+fn driver(name: &str, task: Task) -> Driver {
+    Driver::new(
+        name,
+        task,
+        Settings { stall_after_ms: 10_000, cancel_after_ms: 20_000, ..Settings::default() },
+    )
+}
+
+fn step(fake: &mut Fake, driver: &mut Driver) -> Option<Status> {
+    fake.tick();
+    let now_ms = fake.now_ms;
+    driver.step(fake, now_ms).ok()
+}
+
+/// The first status that `is_reached`, with all events up to it. Brokers are stopped when they are empty.
+fn until(fake: &mut Fake, driver: &mut Driver, is_reached: impl Fn(&Status) -> bool) -> Status {
+    let mut events = Vec::new();
+    for _ in 0..200 {
+        let Some(status) = step(fake, driver) else {
+            if fake.is_failure_final {
+                return Status::default();
+            }
+            continue;
+        };
+        events.extend(status.events.clone());
+        if is_reached(&status) {
+            return Status { events, ..status };
+        }
+        assert!(!status.state.is_final(), "{status:?}");
+        if let State::AwaitingStop(ids) = status.state {
+            ids.into_iter().for_each(|id| fake.set_running(id, false));
+        }
+    }
+    panic!("no end: {events:#?} {driver:#?}");
+}
+
+fn finish(fake: &mut Fake, driver: &mut Driver) -> Status {
+    until(fake, driver, |status| status.state.is_final())
+}
+
+fn run(fake: &mut Fake, task: Task) -> Status {
+    finish(fake, &mut driver("next", task))
+}
+
+fn in_mid_move(fake: &mut Fake, task: Task) -> Driver {
+    let mut driver = driver("first", task);
+    until(fake, &mut driver, |status| !status.in_flight.is_empty());
+    driver
+}
+
+fn keys(fake: &Fake) -> Vec<&str> {
+    fake.image.configs.keys().map(|(.., key)| key.as_str()).collect()
+}
+
+fn reports(status: &Status, text: &str) -> bool {
+    status.events.iter().map(Event::to_string).chain(status.problems.clone()).any(|line| line.contains(text))
+}
+
+#[track_caller]
+fn assert_even_and_clean(fake: &Fake) {
+    assert_eq!([1, 2, 3, 4].map(|id| fake.load(id)), [(2, 1); 4]);
+    assert_eq!(keys(fake), [""; 0]);
+}
+
+/// Loses the response to each request in turn. Then the driver either goes on, or has crashed.
+fn after_every_request(new: impl Fn() -> Fake, task: &Task, check: impl Fn(&Fake)) {
+    let mut undisturbed = new();
+    let first = undisturbed.request_count + 1;
+    assert_eq!(run(&mut undisturbed, task.clone()).state, State::Done);
+    for (at, is_crash) in (first..=undisturbed.request_count).flat_map(|at| [(at, false), (at, true)]) {
+        let mut fake = new();
+        (fake.fail_at, fake.is_failure_final) = (Some(at), is_crash);
+        let mut status = finish(&mut fake, &mut driver("failing", task.clone()));
+        if is_crash {
+            fake.fail_at = None;
+            status = run(&mut fake, task.clone());
+        }
+        assert_eq!(
+            (&status.state, fake.copy_count),
+            (&State::Done, undisturbed.copy_count),
+            "{at}: {status:?}"
+        );
+        check(&fake);
+    }
+}
+
+#[test]
+fn a_balance_survives_a_crash_after_every_request() {
+    after_every_request(|| Fake::new(3), &Task::Balance, assert_even_and_clean);
+}
+
+#[test]
+fn a_decommission_survives_a_crash_after_every_request() {
+    after_every_request(
+        || Fake::new(4),
+        &Task::Decommission(vec![4]),
+        |fake| {
+            assert!(!fake.image.brokers.contains_key(&4));
+            assert_eq!(keys(fake), ["corelog.moves.cordon/4", "cordoned.log.dirs"]);
+        },
+    );
+}
+
+#[test]
+fn a_cancellation_survives_a_crash_after_every_request() {
+    let new = || {
+        let mut fake = Fake::new(4);
+        fake.copied_per_tick = 0;
+        in_mid_move(&mut fake, Task::Decommission(vec![4]));
+        fake
+    };
+    after_every_request(new, &Task::Cancel(vec![4]), assert_even_and_clean);
+}
+
+#[test]
+fn throttles_of_others_survive_a_crash_after_every_request() {
+    let new = || {
+        let mut fake = Fake::new(3);
+        fake.set(Resource::Broker, "", RATES[0], "7");
+        fake.set(Resource::Broker, "2", RATES[1], "8");
+        fake.set(Resource::Topic, "a.b", LISTS[0], "0:1,1:2,2:3,3:1");
+        fake.set(Resource::Topic, "a.b", LISTS[1], "*");
+        fake
+    };
+    after_every_request(new, &Task::Balance, |fake| assert_eq!(fake.image.configs, new().image.configs));
+}
+
+#[test]
+fn a_balanced_cluster_gets_no_write() {
+    let mut fake = Fake::new(4);
+    assert_eq!((run(&mut fake, Task::Balance).state, fake.write_count), (State::Done, 0));
+}
+
+#[test]
+fn a_rate_that_the_operator_changes_in_mid_move_is_kept() {
+    let mut fake = Fake::new(3);
+    let mut driver = in_mid_move(&mut fake, Task::Balance);
+    fake.set(Resource::Broker, "", RATES[0], "7");
+    driver.settings.throttle_bytes_per_second = 9;
+    step(&mut fake, &mut driver);
+    assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["7", "9", ""]);
+    finish(&mut fake, &mut driver);
+    assert_eq!(keys(&fake), [RATES[0]]);
+}
+
+#[test]
+fn moves_keep_to_the_limit_per_broker_and_report_the_time_left() {
+    let mut fake = Fake::new(3);
+    let mut driver = driver("one", Task::Balance);
+    driver.settings.moves_per_broker_max = 1;
+    let status = until(&mut fake, &mut driver, |status| status.copied_bytes > 0);
+    assert_eq!((fake.moving.len(), status.remaining_bytes, status.remaining_ms), (1, 5 << 20, Some(5000)));
+    assert_eq!(finish(&mut fake, &mut driver).copied_bytes, 6 << 20);
+}
+
+#[test]
+fn of_two_drivers_only_one_moves_replicas() {
+    for (names, delay) in (0..4).flat_map(|delay| [(["a", "b"], delay), (["b", "a"], delay)]) {
+        let mut fake = Fake::new(3);
+        // The moves outlast a lease that is not renewed.
+        fake.partition_bytes = 40 * MIB;
+        let (mut drivers, mut has_moved) = (names.map(|name| driver(name, Task::Balance)), [false; 2]);
+        for second in 0..60 {
+            fake.tick();
+            for at in 0..if second < delay { 1 } else { 2 } {
+                let status = drivers[at].step(&mut fake, second * 1000).unwrap();
+                has_moved[at] |= !status.in_flight.is_empty();
+            }
+        }
+        assert_ne!(has_moved[0], has_moved[1]);
+        assert_even_and_clean(&fake);
+    }
+}
+
+#[test]
+fn a_cancellation_ends_a_running_driver_and_restores_the_replica_order() {
+    let mut fake = Fake::new(3);
+    fake.copied_per_tick = 0;
+    let mut first = in_mid_move(&mut fake, Task::Balance);
+    let moves = step(&mut fake, &mut first).unwrap().in_flight;
+    assert_eq!(run(&mut fake, Task::Cancel(vec![])).state, State::Done);
+    assert!(reports(&finish(&mut fake, &mut first), "another run has cancelled this one"));
+    for MoveStatus { planned, .. } in moves {
+        assert_eq!(fake.partitions().nth(planned.partition as usize).unwrap().replicas, planned.from);
+    }
+    assert_eq!(keys(&fake), [""; 0]);
+}
+
+#[test]
+fn a_reassignment_that_replaces_a_move_is_not_cancelled() {
+    let mut fake = Fake::new(3);
+    fake.copied_per_tick = 0;
+    in_mid_move(&mut fake, Task::Balance);
+    let name = fake.moving.keys().next().unwrap().clone();
+    fake.set_running(5, true);
+    fake.start(&name, &[5, 1]);
+    assert!(reports(&run(&mut fake, Task::Cancel(vec![])), "another tool reassigned"));
+    assert_eq!((Vec::from_iter(fake.moving.keys()), keys(&fake)), (vec![&name], vec![]));
+}
+
+#[test]
+fn a_decommission_waits_for_a_reassignment_of_another_tool() {
+    for (partition, to) in [(0, [1, 4]), (2, [3, 2])] {
+        let mut fake = Fake::new(4);
+        fake.start(&("a.b".into(), partition), &to);
+        fake.moving.values_mut().for_each(|(_, copied)| *copied = -20 * MIB);
+        let mut driver = driver("one", Task::Decommission(vec![4]));
+        until(&mut fake, &mut driver, |status| matches!(status.state, State::Waiting(_)));
+        assert_eq!(finish(&mut fake, &mut driver).state, State::Done);
+    }
+}
+
+#[test]
+fn a_move_to_a_dead_target_stalls_and_is_then_cancelled() {
+    let mut fake = Fake::new(3);
+    let mut driver = in_mid_move(&mut fake, Task::Balance);
+    fake.set_running(4, false);
+    let status = until(&mut fake, &mut driver, |status| status.state == State::Stalled);
+    assert!(reports(&status, "stalled: target broker 4 is down") && !fake.moving.is_empty());
+    let status = finish(&mut fake, &mut driver);
+    assert!(reports(&status, "cancelled: target broker 4 is down"));
+    assert_eq!((status.state, fake.load(4), keys(&fake)), (State::Incomplete, (0, 0), vec![]));
+}
+
+#[test]
+fn a_move_is_cancelled_when_its_target_passes_the_disk_limit() {
+    let mut fake = Fake::new(3);
+    let mut driver = in_mid_move(&mut fake, Task::Balance);
+    fake.full_brokers.insert(4);
+    assert!(reports(&finish(&mut fake, &mut driver), "cancelled: the disk of target broker 4"));
+    assert_eq!((fake.load(4), keys(&fake)), ((0, 0), vec![]));
+}
+
+#[test]
+fn a_move_that_does_not_catch_up_is_stalled_until_it_does() {
+    for (rate, cause) in [(MIB, Stall::TooSlow), (0, Stall::NothingCopied)] {
+        let mut fake = Fake::new(3);
+        let mut driver = in_mid_move(&mut fake, Task::Balance);
+        fake.copied_per_tick = rate;
+        let stalls = Vec::from_iter((0..12).map(|_| {
+            fake.partition_bytes += MIB;
+            step(&mut fake, &mut driver).unwrap().in_flight[0].stall
+        }));
+        assert_eq!((stalls[5], stalls[11]), (None, Some(cause)));
+        fake.copied_per_tick = MIB;
+        finish(&mut fake, &mut driver);
+        assert_even_and_clean(&fake);
+    }
+}
+
+#[test]
+fn a_move_between_log_dirs_is_throttled_and_can_be_cancelled() {
+    let mut fake = Fake::new(4);
+    (fake.full_brokers, fake.spare_brokers, fake.copied_per_tick) = ([1].into(), [1].into(), 0);
+    in_mid_move(&mut fake, Task::Balance);
+    assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["", "", "52428800"]);
+    run(&mut fake, Task::Cancel(vec![]));
+    assert!(fake.spare.is_empty());
+    fake.copied_per_tick = MIB;
+    assert_eq!((run(&mut fake, Task::Balance).completed_count, fake.spare.len()), (2, 2));
+    assert_even_and_clean(&fake);
+}
+
+#[test]
+fn a_topic_deleted_in_mid_move_leaves_nothing_and_its_successor_keeps_its_throttles() {
+    for is_recreated in [false, true] {
+        let mut fake = Fake::new(3);
+        let mut driver = in_mid_move(&mut fake, Task::Balance);
+        let list = fake.get(Resource::Topic, "a.b", LISTS[1]).to_owned();
+        fake.delete("a.b");
+        if is_recreated {
+            fake.create("a.b", (1..=4).map(|id| vec![id]));
+            fake.set(Resource::Topic, "a.b", LISTS[1], &list);
+        }
+        let status = finish(&mut fake, &mut driver);
+        assert!(reports(&status, "its topic was deleted"));
+        assert_eq!(
+            (status.state, keys(&fake)),
+            (State::Done, Vec::from_iter(is_recreated.then_some(LISTS[1])))
+        );
+    }
+}
+
+#[test]
+fn a_broker_with_a_hidden_topic_is_never_empty() {
+    for is_running in [true, false] {
+        let mut fake = Fake::new(3);
+        fake.create("secret", [vec![4]]);
+        fake.hidden.insert("secret".into());
+        fake.set_running(4, is_running);
+        let status = run(&mut fake, Task::Decommission(vec![4]));
+        assert!(reports(&status, "not authorized to describe 1 of the topics"));
+        assert_eq!((status.state, fake.write_count), (State::Incomplete, 0));
+    }
+}
+
+#[test]
+fn moves_of_a_hidden_topic_stay_recorded_for_another_user() {
+    let mut fake = Fake::new(3);
+    in_mid_move(&mut fake, Task::Balance);
+    fake.hidden.insert("a.b".into());
+    assert_eq!(run(&mut fake, Task::Cancel(vec![])).state, State::Incomplete);
+    fake.hidden.clear();
+    run(&mut fake, Task::Balance);
+    assert_even_and_clean(&fake);
+}
+
+#[test]
+fn a_decommission_with_too_few_brokers_changes_nothing() {
+    let mut fake = Fake::new(4);
+    fake.create("wide", [vec![1, 2, 3, 4]]);
+    let status = run(&mut fake, Task::Decommission(vec![4]));
+    assert!(reports(&status, "too few brokers"));
+    assert_eq!((status.state, fake.write_count), (State::Incomplete, 0));
+}
+
+#[test]
+fn without_cordons_a_decommission_also_moves_new_topics() {
+    let mut fake = Fake::new(4);
+    fake.lacks_cordons = true;
+    let mut driver = driver("one", Task::Decommission(vec![4]));
+    let status = until(&mut fake, &mut driver, |status| status.state == State::AwaitingStop(vec![4]));
+    assert!(reports(&status, "Broker 4 is not cordoned"));
+    assert_eq!((run(&mut fake, Task::Balance).state, fake.load(4)), (State::Done, (0, 0)));
+    fake.create("late", [vec![4, 1]]);
+    assert!(reports(&finish(&mut fake, &mut driver), "Moved late-0"));
+    assert_eq!((fake.image.brokers.len(), keys(&fake)), (3, vec![]));
+}
+
+#[test]
+fn a_decommission_repairs_a_broker_that_was_unregistered_with_replicas() {
+    let mut fake = Fake::new(4);
+    fake.image.brokers.remove(&4);
+    assert_eq!(run(&mut fake, Task::Decommission(vec![4])).state, State::Done);
+    assert_eq!((fake.load(4), keys(&fake)), ((0, 0), vec![]));
+}
+
+#[test]
+fn a_decommission_warns_of_a_voter() {
+    let warns = |id| reports(&run(&mut Fake::new(4), Task::Decommission(vec![id])), "also a voter");
+    assert_eq!([1, 2].map(warns), [true, false]);
+}
+
+#[test]
+fn a_new_broker_with_a_decommissioned_id_is_uncordoned_and_filled() {
+    let mut fake = Fake::new(4);
+    run(&mut fake, Task::Decommission(vec![4]));
+    fake.set_running(4, true);
+    run(&mut fake, Task::Balance);
+    assert_even_and_clean(&fake);
+}
+
+#[test]
+fn a_new_replication_factor_keeps_the_leader_and_spreads_over_racks() {
+    let mut fake = Fake::new(4);
+    fake.create("t", [vec![1], vec![3], vec![1, 2, 3]]);
+    fake.image.brokers.values_mut().for_each(|broker| broker.rack = Some((broker.id > 2).to_string()));
+    fake.tick();
+    let snapshot = Snapshot::read(&mut fake).unwrap();
+    let plan = |factor| with_replication_factor(&snapshot, "t", factor);
+    assert_eq!(Vec::from_iter(plan(2).unwrap().into_values()), [[1, 4], [3, 2], [1, 3]]);
+    assert!([0, 5].into_iter().all(|factor| plan(factor).unwrap_err().is("InvalidReplicationFactor")));
+}
