@@ -5,10 +5,10 @@ use crate::cli::{EarlyExit, Outcome};
 use crate::commands::broker_api_versions;
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::admin::entry_result;
+use kafka_client::balance::{Admin, hidden_topics};
 use kafka_client::cluster::{Cluster, Route, checked, load};
 use kafka_client::failure::Exception;
 use protocol::client::describe_cluster::DescribeClusterRequest;
-use protocol::client::unregister_broker::UnregisterBrokerRequest;
 use protocol::client::unregister_controller::UnregisterControllerRequest;
 
 const SERVER: Opt = Opt::text(&["bootstrap-server", "b"], "", "Brokers to connect to.").one_of('A');
@@ -122,15 +122,40 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
 /// Unregisters a node. `kind` is `broker` or `controller`.
 pub fn unregister(cluster: &mut Cluster, kind: &str, id: i32) -> Result<(), Exception> {
-    let name = if kind == "broker" { "unregisterBroker" } else { "unregisterController" };
-    cluster.call(name, Route::Controller, |connection| {
-        if kind == "broker" {
-            let response = connection.call_highest(&UnregisterBrokerRequest { broker_id: id })?;
-            return entry_result(response.error_code, response.error_message.as_deref());
-        }
+    if kind == "broker" {
+        let warning = replicas_warning(cluster, id);
+        cluster.unregister(id)?;
+        warning.iter().for_each(|text| kafka_client::warning::warn(text));
+        return Ok(());
+    }
+    cluster.call("unregisterController", Route::Controller, |connection| {
         let response = connection.call_highest(&UnregisterControllerRequest { controller_id: id })?;
         entry_result(response.error_code, response.error_message.as_deref())
     })?
+}
+
+/// A warning if the broker holds replicas, or if that cannot be seen. Kafka unregisters it either way.
+fn replicas_warning(cluster: &mut Cluster, id: i32) -> Option<String> {
+    let advice = format!("Run `corelog cluster decommission --broker {id}` to move them to other brokers.");
+    let unchecked = |why| format!("Broker {id} may still hold replicas: {why}. {advice}");
+    if cluster.uses_controllers() {
+        return Some(unchecked("controllers do not list them"));
+    }
+    // An unreachable cluster must not double the time until the command fails.
+    let timeout = cluster.timeout();
+    cluster.set_timeout(timeout / 10);
+    let topics = cluster.topics(None);
+    cluster.set_timeout(timeout);
+    let Ok(topics) = topics else { return Some(unchecked("the topics could not be listed")) };
+    let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    if let count @ 1.. = partitions.filter(|partition| partition.replicas.contains(&id)).count() {
+        return Some(format!(
+            "Broker {id} still holds {count} replicas, so their partitions stay under-replicated or offline. {advice}"
+        ));
+    }
+    let names = cluster.topic_names().ok()?;
+    let hidden = hidden_topics(cluster, &Vec::from_iter(names.iter().map(String::as_str))).ok()?;
+    (!hidden.is_empty()).then(|| unchecked("you are not authorized to describe every topic"))
 }
 
 fn endpoints(
