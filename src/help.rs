@@ -149,6 +149,8 @@ Usage: corelog cluster COMMAND [OPTIONS]
 
 Commands:
   start            Run a cluster on this machine, for experiments and tests
+  balance          Even out replicas and leaders, as after adding a broker
+  decommission     Move every replica off a broker, and unregister it
   drain            Move all leadership off a broker
   restore          Give a drained broker its leadership back
   fill             Plan a new broker's share of every topic

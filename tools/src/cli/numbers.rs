@@ -31,6 +31,18 @@ pub fn fixed(value: f64, digits: usize) -> String {
     if value.is_finite() { format!("{value:.digits$}") } else { double(value) }
 }
 
+/// Bytes in the largest binary unit that fits, such as `1.5 GiB`.
+pub fn size(bytes: u64) -> String {
+    match (bytes.max(1).ilog2() / 10).min(4) as usize {
+        0 => format!("{bytes} B"),
+        power => format!(
+            "{:.1} {}",
+            bytes as f64 / (1u64 << (10 * power)) as f64,
+            ["KiB", "MiB", "GiB", "TiB"][power - 1]
+        ),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,19 +1,17 @@
 //! `corelog cluster fill`: prints a plan for `reassign-partitions --execute` that gives a new broker its
 //! share.
 //!
-//! Kafka's `--generate` reassigns every replica. This plan moves replicas only to the one broker, from the
-//! brokers that have the most. It takes a share of each topic, so that large and small topics are spread
-//! alike. The command itself changes nothing.
-//!
-//! Invariant: no partition ends up in fewer racks than before.
+//! Kafka's `--generate` reassigns every replica. This is the planner's plan with copies to the one broker
+//! only. The command itself changes nothing.
 
-use super::{BROKER, cluster_and_broker, partitions, tool};
+use super::{BROKER, cluster_and_broker, tool};
 use crate::cli::Outcome;
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Options};
 use crate::commands::reassign_partitions::plan::{self, Assignment, Dirs};
 use crate::{Streams, Tool};
+use kafka_client::balance::Snapshot;
 use kafka_client::failure::Exception;
-use std::collections::BTreeMap;
+use planner::{Goals, Move, Plan, Scope};
 
 pub static TOOL: Tool = tool(
     "cluster fill",
@@ -24,79 +22,54 @@ pub static TOOL: Tool = tool(
     run,
 );
 
-/// The rack of each running broker.
-type Racks = BTreeMap<i32, Option<String>>;
-
 fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let (mut cluster, broker) = cluster_and_broker(options)?;
-    if !cluster.reassignments(None)?.is_empty() {
+    let snapshot = Snapshot::read(&mut cluster)?;
+    if !snapshot.reassignments.is_empty() {
         return Err(Exception::terse("Partitions are being reassigned. Wait until that is done.").into());
     }
-    let racks = cluster.nodes()?.into_iter().map(|node| (node.id, node.rack)).collect();
-    let current = partitions(&mut cluster)?.into_iter().map(|(name, now)| (name, now.replicas)).collect();
-    let moves = fill(&current, &racks, broker);
-    writeln!(streams.out, "{}", plan::write(&moves, &Dirs::new()))?;
-    streams.note(&format!("The plan moves {} replicas to broker {broker}.\n", moves.len()));
+    let Plan { moves, problems, .. } = fill(&snapshot.describe(|_| 0), broker);
+    let count = moves.iter().filter(|one| one.to.contains(&broker) && !one.from.contains(&broker)).count();
+    writeln!(streams.out, "{}", plan::write(&assignment(moves), &Dirs::new()))?;
+    problems.iter().for_each(|problem| streams.note(&format!("Problem: {problem}.\n")));
+    streams.note(&format!("The plan moves {count} replicas to broker {broker}.\n"));
     Ok(0)
 }
 
-/// The number of replicas and of preferred leaders on each broker.
-#[derive(Default)]
-struct Load {
-    replicas: BTreeMap<i32, usize>,
-    leaders: BTreeMap<i32, usize>,
+/// The command has no option for a disk limit, so the replicas only have to fit.
+fn fill(cluster: &planner::Cluster, broker: i32) -> Plan {
+    let goals = Goals {
+        scope: Scope::Fill(broker),
+        disk_percent_max: 100,
+        disk_percent_target: 100,
+        ..Goals::default()
+    };
+    planner::plan(cluster, &goals)
 }
 
-fn count(of: &mut BTreeMap<i32, usize>, broker: i32) -> &mut usize {
-    of.entry(broker).or_default()
-}
-
-/// The partitions that change, with their new replicas.
-fn fill(current: &Assignment, racks: &Racks, broker: i32) -> Assignment {
-    let (mut load, mut moves) = (Load::default(), Assignment::new());
-    let all: Vec<_> = current.iter().filter(|(_, replicas)| !replicas.is_empty()).collect();
-    for (_, replicas) in &all {
-        replicas.iter().for_each(|id| *count(&mut load.replicas, *id) += 1);
-        *count(&mut load.leaders, replicas[0]) += 1;
-    }
-    // Running totals of all replicas and of the broker's, so that the next topic makes up for a shortfall.
-    let (mut seen, mut own) = (0, 0);
-    for topic in all.chunk_by(|(one, _), (next, _)| one.0 == next.0) {
-        seen += topic.iter().map(|(_, replicas)| replicas.len()).sum::<usize>();
-        own += topic.iter().filter(|(_, replicas)| replicas.contains(&broker)).count();
-        for (name, replicas) in topic.iter().filter(|(_, replicas)| !replicas.contains(&broker)) {
-            if own >= seen / racks.len() {
-                break;
-            }
-            let places = (0..replicas.len()).filter(|at| keeps_racks(replicas, *at, racks, broker));
-            let fullest = places.map(|at| (load.replicas[&replicas[at]], at)).max();
-            let least = *count(&mut load.replicas, broker) + 2;
-            let Some((_, at)) = fullest.filter(|(held, _)| *held >= least) else { continue };
-            let mut next = replicas.to_vec();
-            next[at] = broker;
-            *count(&mut load.replicas, replicas[at]) -= 1;
-            *count(&mut load.replicas, broker) += 1;
-            *count(&mut load.leaders, replicas[0]) -= 1;
-            let first = (0..next.len()).min_by_key(|at| *count(&mut load.leaders, next[*at])).unwrap_or(0);
-            next.swap(0, first);
-            *count(&mut load.leaders, next[0]) += 1;
-            own += 1;
-            moves.insert((*name).clone(), next);
-        }
-    }
-    moves
-}
-
-/// Whether the broker can replace the replica at `at` without losing a rack. False if any replica is down.
-fn keeps_racks(replicas: &[i32], at: usize, racks: &Racks, broker: i32) -> bool {
-    let is_covered =
-        |id: i32| replicas.iter().any(|other| *other != replicas[at] && racks.get(other) == racks.get(&id));
-    replicas.iter().all(|id| racks.contains_key(id)) && (is_covered(replicas[at]) || !is_covered(broker))
+fn assignment(moves: Vec<Move>) -> Assignment {
+    moves.into_iter().map(|planned| ((planned.topic, planned.partition), planned.to)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use planner::{Broker, Cluster, Partition, Replica, Topic};
+
+    fn cluster(all: &Assignment, racks: [&str; 4]) -> Cluster {
+        let brokers =
+            (1..).zip(racks).map(|(id, rack)| Broker { id, rack: Some(rack.into()), ..Broker::default() });
+        let mut topics: Vec<Topic> = Vec::new();
+        for ((name, index), ids) in all {
+            topics.extend((*index == 0).then(|| Topic { name: name.clone(), ..Topic::default() }));
+            let replicas =
+                ids.iter().map(|&broker| Replica { broker, in_sync: true, ..Replica::default() }).collect();
+            let partition =
+                Partition { index: *index, leader: Some(ids[0]), replicas, ..Partition::default() };
+            topics.last_mut().unwrap().partitions.push(partition);
+        }
+        Cluster { brokers: brokers.collect(), topics }
+    }
 
     /// Replicas and leaders of brokers 1 to 4, after 4 has joined the others.
     fn filled(topics: i32, partitions: i32, factor: i32, racks: [&str; 4]) -> [(usize, usize); 4] {
@@ -107,9 +80,8 @@ mod tests {
             )
         };
         let mut all: Assignment = (0..topics * partitions).map(row).collect();
-        let racks = (1..).zip(racks.map(|rack| Some(rack.to_owned()))).collect();
-        all.extend(fill(&all, &racks, 4));
-        assert_eq!(fill(&all, &racks, 4), Assignment::new(), "a second plan has nothing to do");
+        all.extend(assignment(fill(&cluster(&all, racks), 4).moves));
+        assert_eq!(fill(&cluster(&all, racks), 4).moves, [], "a second plan has nothing to do");
         [1, 2, 3, 4].map(|id| {
             (
                 all.values().filter(|ids| ids.contains(&id)).count(),

@@ -1,6 +1,7 @@
 //! The commands of `corelog cluster` that Kafka has no script for. They use only Kafka's admin APIs, so they
 //! work on a Kafka cluster too.
 
+mod balance;
 mod downgrade;
 mod drain;
 mod fill;
@@ -8,12 +9,18 @@ mod fill;
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::admin::replicas::partitions;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 
 /// The names have two words, such as `cluster drain`.
-pub static TOOLS: &[&Tool] = &[&drain::DRAIN, &drain::RESTORE, &fill::TOOL, &downgrade::TOOL];
+pub static TOOLS: &[&Tool] = &[
+    &balance::BALANCE,
+    &balance::DECOMMISSION,
+    &drain::DRAIN,
+    &drain::RESTORE,
+    &fill::TOOL,
+    &downgrade::TOOL,
+];
 
 const BROKER: Opt = Opt::number(&["broker"], "Integer", "id", "Required. Id of the broker.");
 

@@ -1,0 +1,172 @@
+//! `corelog cluster balance` and `decommission`: the command line of `kafka_client::balance`.
+
+mod output;
+mod run;
+
+use super::tool;
+use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
+use crate::cli::{EarlyExit, Outcome};
+use crate::{Streams, Tool};
+use kafka_client::balance::{Driver, Settings, Snapshot, Task};
+use kafka_client::calendar;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+const THROTTLE: Opt = Opt::number(
+    &["throttle"],
+    "Long",
+    "bytes/s",
+    "Replication rate of each broker for the moves. A rate that is already set is kept. Defaults to 52428800.",
+);
+const MOVES: Opt = Opt::number(
+    &["moves-per-broker"],
+    "Integer",
+    "count",
+    "Copies that a broker sends or receives at a time. Defaults to 2.",
+);
+const DISK_LIMIT: Opt = Opt::number(
+    &["disk-limit"],
+    "Integer",
+    "percent",
+    "No move fills a disk past this; 100 means no limit. Defaults to 80.",
+);
+const CANCEL_AFTER: Opt = Opt::number(
+    &["cancel-after"],
+    "Long",
+    "ms",
+    "Cancel a move whose target broker has been down this long. Defaults to 300000.",
+);
+const TIMEOUT: Opt =
+    Opt::number(&["timeout"], "Long", "ms", "Stop waiting after this time. By default there is no limit.");
+
+pub static BALANCE: Tool = tool(
+    "cluster balance",
+    "Even out replicas and leaders, relieve full disks and repair rack placement.\n\
+     Prints the plan, and changes nothing without --execute. After Ctrl-C or a crash, run it again to continue. \
+     The exit code is 1 if a goal cannot be reached, 2 after --timeout and 130 after Ctrl-C.",
+    &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --execute"],
+    &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::flag(&["execute"], "Carry the plan out."),
+        Opt::flag(
+            &["cancel"],
+            "Cancel the moves in flight and remove their throttles. Moves of other tools go on.",
+        ),
+        THROTTLE,
+        MOVES,
+        DISK_LIMIT,
+        CANCEL_AFTER,
+        TIMEOUT,
+    ],
+    run_balance,
+);
+pub static DECOMMISSION: Tool = tool(
+    "cluster decommission",
+    "Move every replica off a broker, and unregister it once it is stopped.\n\
+     After Ctrl-C or a crash, run it again to continue. The exit code is 1 if the broker cannot be emptied, 2 \
+     after --timeout and 130 after Ctrl-C.",
+    &["--bootstrap-server localhost:9092 --broker 4"],
+    &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::text(&["broker"], "ids", "Required. Id of the broker, or several with commas."),
+        Opt::flag(&["dry-run"], "Only print the plan."),
+        Opt::flag(&["no-wait"], "Exit when the broker is empty, instead of waiting for it to be stopped."),
+        Opt::flag(&["cancel"], "Keep the broker: cancel the moves in flight and lift its cordon."),
+        THROTTLE,
+        MOVES,
+        DISK_LIMIT,
+        CANCEL_AFTER,
+        TIMEOUT,
+    ],
+    run_decommission,
+);
+
+fn run_balance(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    options.require(&["bootstrap-server"])?;
+    options.exclude("cancel", &["execute"])?;
+    match (options.has("cancel"), options.has("execute")) {
+        (true, _) => execute(Task::Cancel(Vec::new()), options, streams),
+        (_, true) => execute(Task::Balance, options, streams),
+        _ => preview(Task::Balance, options, streams),
+    }
+}
+
+fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    options.require(&["bootstrap-server", "broker"])?;
+    options.exclude("cancel", &["dry-run", "no-wait"])?;
+    let ids = options.values("broker").iter().flat_map(|list| list.split(','));
+    let ids: Option<Vec<i32>> = ids.map(|id| id.trim().parse().ok().filter(|id| *id >= 0)).collect();
+    let mut ids = ids.ok_or_else(|| options.wrong("--broker takes broker ids, such as 4 or 4,5."))?;
+    ids.sort_unstable();
+    ids.dedup();
+    match (options.has("cancel"), options.has("dry-run")) {
+        (true, _) => execute(Task::Cancel(ids), options, streams),
+        (_, true) => preview(Task::Decommission(ids), options, streams),
+        _ => execute(Task::Decommission(ids), options, streams),
+    }
+}
+
+fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    let driver = driver(&task, options)?;
+    let snapshot = Snapshot::read(&mut options.cluster()?)?;
+    let plan = driver.plan(&snapshot);
+    output::moves(&plan, streams)?;
+    output::load(&plan, &snapshot, streams)?;
+    let problems = output::problems_of(&plan, &snapshot);
+    output::problems(&problems, streams);
+    if task == Task::Balance && !(plan.moves.is_empty() && snapshot.record.moves.is_empty()) {
+        writeln!(streams.out, "Nothing was changed. Add --execute to carry this out.")?;
+    }
+    Ok(u8::from(!problems.is_empty()))
+}
+
+fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    let driver = driver(&task, options)?;
+    let timeout = within(options, "timeout", 0..=LONG_MAX)?.map(Duration::from_millis);
+    // The bootstrap server may be the broker that is stopped, so all brokers serve as such.
+    let mut cluster = options.cluster()?;
+    let servers: Vec<String> =
+        cluster.nodes()?.iter().map(|node| format!("{}:{}", node.host, node.port)).collect();
+    let mut cluster = cluster.fork(&servers);
+    let mut printer = output::Printer::default();
+    if !matches!(task, Task::Cancel(_)) {
+        let snapshot = Snapshot::read(&mut cluster)?;
+        let plan = driver.plan(&snapshot);
+        output::load(&plan, &snapshot, streams)?;
+        printer.problems(&output::problems_of(&plan, &snapshot), streams);
+    }
+    let awaits_stop = !options.has_if_known("no-wait");
+    run::Run { cluster, driver, task, printer, timeout, awaits_stop }.finish(streams)
+}
+
+const LONG_MAX: u64 = i64::MAX.unsigned_abs();
+
+fn driver(task: &Task, options: &Options) -> Result<Driver, EarlyExit> {
+    let mut settings = Settings::default();
+    if let Some(rate) = within(options, "throttle", 1..=LONG_MAX)? {
+        settings.throttle_bytes_per_second = rate;
+    }
+    if let Some(count) = within(options, "moves-per-broker", 1..=1000)? {
+        settings.moves_per_broker_max = count as usize;
+    }
+    if let Some(ms) = within(options, "cancel-after", 0..=LONG_MAX)? {
+        settings.cancel_after_ms = ms;
+    }
+    if let Some(percent) = within(options, "disk-limit", 10..=100)? {
+        let goals = &mut settings.goals;
+        let margin = if percent == 100 { 0 } else { goals.disk_percent_max - goals.disk_percent_target };
+        (goals.disk_percent_max, goals.disk_percent_target) = (percent as u8, percent as u8 - margin);
+    }
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let name = format!("{}-pid{}-{:x}", host.trim(), std::process::id(), calendar::now() & 0xff_ffff);
+    Ok(Driver::new(&name, task.clone(), settings))
+}
+
+fn within(options: &Options, name: &str, range: RangeInclusive<u64>) -> Result<Option<u64>, EarlyExit> {
+    let wrong =
+        || options.wrong(&format!("--{name} takes a number from {} to {}.", range.start(), range.end()));
+    let parse = |text: &str| text.parse().ok().filter(|number| range.contains(number)).ok_or_else(wrong);
+    options.value(name).map(parse).transpose()
+}

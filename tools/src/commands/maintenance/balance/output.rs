@@ -1,0 +1,159 @@
+//! Prints a plan and the progress of a run. Problems go to standard error.
+
+use crate::Streams;
+use crate::cli::numbers::size;
+use crate::cli::{EarlyExit, table};
+use kafka_client::balance::{Event, Snapshot, State, Status};
+use planner::{Load, Move, Plan, Reason};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Prints what is new in each status.
+#[derive(Default)]
+pub(super) struct Printer {
+    state: State,
+    problems: BTreeSet<String>,
+    progress_at: Option<Instant>,
+}
+
+impl Printer {
+    pub(super) fn status(&mut self, status: &Status, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+        for event in &status.events {
+            let line = format!("{}.\n", event.to_string().trim_end_matches('.'));
+            match event {
+                Event::Completed(_) | Event::Started(Move { reason: Reason::Leaders, .. }) => {}
+                Event::Started(_) | Event::Unregistered(_) => write!(streams.out, "{line}")?,
+                Event::Stalled(..) | Event::Abandoned(..) | Event::Notice(_) => streams.note(&line),
+            }
+        }
+        let is_new = std::mem::replace(&mut self.state, status.state.clone()) != status.state;
+        match &status.state {
+            State::Waiting(what) if is_new => writeln!(streams.out, "Waiting for {what}.")?,
+            State::AwaitingStop(ids) if is_new => {
+                writeln!(streams.out, "{} empty, and can be stopped now.", brokers_are(ids))?
+            }
+            State::Moving | State::Stalled
+                if self.progress_at.get_or_insert_with(Instant::now).elapsed() >= PROGRESS_INTERVAL
+                    && !status.in_flight.is_empty() =>
+            {
+                self.progress_at = None;
+                writeln!(streams.out, "{}", progress(status))?;
+            }
+            _ => {}
+        }
+        Ok(streams.out.flush()?)
+    }
+
+    pub(super) fn summary(&mut self, status: &Status, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+        if status.completed_count > 0 {
+            writeln!(
+                streams.out,
+                "Moves completed: {}. Copied: {}.",
+                status.completed_count,
+                size(status.copied_bytes)
+            )?;
+            // The problems of the plan may have scrolled away.
+            self.problems.clear();
+        }
+        self.problems(&status.problems, streams);
+        Ok(())
+    }
+
+    pub(super) fn problems(&mut self, all: &[String], streams: &mut Streams<'_>) {
+        let new: Vec<String> =
+            all.iter().filter(|problem| self.problems.insert((*problem).clone())).cloned().collect();
+        problems(&new, streams);
+    }
+}
+
+pub(super) fn moves(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    if plan.moves.is_empty() {
+        return Ok(());
+    }
+    let row = |planned: &Move| {
+        let dirs = planned.dirs.iter().map(|(id, path)| format!("{id}:{}", path.escape_debug()));
+        let to: Vec<String> = std::iter::once(list(&planned.to)).chain(dirs).collect();
+        let name = format!("{}-{}", planned.topic, planned.partition);
+        vec![name, list(&planned.from), to.join(" "), size(planned.bytes), planned.reason.to_string()]
+    };
+    let rows: Vec<_> = plan.moves.iter().map(row).collect();
+    table::print(&["PARTITION", "FROM", "TO", "COPIES", "REASON"], &rows, streams)?;
+    Ok(writeln!(streams.out)?)
+}
+
+/// Each broker's load before and after the plan, and the plan's totals.
+pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    let cells = |load: &Load| {
+        let disk = load.disk_percent.map_or("-".to_owned(), |percent| format!("{percent}%"));
+        [load.broker.to_string(), load.replicas.to_string(), load.leaders.to_string(), size(load.bytes), disk]
+    };
+    let change = |(before, after)| if before == after { before } else { format!("{before} -> {after}") };
+    let row = |(before, after)| cells(before).into_iter().zip(cells(after)).map(change).collect();
+    let rows: Vec<Vec<String>> = plan.before.iter().zip(&plan.after).map(row).collect();
+    table::print(&["BROKER", "REPLICAS", "LEADERS", "SIZE", "DISK"], &rows, streams)?;
+    writeln!(streams.out, "\nMoves planned: {}. To copy: {}.", plan.moves.len(), size(plan.bytes()))?;
+    if let count @ 1.. = snapshot.record.moves.len() {
+        writeln!(streams.out, "Moves that an earlier run has started, counted as finished: {count}.")?;
+    }
+    if !snapshot.record.leaving.is_empty() {
+        let leaving = Vec::from_iter(snapshot.record.leaving.iter().copied());
+        writeln!(streams.out, "{} being decommissioned.", brokers_are(&leaving))?;
+    }
+    Ok(())
+}
+
+pub(super) fn problems_of(plan: &Plan, snapshot: &Snapshot) -> Vec<String> {
+    plan.problems.iter().map(ToString::to_string).chain(snapshot.hidden_topics_problem()).collect()
+}
+
+pub(super) fn problems(problems: &[String], streams: &mut Streams<'_>) {
+    problems
+        .iter()
+        .for_each(|problem| streams.note(&format!("Problem: {}.\n", problem.trim_end_matches('.'))));
+}
+
+pub(super) fn brokers_are(ids: &[i32]) -> String {
+    if let [id] = ids { format!("Broker {id} is") } else { format!("Brokers {} are", list(ids)) }
+}
+
+fn progress(status: &Status) -> String {
+    let (done, in_flight) = (status.completed_count, status.in_flight.len());
+    let (copied, total) =
+        (size(status.copied_bytes), size(status.copied_bytes.saturating_add(status.remaining_bytes)));
+    let outlook = match status.remaining_ms.map(|ms| ms.div_ceil(1000)) {
+        _ if status.state == State::Stalled => ", stalled".to_owned(),
+        None => String::new(),
+        Some(seconds @ ..120) => format!(", about {seconds} s left"),
+        Some(seconds @ ..7200) => format!(", about {} min left", seconds / 60),
+        Some(seconds) => format!(", about {} h {} min left", seconds / 3600, seconds / 60 % 60),
+    };
+    let count = done + in_flight + status.pending_count;
+    format!("{done} of {count} moves done, {in_flight} in flight, {copied} of {total} copied{outlook}.")
+}
+
+fn list(ids: &[i32]) -> String {
+    ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_progress_line_has_the_bytes_and_the_time_left() {
+        let status = Status {
+            completed_count: 3,
+            pending_count: 9,
+            copied_bytes: 512 << 20,
+            remaining_bytes: 1 << 30,
+            remaining_ms: Some(200_000),
+            ..Status::default()
+        };
+        assert_eq!(
+            progress(&status),
+            "3 of 12 moves done, 0 in flight, 512.0 MiB of 1.5 GiB copied, about 3 min left."
+        );
+    }
+}

@@ -1,0 +1,91 @@
+//! Steps the driver until its run ends, the time is up or a signal arrives, and picks the exit code.
+
+use super::output::{Printer, brokers_are};
+use crate::Streams;
+use crate::cli::Outcome;
+use kafka_client::balance::{Driver, State, Task, is_transient};
+use kafka_client::cluster::Cluster;
+use kafka_client::signals;
+use std::time::{Duration, Instant};
+
+const STEP_INTERVAL: Duration = Duration::from_millis(500);
+/// Well below the expiry of the lease. The next step is the retry.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// The command fails when no step has succeeded for this long.
+const OUTAGE_MAX: Duration = Duration::from_secs(300);
+const TIMED_OUT: u8 = 2;
+const INTERRUPTED: u8 = 130;
+
+pub(super) struct Run {
+    pub cluster: Cluster,
+    pub driver: Driver,
+    pub task: Task,
+    pub printer: Printer,
+    pub timeout: Option<Duration>,
+    pub awaits_stop: bool,
+}
+
+impl Run {
+    pub(super) fn finish(mut self, streams: &mut Streams<'_>) -> Outcome {
+        signals::watch();
+        self.cluster.set_timeout(self.cluster.timeout().min(REQUEST_TIMEOUT));
+        self.cluster.set_quiet();
+        let outcome = self.step_until_end(streams);
+        // A lease that cannot be released expires.
+        let _ = self.driver.release(&mut self.cluster);
+        outcome
+    }
+
+    fn step_until_end(&mut self, streams: &mut Streams<'_>) -> Outcome {
+        let (start, mut succeeded) = (Instant::now(), Instant::now());
+        let (why, code) = loop {
+            if signals::is_stopped() {
+                break ("Interrupted", INTERRUPTED);
+            }
+            match self.driver.step(&mut self.cluster, start.elapsed().as_millis() as u64) {
+                Ok(status) => {
+                    succeeded = Instant::now();
+                    self.printer.status(&status, streams)?;
+                    if let Some((line, code)) = self.ending(&status.state) {
+                        self.printer.summary(&status, streams)?;
+                        writeln!(streams.out, "{line}")?;
+                        return Ok(code);
+                    }
+                }
+                Err(_) if signals::is_stopped() => continue,
+                Err(error) if is_transient(&error) && succeeded.elapsed() < OUTAGE_MAX => {
+                    streams.note(&format!("A request failed; retrying: {}\n", error.message()));
+                }
+                Err(error) => return Err(error.into()),
+            }
+            if self.timeout.is_some_and(|timeout| start.elapsed() >= timeout) {
+                break ("Timed out", TIMED_OUT);
+            }
+            std::thread::sleep(STEP_INTERVAL);
+        };
+        streams.note(&format!(
+            "{why}. Moves in flight go on, and their throttles stay. Run this again to continue, or with --cancel.\n"
+        ));
+        Ok(code)
+    }
+
+    /// The last line and the exit code, if the command ends in this state.
+    fn ending(&self, state: &State) -> Option<(String, u8)> {
+        let line = match (state, &self.task) {
+            (State::Incomplete, _) => return Some(("Not every goal was reached.".to_owned(), 1)),
+            (State::Done, Task::Balance) => "The cluster is balanced.".to_owned(),
+            (State::Done, Task::Decommission(ids)) => {
+                format!("{} empty and not registered.", brokers_are(ids))
+            }
+            (State::Done, Task::Cancel(ids)) if ids.is_empty() => {
+                "No move or throttle of a balance is left.".to_owned()
+            }
+            (State::Done, Task::Cancel(ids)) => format!("{} not being decommissioned.", brokers_are(ids)),
+            (State::AwaitingStop(_), _) if !self.awaits_stop => {
+                "Run this again after the stop, to unregister.".to_owned()
+            }
+            _ => return None,
+        };
+        Some((line, 0))
+    }
+}
