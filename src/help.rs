@@ -149,6 +149,7 @@ Usage: corelog cluster COMMAND [OPTIONS]
 
 Commands:
   start            Run a cluster on this machine, for experiments and tests
+  status           Show brokers, quorum, disks, moves and problems
   balance          Even out replicas and leaders, as after adding a broker
   decommission     Move every replica off a broker, and unregister it
   drain            Move all leadership off a broker
@@ -169,6 +170,8 @@ Usage: corelog cluster start [OPTIONS]
 
 Starts one process per node, on loopback, and stops them on Ctrl-C. Every node is a broker, and the first
 three are also controllers. A directory that already holds a cluster keeps its nodes, ports and data.
+For such a directory, a higher -n adds brokers, and a lower one deletes the last nodes if they are
+decommissioned. Both also work from a second terminal while the cluster runs.
 
 Options:
   -n NODES              Number of nodes, 1 to 32. Default: 3, or as many as DIR holds

@@ -4,3 +4,4 @@ pub mod brokers;
 pub mod partitions;
 pub mod problems;
 pub mod quorum;
+pub mod status;

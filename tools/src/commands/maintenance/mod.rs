@@ -5,6 +5,7 @@ mod balance;
 mod downgrade;
 mod drain;
 mod fill;
+mod status;
 
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -14,6 +15,7 @@ use kafka_client::failure::Exception;
 
 /// The names have two words, such as `cluster drain`.
 pub static TOOLS: &[&Tool] = &[
+    &status::TOOL,
     &balance::BALANCE,
     &balance::DECOMMISSION,
     &drain::DRAIN,

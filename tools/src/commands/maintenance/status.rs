@@ -1,0 +1,160 @@
+//! `corelog cluster status`: prints the state of a cluster, and exits with a code for its health.
+
+use super::tool;
+use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
+use crate::cli::{EarlyExit, Outcome, numbers, table};
+use crate::{Streams, Tool};
+use kafka_client::failure::Exception;
+use kafka_client::health::brokers::{Broker, LogDir, address};
+use kafka_client::health::problems::Severity;
+use kafka_client::health::quorum::Quorum;
+use kafka_client::health::status::Status;
+use std::time::Duration;
+
+pub static TOOL: Tool = tool(
+    "cluster status",
+    "Show the brokers, the quorum, disks, moves in flight and problems.\n\
+     The exit code is 0 if the cluster is healthy, 1 if that is unknown, 2 after a warning, and 3 after a \
+     critical problem.",
+    &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --json"],
+    &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::flag(&["json"], "Print one JSON object."),
+        Opt::number(&["timeout-ms"], "Integer", "ms", "How long to wait for each request.").default("5000"),
+    ],
+    run,
+);
+
+const MOVES_SHOWN_MAX: usize = 8;
+
+fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    options.require(&["bootstrap-server"])?;
+    let status = load(options)?;
+    let (health, code) = match status.problems.first().map(|problem| problem.severity) {
+        None if status.unknown.is_empty() => ("healthy", 0),
+        None => ("unknown", 1),
+        Some(Severity::Warning) => ("warning", 2),
+        Some(Severity::Critical) => ("critical", 3),
+    };
+    if options.has("json") {
+        let mut json = status.to_json();
+        json["health"] = health.into();
+        writeln!(streams.out, "{json:#}")?;
+        return Ok(code);
+    }
+    writeln!(streams.out, "Cluster:     {}", printable(&status.cluster_id))?;
+    writeln!(streams.out, "Health:      {health}")?;
+    writeln!(
+        streams.out,
+        "Quorum:      {}",
+        status.quorum.as_ref().map_or_else(|| "unknown".into(), quorum)
+    )?;
+    writeln!(streams.out, "Topics:      {}", status.topic_count)?;
+    writeln!(streams.out, "Partitions:  {}\n", status.partition_count)?;
+    let rows: Vec<_> = status.brokers.iter().map(|(id, broker)| broker_row(*id, broker)).collect();
+    table::print(
+        &["BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS", "SIZE", "DISK"],
+        &rows,
+        streams,
+    )?;
+    print_moves(&status, streams)?;
+    print_problems(&status, streams)?;
+    Ok(code)
+}
+
+fn load(options: &Options) -> Result<Status, EarlyExit> {
+    let timeout_ms = options.number::<i32>("timeout-ms")?.filter(|ms| *ms > 0);
+    let timeout_ms = timeout_ms.ok_or_else(|| options.wrong("--timeout-ms must be at least 1"))?;
+    let mut cluster = options.cluster()?;
+    cluster.set_quiet();
+    cluster.set_timeout(Duration::from_millis(timeout_ms.unsigned_abs().into()));
+    match Status::load(&mut cluster) {
+        Err(exception) if exception.is("Timeout") => {
+            let servers = options.value("bootstrap-server").unwrap_or_default();
+            Err(Exception::terse(format!("No broker at {servers} responded within {timeout_ms} ms.")).into())
+        }
+        result => Ok(result?),
+    }
+}
+
+fn quorum(quorum: &Quorum) -> String {
+    let mut voters: Vec<i32> = quorum.current_voters.iter().map(|voter| voter.replica_id).collect();
+    voters.sort_unstable();
+    format!("leader {}, epoch {}, voters {}", quorum.leader_id, quorum.leader_epoch, list(&voters))
+}
+
+fn broker_row(id: i32, broker: &Broker) -> Vec<String> {
+    let (registration, dirs) = (broker.registration.as_ref(), broker.dirs.as_ref());
+    let cells = [
+        Some(id.to_string()),
+        registration.map(address),
+        registration.and_then(|it| it.rack.as_deref().map(str::to_owned)),
+        Some(broker.state.name().to_owned()),
+        Some(broker.leader_count.to_string()),
+        Some(broker.replica_count.to_string()),
+        dirs.map(|dirs| size(dirs.iter().map(|dir| dir.size_bytes).fold(0, i64::saturating_add))),
+        dirs.map(|dirs| dirs.iter().map(disk).collect::<Vec<_>>().join(", ")),
+    ];
+    cells.iter().map(|cell| printable(cell.as_deref().unwrap_or("-"))).collect()
+}
+
+fn disk(dir: &LogDir) -> String {
+    let usage = match (dir.total_bytes, dir.usable_bytes) {
+        _ if dir.error.is_some() => "offline".to_owned(),
+        (Some(total @ 1..), Some(usable)) => {
+            format!("{}%", 100 - i128::from(usable) * 100 / i128::from(total))
+        }
+        _ => "-".to_owned(),
+    };
+    usage + if dir.is_cordoned { " cordoned" } else { "" }
+}
+
+fn print_moves(status: &Status, streams: &mut Streams<'_>) -> std::io::Result<()> {
+    if !status.moves.is_empty() {
+        writeln!(streams.out, "\nMoves in flight: {}", status.moves.len())?;
+    }
+    for ((topic, index), moving) in status.moves.iter().take(MOVES_SHOWN_MAX) {
+        let [adding, removing] =
+            [&moving.reassignment.adding, &moving.reassignment.removing].map(|ids| list(ids));
+        let (topic, copied, total) =
+            (printable(topic), size(moving.copied_bytes), size(moving.total_bytes()));
+        writeln!(
+            streams.out,
+            "  {topic}-{index}: adding {adding}, removing {removing}, {copied} of {total}"
+        )?;
+    }
+    if status.moves.len() > MOVES_SHOWN_MAX {
+        writeln!(streams.out, "  --json lists the others")?;
+    }
+    Ok(())
+}
+
+fn print_problems(status: &Status, streams: &mut Streams<'_>) -> std::io::Result<()> {
+    if !status.problems.is_empty() || !status.unknown.is_empty() {
+        writeln!(streams.out)?;
+    }
+    for problem in &status.problems {
+        writeln!(
+            streams.out,
+            "{}: {}\n  {}",
+            problem.severity.name(),
+            problem.title,
+            printable(&problem.cause)
+        )?;
+    }
+    status.unknown.iter().try_for_each(|check| writeln!(streams.out, "unknown: {}", printable(check)))
+}
+
+fn list(ids: &[i32]) -> String {
+    ids.iter().map(i32::to_string).reduce(|text, id| text + "," + &id).unwrap_or_else(|| "none".into())
+}
+
+fn size(bytes: i64) -> String {
+    numbers::size(bytes.max(0).unsigned_abs())
+}
+
+/// A rack or a path can contain control characters.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, "?")
+}
