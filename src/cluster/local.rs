@@ -1,30 +1,39 @@
 //! `corelog cluster start`: a cluster on one machine, for experiments and tests.
 //!
 //! Each node is an ordinary `corelog start` with a file of its own, so that it can be killed and started
-//! again by hand.
+//! again by hand. The process that runs the nodes locks the cluster's folder. A second one that finds it
+//! locked only adds or deletes nodes, and has the first start the new ones.
 //!
 //! Invariants: a folder that holds anything else is never touched, and no node outlives this process.
 
+use super::resize::resize;
 use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::cli::FormatArgs;
 use crate::format::Plan;
-use crate::{admin, os, output, settings, signal};
+use crate::settings::{self, Settings};
+use crate::{admin, os, output, signal};
 use client::{Connection, Security};
 use protocol::Uuid;
 use std::fmt::Write as _;
+use std::fs::{File, TryLockError};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, ToSocketAddrs};
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::channel;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 pub const NODES_MAX: u16 = 32;
 const CONTROLLERS_MAX: u16 = 3;
 const PORT_DEFAULT: u16 = 9092;
-const FILE: &str = "server.properties";
+pub(super) const PORTS_PER_NODE: u16 = 10;
+pub(super) const FILE: &str = "server.properties";
 const LOG: &str = "server.log";
+/// An empty file in a new node's folder. The process that runs the cluster deletes it and starts the node.
+const START_REQUEST: &str = "start";
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options of `cluster start`.
 #[derive(Debug, PartialEq)]
@@ -39,6 +48,7 @@ pub struct ClusterOptions {
 struct Node {
     folder: PathBuf,
     address: String,
+    is_controller: bool,
     console_url: Option<String>,
     /// The shell command that restarts the node.
     command: String,
@@ -47,24 +57,34 @@ struct Node {
 
 /// Runs until a signal arrives or all nodes have exited. Returns the exit code.
 pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
+    let dir = std::path::absolute(&spec.dir).map_err(|error| format!("{}: {error}", spec.dir))?;
+    if File::open(&dir).is_ok_and(|dir| matches!(dir.try_lock(), Err(TryLockError::WouldBlock))) {
+        return resize_running(spec, &dir).map(|()| 0);
+    }
     signal::block();
     let (signal, signals) = channel();
     std::thread::spawn(move || signal.send(os::wait_for_end_signal()));
     let folders = prepare(spec)?.into_iter();
-    let client_file = Some(Path::new(&spec.dir).join(CLIENT_FILE)).filter(|file| file.exists());
-    let security = client_file.as_deref().map(secure::load_client).transpose()?.unwrap_or_default();
+    // Without the lock the cluster still runs, but no node can be added meanwhile.
+    let _lock = File::open(&dir).inspect(|dir| drop(dir.try_lock()));
+    let (client_file, security) = load_client(spec)?;
     let mut nodes = folders.map(|folder| Node::start(folder, spec)).collect::<Result<Vec<_>, _>>()?;
     let (count, mut is_ready, mut is_healthy) = (nodes.len(), false, true);
-    while is_healthy && signals.recv_timeout(Duration::from_millis(100)).is_err() {
+    while is_healthy && signals.recv_timeout(POLL_INTERVAL).is_err() {
         nodes.retain_mut(Node::is_running);
         is_healthy = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
-        if !is_ready && is_healthy && nodes.iter().all(|node| node.brokers_count(&security) == Some(count)) {
+        let sees_all = |node: &Node| broker_ids(&node.address, &security).len() == count;
+        if is_ready {
+            let requested = existing_folders(&dir).into_iter().filter(|folder| take_start_request(folder));
+            let start = |folder| Node::start(folder, spec).map_err(|why| output::print_error(&why)).ok();
+            nodes.extend(requested.filter_map(start));
+        } else if is_healthy && nodes.iter().all(sees_all) {
             is_ready = true;
             let _ = output::print(&welcome(&nodes, client_file.as_deref()), 0);
         }
     }
     // Brokers stop first, because controlled shutdown needs a controller.
-    for together in nodes.chunks_mut(CONTROLLERS_MAX.into()).rev() {
+    for together in nodes.chunk_by_mut(|a, b| a.is_controller == b.is_controller).rev() {
         for node in &*together {
             let _ = os::terminate(node.process.id() as i32);
         }
@@ -75,20 +95,77 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     Ok(u8::from(!is_healthy))
 }
 
+/// Adds or deletes nodes of a cluster that another process runs.
+fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
+    let count = existing_folders(dir).len();
+    if !spec.overrides.is_empty() || spec.count.is_none_or(|wanted| usize::from(wanted) == count) {
+        return Err(format!(
+            "the cluster in {} is already running; nothing was touched. Only another -n, without --override, applies to it",
+            spec.dir
+        ));
+    }
+    let (folders, (_, security)) = (prepare(spec)?, load_client(spec)?);
+    for folder in folders.iter().skip(count) {
+        File::create(folder.join(START_REQUEST)).map_err(|error| format!("{}: {error}", folder.display()))?;
+    }
+    for (id, folder) in (1..).zip(&folders).skip(count) {
+        let (address, deadline) = (client_address(&load(folder, &[])?)?, Instant::now() + JOIN_TIMEOUT);
+        while !broker_ids(&address, &security).contains(&id) {
+            if Instant::now() > deadline {
+                return Err(format!(
+                    "node {id} has not joined the cluster; see {}",
+                    folder.join(LOG).display()
+                ));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        let _ = output::print(&format!("Node {id} has joined the cluster at {address}.\n"), 0);
+    }
+    Ok(())
+}
+
+fn take_start_request(folder: &Path) -> bool {
+    std::fs::remove_file(folder.join(START_REQUEST)).is_ok()
+}
+
+/// The client properties of a secured cluster, and their settings.
+fn load_client(spec: &ClusterOptions) -> Result<(Option<PathBuf>, Security), String> {
+    let file = Some(Path::new(&spec.dir).join(CLIENT_FILE)).filter(|file| file.exists());
+    let security = file.as_deref().map(secure::load_client).transpose()?.unwrap_or_default();
+    Ok((file, security))
+}
+
+pub(super) fn node_folder(dir: &Path, id: u16) -> PathBuf {
+    dir.join(format!("node-{id}"))
+}
+
+fn existing_folders(dir: &Path) -> Vec<PathBuf> {
+    (1..=NODES_MAX).map(|id| node_folder(dir, id)).take_while(|folder| folder.join(FILE).exists()).collect()
+}
+
+pub(super) fn load(folder: &Path, overrides: &[(String, String)]) -> Result<Settings, String> {
+    settings::load(&folder.join(FILE).to_string_lossy(), overrides)
+}
+
+pub(super) fn check_port(port: u16) -> Result<(), String> {
+    let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    bound.map(drop).map_err(|error| format!("cannot listen on port {port}: {error}"))
+}
+
 /// Returns the nodes' folders, which are created and formatted if missing.
 fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
     let dir = std::path::absolute(&spec.dir).map_err(failed)?;
-    let folders = |count: u16| (1..=count).map(|id| dir.join(format!("node-{id}")));
-    let found: Vec<PathBuf> = folders(NODES_MAX).take_while(|folder| folder.join(FILE).exists()).collect();
-    if !found.is_empty() && spec.count.is_none_or(|count| usize::from(count) == found.len()) {
+    let folders = |count: u16| (1..=count).map(|id| node_folder(&dir, id));
+    let found = existing_folders(&dir);
+    if !found.is_empty() {
         if spec.is_secure && !dir.join(CLIENT_FILE).exists() {
             return Err(format!(
                 "the cluster in {} was created without --secure; nothing was touched. Pass another --dir",
                 spec.dir
             ));
         }
-        let first = settings::load(&found[0].join(FILE).to_string_lossy(), &[])?;
+        let first = load(&found[0], &[])?;
         let has =
             |port: u16| first.config.node.listeners.iter().any(|at| i32::from(at.port) == i32::from(port));
         if let Some(port) = spec.port.filter(|port| !has(*port)) {
@@ -97,7 +174,10 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
                 spec.dir
             ));
         }
-        return Ok(found);
+        if let Some(count) = spec.count.filter(|count| usize::from(*count) != found.len()) {
+            resize(&dir, &found, count)?;
+        }
+        return Ok(existing_folders(&dir));
     }
     settings::check_list_item(&dir.join(""))
         .map_err(|why| format!("{why}; nothing was touched. Pass another --dir"))?;
@@ -112,11 +192,9 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     // The ports are checked before the config files are written, because the files fix the cluster's ports
     // for all later starts.
     if !spec.overrides.iter().any(|(key, _)| key == "listeners") {
-        let of_controllers = (0..count.min(CONTROLLERS_MAX)).map(|node| port + 10 * node + 1);
-        for port in (0..count).map(|node| port + 10 * node).chain(of_controllers) {
-            TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
-                format!("cannot listen on port {port}: {error}. Choose other ports with --port")
-            })?;
+        let of_controllers = (0..count.min(CONTROLLERS_MAX)).map(|node| port + PORTS_PER_NODE * node + 1);
+        for port in (0..count).map(|node| port + PORTS_PER_NODE * node).chain(of_controllers) {
+            check_port(port).map_err(|why| format!("{why}. Choose other ports with --port"))?;
         }
     }
     let mut rng = settings::rng();
@@ -136,15 +214,16 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
             std::fs::write(folder.join(FILE), properties(id, count, port, &folder, "PLAINTEXT"))
                 .map_err(failed)?;
         }
-        let settings = settings::load(&folder.join(FILE).to_string_lossy(), &[])?;
+        let settings = load(&folder, &[])?;
         Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
     }
     Ok(folders(count).collect())
 }
 
 fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &str) -> String {
-    let address =
-        |id: u16, port_offset: u16| format!("127.0.0.1:{}", first_port + 10 * (id - 1) + port_offset);
+    let address = |id: u16, port_offset: u16| {
+        format!("127.0.0.1:{}", first_port + PORTS_PER_NODE * (id - 1) + port_offset)
+    };
     let voters: Vec<String> =
         (1..=count.min(CONTROLLERS_MAX)).map(|id| format!("{id}@{}", address(id, 1))).collect();
     let (role, listener) = match id <= CONTROLLERS_MAX {
@@ -177,28 +256,28 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &st
     )
 }
 
-/// A path as the value of a properties file, which is read as Latin-1.
-pub(super) fn escaped(path: &Path) -> String {
+/// Text as the value of a properties file, which is read as Latin-1.
+pub(super) fn escaped(text: &impl AsRef<Path>) -> String {
     let escaped = |unit: u16| match u8::try_from(unit) {
         Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),
         _ => format!("\\u{unit:04x}"),
     };
-    path.to_string_lossy().encode_utf16().map(escaped).collect()
+    text.as_ref().to_string_lossy().encode_utf16().map(escaped).collect()
 }
 
 impl Node {
     fn start(folder: PathBuf, spec: &ClusterOptions) -> Result<Self, String> {
-        let settings = settings::load(&folder.join(FILE).to_string_lossy(), &spec.overrides)?;
-        let listener =
-            settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
-        let address = format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port);
+        // An earlier run may have ended before it saw the request.
+        take_start_request(&folder);
+        let settings = load(&folder, &spec.overrides)?;
+        let (address, is_controller) = (client_address(&settings)?, settings.config.node.is_controller);
         let admin = settings.admin.as_ref().filter(|_| settings.console.is_some());
         let console_url = admin.and_then(|listener| {
             let address = listener.address.to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6)?;
             Some(admin::console_url(address, listener.tls.is_some()))
         });
         let spawn = || {
-            let log = std::fs::File::options().create(true).append(true).open(folder.join(LOG))?;
+            let log = File::options().create(true).append(true).open(folder.join(LOG))?;
             let mut command = Command::new(std::env::current_exe()?);
             command.arg("start").arg(folder.join(FILE));
             command.args(spec.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
@@ -212,7 +291,7 @@ impl Node {
         for (key, value) in &spec.overrides {
             let _ = write!(command, " --override {}", output::shell_word(&format!("{key}={value}")));
         }
-        Ok(Self { folder, address, console_url, command, process })
+        Ok(Self { folder, address, is_controller, console_url, command, process })
     }
 
     /// Prints a message if the node has exited.
@@ -229,12 +308,21 @@ impl Node {
         ));
         false
     }
+}
 
-    fn brokers_count(&self, security: &Security) -> Option<usize> {
-        let mut connection =
-            Connection::connect_with(&self.address, "corelog", Duration::from_secs(1), security).ok()?;
-        connection.metadata(Some(&[])).ok().map(|response| response.brokers.len())
-    }
+fn client_address(settings: &Settings) -> Result<String, String> {
+    let listener =
+        settings.config.node.advertised_broker.first().ok_or("a node has no listener for clients")?;
+    Ok(format!("{}:{}", listener.host.as_deref().unwrap_or("127.0.0.1"), listener.port))
+}
+
+/// The unfenced brokers in a node's metadata. Empty if the node does not respond.
+fn broker_ids(address: &str, security: &Security) -> Vec<i32> {
+    let connection = Connection::connect_with(address, "corelog", Duration::from_secs(1), security);
+    let ids = connection.and_then(|mut connection| {
+        Ok(connection.metadata(Some(&[]))?.brokers.iter().map(|broker| broker.node_id).collect())
+    });
+    ids.unwrap_or_default()
 }
 
 fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {

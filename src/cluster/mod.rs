@@ -5,6 +5,7 @@
 
 mod local;
 mod recover;
+mod resize;
 mod secure;
 
 use crate::cli::{self, Args, StartOptions, start_option};

@@ -45,3 +45,9 @@ fn reserve_block() -> Range<u16> {
     }
     panic!("every block of ports is reserved");
 }
+
+/// The first of `N` free ports in a row.
+pub fn consecutive_ports<const N: usize>() -> u16 {
+    let is_row = |ports: &[u16; N]| ports.windows(2).all(|pair| pair[0] + 1 == pair[1]);
+    std::iter::repeat_with(free_ports::<N>).find(is_row).expect("it is endless")[0]
+}

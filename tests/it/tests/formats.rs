@@ -12,7 +12,7 @@ use it::archive::unpack;
 use it::binary;
 use it::cluster::{corelog, eventually, partitions};
 use it::folder::Folder;
-use it::node::{Node, free_ports};
+use it::node::Node;
 use it::process::Process;
 use it::script::{self, Runner, Word};
 
@@ -57,7 +57,9 @@ fn format_3_bench_result_can_be_compared() {
 #[test]
 fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_file() {
     let folder = unpacked("format-2-cluster");
-    let ports: [[u16; 3]; 3] = [free_ports(), free_ports(), free_ports()];
+    // An added node's ports follow from those of the first.
+    let first = it::ports::consecutive_ports::<33>();
+    let ports = [0, 10, 20].map(|node| [0, 2, 1].map(|offset| first + node + offset));
     for id in 1..=3 {
         let file = folder.join(&format!("cluster/node-{id}/server.properties"));
         let text = std::fs::read_to_string(&file).expect("it is in the archive");
@@ -94,6 +96,9 @@ fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_f
         .expect("the drain file is accepted");
     eventually("the assignment is restored", || (preferred()? == [1, 2, 3]).then_some(()));
     check_script("format-2-cluster", &folder, &[("BOOT", address.to_string())]);
+
+    let added = corelog(&format!("cluster start -n 4 --dir {}", folder.join("cluster").display()));
+    assert_eq!(added, Ok(format!("Node 4 has joined the cluster at 127.0.0.1:{}.\n", first + 30)));
 }
 
 fn single_node_opens_whole(name: &str) -> Node {

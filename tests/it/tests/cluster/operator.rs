@@ -47,7 +47,11 @@ fn cluster_start_keeps_topics_across_a_restart() {
         assert!(Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success()));
         assert!(eventually("it ends", || process.try_wait().expect("a child process")).success());
     }
-    assert!(corelog(&format!("{start} -n 2")).is_err_and(|printed| printed.contains("nothing was touched")));
+    for (count, why) in [(2, "node 3 is a controller"), (3, "decommission --broker 4")] {
+        let error = corelog(&format!("{start} -n {count}")).unwrap_err();
+        assert!(error.contains(why) && error.contains("nothing was touched"), "{error}");
+    }
+    assert!(folder.join("node-4/data").exists());
 }
 
 #[test]

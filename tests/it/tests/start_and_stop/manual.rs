@@ -1,12 +1,12 @@
-//! Runs every `sh` block of the README, the quick start and the pages on queues, tiered storage and
-//! migration, in order.
+//! Runs every `sh` block of the README, the quick start and the pages on queues, tiered storage,
+//! adding a broker and migration, in order.
 //!
 //! A `text` block after it is the expected output: its lines must appear in that order, and `...` matches
 //! anything. Ports and Kafka's paths are replaced, the built binary stands in for `cargo run --release`, and
 //! `tests/run` only lists its parts.
 
 use it::folder::Folder;
-use it::node::{Node, free_ports};
+use it::node::Node;
 use it::process::Process;
 use it::{archive, binary};
 use std::fs::File;
@@ -30,14 +30,28 @@ fn the_quick_start_runs_as_printed() {
 }
 
 #[test]
+fn adding_and_removing_a_broker_runs_as_printed() {
+    let end = Some("## Add or remove a controller");
+    let mut reader = Reader::new(consecutive_ports(), None);
+    // The disk of the test's machine may be above the default limit.
+    reader
+        .replacements
+        .extend(["--execute\n", "--broker 4"].map(|it| (it.to_owned(), format!("--disk-limit 100 {it}"))));
+    reader.follow_between("docs/cluster.md", "## Add a broker", end);
+}
+
+#[test]
 fn the_queue_example_runs_as_printed() {
     Reader::new(consecutive_ports(), None).follow("docs/queues.md");
 }
 
 #[test]
 fn the_tiered_storage_example_runs_as_printed() {
-    Reader::new(consecutive_ports(), None)
-        .follow_until("docs/tiered-storage.md", Some("## Set up a cluster"));
+    Reader::new(consecutive_ports(), None).follow_between(
+        "docs/tiered-storage.md",
+        "",
+        Some("## Set up a cluster"),
+    );
 }
 
 #[test]
@@ -89,10 +103,9 @@ fn the_monitoring_page_says_what_to_do_about_every_alert() {
     assert!(!names.is_empty() && names.iter().all(|name| explained.contains(name)), "{names:?}");
 }
 
-/// The first of the ports that `corelog cluster start -n 3` needs.
+/// The first of the ports that `corelog cluster start -n 4` needs.
 fn consecutive_ports() -> u16 {
-    std::iter::repeat_with(free_ports::<23>).find(|ports| ports[22] == ports[0] + 22).expect("it is endless")
-        [0]
+    it::ports::consecutive_ports::<33>()
 }
 
 fn repository() -> PathBuf {
@@ -118,8 +131,8 @@ impl Reader {
         std::fs::create_dir_all(folder.join("target/release")).expect("writable");
         let copied = Command::new("cp").arg(binary()).arg(folder.join("target/release/corelog")).status();
         assert!(copied.expect("cp is installed").success());
-        let ports =
-            [9092, 9093, 9102, 9112].map(|from| (format!(":{from}"), format!(":{}", port + (from - 9092))));
+        let ports = [9092, 9093, 9102, 9112, 9122]
+            .map(|from| (format!(":{from}"), format!(":{}", port + (from - 9092))));
         let mut replacements = ports.to_vec();
         replacements.push(("tests/run".into(), format!("'{}/tests/run' --list", repository().display())));
         replacements.push(("cargo run --release".into(), "target/release/corelog".into()));
@@ -134,12 +147,13 @@ impl Reader {
 
     /// Returns everything that was printed.
     fn follow(self, page: &str) -> String {
-        self.follow_until(page, None)
+        self.follow_between(page, "", None)
     }
 
-    fn follow_until(mut self, page: &str, heading: Option<&str>) -> String {
+    fn follow_between(mut self, page: &str, first: &str, end: Option<&str>) -> String {
         let mut text = std::fs::read_to_string(repository().join(page)).expect("the page exists");
-        text.truncate(heading.map_or(text.len(), |it| text.find(it).expect("the page has the heading")));
+        text.drain(..text.find(first).expect("the page has the heading"));
+        text.truncate(end.map_or(text.len(), |it| text.find(it).expect("the page has the heading")));
         for (from, to) in &self.replacements {
             text = text.replace(from, to);
         }
@@ -186,7 +200,7 @@ impl Reader {
                 ),
                 "Ctrl-C",
             ),
-            ["corelog", "cluster", "start", ..] => self.start(&format!("{command} --port {port}"), "Ctrl-C"),
+            ["corelog", "cluster", "start", ..] if self.terminals.is_empty() => self.start(&format!("{command} --port {port}"), "Ctrl-C"),
             ["corelog", "start", ..] => {
                 self.last_start = format!("{command} --override corelog.admin.listener=");
                 self.start(&self.last_start.clone(), "msg=ready")

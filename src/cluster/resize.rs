@@ -1,0 +1,113 @@
+//! Adds brokers to the folder of a local cluster, and deletes those that have left it.
+//!
+//! Invariants:
+//! - the controllers never change, since the quorum is static;
+//! - a new node's `server.properties` appears last, so a node that has one is formatted;
+//! - a node is deleted only if it is stopped and the metadata does not name it.
+
+use super::local::{FILE, PORTS_PER_NODE, check_port, escaped, load, node_folder};
+use super::secure::write_private;
+use crate::admin::listener::ADMIN;
+use crate::cli::FormatArgs;
+use crate::format::Plan;
+use crate::log_dirs::LogDirs;
+use crate::output;
+use crate::settings::{self, Settings};
+use metadata::config::{Props, properties};
+use metadata::image::Image;
+use protocol::BrokerId;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use storage::jobs::disk::StdDisk;
+use storage::meta_properties::MetaProperties;
+
+/// Keys of the first node that a new one must not inherit.
+const NODE_KEYS: [&str; 5] =
+    ["broker.id", "advertised.listeners", "log.dir", "metadata.log.dir", "corelog.metrics.listener"];
+
+/// Adds or deletes the last nodes, so that `count` remain. `found` is not empty.
+pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
+    let nodes = found.iter().map(|folder| load(folder, &[])).collect::<Result<Vec<_>, _>>()?;
+    let untouched = |why: String| format!("{why}; nothing was touched");
+    let kept_count = found.len().min(count.into());
+    nodes[kept_count..].iter().try_for_each(|node| check_removable(node, &nodes)).map_err(untouched)?;
+    for folder in found[kept_count..].iter().rev() {
+        std::fs::remove_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+        let _ = output::print(&format!("Deleted {}.\n", folder.display()), 0);
+    }
+    let added = (kept_count as u16 + 1..=count).map(|id| {
+        let folder = node_folder(dir, id);
+        broker_properties(&nodes[0], id, &folder).map(|props| (folder, props))
+    });
+    for (folder, props) in added.collect::<Result<Vec<_>, _>>().map_err(untouched)? {
+        // In a secured cluster, the metadata log contains the SCRAM credentials.
+        let created = std::fs::DirBuilder::new().mode(0o700).create(&folder);
+        created.map_err(|error| format!("{}: {error}", folder.display()))?;
+        format_node(&nodes[0], &folder, &props).inspect_err(|_| drop(std::fs::remove_dir_all(&folder)))?;
+    }
+    Ok(())
+}
+
+/// The first node's properties with another identity. That includes its key store, as the CA's key is gone.
+fn broker_properties(first: &Settings, id: u16, folder: &Path) -> Result<Props, String> {
+    settings::check_list_item(folder)?;
+    let [listener] = &first.config.node.advertised_broker[..] else {
+        return Err("a node can be added only if node 1 has exactly one listener for clients".into());
+    };
+    let port = i32::from(listener.port) + i32::from(PORTS_PER_NODE * (id - 1));
+    let admin_port = u16::try_from(port + 2).map_err(|_| format!("no port is left for node {id}"))?;
+    [admin_port - 2, admin_port].into_iter().try_for_each(check_port)?;
+    let own = [
+        ("node.id", id.to_string()),
+        ("process.roles", "broker".to_owned()),
+        ("listeners", format!("{}://127.0.0.1:{port}", listener.name)),
+        ("log.dirs", folder.join("data").to_string_lossy().into_owned()),
+        (ADMIN.address, format!("127.0.0.1:{admin_port}")),
+    ];
+    let mut props = properties::into_props(first.entries.clone());
+    props.retain(|key, _| !NODE_KEYS.contains(&key.as_str()));
+    props.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    Ok(props)
+}
+
+fn format_node(first: &Settings, folder: &Path, props: &Props) -> Result<(), String> {
+    let meta = MetaProperties::read(metadata_dir(first))?.ok_or("node 1 is not formatted")?;
+    let args = FormatArgs { cluster_id: meta.cluster_id, ..FormatArgs::default() };
+    let lines: Vec<String> = props.iter().map(|(key, value)| format!("{key}={}\n", escaped(value))).collect();
+    let draft = folder.join(FILE).with_extension("new");
+    write_private(&draft, lines.concat().as_bytes())?;
+    let (settings, mut rng) = (settings::load(&draft.to_string_lossy(), &[])?, settings::rng());
+    Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
+    std::fs::rename(&draft, folder.join(FILE)).map_err(|error| format!("{}: {error}", draft.display()))
+}
+
+fn check_removable(node: &Settings, all: &[Settings]) -> Result<(), String> {
+    let id = BrokerId(node.config.node.id);
+    if node.config.node.is_controller {
+        return Err(format!("node {id} is a controller, and cannot be removed"));
+    }
+    let image = newest_metadata(all)?;
+    let obstacle = if image.partitions().any(|(.., partition)| partition.replicas.contains(&id)) {
+        "has replicas"
+    } else if image.brokers.values().any(|broker| broker.id == id) {
+        "is registered"
+    } else if LogDirs::is_in_use(metadata_dir(node)) {
+        "is running"
+    } else {
+        return Ok(());
+    };
+    Err(format!("node {id} {obstacle}: finish `corelog cluster decommission --broker {id}` first"))
+}
+
+/// Reads the controllers' logs, which works whether they run or not.
+fn newest_metadata(nodes: &[Settings]) -> Result<Image, String> {
+    let controllers = nodes.iter().filter(|node| node.config.node.is_controller);
+    let images = controllers.map(|node| Ok(shards::examine::salvage(&StdDisk, metadata_dir(node))?.0));
+    let images = images.collect::<Result<Vec<Image>, String>>()?;
+    let newest = images.into_iter().max_by_key(|image| (image.provenance.epoch, image.provenance.last));
+    newest.ok_or_else(|| "no node is a controller".to_owned())
+}
+
+fn metadata_dir(node: &Settings) -> &Path {
+    Path::new(&node.config.node.metadata_log_dir)
+}
