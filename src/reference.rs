@@ -34,7 +34,8 @@ Every key of Kafka 4.4 and what Corelog does with it. An honoured key means what
 
 ## Corelog's own keys
 
-They are read at startup. Kafka ignores them, so they can stay in a shared file.
+They are read at startup, and `corelog.balancer.*` also from cluster-wide dynamic configs.
+Kafka ignores them, so they can stay in a shared file.
 
 | Key | Default | Meaning |
 |---|---|---|

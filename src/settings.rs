@@ -5,6 +5,7 @@
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
 use crate::admin::reporter;
+use crate::services::balancer::config as balancer;
 use crate::services::cruise_control;
 use crate::{config_check, output};
 use console::config as web;
@@ -86,7 +87,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 24] = [
+pub const OWN_KEYS: [OwnKey; 30] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -182,6 +183,30 @@ pub const OWN_KEYS: [OwnKey; 24] = [
     OwnKey {
         name: SCRUB_INTERVAL,
         doc: ["`604800000` (7 days)", "The pause between two scrub passes over a log"],
+    },
+    OwnKey {
+        name: balancer::ENABLE,
+        doc: ["`false`", "Whether one of the brokers balances the cluster automatically"],
+    },
+    OwnKey {
+        name: balancer::INTERVAL,
+        doc: ["`30000`", "How often the balancer checks a cluster that needs no move"],
+    },
+    OwnKey {
+        name: balancer::THROTTLE,
+        doc: ["`52428800`", "The rate of the balancer's copies, per broker and direction"],
+    },
+    OwnKey { name: balancer::MOVES, doc: ["`2`", "How many copies one broker sends or receives at a time"] },
+    OwnKey {
+        name: balancer::DISK,
+        doc: [
+            "`80`",
+            "A fuller disk gets no replica, and is relieved to 5 points below this; `100` is no limit",
+        ],
+    },
+    OwnKey {
+        name: balancer::REPLACE_AFTER,
+        doc: ["`-1` (never)", "How long a broker is down before its replicas are rebuilt on others"],
     },
     OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
     OwnKey {
@@ -368,6 +393,7 @@ pub fn from_props(
             text.parse::<i32>().ok().filter(|count| *count > 0)
         })?;
     }
+    balancer::Config::read(&props)?;
     let [mut admin, metrics] = Listener::read_both(&props)?;
     let reporter = reporter::config::Config::read(&props, &mut admin, metrics.as_ref());
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {

@@ -76,6 +76,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "A full queue of {{ $labels.instance }} rejects work of the kind {{ $labels.what }}"}
+      - alert: BalancerStalled
+        expr: corelog_server_balancer_stalled > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The automatic balancer on {{ $labels.instance }} is stalled"}
       - alert: CertificateExpiring
         expr: corelog_network_tls_certificate_expiry_days < 14
         labels: {severity: warning}

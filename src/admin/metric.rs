@@ -6,6 +6,7 @@
 use crate::admin::view::{Parts, View};
 use shards::metrics::{Histogram, TIME_NS};
 
+#[derive(Clone)]
 pub struct Metric {
     /// Kafka's MBean name, with `*` for each label value.
     pub bean: &'static str,

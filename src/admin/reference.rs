@@ -74,7 +74,7 @@ fn the_metrics_reference_is_current() {
 /// Neither `/metrics` nor the page escapes these characters.
 #[test]
 fn every_help_text_is_a_sentence_that_needs_no_escaping() {
-    for metric in TABLE {
+    for metric in TABLE.iter() {
         assert!(metric.help.ends_with('.'), "{}", metric.bean);
         assert!(!metric.help.contains(['\\', '\n', '|', '<', '*']), "{}", metric.bean);
     }

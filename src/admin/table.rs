@@ -7,6 +7,7 @@
 //! share a Prometheus name, the first row's text must fit them all.
 
 mod remote_store;
+mod services;
 mod values;
 mod watchdog;
 
@@ -16,6 +17,7 @@ use crate::admin::metric::{
 use crate::settings::KAFKA_VERSION;
 use remote_store::{of_store, store_operations};
 use shards::metrics::Histogram;
+use std::sync::LazyLock;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
@@ -37,8 +39,11 @@ macro_rules! table {
         &[$($kind $args $(.$method $method_args)*.described(concat!($($help),+)),)*]
     };
 }
+use table;
 
-pub static TABLE: &[Metric] = table! {
+pub static TABLE: LazyLock<Vec<Metric>> = LazyLock::new(|| [ROWS, services::ROWS].concat());
+
+static ROWS: &[Metric] = table! {
     // Produce and fetch traffic, in total and by topic.
     /// Records appended to the partitions that this broker leads.
     meter("kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec", "messages", |v, out| all(v, out, |t| t.messages_in)).of_topics();
@@ -706,8 +711,6 @@ pub static TABLE: &[Metric] = table! {
     meter("corelog.shards:type=Core,name=LanePausesPerSec,core=*", "turns", |v, out| cores(v, out, |core| core.loop_.channel_pauses.into()));
     /// Files that each core appends to through worker threads, because writing inline would block.
     gauge("corelog.shards:type=Core,name=DetouredFiles,core=*", |v, out| cores(v, out, |core| core.loop_.detours.into()));
-    /// 1 if the last round of a service, such as Cruise Control's reporter, succeeded; otherwise 0.
-    gauge("corelog.server:type=Service,name=Up,service=*", |_, out| crate::services::health().into_iter().for_each(|(name, is_up)| out(&[name], is_up.into())));
     /// Connections, requests and other items dropped or rejected at a limit, by item and reason.
     meter("corelog.server:type=Bounds,name=DropsPerSec,what=*,reason=*", "drops", |v, out| {
         out(&["connection", "idle"], sum(v, |core| core.loop_.closed_idle).into());

@@ -34,15 +34,6 @@ impl InterBroker {
         let endpoint = self.image.endpoint(broker, &self.listener)?;
         Some(format!("{}:{}", endpoint.host, endpoint.port))
     }
-}
-
-#[expect(dead_code, reason = "the only service runs on every broker, with credentials of its own")]
-impl InterBroker {
-    /// The broker that runs a singleton: the unfenced one with the lowest id. Brokers whose metadata differs
-    /// may disagree, so a singleton checks this in every round and must tolerate a second instance.
-    pub fn singleton_broker(&self) -> Option<BrokerId> {
-        self.image.alive_brokers().map(|broker| broker.id).min()
-    }
 
     pub fn admin_client(&self, client_id: &str) -> Result<Cluster, Exception> {
         let servers: Vec<String> = self.image.alive_brokers().filter_map(|it| self.address(it.id)).collect();

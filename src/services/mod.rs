@@ -7,9 +7,11 @@
 //! - a failure never ends the node: `retry` decides when the service runs again, and what is logged;
 //! - a node without the broker role runs no service.
 
+pub mod balancer;
 pub mod cruise_control;
 pub mod inter_broker;
 mod retry;
+mod singleton;
 
 use crate::admin::view::Facts;
 use crate::log;
@@ -27,6 +29,11 @@ use std::time::{Duration, Instant};
 pub trait Service: Send {
     /// The value of `service` in log messages and metrics.
     fn name(&self) -> &'static str;
+
+    /// False for a service that only waits for a dynamic config to enable it. Its start is not logged.
+    fn is_enabled_at_start(&self) -> bool {
+        true
+    }
 
     /// Does one round of work, and returns the delay until the next. A round that fails drops its clients, so
     /// that the next one starts with new connections and credentials.
@@ -66,6 +73,9 @@ pub fn enabled(settings: &Settings) -> Vec<Box<dyn Service>> {
     let mut services: Vec<Box<dyn Service>> = Vec::new();
     if cruise_control::is_enabled(&settings.config) {
         services.push(Box::new(cruise_control::Reporter::new(settings)));
+    }
+    if settings.config.node.is_broker {
+        services.push(Box::new(balancer::Balancer::new(settings)));
     }
     services
 }
@@ -123,7 +133,9 @@ fn root_cause(exception: &Exception) -> String {
 fn run(mut service: Box<dyn Service>, context: &Context) {
     shards::run_in_background();
     let name = service.name();
-    log::info("starting service", &[("service", &name)]);
+    if service.is_enabled_at_start() {
+        log::info("starting service", &[("service", &name)]);
+    }
     let (mut delay, mut retry) = (Duration::ZERO, None);
     while context.sleep(delay) {
         let result = service.run_round(context);

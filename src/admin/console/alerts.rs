@@ -150,6 +150,15 @@ const RULES: &[Rule] = &[
         manual: "monitoring.md#dropped-work",
     },
     Rule {
+        kind: "balancer_stalled",
+        is_critical: false,
+        metric: "corelog_server_balancer_stalled",
+        condition: Condition::Above(0.0),
+        title: "cannot balance the cluster",
+        cause: "A move cannot finish, a goal is out of reach, or a setting is invalid. Its log says which.",
+        manual: "balancer.md#states",
+    },
+    Rule {
         kind: "certificate_expiring",
         is_critical: false,
         metric: "corelog_network_tls_certificate_expiry_days",
@@ -330,7 +339,10 @@ mod tests {
             yaml.split("- alert: ").skip(1).map(|alert| alert.split_once('\n').unwrap()).collect();
         for (name, text) in &alerts {
             if let Some((_, kind)) = OF_THE_CLUSTER.iter().find(|(alert, _)| alert == name) {
-                assert!(file("tools/kafka-client/src/health/problems.rs").contains(&format!("{kind:?}")), "{name}");
+                assert!(
+                    file("tools/kafka-client/src/health/problems.rs").contains(&format!("{kind:?}")),
+                    "{name}"
+                );
                 continue;
             }
             let rule = RULES.iter().find(|rule| rule.kind.replace('_', "") == name.to_lowercase());

@@ -8,6 +8,7 @@ use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, imag
 use crate::admin::Lifecycle;
 use crate::admin::view::{Facts, Parts, State, View};
 use crate::log;
+use crate::services::balancer;
 use console::call::{Call, Failure, Kind};
 use console::permissions::Permissions;
 use serde_json::{Map, Value, json};
@@ -59,6 +60,7 @@ impl console::Node for Figures {
             ["node", "cores"] => self.cores(call, permissions),
             ["node", "topics"] => self.topics(call, permissions),
             ["node", "rebalances"] => self.rebalances(call, permissions),
+            ["node", "balancer"] => self.balancer(permissions),
             _ => Err(Failure::not_found("There is no such route.")),
         }
     }
@@ -93,6 +95,13 @@ impl console::Node for Figures {
 impl Figures {
     pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle) -> Self {
         Self { observer, facts, lifecycle, readings: Mutex::default(), problems: Mutex::default() }
+    }
+
+    fn balancer(&self, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        permissions.check_cluster()?;
+        let topics = permissions.topics()?;
+        let sees_all = image(&self.observer)?.topics().values().all(|topic| topics.contains(&topic.name));
+        Ok(balancer::report::current().to_json(|topic| topic.map_or(sees_all, |name| topics.contains(name))))
     }
 
     fn overview(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {

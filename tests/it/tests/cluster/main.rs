@@ -1,5 +1,6 @@
 //! Tests of multi-process clusters: the quorum, faults under load, and admin operations.
 
+mod balancer;
 mod configs;
 mod faults;
 mod hung_disk;
@@ -10,6 +11,7 @@ mod operator;
 mod queue;
 mod quorum;
 mod scrubbing;
+mod status;
 mod strimzi;
 
 /// For tests that wait for a broker session to expire.

@@ -3,9 +3,10 @@
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
-use it::cluster::{corelog, eventually};
+use it::cluster::{corelog, eventually, wait_until};
 use it::folder::Folder;
 use it::process::Process;
 
@@ -19,8 +20,8 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
     let is_free =
         |first: &u16| (*first..first + 20).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
     let port = (19_040 + (std::process::id() % 40) as u16 * 20..19_980).step_by(20).find(is_free).unwrap();
-    // The second start finds a secured cluster, and its topic.
-    for (options, expected) in [("--secure -n 2", "Created topic greetings"), ("", "already exists")] {
+    // The second start finds a secured cluster and its topic, and adds a node that the balancer fills.
+    for (options, expected) in [("--secure -n 1", "Created topic greetings"), ("-n 2", "already exists")] {
         let mut command = Command::new(it::binary());
         command.args(format!("cluster start --port {port} {options} --dir").split_whitespace()).arg(&dir);
         let mut process = Process::start(command.stdout(Stdio::piped()));
@@ -54,6 +55,9 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
                 .metadata(None)
                 .is_err()
         );
+        if options == "-n 2" {
+            balancer_fills_broker_2(&dir, port);
+        }
         assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
         assert!(eventually("it ends", || process.try_wait().unwrap()).success());
     }
@@ -62,7 +66,26 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
         ["admin.properties", "ca.pem", "node-1/node.pem", "node-2/server.properties"].map(mode),
         [0o600; 4]
     );
-    assert_eq!(mode("node-1"), 0o700);
+    assert_eq!(["node-1", "node-2"].map(mode), [0o700; 2]);
+}
+
+fn balancer_fills_broker_2(dir: &Path, port: u16) {
+    let tool = |words: &str| {
+        let line = format!("{words} --bootstrap-server 127.0.0.1:{port} --command-config admin.properties");
+        Command::new(it::binary()).args(line.split(' ')).current_dir(dir).output().unwrap()
+    };
+    let configs =
+        ["enable=true", "interval.ms=300", "disk.percent.max=100"].map(|it| format!("corelog.balancer.{it}"));
+    let altered = tool(&format!("configs --alter --broker-defaults --add-config {}", configs.join(",")));
+    assert!(altered.status.success(), "{altered:?}");
+    wait_until("a move is complete", || {
+        let log = |id| std::fs::read_to_string(dir.join(format!("node-{id}/server.log"))).unwrap();
+        (log(1) + &log(2)).contains("balancer move completed")
+    });
+    eventually("broker 2 leads half of the partitions", || {
+        let status: serde_json::Value = serde_json::from_slice(&tool("cluster status --json").stdout).ok()?;
+        (status["brokers"][1]["leaderCount"] == 3).then_some(())
+    });
 }
 
 #[test]

@@ -192,3 +192,34 @@ export interface Rebalances {
   /** Newest first. */
   events: GroupEvent[];
 }
+
+export interface BalancerMove {
+  topic: string;
+  partition: number;
+  from: number[];
+  /** Equal to `from` if only a log directory changes. */
+  to: number[];
+  reason: "decommission" | "dead_broker" | "full_disk" | "racks" | "replicas" | "leaders";
+  /** Such as `relieve a full disk of broker 2`. */
+  reasonText: string;
+}
+
+/** `GET node/balancer`: the automatic balancer. Needs Describe on the cluster, and omits topics that ACLs hide. */
+export interface Balancer {
+  /** On this node. `docs/balancer.md` explains each. */
+  state: "off" | "standby" | "balanced" | "moving" | "waiting" | "stalled";
+  /** The broker that runs it. Only that broker's console has the moves and figures. Always null on a controller-only node. */
+  activeBroker: number | null;
+  /** Why it waits or is stalled, beside each move's `stall`. Null if ACLs hide a topic from the user. */
+  problems: string[] | null;
+  /** In flight. */
+  moves: (BalancerMove & { copiedBytes: number; remainingBytes: number; stall: string | null })[];
+  /** This and the next four are of the current run. */
+  completedCount: number;
+  pendingCount: number;
+  copiedBytes: number;
+  remainingBytes: number;
+  remainingMs: number | null;
+  /** The last 100 on this node, newest first. */
+  events: (BalancerMove & { time: number; kind: "started" | "completed" | "stalled" | "cancelled"; cause: string | null })[];
+}

@@ -98,6 +98,16 @@ impl Outages {
     }
 }
 
+impl Settings {
+    /// A full disk is relieved to the default margin below the limit. 100 means no limit.
+    pub fn set_disk_limit(&mut self, percent: u8) {
+        let default = Goals::default();
+        let margin = if percent == 100 { 0 } else { default.disk_percent_max - default.disk_percent_target };
+        self.goals.disk_percent_max = percent;
+        self.goals.disk_percent_target = percent.saturating_sub(margin);
+    }
+}
+
 impl Driver {
     /// `name` is shown to other drivers. No two that run at once may share it, and a driver takes over at once
     /// from a crashed one of the same name.

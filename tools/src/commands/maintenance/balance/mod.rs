@@ -155,9 +155,7 @@ fn driver(task: &Task, options: &Options) -> Result<Driver, EarlyExit> {
         settings.cancel_after_ms = ms;
     }
     if let Some(percent) = within(options, "disk-limit", 10..=100)? {
-        let goals = &mut settings.goals;
-        let margin = if percent == 100 { 0 } else { goals.disk_percent_max - goals.disk_percent_target };
-        (goals.disk_percent_max, goals.disk_percent_target) = (percent as u8, percent as u8 - margin);
+        settings.set_disk_limit(percent as u8);
     }
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("{}-pid{}-{:x}", host.trim(), std::process::id(), calendar::now() & 0xff_ffff);

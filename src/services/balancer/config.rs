@@ -1,0 +1,92 @@
+//! The balancer's settings. A cluster-wide dynamic config overrides the key in `server.properties`.
+
+use crate::settings::own;
+use kafka_client::balance::Settings;
+use metadata::config::Props;
+use metadata::config::error::ConfigError;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+pub const ENABLE: &str = "corelog.balancer.enable";
+pub const INTERVAL: &str = "corelog.balancer.interval.ms";
+pub const THROTTLE: &str = "corelog.balancer.throttle.bytes.per.second";
+pub const MOVES: &str = "corelog.balancer.moves.per.broker.max";
+pub const DISK: &str = "corelog.balancer.disk.percent.max";
+pub const REPLACE_AFTER: &str = "corelog.balancer.replace.dead.broker.after.ms";
+const KEYS: [&str; 6] = [ENABLE, INTERVAL, THROTTLE, MOVES, DISK, REPLACE_AFTER];
+
+const INTERVAL_MS_DEFAULT: u64 = 30_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Config {
+    pub is_enabled: bool,
+    /// The pause between two checks of a cluster that needs no move.
+    pub interval: Duration,
+    pub driver: Settings,
+}
+
+/// The balancer's entries of each layer, where a later layer wins.
+pub fn merge<'a>(layers: impl IntoIterator<Item = &'a Props>) -> Props {
+    let entries =
+        layers.into_iter().flat_map(|layer| KEYS.iter().filter_map(|key| layer.get_key_value(*key)));
+    entries.map(|(key, value)| (key.clone(), value.clone())).collect()
+}
+
+impl Config {
+    pub fn read(props: &Props) -> Result<Self, ConfigError> {
+        let number = |key: &str, range: RangeInclusive<i64>| {
+            let reason = match range.clone().into_inner() {
+                (min, i64::MAX) => format!("Must be a number, {min} or more"),
+                (min, max) => format!("Must be a number from {min} to {max}"),
+            };
+            let number =
+                own(props, key, &reason, |text| text.parse::<i64>().ok().filter(|it| range.contains(it)));
+            // -1 is the same as no value.
+            number.map(|number| u64::try_from(number?).ok())
+        };
+        let mut driver = Settings::default();
+        if let Some(rate) = number(THROTTLE, 1024..=i64::MAX)? {
+            driver.throttle_bytes_per_second = rate;
+        }
+        if let Some(count) = number(MOVES, 1..=100)? {
+            driver.moves_per_broker_max = count as usize;
+        }
+        if let Some(percent) = number(DISK, 10..=100)? {
+            driver.set_disk_limit(percent as u8);
+        }
+        driver.goals.replace_fenced_after_ms = number(REPLACE_AFTER, -1..=i64::MAX)?;
+        let interval =
+            Duration::from_millis(number(INTERVAL, 100..=86_400_000)?.unwrap_or(INTERVAL_MS_DEFAULT));
+        let is_enabled =
+            own(props, ENABLE, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
+        Ok(Self { is_enabled: is_enabled.unwrap_or(false), interval, driver })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn props(entries: &[(&str, &str)]) -> Props {
+        entries.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    }
+
+    #[test]
+    fn a_dynamic_config_overrides_the_file() {
+        let file = props(&[(ENABLE, "TRUE"), (DISK, "90"), (REPLACE_AFTER, "60000")]);
+        let config = Config::read(&merge([&file, &props(&[(DISK, "60"), (REPLACE_AFTER, "-1")])])).unwrap();
+        let goals = config.driver.goals;
+        assert!(config.is_enabled);
+        assert_eq!(
+            (goals.disk_percent_max, goals.disk_percent_target, goals.replace_fenced_after_ms),
+            (60, 55, None)
+        );
+    }
+
+    #[test]
+    fn an_invalid_value_is_rejected_with_its_key() {
+        for (key, value) in KEYS.into_iter().zip(["yes", "0", "50M", "0", "101", "-2"]) {
+            assert!(Config::read(&props(&[(key, value)])).unwrap_err().message.contains(key), "{key}");
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The balancer's state on this broker, for the log, the metrics and the console.
+
+use crate::log;
+use crate::settings::wall_clock;
+use kafka_client::balance::{Event, MoveStatus, Status};
+use planner::Move;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+
+const EVENTS_COUNT_MAX: usize = 100;
+
+static REPORT: LazyLock<Mutex<Report>> = LazyLock::new(Mutex::default);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum State {
+    #[default]
+    Off,
+    /// Another broker runs the balancer, or none does yet.
+    Standby,
+    Balanced,
+    Moving,
+    /// For a healthy cluster, a command or another tool's reassignment.
+    Waiting,
+    /// It needs an operator.
+    Stalled,
+}
+
+#[derive(Default)]
+pub struct Report {
+    pub state: State,
+    pub active_broker: Option<i32>,
+    /// The driver's last status, without its events.
+    pub status: Status,
+    /// Completed moves by reason, since the node started.
+    pub completed_counts: BTreeMap<&'static str, u64>,
+    /// The newest first.
+    events: VecDeque<Value>,
+}
+
+pub fn current() -> MutexGuard<'static, Report> {
+    REPORT.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl State {
+    pub const ALL: [Self; 6] =
+        [Self::Off, Self::Standby, Self::Balanced, Self::Moving, Self::Waiting, Self::Stalled];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Off => "off",
+            Self::Standby => "standby",
+            Self::Balanced => "balanced",
+            Self::Moving => "moving",
+            Self::Waiting => "waiting",
+            Self::Stalled => "stalled",
+        }
+    }
+}
+
+impl Report {
+    /// Logs the events, and the state if it has changed.
+    pub fn update(&mut self, state: State, mut status: Status) {
+        for event in std::mem::take(&mut status.events) {
+            self.add_event(&event);
+        }
+        if state != self.state {
+            let log = if state == State::Stalled { log::warn } else { log::info };
+            let (name, why) = (state.name(), status.problems.join("; "));
+            let mut fields: Vec<log::Field> = vec![("state", &name)];
+            if !why.is_empty() {
+                fields.push(("why", &why));
+            }
+            log("balancer state changed", &fields);
+        }
+        (self.state, self.status) = (state, status);
+    }
+
+    /// The `Balancer` of `tools/console/web/types/node.d.ts`. `shows` is asked about the topic of each move,
+    /// and with `None` about the problems, which can name any topic.
+    pub fn to_json(&self, shows: impl Fn(Option<&str>) -> bool) -> Value {
+        let status = &self.status;
+        let moves = status.in_flight.iter().filter(|it| shows(Some(&it.planned.topic)));
+        json!({
+            "state": self.state.name(),
+            "activeBroker": self.active_broker,
+            "problems": shows(None).then_some(&status.problems),
+            "moves": moves.map(in_flight_json).collect::<Value>(),
+            "completedCount": status.completed_count,
+            "pendingCount": status.pending_count,
+            "copiedBytes": status.copied_bytes,
+            "remainingBytes": status.remaining_bytes,
+            "remainingMs": status.remaining_ms,
+            "events": self.events.iter().filter(|it| shows(it["topic"].as_str())).cloned().collect::<Value>(),
+        })
+    }
+
+    fn add_event(&mut self, event: &Event) {
+        let (kind, planned, cause) = match event {
+            Event::Started(planned) => ("started", planned, None),
+            Event::Completed(planned) => {
+                *self.completed_counts.entry(planned.reason.name()).or_default() += 1;
+                ("completed", planned, None)
+            }
+            Event::Stalled(planned, cause) => ("stalled", planned, Some(cause.to_string())),
+            Event::Abandoned(planned, why) => ("cancelled", planned, Some(why.clone())),
+            Event::Unregistered(_) | Event::Notice(_) => {
+                return log::info("balancer notice", &[("text", event)]);
+            }
+        };
+        log_move(kind, planned, cause.as_deref());
+        let mut row = move_json(planned);
+        (row["time"], row["kind"], row["cause"]) = (wall_clock().0.into(), kind.into(), cause.into());
+        self.events.push_front(row);
+        self.events.truncate(EVENTS_COUNT_MAX);
+    }
+}
+
+fn log_move(kind: &str, planned: &Move, cause: Option<&str>) {
+    let partition = format!("{}-{}", planned.topic, planned.partition);
+    let [from, to] = [&planned.from, &planned.to].map(|ids| format!("{ids:?}").replace(' ', ""));
+    let mut fields: Vec<log::Field> = vec![
+        ("partition", &partition),
+        ("from", &from),
+        ("to", &to),
+        ("bytes", &planned.bytes),
+        ("reason", &planned.reason),
+    ];
+    if let Some(cause) = &cause {
+        fields.push(("why", cause));
+    }
+    let log = if cause.is_some() { log::warn } else { log::info };
+    log(&format!("balancer move {kind}"), &fields);
+}
+
+fn move_json(planned: &Move) -> Value {
+    json!({
+        "topic": planned.topic,
+        "partition": planned.partition,
+        "from": planned.from,
+        "to": planned.to,
+        "reason": planned.reason.name(),
+        "reasonText": planned.reason.to_string(),
+    })
+}
+
+fn in_flight_json(status: &MoveStatus) -> Value {
+    let mut row = move_json(&status.planned);
+    row["copiedBytes"] = status.copied_bytes.into();
+    row["remainingBytes"] = status.remaining_bytes.into();
+    row["stall"] = status.stall.map(|cause| cause.to_string()).into();
+    row
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_console_sees_no_topic_that_acls_hide() {
+        let moves = ["orders", "secret"].map(|topic| Move {
+            topic: topic.into(),
+            partition: 0,
+            from: vec![1],
+            to: vec![2],
+            dirs: Vec::new(),
+            bytes: 1,
+            reason: planner::Reason::Replicas,
+        });
+        let status = Status {
+            events: moves.clone().map(Event::Started).into(),
+            in_flight: moves
+                .map(|planned| MoveStatus { planned, copied_bytes: 0, remaining_bytes: 1, stall: None })
+                .into(),
+            problems: vec!["no space for secret-1".into()],
+            ..Status::default()
+        };
+        let mut report = Report::default();
+        report.update(State::Moving, status);
+        let json = report.to_json(|topic| topic == Some("orders")).to_string();
+        assert_eq!((json.matches("orders").count(), json.matches("secret").count()), (2, 0));
+    }
+}

@@ -1,0 +1,139 @@
+//! Automatic balancing on real nodes.
+
+use crate::load::Load;
+use crate::set;
+use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, eventually, wait_until};
+use it::node::Node;
+use it::scrape::Scrape;
+use it::tmpfs::Tmpfs;
+use serde_json::Value;
+
+const ENABLE: &str = "corelog.balancer.enable=true";
+
+/// Each node has its admin listener at `Node::external`.
+fn format(roles: &[&'static str]) -> Cluster {
+    // The disk of the test's machine may be nearly full.
+    let settings = [("corelog.balancer.interval.ms", "300"), ("corelog.balancer.disk.percent.max", "100")];
+    let cluster = Cluster::format("balancer", roles, Voters::Static, &settings);
+    for id in cluster.ids() {
+        set(&cluster[id], &[&format!("corelog.admin.listener={}", cluster[id].external())]);
+    }
+    cluster
+}
+
+fn configure(cluster: &Cluster, entry: &str) {
+    cluster.tool("configs", &format!("--alter --broker-defaults --add-config {entry}")).unwrap();
+}
+
+fn write_mib(cluster: &Cluster, count: usize) {
+    let options = format!("--topic t --num-records {} --record-size 16384 --throughput -1", count * 64);
+    cluster.tool("producer-perf-test", &options).unwrap();
+}
+
+fn report(node: &Node) -> Value {
+    serde_json::from_str(&it::http::get(node.external(), "/console/api/node/balancer")).unwrap()
+}
+
+fn wait_for_state(node: &Node, state: &str) -> Value {
+    eventually(&format!("the balancer is {state}"), || Some(report(node)).filter(|it| it["state"] == state))
+}
+
+fn replica_count(cluster: &Cluster, id: i32) -> usize {
+    cluster.wait_for("t", "the brokers agree", |_| true).iter().filter(|it| it.replicas.contains(&id)).count()
+}
+
+fn is_throttled(cluster: &Cluster) -> bool {
+    let describe = |kind| cluster.tool("configs", &format!("--describe --entity-type {kind}")).unwrap();
+    ["topics", "brokers"].map(describe).concat().contains("replication.throttled")
+}
+
+#[test]
+fn the_balancer_fills_a_new_broker_under_load() {
+    let mut cluster = format(&[BOTH, BROKER, BROKER, BROKER]);
+    // The other brokers are no candidates, like Kafka's in a mixed cluster.
+    set(&cluster[3], &[ENABLE]);
+    cluster.start(1..=3);
+    let load = Load::start(&cluster, 4);
+    wait_for_state(&cluster[3], "balanced");
+    cluster.start([4]);
+    wait_until("replicas and leaders are even", || {
+        let partitions = cluster.wait_for("t", "no move is in flight", |it| it.replicas.len() == 3);
+        cluster
+            .ids()
+            .all(|id| replica_count(&cluster, id) == 3 && partitions.iter().any(|it| it.leader == id))
+    });
+    let events = wait_for_state(&cluster[3], "balanced")["events"].to_string();
+    assert!(events.contains("even out replicas"), "{events}");
+    wait_until("the reason is logged", || cluster[3].times_logged("reason=\"even out replicas") > 0);
+    let metrics = Scrape::of(cluster[3].external());
+    assert!(metrics.value("corelog_server_balancer_moves_total", &[("reason", "replicas")]) >= 3.0);
+    assert_eq!(wait_for_state(&cluster[1], "off")["activeBroker"], 3);
+    wait_until("the throttles are gone", || !is_throttled(&cluster));
+    load.check(&cluster);
+}
+
+#[test]
+fn the_balancer_stalls_on_a_full_disk_until_another_broker_has_space() {
+    let mut cluster = format(&[CONTROLLER, BROKER, BROKER]);
+    let Some(_disks) = Tmpfs::under(&cluster[2].data(), 128).zip(Tmpfs::under(&cluster[3].data(), 2048))
+    else {
+        return it::skipped("mounting is not allowed");
+    };
+    cluster.start(1..=2);
+    cluster.create("t", 1, 1);
+    write_mib(&cluster, 30);
+    configure(&cluster, &format!("{ENABLE},corelog.balancer.disk.percent.max=20"));
+    let problems = wait_for_state(&cluster[2], "stalled")["problems"].to_string();
+    assert!(problems.contains("on broker 2 stays"), "{problems}");
+    assert!(it::http::get(cluster[2].external(), "/console/api/node/problems").contains("balancer_stalled"));
+
+    cluster.start([3]);
+    cluster.wait_for("t", "it has left the full disk", |partition| partition.replicas == [3]);
+    wait_until("the move is reported", || report(&cluster[2])["events"][0]["reason"] == "full_disk");
+    wait_for_state(&cluster[2], "balanced");
+}
+
+/// Broker 2 runs the balancer, which has begun a slow move from broker 3 to broker 4.
+fn with_slow_move() -> Cluster {
+    let mut cluster = format(&[CONTROLLER, BROKER, BROKER, BROKER]);
+    cluster.start(1..=2);
+    cluster.start([3]);
+    cluster.tool("topics", "--create --topic t --replica-assignment 2,3,3").unwrap();
+    write_mib(&cluster, 12);
+    configure(&cluster, &format!("{ENABLE},corelog.balancer.throttle.bytes.per.second=1024"));
+    wait_for_state(&cluster[2], "balanced");
+    wait_for_state(&cluster[3], "standby");
+    cluster.start([4]);
+    wait_until("a move is in flight", || {
+        report(&cluster[2])["moves"][0]["to"][0] == 4 && is_throttled(&cluster)
+    });
+    cluster
+}
+
+#[test]
+fn another_broker_finishes_the_move_of_a_balancer_that_died() {
+    let mut cluster = with_slow_move();
+    cluster[2].kill();
+    wait_until("broker 3 follows the move", || report(&cluster[3])["moves"][0]["reason"] == "replicas");
+    configure(&cluster, "corelog.balancer.throttle.bytes.per.second=100000000");
+    cluster.wait_for("t", "the move is complete", |partition| partition.replicas.len() == 1);
+    assert_eq!(replica_count(&cluster, 4), 1);
+    wait_for_state(&cluster[3], "waiting");
+
+    cluster.start([2]);
+    wait_for_state(&cluster[3], "balanced");
+    assert_eq!(wait_for_state(&cluster[2], "standby")["activeBroker"], 3);
+    wait_until("the throttles are gone", || !is_throttled(&cluster));
+}
+
+#[test]
+fn an_invalid_config_pauses_the_balancer_and_turning_it_off_cancels_its_moves() {
+    let cluster = with_slow_move();
+    configure(&cluster, "corelog.balancer.enable=no");
+    let problems = wait_for_state(&cluster[2], "stalled")["problems"].to_string();
+    assert!(problems.contains("corelog.balancer.enable: Must be true or false"), "{problems}");
+
+    configure(&cluster, "corelog.balancer.enable=false");
+    wait_until("no broker is a candidate", || wait_for_state(&cluster[2], "off")["activeBroker"].is_null());
+    wait_until("the move is undone", || replica_count(&cluster, 4) == 0 && !is_throttled(&cluster));
+}
