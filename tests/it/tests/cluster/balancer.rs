@@ -8,6 +8,8 @@ use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
 use serde_json::Value;
 
+const ROUND_ROBIN: &str =
+    "--command-property partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner";
 const ENABLE: &str = "corelog.balancer.enable=true";
 
 /// Each node has its admin listener at `Node::external`.
@@ -26,7 +28,8 @@ fn configure(cluster: &Cluster, entry: &str) {
 }
 
 fn write_mib(cluster: &Cluster, count: usize) {
-    let options = format!("--topic t --num-records {} --record-size 16384 --throughput -1", count * 64);
+    let options =
+        format!("--topic t --num-records {} --record-size 16384 --throughput -1 {ROUND_ROBIN}", count * 64);
     cluster.tool("producer-perf-test", &options).unwrap();
 }
 
@@ -75,22 +78,24 @@ fn the_balancer_fills_a_new_broker_under_load() {
 #[test]
 fn the_balancer_stalls_on_a_full_disk_until_another_broker_has_space() {
     let mut cluster = format(&[CONTROLLER, BROKER, BROKER]);
-    let Some(_disks) = Tmpfs::under(&cluster[2].data(), 128).zip(Tmpfs::under(&cluster[3].data(), 2048))
+    let Some(_disks) = Tmpfs::under(&cluster[2].data(), 256).zip(Tmpfs::under(&cluster[3].data(), 2048))
     else {
         return it::skipped("mounting is not allowed");
     };
     cluster.start(1..=2);
-    cluster.create("t", 1, 1);
-    write_mib(&cluster, 30);
-    configure(&cluster, &format!("{ENABLE},corelog.balancer.disk.percent.max=20"));
+    cluster.create("t", 8, 1);
+    write_mib(&cluster, 48);
+    configure(&cluster, &format!("{ENABLE},corelog.balancer.disk.percent.max=18"));
     let problems = wait_for_state(&cluster[2], "stalled")["problems"].to_string();
     assert!(problems.contains("on broker 2 stays"), "{problems}");
     assert!(it::http::get(cluster[2].external(), "/console/api/node/problems").contains("balancer_stalled"));
 
     cluster.start([3]);
-    cluster.wait_for("t", "it has left the full disk", |partition| partition.replicas == [3]);
-    wait_until("the move is reported", || report(&cluster[2])["events"][0]["reason"] == "full_disk");
-    wait_for_state(&cluster[2], "balanced");
+    let events = wait_for_state(&cluster[2], "balanced")["events"].to_string();
+    assert!(events.contains("relieve a full disk of broker 2"), "{events}");
+    // The moved replicas keep their space for another minute, which must not drive the others off too.
+    let kept_count = replica_count(&cluster, 2);
+    assert!((1..=4).contains(&kept_count), "{kept_count}");
 }
 
 /// Broker 2 runs the balancer, which has begun a slow move from broker 3 to broker 4.

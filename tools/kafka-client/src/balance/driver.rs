@@ -2,6 +2,7 @@
 
 use super::admin::Admin;
 use super::decommission::{self, Action};
+use super::deletions::Deletions;
 use super::lease::{Claim, Lease};
 use super::moves::{self, Phase};
 use super::progress::Progress;
@@ -46,6 +47,7 @@ pub struct Driver {
     task: Task,
     lease: Lease,
     outages: Outages,
+    deletions: Deletions,
     /// Kept when a step fails, for the next status.
     events: Vec<Event>,
     run: Run,
@@ -114,7 +116,8 @@ impl Driver {
     #[must_use]
     pub fn new(name: &str, task: Task, settings: Settings) -> Self {
         let (lease, run) = (Lease::new(name), Run::default());
-        Self { settings, task, lease, outages: Outages::default(), events: Vec::new(), run }
+        let (outages, deletions) = (Outages::default(), Deletions::default());
+        Self { settings, task, lease, outages, deletions, events: Vec::new(), run }
     }
 
     /// The moves that a run would start from this state.
@@ -232,8 +235,10 @@ impl Driver {
             return;
         }
         let goals = self.goals(snapshot);
-        let plan =
-            |goals: &Goals| planner::plan(&snapshot.describe(|id| self.outages.down_ms(id, now_ms)), goals);
+        let plan = |goals: &Goals| {
+            let cluster = snapshot.describe(|id| self.outages.down_ms(id, now_ms));
+            planner::plan(&self.deletions.anticipate(cluster, goals.disk_percent_max, now_ms), goals)
+        };
         self.run.queue.refresh(snapshot, goals, now_ms, plan);
         if self.is_blocked(snapshot) || self.unresponsive_broker(snapshot, now_ms).is_some() {
             work.brokers.clear();

@@ -12,6 +12,7 @@
 
 mod admin;
 mod decommission;
+mod deletions;
 mod driver;
 mod lease;
 mod moves;
