@@ -4,6 +4,7 @@ No Kubernetes runs. The test takes each pod's command, variables, mounts, user a
 kubelet and the StatefulSet controller.
 """
 
+import json
 import math
 import os
 import re
@@ -63,14 +64,14 @@ class Pod:
             env[variable["name"]] = self.value(variable, env)
         sources = {"data": self.case.dir / self.name}
         sh("install", "-d", "-g", context["fsGroup"], "-m", "2775", sources["data"])
-        for volume in pod["volumes"]:
+        for volume in pod.get("volumes", []):
             sources[volume["name"]] = certificates()
             if "configMap" in volume:
                 sources[volume["name"]] = path = Path(tempfile.mkdtemp(dir=self.case.dir))
                 for name, text in manifests["ConfigMap", volume["configMap"]["name"]]["data"].items():
                     (path / name).write_text(text)
                 sh("chmod", "-R", "a+rX", path)
-        mounts = {mount["mountPath"]: sources[mount["name"]] for mount in self.spec["volumeMounts"]}
+        mounts = {mount["mountPath"]: sources[mount["name"]] for mount in self.spec.get("volumeMounts", [])}
         user, read_only = "{runAsUser}:{runAsGroup}".format(**context), self.spec["securityContext"]["readOnlyRootFilesystem"]
         self.container = Container(self.host, self.spec["command"], env, mounts, user, read_only)
 
@@ -93,6 +94,24 @@ class Pod:
             self.container.wait_until(f"the {kind} probe of {self.name} succeeds", lambda kind=kind: self.probe(kind)[0] == 200)
 
 
+class Hook(Pod):
+    """The pod of the job that Helm runs at an event."""
+
+    def __init__(self, case, manifests, event):
+        [self.key] = [key for key, it in manifests.items() if event in it["metadata"].get("annotations", {}).get("helm.sh/hook", "")]
+        self.case, self.name, self.host = case, self.key[1], Host(case, [self.key[1]])
+        case.assertFalse(selects(manifests["Service", "events-nodes"]["spec"]["selector"], manifests[self.key]["spec"]["template"]))
+        self.start(manifests)
+
+
+def java_properties(properties):
+    java = {"security.protocol": properties.get("security.protocol", "PLAINTEXT"), "ssl.truststore.location": "ca.crt"}
+    if "sasl.username" in properties:
+        entry = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="app" password="app-secret";'
+        java |= {"sasl.mechanism": "SCRAM-SHA-512", "sasl.jaas.config": entry}
+    return java
+
+
 class Helm(Case):
     def install(self, **values):
         manifests = render(**values)
@@ -113,10 +132,7 @@ class Helm(Case):
 
     def upgrade_under_load(self, properties, **values):
         old, pods = self.install(**values)
-        java = {"security.protocol": properties.get("security.protocol", "PLAINTEXT"), "ssl.truststore.location": "ca.crt"}
-        if "sasl.username" in properties:
-            entry = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="app" password="app-secret";'
-            java |= {"sasl.mechanism": "SCRAM-SHA-512", "sasl.jaas.config": entry}
+        java = java_properties(properties)
         self.topics(java, "--create", "--topic", "orders", "--partitions", 6)
         options = ["-P", "-E", "-t", "orders", "-X", "enable.idempotence=true", "-X", "sticky.partitioning.linger.ms=0"]
         producer = subprocess.Popen([*self.kcat(BOOTSTRAP, properties), *options], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL,
@@ -199,6 +215,60 @@ class Helm(Case):
     def test_separate_roles_with_tls_and_scram_survive_an_upgrade(self):
         self.upgrade_under_load(SCRAM, roles="separate", tls={"secretName": "tls"}, scram={"secretName": "users"})
         self.assert_rejects(BOOTSTRAP, SCRAM | {"sasl.password": "wrong"})
+
+    def replica_counts(self):
+        """By registered broker. `topics` has written the client's properties."""
+        options = ["--json", "--bootstrap-server", BOOTSTRAP, "--command-config", self.dir / "client.properties"]
+        done = subprocess.run([os.environ["CORELOG_BIN"], "cluster", "status", *options], cwd=certificates(), capture_output=True, check=False)
+        return {it["id"]: it["replicaCount"] for it in json.loads(done.stdout or "{}").get("brokers", [])}
+
+    def assert_hook(self, manifests, event, code, words):
+        container = Hook(self, manifests, event).container
+        self.assertEqual(container.wait(), code, container.log())
+        self.assertIn(words, container.log())
+
+    def test_separate_brokers_scale_up_and_down(self):
+        config = {"corelog.shards": 1, "offsets.topic.num.partitions": 4, "corelog.balancer.interval.ms": 1000}
+        values = {"roles": "separate", "controllers": {"replicas": 1}, "tls": {"secretName": "tls"}, "scram": {"secretName": "users"}}
+        # The disk of this machine may be nearly full.
+        values |= {"config": config | {"corelog.balancer.disk.percent.max": 100}, "scaleDown": {"args": ["--disk-limit=100"]}}
+        three, _ = self.install(**values)
+        two, four = (render(**values, brokers={"replicas": count}) for count in [2, 4])
+        brokers, records = ("StatefulSet", "events-broker"), [str(number) for number in range(200)]
+        self.assertEqual(three[brokers]["spec"]["template"], four[brokers]["spec"]["template"])
+        self.topics(java_properties(SCRAM), "--create", "--topic", "orders", "--partitions", 4)
+        self.produce(BOOTSTRAP, "\n".join(records), SCRAM | {"sticky.partitioning.linger.ms": 0})
+        self.assert_consumes(BOOTSTRAP, records, SCRAM)
+
+        self.assert_hook(four, "pre-upgrade", 0, "No broker leaves")
+        added = Pod(self, four, brokers, 3)
+        added.wait_ready()
+        wait_until("the new broker is filled", lambda: self.replica_counts() == dict.fromkeys(range(4), 6))
+
+        self.assert_hook(two, "pre-upgrade", 1, "too few brokers")
+        self.assertEqual(self.replica_counts(), dict.fromkeys(range(4), 6))
+        self.assert_hook(three, "pre-upgrade", 0, "Broker 3 is empty")
+        self.assertEqual(self.replica_counts()[3], 0)
+        unregister = Hook(self, three, "post-upgrade").container
+        unregister.wait_for_log("can be stopped")
+        self.assertEqual(added.container.stop(), 0)
+        self.assertEqual(unregister.wait(), 0)
+        wait_until("it is unregistered", lambda: self.replica_counts() == dict.fromkeys(range(3), 8))
+
+        # Kubernetes keeps the volume of a removed pod.
+        added.start(four)
+        wait_until("it is filled again", lambda: self.replica_counts() == dict.fromkeys(range(4), 6))
+        self.assert_consumes(BOOTSTRAP, records, SCRAM)
+        self.assertNotIn("-secret", "".join(container.log() for container in self.containers))
+
+    def test_a_cluster_that_is_down_can_be_rolled_back_but_not_scaled_down(self):
+        values = {"roles": "separate", "controllers": {"replicas": 1}, "tls": {"secretName": "tls"}}
+        two, pods = self.install(**values, brokers={"replicas": 2})
+        self.assert_hook(two, "pre-rollback", 0, "No broker leaves")
+        for pod in pods:
+            pod.container.remove()
+        self.assert_hook(two, "pre-rollback", 0, "no pod events-broker-2 to remove")
+        self.assert_hook(render(**values, brokers={"replicas": 1}), "pre-upgrade", 1, "no broker can be removed")
 
     def test_tls_without_scram_admits_only_nodes_to_the_internal_listener(self):
         self.install(controllers={"replicas": 1}, tls={"secretName": "tls", "keyStore": "tls-combined.pem"})

@@ -31,6 +31,16 @@ brokers:
   tolerations: []
   affinity: {}
 
+# With roles=separate: the automatic balancer, which fills the pods that a higher brokers.replicas adds.
+balancer:
+  enabled: true
+
+# With roles=separate: hooks that empty the pods that a lower brokers.replicas removes.
+scaleDown:
+  enabled: true
+  # More options of `corelog cluster decommission`, such as --throttle=100000000.
+  args: []
+
 # Defaults to a hash of the namespace, the release name and controllers.replicas.
 clusterId: ""
 clusterDomain: cluster.local

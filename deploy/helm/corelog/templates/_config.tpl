@@ -18,6 +18,9 @@
   "share.coordinator.state.topic.min.isr" $isr
   "transaction.state.log.replication.factor" $replicas
   "transaction.state.log.min.isr" $isr -}}
+{{- if and (eq .Values.roles "separate") (.Values.balancer).enabled -}}
+  {{- $_ := set $config "corelog.balancer.enable" true -}}
+{{- end -}}
 {{- if not (include "corelog.hasAdmin" .) -}}
   {{- $_ := set $config "corelog.admin.listener" "" -}}
 {{- end -}}
