@@ -60,6 +60,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "kafka-client",
             "tools",
             "console",
+            "planner",
             "bench",
             "fleet",
         ],

@@ -117,6 +117,9 @@ fn with_slow_move() -> Cluster {
 
 #[test]
 fn another_broker_finishes_the_move_of_a_balancer_that_died() {
+    if !crate::is_full() {
+        return it::skipped("it needs CLUSTER_FULL=1, as it waits for a lease to expire");
+    }
     let mut cluster = with_slow_move();
     cluster[2].kill();
     wait_until("broker 3 follows the move", || report(&cluster[3])["moves"][0]["reason"] == "replicas");
