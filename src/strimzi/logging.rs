@@ -94,7 +94,12 @@ impl LogConfig {
 
     /// Every logger of the node, with its own level.
     fn assignments(&self) -> Vec<(u8, Option<u8>)> {
-        let assign = |(name, _)| Some((loggers::number(name)?, self.own_level(name)));
+        // Strimzi's default file repeats the root's level for these. The most verbose logger of a message
+        // decides, so they would override every less verbose logger below or beside them.
+        let packages = ["kafka", "org.apache.kafka"];
+        let repeat_root = packages.iter().all(|name| self.own_level(name) == self.own_level(ROOT));
+        let level = |name| self.own_level(name).filter(|_| !(repeat_root && packages.contains(&name)));
+        let assign = |(name, _)| Some((loggers::number(name)?, level(name)));
         Loggers::default().all().filter_map(assign).collect()
     }
 

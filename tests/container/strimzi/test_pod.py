@@ -83,7 +83,7 @@ class SinglePod(StrimziCase):
         wait_until(f"{name} is {self.sent}", lambda: [*map(float, self.scrape(name + r'\{topic="orders",?\} (\S+)'))] == [self.sent])
 
     def test_logging_levels_apply_at_the_start_and_without_a_restart(self):
-        self.deploy(Spec({0: COMBINED}, loggers={"kafka": "WARN", "state.change.logger": "WARN"}))
+        self.deploy(Spec({0: COMBINED}, loggers={"state.change.logger": "WARN"}))
         container = self.pods[0].container
         container.wait_for_log("created topic.*orders")
         self.spec.loggers = {}
