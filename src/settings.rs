@@ -394,8 +394,8 @@ pub fn from_props(
         })?;
     }
     balancer::Config::read(&props)?;
-    let [mut admin, metrics] = Listener::read_both(&props)?;
-    let reporter = reporter::config::Config::read(&props, &mut admin, metrics.as_ref());
+    let [admin, metrics] = Listener::read_both(&props)?;
+    let reporter = reporter::config::Config::read(&props, admin.as_ref(), metrics.as_ref());
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
         text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;

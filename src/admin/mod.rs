@@ -87,32 +87,38 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
     let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
     let reporter = reporter::Reporter::new(settings.config.originals());
     let serve = move || {
-        let open = |config: &Listener| -> std::io::Result<_> {
-            let (socket, tls) = (listen(config)?, observer.listener_tls(config.keys.name));
+        let endpoint = |config: &Listener, address: SocketAddr| -> std::io::Result<_> {
+            let tls = observer.listener_tls(config.keys.name);
             let new = |config| {
                 console::Service::new(config, observer.clone(), facts.clone(), own_lifecycle.clone())
             };
             let console = console.clone().filter(|_| *config.keys == ADMIN).map(new).transpose()?;
             if console.is_some() {
-                let url = console::url(socket.local_addr()?, tls.is_some());
+                let url = console::url(address, tls.is_some());
                 log::info("serving the web console", &[("url", &url)]);
                 let _ = url_sender.send(url);
             }
-            Ok((socket, Endpoint::new(config.clone(), tls, console)))
+            Ok(Endpoint::new(config.clone(), tls, console))
         };
-        let mut endpoints = Vec::new();
+        let mut endpoints: Vec<(TcpListener, Endpoint)> = Vec::new();
+        let mut open = |config: &Listener| -> std::io::Result<()> {
+            if let Some((socket, reporter)) = endpoints.iter_mut().find(|(_, it)| it.has_port_of(config)) {
+                reporter.share_with(endpoint(config, socket.local_addr()?)?);
+            } else {
+                let socket = listen(config)?;
+                let address = socket.local_addr()?;
+                endpoints.push((socket, endpoint(config, address)?));
+            }
+            Ok(())
+        };
         for config in &listeners {
-            match open(config) {
-                Ok(endpoint) => endpoints.push(endpoint),
-                Err(error) => {
-                    // Several nodes of one host compete for the default port, which is not a config error.
-                    let log =
-                        if is_admin_configured || *config.keys != ADMIN { log::error } else { log::warn };
-                    let lost = if listeners.len() == 1 { "/metrics, /live and /ready" } else { "it" };
-                    let message =
-                        format!("cannot open the {} listener; running without {lost}", config.keys.name);
-                    log(&message, &[("at", &config.address), ("why", &error)]);
-                }
+            if let Err(error) = open(config) {
+                // Several nodes of one host compete for the default port, which is not a config error.
+                let log = if is_admin_configured || *config.keys != ADMIN { log::error } else { log::warn };
+                let lost = if listeners.len() == 1 { "/metrics, /live and /ready" } else { "it" };
+                let message =
+                    format!("cannot open the {} listener; running without {lost}", config.keys.name);
+                log(&message, &[("at", &config.address), ("why", &error)]);
             }
         }
         drop(url_sender);

@@ -16,7 +16,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use serde_json::Value;
 use shards::{ListenerTls, Observer};
 use std::cell::{Cell, RefCell};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -54,6 +54,8 @@ pub struct Endpoint {
     tls: Option<Arc<ListenerTls>>,
     /// `None` on the metrics listener, and if the console is off.
     console: Option<Service>,
+    /// The default admin listener, if the reporter has its port.
+    local: Option<Box<Endpoint>>,
     failure_logged_at: Cell<Option<Instant>>,
     /// The permits that enforce [`LARGE_RESPONSES_MAX`].
     capacity: Arc<Semaphore>,
@@ -74,7 +76,20 @@ impl AsRef<[u8]> for Large {
 impl Endpoint {
     pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Service>) -> Self {
         let capacity = Arc::new(Semaphore::new(LARGE_RESPONSES_MAX));
-        Self { config, tls, console, failure_logged_at: Cell::new(None), capacity }
+        Self { config, tls, console, local: None, failure_logged_at: Cell::new(None), capacity }
+    }
+
+    pub fn has_port_of(&self, other: &Listener) -> bool {
+        *self.config.keys == REPORTER && self.config.overlaps(other)
+    }
+
+    pub fn share_with(&mut self, local: Endpoint) {
+        self.local = Some(Box::new(local));
+    }
+
+    /// Only 127.0.0.1 is local, since a service mesh may forward remote requests from 127.0.0.6.
+    fn for_client(&self, client: SocketAddr) -> &Endpoint {
+        self.local.as_deref().filter(|_| client.ip().to_canonical() == Ipv4Addr::LOCALHOST).unwrap_or(self)
     }
 
     fn deny(&self, denial: &Denial, client: SocketAddr) -> HttpResponse {
@@ -139,6 +154,7 @@ impl Server {
     }
 
     async fn serve(&self, endpoint: &Endpoint, request: Request<Incoming>, peer: Peer) -> HttpResponse {
+        let endpoint = endpoint.for_client(peer.address);
         let lacks_tls = endpoint.tls.is_some() && !peer.has_tls;
         let path = request.uri().path();
         let console = endpoint.console.as_ref().filter(|_| Console::serves(path));
@@ -320,4 +336,21 @@ pub fn json(value: &Value, capacity: Option<OwnedSemaphorePermit>) -> HttpRespon
 
 pub fn unresponsive_error(Unresponsive(core): &Unresponsive) -> HttpResponse {
     text(StatusCode::SERVICE_UNAVAILABLE, &format!("core {core} does not answer"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shared_port_serves_the_admin_routes_to_localhost_only() {
+        let admin = crate::settings::tests::with("", &[]).admin.unwrap();
+        let reporter = Listener { keys: &REPORTER, address: "0.0.0.0:9404".into(), ..admin.clone() };
+        let mut endpoint = Endpoint::new(reporter, None, None);
+        assert!(endpoint.has_port_of(&admin));
+        endpoint.share_with(Endpoint::new(admin, None, None));
+        let clients = ["127.0.0.1:1", "[::ffff:127.0.0.1]:1", "127.0.0.6:1", "192.0.2.1:1"];
+        let names = clients.map(|client| endpoint.for_client(client.parse().unwrap()).config.keys.name);
+        assert_eq!(names, ["admin", "admin", "reporter", "reporter"]);
+    }
 }

@@ -19,20 +19,20 @@ pub struct Config {
 }
 
 impl Config {
-    /// Turns `admin` off if it has the reporter's port only by default.
-    pub fn read(props: &Props, admin: &mut Option<Listener>, metrics: Option<&Listener>) -> Self {
+    /// On all addresses, the reporter may share its port with an admin listener that is not configured.
+    pub fn read(props: &Props, admin: Option<&Listener>, metrics: Option<&Listener>) -> Self {
         let listener = match read_listener(props) {
             Ok(Some(listener)) => listener,
             off => return Self { listener: None, warning: off.err() },
         };
         let is_admin_configured = props.keys().any(|key| key.starts_with("corelog.admin."));
-        let mut configured = admin.iter().filter(|_| is_admin_configured).chain(metrics);
-        if configured.any(|other| other.overlaps(&listener)) {
+        let can_share = !is_admin_configured && !listener.is_loopback();
+        let mut exclusive = admin.into_iter().filter(|_| !can_share).chain(metrics);
+        if exclusive.any(|other| other.overlaps(&listener)) {
             let reason =
                 "corelog.admin.listener or corelog.metrics.listener has this port; the reporter is off";
             return Self { listener: None, warning: Some((LISTENER, reason)) };
         }
-        admin.take_if(|admin| admin.overlaps(&listener));
         let is_invalid = props.get(ALLOWLIST).is_some_and(|text| Allowlist::parse(text).is_err());
         let reason = "must be regular expressions without look-around; only the process's metrics are served";
         Self { listener: Some(listener), warning: is_invalid.then_some((ALLOWLIST, reason)) }
@@ -71,25 +71,26 @@ mod tests {
     use crate::settings::tests::with;
 
     #[test]
-    fn reporter_takes_the_default_admin_port_and_warns_of_unusable_values() {
+    fn reporter_shares_the_default_admin_port_and_warns_of_unusable_values() {
         let classes = prometheus_reporter::CLASSES.map(|(key, class)| format!("{key}={class}\n")).concat();
-        for (lines, address, has_admin, warned) in [
-            ("allowlist=a.*", Some("0.0.0.0:8080"), true, None),
-            ("allowlist=(", Some("0.0.0.0:8080"), true, Some(ALLOWLIST)),
-            ("listener=http://:9404", Some("0.0.0.0:9404"), false, None),
-            ("listener=http://[::1]:1", Some("[::1]:1"), true, None),
-            ("listener=http://:9404\ncorelog.admin.users=a:b", None, true, Some(LISTENER)),
-            ("listener=http://:1\ncorelog.metrics.listener=localhost:1", None, true, Some(LISTENER)),
-            ("listener=https://:1", None, true, Some(LISTENER)),
-            ("listener=http://:65536", None, true, Some(LISTENER)),
-            ("listener.enable=FALSE", None, true, None),
-            ("listener.enable=no", None, true, Some(LISTENER_ENABLE)),
+        for (lines, address, warned) in [
+            ("allowlist=a.*", Some("0.0.0.0:8080"), None),
+            ("allowlist=(", Some("0.0.0.0:8080"), Some(ALLOWLIST)),
+            ("listener=http://:9404", Some("0.0.0.0:9404"), None),
+            ("listener=http://[::1]:1", Some("[::1]:1"), None),
+            ("listener=http://:9404\ncorelog.admin.users=a:b", None, Some(LISTENER)),
+            ("listener=http://:1\ncorelog.metrics.listener=localhost:1", None, Some(LISTENER)),
+            ("listener=http://localhost:9404", None, Some(LISTENER)),
+            ("listener=https://:1", None, Some(LISTENER)),
+            ("listener=http://:65536", None, Some(LISTENER)),
+            ("listener.enable=FALSE", None, None),
+            ("listener.enable=no", None, Some(LISTENER_ENABLE)),
         ] {
             let settings = with(&format!("{classes}prometheus.metrics.reporter.{lines}"), &[]);
             let warnings = crate::config_warnings::find(&settings);
             assert_eq!(Vec::from_iter(warnings.iter().map(|it| &*it.key)), warned.as_slice(), "{lines}");
             assert_eq!(settings.reporter.listener.as_ref().map(|it| &*it.address), address, "{lines}");
-            assert_eq!(settings.admin.is_some(), has_admin, "{lines}");
+            assert!(settings.admin.is_some(), "{lines}");
         }
     }
 }
