@@ -109,15 +109,8 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
     let names_policy = ["create.topic.policy.class.name", "alter.config.policy.class.name"]
         .iter()
         .any(|key| originals.get(*key).is_some_and(|class| class.trim() == policy::CLASS));
-    if matches!(key, "metric.reporters" | "kafka.metrics.reporters") {
-        let is_custom = value.split(',').map(str::trim).any(|class| {
-            !["", JMX_REPORTER].contains(&class)
-                && !prometheus_reporter::CLASSES.contains(&(key, class))
-                && (key, class) != ("metric.reporters", cruise_control::CLASS)
-        });
-        is_custom.then_some(
-            "Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead",
-        )
+    if names_custom_reporter(key, value) {
+        Some("Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead")
     } else if cruise_control::is_key(key) {
         cruise_control::warning(&settings.config, key)
     } else if [METRICS.tls, METRICS.users].contains(&key) && settings.metrics.is_none() {
@@ -132,6 +125,16 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
     } else {
         None
     }
+}
+
+/// Whether the entry lists a metrics reporter that is not built in.
+pub fn names_custom_reporter(key: &str, value: &str) -> bool {
+    matches!(key, "metric.reporters" | "kafka.metrics.reporters")
+        && value.split(',').map(str::trim).any(|class| {
+            !["", JMX_REPORTER].contains(&class)
+                && !prometheus_reporter::CLASSES.contains(&(key, class))
+                && (key, class) != ("metric.reporters", cruise_control::CLASS)
+        })
 }
 
 fn repeated(entries: &[Entry], key: &str) -> Option<String> {

@@ -24,6 +24,7 @@ pub fn load(pod: &Pod) -> Result<Settings, String> {
     let mut settings = settings::from_props(props.clone(), &[], Some(&file.to_string_lossy()))
         .map_err(|error| fields::explain(&error.to_string(), &props))?;
     settings.check_supported().map_err(|why| fields::explain(&why, &props))?;
+    fields::check_plugins(pod, settings.config.originals())?;
     // The operator's network policy opens the metrics port to everyone.
     if let Some(metrics) = &mut settings.metrics {
         metrics.has_jolokia = false;

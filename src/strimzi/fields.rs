@@ -1,7 +1,7 @@
 //! Traces config keys and variables back to the fields of the Kafka resource, which is all that a user edits.
 
 use super::Pod;
-use crate::environment;
+use crate::{config_warnings, environment};
 use metadata::config::Props;
 use std::collections::BTreeSet;
 
@@ -9,6 +9,8 @@ pub const STORAGE: &str = "spec.storage of the KafkaNodePool";
 const LISTENERS: &str = "spec.kafka.listeners";
 const TIERED_STORAGE: &str = "spec.kafka.tieredStorage";
 const SYSTEM_PROPERTIES: &str = "spec.kafka.jvmOptions.javaSystemProperties";
+const VARIABLES: &str = "spec.kafka.template.kafkaContainer.env";
+const JAVA_OPTIONS: [&str; 3] = ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS"];
 
 /// The prefixes of keys and Java options that do not come from `spec.kafka.config`.
 const FIELDS: [(&str, &str); 23] = [
@@ -56,15 +58,32 @@ pub fn without_effect(pod: &Pod) -> Vec<(&'static str, String)> {
     if pod.variable("STRIMZI_JMX_ENABLED") == Some("true") {
         fields.push(("spec.kafka.jmxOptions", "there is no JMX port; use spec.kafka.metricsConfig".into()));
     }
-    let options = ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS"].into_iter().filter_map(|name| pod.variable(name));
-    for option in options.flat_map(str::split_whitespace).filter(|it| !environment::are_all_read(it)) {
+    for option in java_options(pod).filter(|it| !environment::are_all_read(it)) {
         if let Some((name, _)) = option.strip_prefix("-D").and_then(|property| property.split_once('=')) {
             fields.push((SYSTEM_PROPERTIES, format!("{name} is not read")));
-        } else if option.starts_with("-javaagent") {
-            fields.push(("spec.kafka.template.kafkaContainer.env", "Java agents cannot be loaded".into()));
         }
     }
     fields
+}
+
+/// Rejects the plugins that only get a warning outside a pod.
+pub fn check_plugins(pod: &Pod, props: &Props) -> Result<(), String> {
+    if let Some((key, _)) =
+        props.iter().find(|(key, value)| config_warnings::names_custom_reporter(key, value))
+    {
+        return Err(format!("spec.kafka.config: {key} names a Java class that is not built in; remove it"));
+    }
+    let is_agent =
+        |option: &str| ["-javaagent", "-agentlib", "-agentpath"].iter().any(|it| option.starts_with(it));
+    if java_options(pod).any(is_agent) {
+        let variables = JAVA_OPTIONS.join(", ");
+        return Err(format!("{VARIABLES}: Java agents cannot be loaded; remove them from {variables}"));
+    }
+    Ok(())
+}
+
+fn java_options(pod: &Pod) -> impl Iterator<Item = &str> {
+    JAVA_OPTIONS.into_iter().filter_map(|name| pod.variable(name)).flat_map(str::split_whitespace)
 }
 
 fn field_of(word: &str, props: &Props) -> Option<String> {

@@ -86,6 +86,8 @@ fn a_plugin_stops_the_pod_and_names_its_field() {
         ("create.topic.policy.class.name", "config"),
         ("alter.config.policy.class.name", "config"),
         ("client.quota.callback.class", "config"),
+        ("metric.reporters", "config"),
+        ("kafka.metrics.reporters", "config"),
         ("replica.selector.class", "config"),
         ("group.consumer.assignors", "config"),
         ("corelog.controlled.shutdown.timeout.ms", "config"),
@@ -114,9 +116,11 @@ fn jvm_fields_are_reported_without_their_values() {
     let options = "-Doauth.client.id=a -Dvault.token=secret -javaagent:/secret.jar";
     let pod = Fixture::new("jvm", &[("STRIMZI_JMX_ENABLED", "true"), ("KAFKA_OPTS", options)]);
     let (fields, hints): (Vec<_>, String) = fields::without_effect(&pod.0).into_iter().unzip();
-    let expected = ["jmxOptions", "jvmOptions.javaSystemProperties", "template.kafkaContainer.env"];
+    let expected = ["jmxOptions", "jvmOptions.javaSystemProperties"];
     assert_eq!(fields, expected.map(|field| format!("spec.kafka.{field}")));
     assert!(hints.contains("vault.token") && !hints.contains("secret"), "{hints}");
+    let error = pod.load("").err().unwrap();
+    assert!(error.starts_with("spec.kafka.template.kafkaContainer.env: ") && !error.contains("secret"));
 }
 
 #[test]
