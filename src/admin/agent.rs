@@ -25,8 +25,6 @@ use tokio::sync::Semaphore;
 pub const LIVE: &str = "/v1/live";
 pub const READY: &str = "/v1/ready";
 const BROKER_STATE: &str = "/v1/broker-state";
-/// Kafka's `BrokerState.RECOVERY`.
-const RECOVERY: u8 = 2;
 const TOKEN_CHECKS_MAX: usize = 4;
 
 /// Validates a bearer token, and may block. The error is the reason for the log.
@@ -118,11 +116,11 @@ impl Agent {
                 // Nothing has been counted yet.
                 None => [0, 0],
                 Some((State::Starting, (logs @ 1.., segments))) => [logs, segments],
-                Some((state, _)) => return json!({ "brokerState": state.broker_state() }),
+                Some((state, _)) => return json!({ "brokerState": state.broker_state(false) }),
             };
         let [logs, segments] = counts.map(|count| i32::try_from(count).unwrap_or(i32::MAX));
         let progress = json!({ "remainingLogsToRecover": logs, "remainingSegmentsToRecover": segments });
-        json!({ "brokerState": RECOVERY, "recoveryState": progress })
+        json!({ "brokerState": State::Starting.broker_state(true), "recoveryState": progress })
     }
 
     async fn serve_probe(&self, request: Request<Incoming>) -> HttpResponse {

@@ -141,6 +141,7 @@ mod tests {
         };
         let (traffic, loop_) = (Vec::new(), shards::Snapshot::default());
         View {
+            is_recovering: false,
             tls: Vec::new(),
             remote_store: None,
             facts: Arc::clone(facts),

@@ -400,8 +400,8 @@ static ROWS: &[Metric] = table! {
     gauge("kafka.server:type=MetadataLoader,name=AvgIdleRatio", quorum_idle);
     /// Idle time of the quorum thread since the previous scrape, from 0 to 1.
     gauge("kafka.controller:type=ControllerEventManager,name=AvgIdleRatio", quorum_idle);
-    /// 1 while the node starts, 3 while it runs, 6 while it shuts down.
-    gauge("kafka.server:type=KafkaServer,name=BrokerState", |v, out| one(out, v.state.broker_state()));
+    /// 1 while the node starts, 2 while it recovers logs, 3 while it runs, 6 while it shuts down.
+    gauge("kafka.server:type=KafkaServer,name=BrokerState", |v, out| one(out, v.state.broker_state(v.is_recovering)));
     /// The cluster id.
     gauge("kafka.server:type=KafkaServer,name=ClusterId", |v, out| out(&[], Value::Word(&v.facts.cluster)));
     /// Feature level of the cluster's metadata.version.

@@ -60,8 +60,9 @@ pub enum State {
 
 impl State {
     /// The value of Kafka's `BrokerState` metric.
-    pub fn broker_state(self) -> u64 {
+    pub fn broker_state(self, is_recovering: bool) -> u64 {
         match self {
+            State::Starting if is_recovering => 2,
             State::Starting => 1,
             State::Ready => 3,
             State::Stopping => 6,
@@ -117,6 +118,8 @@ pub struct Core {
 pub struct View {
     pub facts: Arc<Facts>,
     pub state: State,
+    /// Whether logs are left to recover.
+    pub is_recovering: bool,
     pub at: Instant,
     /// The shards, followed by the quorum's loop.
     pub cores: Vec<Core>,
@@ -212,6 +215,7 @@ impl View {
                 .map(|(name, failures, expiries)| (name, failures, expiries.map(|at| at.map(days_until))))
                 .collect(),
             state,
+            is_recovering: observer.remaining_recovery().0 > 0,
             at,
             cores,
             apis: BTreeMap::new(),
