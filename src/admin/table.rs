@@ -15,14 +15,13 @@ use crate::admin::metric::{
     CORE_TIME, MICROSECONDS, Metric, Value, attribute, gauge, histogram, meter, ratio, timer, total,
 };
 use crate::settings::KAFKA_VERSION;
-use remote_store::{of_store, store_operations};
 use shards::metrics::Histogram;
 use std::sync::LazyLock;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
-    one_level, partitions, quorum, quorum_idle, raft_rate, rebalance_rate, remote_all, remote_each,
-    remote_percent, requests, states, sum, throttled, throttles, times, traffic, uncleanable, zeros,
+    one_level, partitions, quorum, quorum_idle, raft_rate, rebalance_rate, requests, states, sum, throttled,
+    throttles, times, traffic, uncleanable, zeros,
 };
 
 /// The JMX exporter's current and former name for this metric.
@@ -41,7 +40,8 @@ macro_rules! table {
 }
 use table;
 
-pub static TABLE: LazyLock<Vec<Metric>> = LazyLock::new(|| [ROWS, services::ROWS].concat());
+pub static TABLE: LazyLock<Vec<Metric>> =
+    LazyLock::new(|| [ROWS, remote_store::ROWS, services::ROWS].concat());
 
 static ROWS: &[Metric] = table! {
     // Produce and fetch traffic, in total and by topic.
@@ -609,83 +609,6 @@ static ROWS: &[Metric] = table! {
     total("java.lang:type=GarbageCollector,name=none", "CollectionCount", |_, out| one(out, 0_u64)).named(&["jvm_gc_collection_seconds_count"]).labelled("gc", "none");
     /// Always 0: there is no garbage collector.
     total("java.lang:type=GarbageCollector,name=none", "CollectionTime", |_, out| one(out, 0_u64)).named(&["jvm_gc_collection_seconds_sum"]).labelled("gc", "none");
-    // Tiered storage.
-    /// Bytes of segments copied to remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_copy_bytes)).of_topics();
-    /// Bytes of segments copied to remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_copy_bytes)).of_topics();
-    /// Copies of segments to remote storage that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_copies)).of_topics();
-    /// Copies of segments to remote storage that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_copies)).of_topics();
-    /// Copies of segments to remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_copies)).of_topics();
-    /// Copies of segments to remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_copies)).of_topics();
-    /// Deletions of remote segments that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_deletes)).of_topics();
-    /// Deletions of remote segments that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_deletes)).of_topics();
-    /// Deletions of remote segments that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_deletes)).of_topics();
-    /// Deletions of remote segments that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_deletes)).of_topics();
-    /// Bytes of record batches read from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_fetch_bytes)).of_topics();
-    /// Bytes of record batches read from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_fetch_bytes)).of_topics();
-    /// Reads of one partition from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_fetches)).of_topics();
-    /// Reads of one partition from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_fetches)).of_topics();
-    /// Reads from remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_fetches)).of_topics();
-    /// Reads from remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_fetches)).of_topics();
-    /// Attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_rebuilds)).of_topics();
-    /// Attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_rebuilds)).of_topics();
-    /// Failed attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_rebuilds)).of_topics();
-    /// Failed attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_rebuilds)).of_topics();
-    /// Bytes of closed segments that are not copied to remote storage yet.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes", |v, out| remote_all(v, out, |r| r.copy_lag.bytes)).of_partitions();
-    /// Bytes of closed segments that are not copied to remote storage yet.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes,topic=*", |v, out| remote_each(v, out, |r| r.copy_lag.bytes)).of_partitions();
-    /// Closed segments that are not copied to remote storage yet.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments", |v, out| remote_all(v, out, |r| r.copy_lag.segments)).of_partitions();
-    /// Closed segments that are not copied to remote storage yet.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments,topic=*", |v, out| remote_each(v, out, |r| r.copy_lag.segments)).of_partitions();
-    /// Bytes of remote segments that are due for deletion.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes", |v, out| remote_all(v, out, |r| r.delete_lag.bytes)).of_partitions();
-    /// Bytes of remote segments that are due for deletion.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes,topic=*", |v, out| remote_each(v, out, |r| r.delete_lag.bytes)).of_partitions();
-    /// Remote segments that are due for deletion.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments", |v, out| remote_all(v, out, |r| r.delete_lag.segments)).of_partitions();
-    /// Remote segments that are due for deletion.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments,topic=*", |v, out| remote_each(v, out, |r| r.delete_lag.segments)).of_partitions();
-    /// Remote segments of the partitions that this broker leads.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount", |v, out| remote_all(v, out, |r| r.segments)).of_partitions();
-    /// Remote segments of the partitions that this broker leads.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount,topic=*", |v, out| remote_each(v, out, |r| r.segments)).of_partitions();
-    /// Bytes in remote storage of the partitions that this broker leads.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes", |v, out| remote_all(v, out, |r| r.size_bytes)).of_partitions();
-    /// Bytes in remote storage of the partitions that this broker leads.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes,topic=*", |v, out| remote_each(v, out, |r| r.size_bytes)).of_partitions();
-    /// The size of a tiered partition in both tiers, as a percentage of `retention.bytes`; 0 without a limit.
-    gauge("kafka.log.remote:type=RemoteLogManager,name=RetentionSizeInPercent,topic=*,partition=*", |v, out| remote_percent(v, out, |p, r| (r.size_bytes + r.uncopied_bytes, p.retention_bytes))).of_partitions();
-    /// The local size of a tiered partition, as a percentage of `local.retention.bytes`; 0 without a limit.
-    gauge("kafka.log.remote:type=RemoteLogManager,name=LocalRetentionSizeInPercent,topic=*,partition=*", |v, out| remote_percent(v, out, |p, r| (p.size_bytes, r.local_retention_bytes))).of_partitions();
-    /// Remote reads that are pending.
-    gauge("kafka.log.remote:type=RemoteStorageThreadPool,name=RemoteLogReaderTaskQueueSize", |v, out| of_store(v, out, |m| &m.pending_reads));
-    /// Partitions of fetches that got no remote records within `remote.fetch.max.wait.ms`.
-    meter("kafka.server:type=DelayedRemoteFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_fetches)));
-    /// Searches for a timestamp in remote storage that timed out.
-    meter("kafka.server:type=DelayedRemoteListOffsetsMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_searches)));
-    /// Tiered partitions that this broker leads and whose remote log metadata is not read to its end yet.
-    gauge("corelog.remote:type=Metadata,name=LoadingPartitions", |v, out| remote_all(v, out, |r| u64::from(!r.is_loaded))).of_partitions();
     // Corelog's own metrics: the build, the event loops, and drops at limits.
     /// Always 1. The label is the version of Corelog.
     attribute("corelog.server:type=Build", "version", |_, out| out(&[], Value::Word(env!("CARGO_PKG_VERSION")))).named(&["corelog_build_info"]);
@@ -767,32 +690,4 @@ static ROWS: &[Metric] = table! {
     gauge("corelog.server:type=Watchdog,name=SuspendedReplicas", watchdog::suspended);
     /// Times that a stuck shard or log directory gave up its partitions.
     meter("corelog.server:type=Watchdog,name=ResignationsPerSec", "resignations", watchdog::resignations);
-
-    // The remote store.
-    /// Requests to the bucket or folder of tiered storage; every attempt counts.
-    total("corelog.remote:type=Store,operation=*", "requests-total", |v, out| store_operations(v, out, |m| &m.requests));
-    /// Attempts that failed because the store was down, too slow, throttling or denying access.
-    total("corelog.remote:type=Store,operation=*", "errors-total", |v, out| store_operations(v, out, |m| &m.errors));
-    /// Microseconds that these requests took.
-    total("corelog.remote:type=Store,operation=*", "time-us-total", |v, out| store_operations(v, out, |m| &m.time_us));
-    /// Bytes read from and written to the store.
-    total("corelog.remote:type=Store,operation=*", "bytes-total", |v, out| store_operations(v, out, |m| &m.bytes));
-    /// Remote reads that failed because an object is missing or corrupt.
-    total("corelog.remote:type=Store", "bad-objects-total", |v, out| of_store(v, out, |m| &m.bad_objects));
-    /// Remote reads, copies and deletions that were rejected because too many were pending.
-    total("corelog.remote:type=Store", "rejected-total", |v, out| of_store(v, out, |m| &m.rejected));
-    /// Remote reads that are pending.
-    attribute("corelog.remote:type=Store", "pending-reads", |v, out| of_store(v, out, |m| &m.pending_reads));
-    /// Copies and deletions that are pending.
-    attribute("corelog.remote:type=Store", "pending-writes", |v, out| of_store(v, out, |m| &m.pending_writes));
-    /// Remote reads that were served from memory.
-    total("corelog.remote:type=Store", "cache-hits-total", |v, out| of_store(v, out, |m| &m.cache_hits));
-    /// Remote reads that waited for the store.
-    total("corelog.remote:type=Store", "cache-misses-total", |v, out| of_store(v, out, |m| &m.cache_misses));
-    /// Memory of cached remote data, and of downloads and uploads in flight.
-    attribute("corelog.remote:type=Store", "cache-bytes", |v, out| of_store(v, out, |m| &m.cache_bytes));
-    /// Remote reads that got no records because the fetch quota was used up.
-    total("corelog.remote:type=Store", "throttled-reads-total", |v, out| of_store(v, out, |m| &m.throttled_reads));
-    /// Milliseconds that copies waited for the copy quota.
-    total("corelog.remote:type=Store", "copy-throttle-ms-total", |v, out| of_store(v, out, |m| &m.copy_throttle_ms));
 };
