@@ -26,9 +26,10 @@ pub(super) enum Action {
     Uncordon(i32),
 }
 
-/// What a run does only once.
+/// What a run remembers of the brokers to decommission.
 #[derive(Debug, Default)]
 pub(super) struct Brokers {
+    seen_marked: BTreeSet<i32>,
     cordon_tried: BTreeSet<i32>,
     has_checked_voters: bool,
 }
@@ -51,6 +52,13 @@ impl Brokers {
             ))
         };
         Ok(voters.map(notice).collect())
+    }
+
+    /// Whether another run has removed a mark. A run that waits holds no lease, so only this tells it.
+    pub(super) fn detect_cancellation(&mut self, task: &Task, snapshot: &Snapshot) -> bool {
+        let (Task::Decommission(brokers), leaving) = (task, &snapshot.record.leaving) else { return false };
+        self.seen_marked.extend(brokers.iter().filter(|id| leaving.contains(id)));
+        self.seen_marked.difference(leaving).any(|id| snapshot.brokers.contains_key(id))
     }
 
     pub(super) fn due(&self, task: &Task, snapshot: &Snapshot) -> Vec<Action> {

@@ -17,6 +17,8 @@ use planner::{Goals, Move, Plan, Scope};
 use std::collections::BTreeMap;
 use std::mem::take;
 
+const SUPERSEDED: &str = "another run has cancelled this one or taken it over";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Task {
     /// Also empties the brokers whose decommission has begun, but does not unregister them.
@@ -111,8 +113,8 @@ impl Settings {
 }
 
 impl Driver {
-    /// `name` is shown to other drivers. No two that run at once may share it, and a driver takes over at once
-    /// from a crashed one of the same name.
+    /// `name` is shown to other drivers. No two that run at once may share it, and a driver takes over
+    /// at once from a crashed one of the same name.
     #[must_use]
     pub fn new(name: &str, task: Task, settings: Settings) -> Self {
         let (lease, run) = (Lease::new(name), Run::default());
@@ -137,9 +139,7 @@ impl Driver {
             Claim::Taken(other) => {
                 (State::Waiting(format!("the run of {other} to end, or its lease to expire")), Vec::new())
             }
-            Claim::Lost => {
-                (State::Incomplete, vec!["another run has cancelled this one or taken it over".into()])
-            }
+            Claim::Lost => (State::Incomplete, vec![SUPERSEDED.to_owned()]),
         };
         let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
         if state.is_final() {
@@ -172,6 +172,10 @@ impl Driver {
         now_ms: u64,
     ) -> Result<(State, Vec<String>), Exception> {
         let snapshot = Snapshot::read_after(admin, record)?;
+        if self.run.brokers.detect_cancellation(&self.task, &snapshot) {
+            self.lease.release(admin)?;
+            return Ok((State::Incomplete, vec![SUPERSEDED.to_owned()]));
+        }
         self.outages.update(&snapshot, now_ms);
         self.events.extend(self.run.brokers.maybe_warn_of_voters(admin, &self.task)?);
 

@@ -142,6 +142,8 @@ impl Queue {
     }
 
     pub(super) fn on_failed(&mut self, name: PartitionName, cause: String, now_ms: u64) {
+        // The cause may apply to the pending moves too.
+        self.basis = None;
         let failure = self.failures.entry(name).or_default();
         let count = failure.count.saturating_add(1);
         *failure = Failure { count, retry_ms: now_ms + (1000 << count.min(6)), cause, is_latest: true };

@@ -196,6 +196,15 @@ fn a_cancellation_ends_a_running_driver_and_restores_the_replica_order() {
 }
 
 #[test]
+fn a_cancellation_ends_a_decommission_that_awaits_the_stop() {
+    let mut fake = Fake::new(4);
+    let mut first = driver("first", Task::Decommission(vec![4]));
+    until(&mut fake, &mut first, |status| status.state == State::AwaitingStop(vec![4]));
+    run(&mut fake, Task::Cancel(vec![4]));
+    assert_eq!((finish(&mut fake, &mut first).state, keys(&fake)), (State::Incomplete, vec![]));
+}
+
+#[test]
 fn a_reassignment_that_replaces_a_move_is_not_cancelled() {
     let mut fake = Fake::new(3);
     fake.copied_per_tick = 0;

@@ -98,7 +98,8 @@ fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.exclude("cancel", &["dry-run", "no-wait"])?;
     let ids = options.values("broker").iter().flat_map(|list| list.split(','));
     let ids: Option<Vec<i32>> = ids.map(|id| id.trim().parse().ok().filter(|id| *id >= 0)).collect();
-    let mut ids = ids.ok_or_else(|| options.wrong("--broker takes broker ids, such as 4 or 4,5."))?;
+    let mut ids =
+        ids.ok_or_else(|| EarlyExit::Usage("--broker takes broker ids, such as 4 or 4,5.".into()))?;
     ids.sort_unstable();
     ids.dedup();
     match (options.has("cancel"), options.has("dry-run")) {
@@ -164,7 +165,7 @@ fn driver(task: &Task, options: &Options) -> Result<Driver, EarlyExit> {
 
 fn within(options: &Options, name: &str, range: RangeInclusive<u64>) -> Result<Option<u64>, EarlyExit> {
     let wrong =
-        || options.wrong(&format!("--{name} takes a number from {} to {}.", range.start(), range.end()));
+        || EarlyExit::Usage(format!("--{name} takes a number from {} to {}.", range.start(), range.end()));
     let parse = |text: &str| text.parse().ok().filter(|number| range.contains(number)).ok_or_else(wrong);
     options.value(name).map(parse).transpose()
 }

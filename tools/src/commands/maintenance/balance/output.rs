@@ -4,7 +4,7 @@ use crate::Streams;
 use crate::cli::numbers::size;
 use crate::cli::{EarlyExit, table};
 use kafka_client::balance::{Event, Snapshot, State, Status};
-use planner::{Load, Move, Plan, Reason};
+use planner::{Load, Move, Obstacle, Plan, Problem, Reason};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -94,6 +94,14 @@ pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) 
     let rows: Vec<Vec<String>> = plan.before.iter().zip(&plan.after).map(row).collect();
     table::print(&["BROKER", "REPLICAS", "LEADERS", "SIZE", "DISK"], &rows, streams)?;
     writeln!(streams.out, "\nMoves planned: {}. To copy: {}.", plan.moves.len(), size(plan.bytes()))?;
+    if plan.problems.iter().any(|problem| {
+        matches!(
+            problem,
+            Problem::DiskStaysFull { .. } | Problem::Unreachable { obstacle: Obstacle::NoSpace, .. }
+        )
+    }) {
+        writeln!(streams.out, "A higher --disk-limit may allow more moves.")?;
+    }
     if let count @ 1.. = snapshot.record.moves.len() {
         writeln!(streams.out, "Moves that an earlier run has started, counted as finished: {count}.")?;
     }

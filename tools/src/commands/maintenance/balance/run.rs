@@ -3,7 +3,7 @@
 use super::output::{Printer, brokers_are};
 use crate::Streams;
 use crate::cli::Outcome;
-use kafka_client::balance::{Driver, State, Task, is_transient};
+use kafka_client::balance::{Driver, State, Status, Task, is_transient};
 use kafka_client::cluster::Cluster;
 use kafka_client::signals;
 use std::time::{Duration, Instant};
@@ -46,7 +46,7 @@ impl Run {
                 Ok(status) => {
                     succeeded = Instant::now();
                     self.printer.status(&status, streams)?;
-                    if let Some((line, code)) = self.ending(&status.state) {
+                    if let Some((line, code)) = self.ending(&status) {
                         self.printer.summary(&status, streams)?;
                         writeln!(streams.out, "{line}")?;
                         return Ok(code);
@@ -70,8 +70,11 @@ impl Run {
     }
 
     /// The last line and the exit code, if the command ends in this state.
-    fn ending(&self, state: &State) -> Option<(String, u8)> {
-        let line = match (state, &self.task) {
+    fn ending(&self, status: &Status) -> Option<(String, u8)> {
+        let line = match (&status.state, &self.task) {
+            (State::Incomplete, _) if status.completed_count == 0 => {
+                return Some(("No move was completed.".to_owned(), 1));
+            }
             (State::Incomplete, _) => return Some(("Not every goal was reached.".to_owned(), 1)),
             (State::Done, Task::Balance) => "The cluster is balanced.".to_owned(),
             (State::Done, Task::Decommission(ids)) => {
