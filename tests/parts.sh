@@ -22,11 +22,12 @@ WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM 
 long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,bugs} \
-    it:{limits,group-crash,faults,kills-1,kills-2,queue,glommio} \
+    it:{limits,group-crash,faults,kills-1,kills-2,queue,balancing,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
+    cluster:{resize,resize-kafka,resize-mixed} \
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
@@ -166,7 +167,8 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;
-    it:faults) CLUSTER_FULL=1 it --test cluster;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing::;;
+    it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
     it:queue) QUEUE_KILLS=100 it --test cluster a_share_group;;
     # One test is about a kernel that rejects what glommio needs.

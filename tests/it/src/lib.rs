@@ -6,6 +6,7 @@
 //! Invariant: dropping a value ends its processes and removes its folder.
 
 pub mod archive;
+pub mod balancing;
 pub mod cluster;
 pub mod end_txn;
 pub mod folder;

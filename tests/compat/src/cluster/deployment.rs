@@ -1,8 +1,8 @@
 //! A cluster of Kafka and Corelog nodes, and the clients that work on it.
 //!
-//! Invariant: between two steps all nodes run, all partitions have a full ISR and their preferred leader, and
-//! clients have committed since the last step. In a secured cluster, every node has also rejected every
-//! denied client since.
+//! Invariant: between two steps all nodes but a spare run, all partitions have a full ISR and their preferred
+//! leader, and clients have committed since the last step. In a secured cluster, every node has also rejected
+//! every denied client since.
 
 use super::denied::DeniedClients;
 use super::evidence::Evidence;
@@ -50,6 +50,7 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    /// Starts the controllers and three brokers. A further broker is left for the scenario to start.
     pub fn up(
         word: &str,
         nodes: &[(&'static str, Broker)],
@@ -72,7 +73,8 @@ impl Deployment {
             kills_count: 0,
         };
         deployment.cluster.ids().for_each(|id| deployment.prepare(id, voters));
-        deployment.cluster.ids().for_each(|id| deployment.start(id));
+        let spare = deployment.with_role(BROKER).nth(3);
+        deployment.cluster.ids().filter(|id| Some(*id) != spare).for_each(|id| deployment.start(id));
         deployment.settle();
         let (mut brokers, mut env) = (deployment.cluster.brokers(), Vec::new());
         if is_secured {
@@ -91,6 +93,10 @@ impl Deployment {
         deployment.cluster.wait_for("__consumer_offsets", "it is there", |_| true);
         deployment.settle();
         Ok(deployment)
+    }
+
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
     }
 
     /// Returns the active controller.
@@ -142,7 +148,7 @@ impl Deployment {
             remarks.push(denied.finish()?);
         }
         let logs = eventually("all replicas have the same bytes", || {
-            let mut all = self.with_role(BROKER).map(|id| logs(&self.cluster[id].data()));
+            let mut all = self.with_role(BROKER).take(3).map(|id| logs(&self.cluster[id].data()));
             let first = all.next()?;
             all.all(|other| other == first).then_some(first)
         });
@@ -172,12 +178,12 @@ impl Deployment {
         }
     }
 
-    fn start(&mut self, id: i32) {
+    pub fn start(&mut self, id: i32) {
         self.evidence.note(&format!("node {id} starts as {:?}", self.program(id)));
         self.program(id).start(&mut self.cluster[id]);
     }
 
-    fn end(&mut self, id: i32, end: End) {
+    pub fn end(&mut self, id: i32, end: End) {
         self.evidence.note(&format!("node {id} ends: {end:?}"));
         match end {
             End::Stop => {
@@ -194,7 +200,7 @@ impl Deployment {
         }
     }
 
-    fn settle(&self) {
+    pub fn settle(&self) {
         for id in self.with_role(CONTROLLER) {
             eventually("every controller answers, and is a voter", || {
                 let connection = self.cluster.connect(self.cluster[id].controller());
@@ -248,6 +254,7 @@ fn logs(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         paths.into_iter()
     };
     let partitions = list(data).filter(|path| path.is_dir() && !path.ends_with("__cluster_metadata-0"));
+    let partitions = partitions.filter(|path| !path.to_string_lossy().ends_with("-delete"));
     let log = |partition: PathBuf| {
         let segments = list(&partition).filter(|path| path.extension().is_some_and(|suffix| suffix == "log"));
         let segments: Vec<Vec<u8>> = segments.map(|path| std::fs::read(path).unwrap_or_default()).collect();

@@ -9,6 +9,7 @@ mod denied;
 mod deployment;
 mod evidence;
 pub mod failover;
+mod resize;
 mod security;
 pub mod soak;
 
@@ -31,7 +32,7 @@ struct Scenario {
 }
 
 /// The default run uses only the first scenario.
-const SCENARIOS: [Scenario; 9] = [
+const SCENARIOS: [Scenario; 12] = [
     Scenario {
         name: "kills",
         title: "three nodes: one, the controller, or all of them killed",
@@ -137,6 +138,30 @@ const SCENARIOS: [Scenario; 9] = [
             deployment.rotate_certificates();
             (1..=3).for_each(|id| deployment.replace(id, End::Stop, KAFKA));
         },
+    },
+    Scenario {
+        name: "resize",
+        title: "three brokers grow to four and shrink to three",
+        nodes: &[(BOTH, Corelog), (BROKER, Corelog), (BROKER, Corelog), (BROKER, Corelog)],
+        voters: Voters::Static,
+        is_secured: false,
+        steps: resize::steps,
+    },
+    Scenario {
+        name: "resize-kafka",
+        title: "three brokers of Kafka 4.4 grow to four and shrink to three",
+        nodes: &[(BOTH, KAFKA), (BROKER, KAFKA), (BROKER, KAFKA), (BROKER, KAFKA)],
+        voters: Voters::Static,
+        is_secured: false,
+        steps: resize::steps,
+    },
+    Scenario {
+        name: "resize-mixed",
+        title: "a broker of Kafka 4.4 joins three of Corelog, and leaves",
+        nodes: &[(BOTH, Corelog), (BROKER, Corelog), (BROKER, Corelog), (BROKER, KAFKA)],
+        voters: Voters::Static,
+        is_secured: false,
+        steps: resize::steps,
     },
 ];
 

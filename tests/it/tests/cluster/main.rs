@@ -1,6 +1,7 @@
 //! Tests of multi-process clusters: the quorum, faults under load, and admin operations.
 
 mod balancer;
+mod balancing;
 mod configs;
 mod faults;
 mod hung_disk;

@@ -1,0 +1,174 @@
+//! `cluster balance` and `decommission` on real nodes. All tests but the last run only with `CLUSTER_FULL`.
+
+use crate::load::Load;
+use crate::{SHORT_SESSIONS, is_full};
+use it::balancing::{BALLAST, CRAWL, Tool, add_ballast, await_even, await_no_throttle};
+use it::cluster::{BOTH, BROKER, Cluster, Voters, corelog, wait_until};
+use it::node::{CLUSTER_ID, Node};
+use it::tmpfs::Tmpfs;
+use std::process::Command;
+
+const ONE_SHARD: (&str, &str) = ("corelog.shards", "1");
+
+/// Three loaded nodes and a new broker, with a balance in mid-move.
+fn growing(word: &str, options: &str) -> Option<(Cluster, Load, Tool)> {
+    if !is_full() {
+        return None;
+    }
+    let settings = [SHORT_SESSIONS[0], SHORT_SESSIONS[1], ONE_SHARD];
+    let mut cluster = Cluster::format(word, &[BOTH, BOTH, BOTH, BROKER], Voters::Static, &settings);
+    cluster.start(1..=3);
+    add_ballast(&cluster);
+    let load = Load::start(&cluster, 1);
+    cluster.start([4]);
+    let tool = Tool::start(&cluster, &format!("balance --execute {CRAWL} {options}"));
+    tool.wait_for(&format!("Moving {BALLAST}"));
+    Some((cluster, load, tool))
+}
+
+/// Sets or deletes rates of the brokers' own, which take precedence over the tool's.
+fn override_rates(cluster: &Cluster, option: &str, value: &str) {
+    let keys =
+        ["leader", "follower"].map(|side| format!("{side}.replication.throttled.rate{value}")).join(",");
+    for id in cluster.ids() {
+        cluster.tool("configs", &format!("--alter --broker {id} {option} {keys}")).unwrap();
+    }
+}
+
+fn check(cluster: &Cluster, load: Load) {
+    await_even(cluster);
+    await_no_throttle(cluster);
+    load.wait_for_progress();
+    load.check(cluster);
+}
+
+#[test]
+fn a_balance_continues_after_the_tool_is_killed() {
+    let Some((cluster, load, mut tool)) = growing("tool-killed", "") else { return };
+    tool.process.kill().unwrap();
+    let next = Tool::start(&cluster, "balance --execute");
+    next.wait_for("its lease to expire");
+    next.wait_for("Moves completed");
+    next.finish(0);
+    check(&cluster, load);
+}
+
+#[test]
+fn a_balance_completes_when_the_controller_and_the_target_are_killed() {
+    let Some((mut cluster, load, tool)) = growing("nodes-killed", "") else { return };
+    for id in [cluster.quorum().leader, 4] {
+        assert!(cluster.tool("reassign-partitions", "--list").unwrap().contains(BALLAST));
+        cluster[id].kill();
+        cluster.wait_for(BALLAST, "it is fenced", |now| !now.isr.contains(&id));
+        if id == 4 {
+            tool.wait_for("is stalled: target broker 4 is down");
+        }
+        cluster.start([id]);
+    }
+    override_rates(&cluster, "--add-config", "=50000000");
+    tool.finish(0);
+    assert!(cluster.tool("configs", "--describe --broker 4").unwrap().contains("rate=50000000"));
+    override_rates(&cluster, "--delete-config", "");
+    check(&cluster, load);
+}
+
+#[test]
+fn moves_to_a_target_that_stays_dead_are_cancelled() {
+    let Some((mut cluster, load, tool)) = growing("target-dead", "--cancel-after 2000") else { return };
+    cluster[4].kill();
+    assert!(tool.finish(1).contains("is cancelled: target broker 4 is down"));
+    cluster.wait_for(BALLAST, "it has its old replicas", |now| !now.replicas.contains(&4));
+    await_no_throttle(&cluster);
+    Tool::start(&cluster, "decommission --broker 4").finish(0);
+    check(&cluster, load);
+}
+
+#[test]
+fn an_interrupted_balance_continues_until_another_command_cancels_it() {
+    let Some((cluster, load, tool)) = growing("interrupted", "") else { return };
+    tool.interrupt();
+    assert!(tool.finish(130).contains("Run this again to continue"));
+    let next = Tool::start(&cluster, &format!("balance --execute {CRAWL}"));
+    next.wait_for(" in flight, ");
+    Tool::start(&cluster, "balance --cancel").finish(0);
+    assert!(next.finish(1).contains("another run has cancelled this one"));
+    cluster.wait_for(BALLAST, "it has its old replicas", |now| !now.replicas.contains(&4));
+    await_no_throttle(&cluster);
+    load.check(&cluster);
+}
+
+/// Formats the node again, with two log dirs of 64 MiB and a metadata version without cordons.
+fn reformat_on_small_disks(node: &Node) -> Option<[Tmpfs; 2]> {
+    let dirs = ["a", "b"].map(|name| node.folder().join(name));
+    crate::set(node, &[&format!("log.dirs={},{}", dirs[0].display(), dirs[1].display())]);
+    let file = node.properties().display();
+    corelog(&format!("storage format --release-version 4.2 -t {CLUSTER_ID} -c {file}")).unwrap();
+    Some([Tmpfs::under(&dirs[0], 64)?, Tmpfs::under(&dirs[1], 64)?])
+}
+
+#[test]
+fn full_log_dirs_are_relieved_and_avoided_at_a_feature_level_without_cordons() {
+    if !is_full() {
+        return;
+    }
+    let mut cluster =
+        Cluster::format("log-dirs", &[BOTH, BROKER, BROKER, BROKER], Voters::Static, &[ONE_SHARD]);
+    let disks: Option<Vec<_>> = cluster.ids().map(|id| reformat_on_small_disks(&cluster[id])).collect();
+    let Some(disks) = disks else { return it::skipped("needs root to mount small disks") };
+    let fill = |cluster: &Cluster, id: i32, free_mib: usize| {
+        let size = (disks[id as usize - 1][1].free_kib() as usize - (free_mib << 10)) << 10;
+        std::fs::write(cluster[id].folder().join("b/filler"), vec![1; size]).unwrap();
+    };
+    let count =
+        |node: &Node| (0..4).filter(|n| node.folder().join(&format!("b/{BALLAST}-{n}")).exists()).count();
+    cluster.start(1..=3);
+    add_ballast(&cluster);
+    let before = count(&cluster[2]);
+    fill(&cluster, 2, 12);
+    assert!(
+        Tool::start(&cluster, "balance --execute --disk-limit 80").finish(0).contains("to another log dir")
+    );
+    assert_eq!(count(&cluster[2]), before - 1);
+
+    fill(&cluster, 4, 15);
+    cluster.start([4]);
+    let printed = Tool::start(&cluster, "decommission --broker 1 --no-wait --disk-limit 80").finish(0);
+    assert!(
+        ["is not cordoned", "also a voter", "Broker 1 is empty"].iter().all(|text| printed.contains(text))
+    );
+    cluster.wait_for(BALLAST, "the new broker has it", |now| now.isr.contains(&4));
+    assert_eq!(count(&cluster[4]), 0);
+    Tool::start(&cluster, "decommission --broker 1 --cancel").finish(0);
+    await_no_throttle(&cluster);
+}
+
+#[test]
+fn a_decommission_repairs_an_early_unregistration_unless_acls_hide_a_topic() {
+    let settings = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+        ONE_SHARD,
+    ];
+    let mut cluster = Cluster::up("decommission", &[BOTH, BROKER, BROKER], &settings);
+    cluster.create("t", 3, 2);
+    assert!(Tool::start(&cluster, "decommission --broker 2,3").finish(1).contains("too few brokers"));
+    assert!(Tool::start(&cluster, "balance --throttle 0").finish(1).contains("--throttle takes a number"));
+    assert!(cluster[3].stop().success());
+    let line = format!("cluster unregister --id 3 --bootstrap-server {}", cluster[1].address());
+    let done = Command::new(it::binary()).args(line.split(' ')).output().unwrap();
+    assert_eq!(done.stdout, b"Broker 3 is no longer registered.\n");
+    assert!(String::from_utf8_lossy(&done.stderr).contains("Broker 3 still holds"), "{done:?}");
+
+    for (change, code, text) in
+        [("--add", 1, "not authorized to describe 1"), ("--remove", 0, "Broker 3 is empty")]
+    {
+        let acl = format!("{change} --force --allow-principal User:other --operation Read --topic t");
+        cluster.tool("acls", &acl).unwrap();
+        wait_until("the ACLs apply", || {
+            cluster.brokers().iter().all(|at| it::cluster::partitions(*at, "t").is_some() == (code == 0))
+        });
+        assert!(Tool::start(&cluster, "decommission --broker 3").finish(code).contains(text));
+    }
+    cluster.wait_for("t", "it is whole", |now| now.isr.len() == 2 && !now.replicas.contains(&3));
+    await_no_throttle(&cluster);
+}
