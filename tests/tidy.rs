@@ -38,10 +38,20 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("coordinator", &["protocol"]),
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
     ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker"]),
-    ("kafka-client", &["protocol", "security", "tls", "client", "storage", "metadata"]),
+    ("kafka-client", &["protocol", "security", "tls", "client", "storage", "metadata", "planner"]),
     (
         "tools",
-        &["protocol", "security", "tls", "protocol-codegen", "client", "storage", "metadata", "kafka-client"],
+        &[
+            "protocol",
+            "security",
+            "tls",
+            "protocol-codegen",
+            "client",
+            "storage",
+            "metadata",
+            "kafka-client",
+            "planner",
+        ],
     ),
     ("console", &["protocol", "security", "client", "metadata", "kafka-client"]),
     (
