@@ -59,12 +59,14 @@ impl State {
 }
 
 impl Report {
-    /// Logs the events, and the state if it has changed.
+    /// Logs the events, and the state if it or the cause of a stall has changed.
     pub fn update(&mut self, state: State, mut status: Status) {
         for event in std::mem::take(&mut status.events) {
             self.add_event(&event);
         }
-        if state != self.state {
+        // A count or a percentage that changes is no new cause.
+        let causes = |status: &Status| status.problems.concat().replace(char::is_numeric, "");
+        if state != self.state || state == State::Stalled && causes(&status) != causes(&self.status) {
             let log = if state == State::Stalled { log::warn } else { log::info };
             let (name, why) = (state.name(), status.problems.join("; "));
             let mut fields: Vec<log::Field> = vec![("state", &name)];
