@@ -219,7 +219,8 @@ class Helm(Case):
     def replica_counts(self):
         """By registered broker. `topics` has written the client's properties."""
         options = ["--json", "--bootstrap-server", BOOTSTRAP, "--command-config", self.dir / "client.properties"]
-        done = subprocess.run([os.environ["CORELOG_BIN"], "cluster", "status", *options], cwd=certificates(), capture_output=True, check=False)
+        done = subprocess.run([os.environ["CORELOG_BIN"], "cluster", "status", *options], cwd=certificates(),
+                              capture_output=True, check=False)
         return {it["id"]: it["replicaCount"] for it in json.loads(done.stdout or "{}").get("brokers", [])}
 
     def assert_hook(self, manifests, event, code, words):

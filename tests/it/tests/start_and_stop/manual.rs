@@ -32,12 +32,7 @@ fn the_quick_start_runs_as_printed() {
 #[test]
 fn adding_and_removing_a_broker_runs_as_printed() {
     let end = Some("## Add or remove a controller");
-    let mut reader = Reader::new(consecutive_ports(), None);
-    // The disk of the test's machine may be above the default limit.
-    reader
-        .replacements
-        .extend(["--execute\n", "--broker 4"].map(|it| (it.to_owned(), format!("--disk-limit 100 {it}"))));
-    reader.follow_between("docs/cluster.md", "## Add a broker", end);
+    Reader::new(consecutive_ports(), None).follow_between("docs/cluster.md", "## Add a broker", end);
 }
 
 #[test]
