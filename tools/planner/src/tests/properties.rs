@@ -28,9 +28,10 @@ fn plans_keep_the_rules_and_reach_or_report_each_goal() {
 }
 
 /// Checks the plan against the optimum. Leaders can be even for certain only with one replication factor.
-fn resize(cluster: &mut Cluster, count: BrokerId, factors: &[u64]) {
+fn resize(cluster: &mut Cluster, count: BrokerId, scope: Scope, factors: &[u64]) {
     let staying: Vec<BrokerId> = (0..count).collect();
-    let goals = Goals { leaving: (count..cluster.brokers.len() as BrokerId).collect(), ..Goals::default() };
+    let goals =
+        Goals { leaving: (count..cluster.brokers.len() as BrokerId).collect(), scope, ..Goals::default() };
     let least = least_bytes(cluster, &staying);
     let plan = balance(cluster, &goals);
     assert!((least..=least + least / 10).contains(&plan.bytes()), "{} bytes for {least}", plan.bytes());
@@ -50,8 +51,8 @@ fn three_brokers_grow_to_four_and_shrink_with_the_fewest_bytes() {
     for_seeds(16, |rng| {
         let factors = factors(rng);
         let mut cluster = Cluster { brokers: brokers("----"), topics: topics(rng, 5, 3, factors) };
-        for count in [3, 4, 3] {
-            resize(&mut cluster, count, factors);
+        for (count, scope) in [(3, Scope::All), (4, Scope::All), (3, Scope::Evacuate)] {
+            resize(&mut cluster, count, scope, factors);
         }
     });
 }
@@ -61,7 +62,7 @@ fn any_placement_is_evened_out_with_the_fewest_bytes() {
     for_seeds(12, |rng| {
         let (factors, in_use) = (factors(rng), 3 + rng.below(7));
         let mut cluster = Cluster { brokers: brokers("---------"), topics: topics(rng, 6, in_use, factors) };
-        resize(&mut cluster, 3 + rng.below(7) as BrokerId, factors);
+        resize(&mut cluster, 3 + rng.below(7) as BrokerId, Scope::All, factors);
     });
 }
 
