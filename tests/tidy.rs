@@ -22,7 +22,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// For each crate, the crates of this workspace it may use at run time. Tests of a crate may in addition use
-/// those of `TESTING`, and those of `broker` the simulator, which runs scripts for them.
+/// those of `TESTING`, those of `broker` the simulator, which runs scripts for them, and those of `sim` the
+/// balancing driver.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("security", &[]),
@@ -80,7 +81,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("planner", &[]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),
-    ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "bench"]),
+    ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "planner", "bench"]),
     ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
     ("fleet", &["tls"]),
@@ -298,7 +299,10 @@ fn crates_depend_only_on_their_allowed_workspace_crates() {
                 let is_allowed = allowed.contains(&name.as_str())
                     || (is_test
                         && (TESTING.contains(&name.as_str())
-                            || (manifest.package == "broker" && name == "sim")));
+                            || matches!(
+                                (&*manifest.package, &**name),
+                                ("broker", "sim") | ("sim", "kafka-client")
+                            )));
                 if !is_allowed {
                     found.push(format!(
                         "{}: `{}` must not depend on `{name}`",

@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, replicated, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages, results::Results};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, groups, growth, idle, many, recovery, runtimes, scrape, security, share,
-    tiered, transactions,
+    compaction, console, cores, groups, growth, idle, many, planning, recovery, runtimes, scrape, security,
+    share, tiered, transactions,
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
@@ -100,6 +100,11 @@ perf trouble [--only EVENT,...] [--render] [--servers corelog,kafka] [--rounds N
         rebuild, scrub, reassign, delete and roll. Replaces those rows in perf/results/trouble.* and docs/performance.md;
         with --out the result goes to DIR and no page changes. --mib is the size of the large partition. --render
         measures nothing and writes from the saved result
+perf balance [--rounds N] [--seconds S] [--mib N] [--binary FILE] [--dir DIR] [--no-preheat] [--no-save] [--note TEXT]
+        the p99 of that producer while three brokers grow to four, against a quiet interval of S seconds; --mib is the
+        size of each of its partitions
+perf planning [--rounds N] [--replicas N] [--no-save] [--note TEXT]
+        the time to plan the balancing of 200,000 replicas on 100 brokers, and of a tenth of them
 perf controllers [--servers corelog,kafka] [--topics N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         three controllers with 100,000 partitions and played brokers: fail-over, a start, the loss of a broker
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
@@ -136,6 +141,8 @@ fn main() -> ExitCode {
             "replicated" => replicated(&options),
             "failover" => failover(&options),
             "trouble" => trouble(&options),
+            "balance" => balance(&options),
+            "planning" => planning(&options),
             "controllers" => controllers(&options),
             "idle" => idle(&options),
             "growth" => growth(&options),
@@ -554,6 +561,21 @@ fn failover(options: &Options<'_>) -> io::Result<()> {
         freezes: options.number("--freezes")?.unwrap_or(4),
     };
     options.conclude(&run.setup, failover::compare(&run))
+}
+
+fn balance(options: &Options<'_>) -> io::Result<()> {
+    let run = trouble::balance::Run {
+        setup: options.setup()?,
+        rounds: options.positive("--rounds", 3)?,
+        quiet_seconds: options.positive("--seconds", 10.0)?,
+        partition_mib: options.positive("--mib", 128)?,
+    };
+    options.conclude(&run.setup, trouble::balance::measure(&run))
+}
+
+fn planning(options: &Options<'_>) -> io::Result<()> {
+    let (setup, replicas_count) = (options.setup()?, options.positive("--replicas", 200_000)?);
+    options.conclude(&setup, planning::measure(&setup, replicas_count, options.positive("--rounds", 3)?))
 }
 
 fn trouble(options: &Options<'_>) -> io::Result<()> {

@@ -10,6 +10,7 @@ pub mod growth;
 pub mod headline;
 pub mod idle;
 pub mod many;
+pub mod planning;
 pub mod recovery;
 pub mod runtimes;
 pub mod scrape;

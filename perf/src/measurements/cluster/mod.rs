@@ -22,7 +22,7 @@ use crate::rig::Setup;
 use crate::rig::servers::{Plan, RunningServer, Server};
 use crate::rig::workload::{self, connect};
 
-/// Three voters of a static quorum. A node's id is its index.
+/// The voters of a static quorum. A node's id is its index.
 pub(crate) struct Cluster {
     server: Server,
     plans: Vec<Plan>,
@@ -42,7 +42,16 @@ impl Cluster {
 
     /// Formats and starts the nodes, after applying `change` to each node's plan.
     pub(crate) fn start_with(setup: &Setup, server: Server, change: impl Fn(&mut Plan)) -> io::Result<Self> {
-        let plans = (0..NODES_COUNT).map(|id| setup.plan(&format!("{}-{id}", server.name()), None));
+        Self::start_nodes(setup, server, NODES_COUNT, change)
+    }
+
+    fn start_nodes(
+        setup: &Setup,
+        server: Server,
+        count: usize,
+        change: impl Fn(&mut Plan),
+    ) -> io::Result<Self> {
+        let plans = (0..count).map(|id| setup.plan(&format!("{}-{id}", server.name()), None));
         let mut plans = plans.collect::<io::Result<Vec<_>>>()?;
         let voters: Vec<u16> = plans.iter().map(|plan| plan.port + 1).collect();
         for plan in &mut plans {
@@ -50,7 +59,7 @@ impl Cluster {
             change(plan);
             plan.settings.push(("min.insync.replicas", "2".to_owned()));
         }
-        let mut cluster = Self { server, plans, nodes: (0..NODES_COUNT).map(|_| None).collect() };
+        let mut cluster = Self { server, plans, nodes: (0..count).map(|_| None).collect() };
         cluster.start_stopped(|_| Ok(()))?;
         Ok(cluster)
     }
@@ -85,7 +94,8 @@ impl Cluster {
     fn wait_for_brokers(&self) -> io::Result<()> {
         until("all brokers serve", || {
             self.running().try_for_each(|node| {
-                (connect(node.at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == NODES_COUNT).then_some(())
+                (connect(node.at).ok()?.metadata(Some(&[])).ok()?.brokers.len() == self.nodes.len())
+                    .then_some(())
             })
         })
     }
@@ -147,7 +157,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         // In a clean stop the last node would wait for a quorum that is gone.
-        for id in 0..NODES_COUNT {
+        for id in 0..self.nodes.len() {
             let _ = self.kill(id);
         }
     }

@@ -33,9 +33,13 @@ const TIMEOUT_MS: i32 = 30_000;
 impl Placed {
     /// The topic of the load. All nodes but `follower` lead equal shares.
     pub fn steady(cluster: &Cluster, follower: Option<usize>) -> io::Result<Self> {
-        let leaders = (0..NODES_COUNT).filter(|id| Some(*id) != follower).cycle().take(PARTITIONS as usize);
-        let from = |leader| (leader..leader + NODES_COUNT).map(|id| (id % NODES_COUNT) as i32).collect();
-        Self::create(cluster, leaders.map(from).collect(), ("retention.bytes", &SEGMENT_SIZE.to_string()))
+        Self::create(cluster, striped(follower), ("retention.bytes", &SEGMENT_SIZE.to_string()))
+    }
+
+    /// A topic for the load that keeps its records, and starts with `size` bytes in each partition.
+    pub fn filled(cluster: &Cluster, size: u64) -> io::Result<Self> {
+        let filled = Self::create(cluster, striped(None), ("retention.bytes", "-1"))?;
+        filled.append(cluster, size).map(|()| filled)
     }
 
     /// One partition on the first `replicas_count` nodes, written to the disk.
@@ -58,12 +62,25 @@ impl Placed {
         Ok(large)
     }
 
-    /// Writes to a large partition.
+    /// Writes `size` bytes to each partition.
     pub fn append(&self, cluster: &Cluster, size: u64) -> io::Result<()> {
-        let at = cluster.node(0)?.at;
-        let load = steady::load(at, self.topic.clone(), Until::Count(size.div_ceil(BATCH_SIZE as u64)));
-        let load = ProduceLoad { batch: Batch::of_size(BATCH_SIZE), connections: 1, rate: None, ..load };
-        produce::run_on(&load, &[at], &mut |_| {}).map(drop)
+        let leaders: Vec<_> =
+            self.replicas.iter().map(|ids| cluster.plans[ids[0] as usize].address()).collect();
+        let load =
+            steady::load(leaders[0], self.topic.clone(), Until::Count(size.div_ceil(BATCH_SIZE as u64)));
+        let load =
+            ProduceLoad { batch: Batch::of_size(BATCH_SIZE), connections: leaders.len(), rate: None, ..load };
+        produce::run_on(&load, &leaders, &mut |_| {}).map(drop)
+    }
+
+    /// The size of the topic's segments on a node.
+    pub fn size_on(&self, node: &RunningServer) -> u64 {
+        let dirs =
+            (0..self.topic.partitions).map(|index| node.data().join(format!("{}-{index}", self.topic.name)));
+        let files = dirs.flat_map(fs::read_dir).flatten().flatten();
+        let segments =
+            files.filter(|file| file.path().extension().is_some_and(|extension| extension == "log"));
+        segments.flat_map(|file| file.metadata()).map(|metadata| metadata.len()).sum()
     }
 
     /// Whether the node's metadata has exactly these replicas, all in sync.
@@ -141,6 +158,12 @@ impl Placed {
         });
         matching.count() == self.replicas.len()
     }
+}
+
+fn striped(follower: Option<usize>) -> Vec<Vec<i32>> {
+    let leaders = (0..NODES_COUNT).filter(|id| Some(*id) != follower).cycle().take(PARTITIONS as usize);
+    let from = |leader| (leader..leader + NODES_COUNT).map(|id| (id % NODES_COUNT) as i32).collect();
+    leaders.map(from).collect()
 }
 
 fn check(api: &str, codes: impl IntoIterator<Item = i16>) -> io::Result<()> {

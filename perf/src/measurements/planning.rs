@@ -1,0 +1,157 @@
+//! `perf planning`: how long the balancer's planner takes for a large cluster, and for a tenth of it.
+
+use std::fmt::Write;
+use std::io;
+
+use planner::{Broker, Cluster, Goals, LogDir, Partition, Replica, Topic};
+use protocol::Rng;
+
+use crate::clock;
+use crate::rig::Setup;
+use crate::rig::report::{Report, RunInfo, median, met, range, sorted};
+use crate::rig::table::{Table, cells};
+
+pub struct Planning {
+    info: RunInfo,
+    replicas_count: usize,
+    rounds: usize,
+    /// For each of `CASES`: a tenth of the replicas, then all.
+    timings: Vec<[Timing; 2]>,
+}
+
+struct Timing {
+    moves_count: usize,
+    /// Sorted.
+    ms: Vec<f64>,
+}
+
+struct Case {
+    name: &'static str,
+    partitions_per_topic: usize,
+    racks_count: usize,
+    new_count: usize,
+    leaving_count: i32,
+    /// Otherwise replicas are on consecutive brokers, as in a new topic.
+    is_random: bool,
+}
+
+const BROKERS_COUNT: usize = 100;
+const REPLICATION_FACTOR: usize = 3;
+const GOAL_MS: f64 = 5000.0;
+const GROWTH: Case = Case {
+    name: "10 new brokers",
+    partitions_per_topic: 50,
+    racks_count: 3,
+    new_count: 10,
+    leaving_count: 0,
+    is_random: false,
+};
+const CASES: [Case; 6] = [
+    GROWTH,
+    Case { name: "10 new brokers, no racks", racks_count: 0, ..GROWTH },
+    Case { name: "10 new brokers, one topic", partitions_per_topic: usize::MAX, ..GROWTH },
+    Case { name: "10 new brokers, topics of one partition", partitions_per_topic: 1, ..GROWTH },
+    Case { name: "10 brokers leave", new_count: 0, leaving_count: 10, ..GROWTH },
+    Case { name: "random placement that ignores the racks", new_count: 0, is_random: true, ..GROWTH },
+];
+
+pub fn measure(setup: &Setup, replicas_count: usize, rounds: usize) -> io::Result<Planning> {
+    let info = setup.begin()?;
+    let both =
+        |case: &Case| Ok([case.time(replicas_count / 10, rounds)?, case.time(replicas_count, rounds)?]);
+    Ok(Planning { info, replicas_count, rounds, timings: CASES.iter().map(both).collect::<io::Result<_>>()? })
+}
+
+impl Case {
+    fn time(&self, replicas_count: usize, rounds: usize) -> io::Result<Timing> {
+        let cluster = self.cluster(replicas_count.div_ceil(REPLICATION_FACTOR));
+        let goals = Goals { leaving: (0..self.leaving_count).collect(), ..Goals::default() };
+        let (mut moves_count, mut ms) = (0, Vec::new());
+        for _ in 0..rounds {
+            let begin = clock::now();
+            let plan = planner::plan(&cluster, &goals);
+            ms.push(1e3 * clock::seconds_since(begin));
+            if let Some(problem) = plan.problems.first() {
+                return Err(io::Error::other(format!("{}: {problem}", self.name)));
+            }
+            moves_count = plan.moves.len() + plan.later.len();
+        }
+        Ok(Timing { moves_count, ms: sorted(ms) })
+    }
+
+    fn cluster(&self, partitions_count: usize) -> Cluster {
+        let dir = |path: &str| LogDir {
+            path: path.into(),
+            total_bytes: 1 << 46,
+            usable_bytes: 1 << 45,
+            cordoned: false,
+        };
+        let broker = |id: usize| Broker {
+            id: id as i32,
+            rack: id.checked_rem(self.racks_count).map(|rack| rack.to_string()),
+            dirs: vec![dir("/a"), dir("/b")],
+            ..Broker::default()
+        };
+        let mut rng = Rng::new(1);
+        let topic = |first: usize| {
+            let count = self.partitions_per_topic.min(partitions_count - first);
+            let start = rng.below(1 << 20);
+            let partitions = (0..count as i32).map(|index| self.partition(&mut rng, index, start)).collect();
+            Topic { name: format!("topic-{first}"), internal: false, partitions }
+        };
+        Cluster {
+            brokers: (0..BROKERS_COUNT).map(broker).collect(),
+            topics: (0..partitions_count).step_by(self.partitions_per_topic).map(topic).collect(),
+        }
+    }
+
+    fn partition(&self, rng: &mut Rng, index: i32, start: u64) -> Partition {
+        let (size_bytes, in_use) = (rng.below(1 << 30), (BROKERS_COUNT - self.new_count) as u64);
+        let mut replicas: Vec<Replica> = Vec::new();
+        while replicas.len() < REPLICATION_FACTOR {
+            let next =
+                if self.is_random { rng.next_u64() } else { start + index as u64 + replicas.len() as u64 };
+            let (broker, dir) = ((next % in_use) as i32, Some(rng.below(2) as usize));
+            if replicas.iter().all(|replica| replica.broker != broker) {
+                replicas.push(Replica { broker, in_sync: true, size_bytes, dir, future: None });
+            }
+        }
+        Partition { index, leader: Some(replicas[0].broker), replicas, ..Partition::default() }
+    }
+}
+
+impl Report for Planning {
+    const TITLE: &'static str = "The time to plan a balanced cluster";
+    const FILE_STEM: &'static str = "planning";
+
+    fn info(&self) -> &RunInfo {
+        &self.info
+    }
+
+    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
+        writeln!(
+            out,
+            "{} replicas of up to 1 GiB on {BROKERS_COUNT} brokers with two log dirs, planned on one thread. Unless the \
+             row says otherwise,\nthere are three racks, and topics have 50 partitions of {REPLICATION_FACTOR} replicas. \
+             Median (min..max) of {} rounds.\n",
+            self.replicas_count, self.rounds
+        )?;
+        let mut table = Table::begin(
+            out,
+            cells!["", "moves", "ms", "under 5 s?", "ms for a tenth of the replicas", "ratio"],
+        );
+        for (case, [tenth, all]) in CASES.iter().zip(&self.timings) {
+            let [tenth_ms, ms] = [tenth, all].map(|timing| median(&timing.ms).unwrap_or(f64::NAN));
+            let ratio = format!("{:.1}", ms / tenth_ms);
+            table.push(cells![
+                case.name,
+                all.moves_count,
+                range(&all.ms),
+                met(ms < GOAL_MS),
+                range(&tenth.ms),
+                ratio
+            ]);
+        }
+        Ok(())
+    }
+}
