@@ -17,11 +17,11 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
-WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS"
+WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE"
 
 long_parts() {
   printf '%s\n' \
-    sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,bugs} \
+    sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,balance,bugs} \
     it:{limits,group-crash,faults,kills-1,kills-2,queue,balancing,glommio} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
@@ -164,6 +164,9 @@ long_part() {
       TIERED_SEEDS=${TIERED_SEEDS:-1000} POWER_SEEDS=${POWER_SEEDS:-200} DAYS_SEEDS=${DAYS_SEEDS:-60} \
         lives --test cluster -- tiered:: full_days::;;
     sim:days) DAYS_FROM=${DAYS_FROM:-0} DAYS_UNABRIDGED=1 lives --test cluster full_days::;;
+    sim:balance)
+      PLANNER_SEEDS=${PLANNER_SEEDS:-100} cargo_test --profile lives -p planner &&
+        BALANCE_SEEDS=${BALANCE_SEEDS:-300} lives --test cluster balancing::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;

@@ -5,6 +5,7 @@
 
 mod addresses;
 mod audit;
+mod balancing;
 mod bit_rot;
 #[cfg(feature = "bugs")]
 mod bugs;

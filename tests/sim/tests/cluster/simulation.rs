@@ -29,7 +29,7 @@ pub struct Report {
 
 pub struct Simulation {
     pub world: Rc<RefCell<World>>,
-    /// Indexed by client number. A finished client is `None`.
+    /// Indexed by client number. A finished or attached client is `None`.
     clients: Vec<Option<Pin<Box<dyn Future<Output = ()>>>>>,
 }
 
@@ -79,6 +79,12 @@ impl Simulation {
         self.clients.push(Some(Box::pin(work(Client::new(&self.world)))));
     }
 
+    /// A client whose futures the caller polls, between calls of `pass`.
+    pub fn attach(&mut self) -> Client {
+        self.clients.push(None);
+        Client::new(&self.world)
+    }
+
     pub fn new(plan: &Plan) -> Self {
         let cluster = Cluster::new(plan.clone());
         cluster.audit.log(format_args!(
@@ -102,8 +108,8 @@ impl Simulation {
         let limit = self.world.borrow().cluster.queue.now() + ms * MS;
         loop {
             let Some((number, event)) = self.world.borrow_mut().cluster.next(limit) else { return };
-            let Some(client) = &mut self.clients[number] else { continue };
             self.world.borrow_mut().inboxes[number].push_back(event);
+            let Some(client) = &mut self.clients[number] else { continue };
             if client.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
                 self.clients[number] = None;
             }

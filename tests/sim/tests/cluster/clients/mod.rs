@@ -11,6 +11,7 @@ mod producer;
 mod reader;
 mod share_admin;
 mod share_member;
+pub mod tool;
 mod transactions;
 mod zombie;
 
