@@ -97,13 +97,14 @@ fn an_interrupted_balance_continues_until_another_command_cancels_it() {
     load.check(&cluster);
 }
 
-/// Formats the node again, with two log dirs of 64 MiB and a metadata version without cordons.
+/// Formats the node again, with two small log dirs and a metadata version without cordons.
 fn reformat_on_small_disks(node: &Node) -> Option<[Tmpfs; 2]> {
     let dirs = ["a", "b"].map(|name| node.folder().join(name));
     crate::set(node, &[&format!("log.dirs={},{}", dirs[0].display(), dirs[1].display())]);
+    crate::set(node, &["log.segment.delete.delay.ms=5000"]);
     let file = node.properties().display();
     corelog(&format!("storage format --release-version 4.2 -t {CLUSTER_ID} -c {file}")).unwrap();
-    Some([Tmpfs::under(&dirs[0], 64)?, Tmpfs::under(&dirs[1], 64)?])
+    Some([Tmpfs::under(&dirs[0], 256)?, Tmpfs::under(&dirs[1], 64)?])
 }
 
 #[test]
