@@ -1,9 +1,10 @@
 //! Whether a cluster can spare a node, as a Kafka client sees it.
 
-use kafka_client::cluster::{Cluster, Topic};
+use kafka_client::cluster::{Cluster, Route, Topic};
 use kafka_client::failure::Exception;
 use kafka_client::health::partitions::Degraded;
 use kafka_client::health::quorum::{self, Quorum};
+use std::collections::BTreeSet;
 
 pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
     let failed = |it: Exception| format!("{} (see --bootstrap-server and --command-config)", it.message());
@@ -12,7 +13,13 @@ pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
         return Err(format!("--bootstrap-server is in cluster {found}, and the node in {id}"));
     }
     check_voters(&quorum::load(cluster).map_err(failed)?)?;
-    check_partitions(&cluster.topics(None).map_err(failed)?)
+    let topics = cluster.topics(None).map_err(failed)?;
+    check_partitions(&topics)?;
+    // Metadata lists no broker that lacks this listener, except as a replica.
+    let mut brokers: BTreeSet<i32> = cluster.nodes().map_err(failed)?.iter().map(|node| node.id).collect();
+    brokers.extend(topics.iter().flat_map(|topic| &topic.partitions).flat_map(|it| &it.replicas));
+    let unreachable = brokers.into_iter().find(|id| cluster.connect(Route::Live(*id)).is_err());
+    unreachable.map_or(Ok(()), |id| Err(format!("broker {id} does not respond at its advertised address")))
 }
 
 fn check_voters(quorum: &Quorum) -> Result<(), String> {

@@ -4,7 +4,8 @@
 //! - nothing changes until every node has responded and has accepted its config file;
 //! - a node whose broker serves is rebooted only while its cluster is healthy;
 //! - the first failure ends the run, and a second run skips the nodes that have the update or config;
-//! - a config is confirmed only over a connection that was made under it.
+//! - a config is confirmed only over a connection that was made under it, and a cluster that was healthy
+//!   must be so again.
 
 use crate::client::Client;
 use crate::id_of;
@@ -79,11 +80,8 @@ impl Rollout<'_> {
             return self.wait(node, || self.poll(node, change, "", true)).map(|()| "done");
         }
         // Rebooting a node whose broker is down takes nothing from the cluster, and may be the repair.
-        if before.is_broker_ready && !before.cluster_id.is_empty() {
-            self.wait(node, || match (self.check_cluster)(&before.cluster_id) {
-                Ok(()) => Progress::Done,
-                Err(cause) => Progress::Waiting(format!("a healthy cluster: {cause}")),
-            })?;
+        if before.is_broker_ready {
+            self.wait(node, || self.poll_cluster(&before))?;
         }
         let (response, address) = match *change {
             Change::Update { mut file, allows_downgrade, .. } => {
@@ -127,6 +125,9 @@ impl Rollout<'_> {
         }
         match change {
             Change::Apply { .. } => {
+                if needs_broker && let waiting @ Progress::Waiting(_) = self.poll_cluster(&status) {
+                    return waiting;
+                }
                 match self.client.call(node, Command::Confirm, status.config_id.as_bytes()) {
                     Ok(_) => Progress::Done,
                     Err(cause) => Progress::Waiting(format!("the confirmation: {cause}")),
@@ -135,6 +136,16 @@ impl Rollout<'_> {
             Change::Reboot if !needs_broker => Progress::Done,
             _ if status.is_on_trial => Progress::Waiting("the end of the trial".into()),
             _ => Progress::Done,
+        }
+    }
+
+    fn poll_cluster(&self, status: &Status) -> Progress {
+        if status.cluster_id.is_empty() {
+            return Progress::Done;
+        }
+        match (self.check_cluster)(&status.cluster_id) {
+            Ok(()) => Progress::Done,
+            Err(cause) => Progress::Waiting(format!("a healthy cluster: {cause}")),
         }
     }
 

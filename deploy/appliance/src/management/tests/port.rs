@@ -17,7 +17,7 @@ const CLUSTER: &str =
     "appliance.cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nnode.id=1\ncontroller.quorum.voters=1@a:1";
 const UPDATE: Command = Command::Update { allows_downgrade: false };
 /// A trial that does not succeed times out after this many requests.
-const TRIAL_REQUESTS_COUNT: usize = 3;
+const TRIAL_REQUESTS_COUNT: usize = 8;
 
 #[derive(Default)]
 struct Model(AtomicBool);
@@ -147,7 +147,19 @@ fn apply_validates_on_all_nodes_first_and_stops_at_the_first_rollback() {
     assert_fails(fleet.apply(["a.b=1", "a.b=1\ndown=1", "a.b=1"]), "the applied config was rolled back");
     assert_eq!(fleet.boots(), "120");
     assert_eq!(fleet.nodes.each_ref().map(|(_, disk)| disk.config().contains("a.b=1")), [true, false, false]);
-    assert_eq!(fleet.apply(["a.b=1"; 3]).unwrap(), "120 120 130 130");
+    assert_eq!(fleet.apply(["a.b=1"; 3]).unwrap(), "120 120 130 130 130 130 131 131");
+}
+
+#[test]
+fn config_that_leaves_the_cluster_unhealthy_is_rolled_back() {
+    let Fleet { keys, client, nodes: [(node, disk), ..] } = &Fleet::new("");
+    let check_cluster =
+        &|_: &str| if client.status(node)?.boot_id == "0" { Ok(()) } else { Err("lagging".into()) };
+    let (timeout, poll_interval) = (Duration::from_secs(120), Duration::from_millis(1));
+    let rollout = Rollout { client, check_cluster, report: &|_| {}, timeout, poll_interval };
+    let text = keys.config(&format!("{CLUSTER}\na.b=1")).into();
+    assert_fails(rollout.run(&[(node, Change::Apply { text, new_address: node })]), "was rolled back");
+    assert!(!disk.config().contains("a.b=1"));
 }
 
 #[test]
