@@ -91,6 +91,24 @@ impl Config {
         Ok(config)
     }
 
+    /// The valid settings of an invalid file, if they open the management port. A key's first value counts.
+    pub fn for_repair(entries: &[Entry]) -> Option<Config> {
+        log::hide_secrets(entries);
+        let (mut config, mut seen) = (Config::default(), std::collections::BTreeSet::new());
+        for entry in entries.iter().filter(|entry| seen.insert(&entry.key)) {
+            // A rejected key may leave a part of its effect behind.
+            let result = Config::default().set(entry).and_then(|()| config.set(entry));
+            // The line may have been meant to restrict the port.
+            if result.is_err() && entry.key.starts_with("appliance.management.") {
+                return None;
+            }
+        }
+        if config.network.finish(&[]).is_err() {
+            config.network = network::settings::Settings::default();
+        }
+        (config.management.is_port_open() && config.management.validate().is_ok()).then_some(config)
+    }
+
     /// The value of a broker key, unless it is empty.
     pub fn get(&self, key: &str) -> Option<&str> {
         let entry = self.broker.iter().find(|entry| entry.key == key)?;

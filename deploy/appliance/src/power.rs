@@ -60,7 +60,11 @@ pub fn begin_trial() {
             std::thread::sleep(Duration::from_secs(1));
         }
         if end_trial() {
-            say!("the broker was not healthy within {} s of the update", timeout());
+            let failure = match crate::management::awaits_operator() {
+                true => "no request reached the management port",
+                false => "the broker was not healthy",
+            };
+            say!("{failure} within {} s of the update", timeout());
             REQUEST.store(REBOOT, Ordering::Relaxed);
             std::thread::sleep(TRIAL_GRACE);
             os::reboot(REBOOT);

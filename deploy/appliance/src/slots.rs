@@ -73,13 +73,15 @@ pub struct State {
     pub next: Option<Slot>,
     /// The slot with an update whose outcome has not been reported.
     pub trial: Option<Slot>,
+    /// That update came over the management port, which must therefore work under it.
+    pub is_trial_remote: bool,
     /// The id of the update that was taken from an attached disk, so that it is tried only once.
     pub attached: Option<String>,
     /// With the id of the file.
     pub applied: Option<(Step, String)>,
     /// The id of the last good config from the config server.
     pub fetched: Option<String>,
-    /// A newer config from the server is running, and the broker has not been ready under it.
+    /// A newer config from the server is on trial, so the next boot uses the last good one.
     pub is_fetched_on_trial: bool,
 }
 
@@ -94,6 +96,7 @@ impl State {
             spare: slot("spare"),
             next: slot("next"),
             trial: slot("trial"),
+            is_trial_remote: get("remote").is_some(),
             attached: id("attached"),
             applied: steps.into_iter().find_map(|step| Some((step, id(step.key())?))),
             fetched: id("fetched"),
@@ -107,6 +110,9 @@ impl State {
             if let Some(slot) = slot {
                 text += &format!("{key}={slot}\n");
             }
+        }
+        if self.is_trial_remote && self.trial.is_some() {
+            text += "remote=1\n";
         }
         if let Some(id) = &self.attached {
             text += &format!("attached={id}\n");
@@ -142,6 +148,7 @@ impl State {
     /// The state must be saved before the inactive slot is overwritten.
     pub fn begin_install(&mut self) {
         (self.spare, self.next, self.trial) = (None, None, None);
+        self.is_trial_remote = false;
     }
 
     pub fn finish_install(&mut self) {
@@ -165,6 +172,7 @@ mod tests {
         state.begin_install();
         assert_eq!(state.spare, None, "a half-written slot is no fallback");
         state.finish_install();
+        state.is_trial_remote = true;
         state
     }
 

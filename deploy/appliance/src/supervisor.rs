@@ -96,7 +96,11 @@ pub fn run(
         };
         broker.on_message(&buffer[..size]);
         let healthy = broker.health.map_or(Duration::ZERO, |(ready, pinged)| pinged - ready);
-        if boot.is_trial && healthy >= TRIAL_HEALTHY_MIN && power::end_trial() {
+        if boot.is_trial
+            && healthy >= TRIAL_HEALTHY_MIN
+            && !management::awaits_operator()
+            && power::end_trial()
+        {
             match boot.commit() {
                 Ok(()) => say!("the update succeeded; slot {} is now active", boot.store.slot),
                 Err(error) => say!("warning: the update cannot be made permanent: {error}"),

@@ -24,7 +24,7 @@ use crate::{broker, kernel, power, status};
 use fleet::server::{REQUESTS_MAX, lock};
 use node::{Facts, Host, Node};
 use settings::Settings;
-use source::{Choice, Uplink};
+use source::{Choice, Origin, Uplink};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
@@ -68,23 +68,33 @@ pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>
         spawn(move || limit_trial(node, "the applied config was not confirmed", is_unconfirmed))?;
     }
     let mut startup = Startup { node, drivers, is_port_started: false, reported: String::new() };
-    let Some(Choice { config, unproven }) = source::choose(store, &local, &mut startup)? else {
+    let Some(Choice { config, origin }) = source::choose(store, &local, &mut startup)? else {
         return Ok(None);
     };
     set_error("");
     // Kernel arguments take effect one boot later, and must not escape a trial or outlast its rollback.
-    if config.kernel.apply() && was_applied {
-        store.save(|state| {
-            if let Some((step @ Step::Trial, _)) = &mut state.applied {
-                *step = Step::Staged;
-            }
-        })?;
+    if config.kernel.apply() && maybe_repeat_boot(store, was_applied, &origin)? {
         return Ok(None);
     }
-    if let Some(text) = unproven {
-        spawn(move || keep_when_ready(node, &text))?;
+    if let Origin::Fetched { text, changes_port } = origin {
+        spawn(move || keep_when_proven(node, &text, changes_port))?;
     }
     Ok(Some(config))
+}
+
+/// If this boot is a config's trial or rollback, makes the next one the same and returns true.
+fn maybe_repeat_boot(store: &Store, was_applied: bool, origin: &Origin) -> Result<bool, String> {
+    let is_fallback = matches!(origin, Origin::Fallback);
+    if !was_applied && !is_fallback && !store.state().is_fetched_on_trial {
+        return Ok(false);
+    }
+    store.save(|state| {
+        if let Some((step @ Step::Trial, _)) = &mut state.applied {
+            *step = Step::Staged;
+        }
+        state.is_fetched_on_trial = is_fallback;
+    })?;
+    Ok(true)
 }
 
 /// The config file of this boot. An applied one must not pass its trial without its kernel arguments.
@@ -97,6 +107,10 @@ fn local_config(store: &Store, loader_settings: &str, command_line: &str) -> Res
         }
         _ => Ok(text),
     }
+}
+
+pub fn awaits_operator() -> bool {
+    NODE.get().is_some_and(Node::awaits_operator)
 }
 
 pub fn set_broker_ready(is_ready: bool) {
@@ -170,6 +184,10 @@ impl Uplink for Startup<'_> {
         Machine.check(config)
     }
 
+    fn has_failed_to_boot(&self, config: &Config) -> bool {
+        config.kernel.has_failed_to_boot(&os::read(kernel::block_path()), &os::read("/proc/cmdline"))
+    }
+
     fn back_off(&mut self, cause: &str) -> bool {
         let (macs, serial) = (network::macs().join(", "), os::read("/sys/class/dmi/id/product_serial"));
         self.report(&format!("{cause}\nretrying; MAC addresses [{macs}], serial number [{serial}]"));
@@ -190,10 +208,16 @@ impl Startup<'_> {
     }
 }
 
-fn keep_when_ready(node: &Node, text: &[u8]) {
-    let is_unproven = || !lock(&node.facts).was_broker_ready;
+fn keep_when_proven(node: &Node, text: &[u8], changes_port: bool) {
+    if changes_port {
+        say!("the fetched config changes the management port; it is kept only if a request arrives there");
+    }
+    let is_unproven = || {
+        let facts = lock(&node.facts);
+        !facts.was_broker_ready || (changes_port && !facts.was_reached)
+    };
     if node.store.state().is_fetched_on_trial {
-        limit_trial(node, "the broker was not ready under the fetched config", is_unproven);
+        limit_trial(node, "the fetched config did not pass its trial", is_unproven);
     }
     while is_unproven() {
         sleep(TICK);
@@ -257,6 +281,7 @@ fn supervise_server(node: &Node) {
             }
             server.kill().and_then(|()| server.wait()).context("wait")
         });
+        lock(&node.facts).was_reached = false;
         if is_wanted() {
             let cause = ended.map_or_else(|error| error, |status| status.to_string());
             say!("warning: the management port has closed ({cause}); retrying in {} s", backoff.as_secs());

@@ -11,7 +11,6 @@ use crate::config::Config;
 use crate::console::say;
 use crate::log;
 use crate::os::{self, Context};
-use crate::slots::State;
 use crate::store::{Policy, Store};
 use fleet::message::{Command, Request, Response, Status, copy_exactly, write_response};
 use fleet::server::{IDLE_TIMEOUT, lock};
@@ -37,6 +36,8 @@ pub struct Facts {
     pub identity: Identity,
     pub is_broker_ready: bool,
     pub was_broker_ready: bool,
+    /// An operator's request has arrived under the port's current settings.
+    pub was_reached: bool,
     pub error: String,
 }
 
@@ -77,6 +78,11 @@ impl Node {
         (facts.settings, facts.identity) = (config.management.clone(), Identity::of(config));
     }
 
+    /// Whether the update on trial has yet to show that the port, by which it came, still works.
+    pub fn awaits_operator(&self) -> bool {
+        self.store.state().is_trial_remote && !lock(&self.facts).was_reached
+    }
+
     /// Handles one connection of the server.
     pub fn serve(&self, mut stream: UnixStream) -> io::Result<()> {
         stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
@@ -101,6 +107,7 @@ impl Node {
     }
 
     pub fn handle(&self, request: Request, body: &mut impl Read) -> Response {
+        lock(&self.facts).was_reached = true;
         let facts = lock(&self.facts).clone();
         let mut text = || {
             let mut text = Vec::new();
@@ -184,7 +191,10 @@ impl Node {
         let update = self.store.accept(file, &Policy { keys: &settings.public_keys, downgrade_hint })?;
         let update = update.ok_or("it is already running")?;
         self.store.install(file, &update)?;
-        self.store.save(State::finish_install)?;
+        self.store.save(|state| {
+            state.finish_install();
+            state.is_trial_remote = true;
+        })?;
         Ok(format!("rebooting to try {}", update.manifest.version))
     }
 }

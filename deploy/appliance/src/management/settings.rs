@@ -72,6 +72,10 @@ impl Settings {
         }
     }
 
+    pub fn has_same_port(&self, other: &Settings) -> bool {
+        (&self.trust, &self.key, &self.listener) == (&other.trust, &other.key, &other.listener)
+    }
+
     pub fn is_port_open(&self) -> bool {
         !self.trust.is_empty()
     }

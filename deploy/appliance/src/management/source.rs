@@ -4,9 +4,10 @@
 //! - a key of the config file overrides the server's, so the server cannot replace the keys that are trusted;
 //! - the broker never starts on the config file alone if that names a server;
 //! - a fetched config is used only if it is valid and the server can be reached under it;
-//! - the last good config is replaced only after the broker has become ready under a new one.
+//! - the last good config is replaced only after the broker has become ready under a new one, and an operator
+//!   has reached a management port that it changes.
 
-use super::settings::{URL, URL_TRUST};
+use super::settings::{TRUST, URL, URL_TRUST};
 use crate::config::{Config, FILE};
 use crate::console::say;
 use crate::os::Context;
@@ -20,22 +21,33 @@ pub trait Uplink {
     /// Retries for a bounded time.
     fn fetch(&mut self, config: &Config) -> Result<Vec<u8>, String>;
     fn check(&mut self, config: &Config) -> Result<(), String>;
+    /// Whether the boot loader has tried this config's kernel arguments, and has given them up.
+    fn has_failed_to_boot(&self, config: &Config) -> bool;
     /// Reports why there is no config yet, and waits. Returns false if the machine is to stop.
     fn back_off(&mut self, cause: &str) -> bool;
 }
 
 pub struct Choice {
     pub config: Config,
-    /// The fetched text, if it is to be kept once the broker is ready.
-    pub unproven: Option<Vec<u8>>,
+    pub origin: Origin,
+}
+
+pub enum Origin {
+    /// The config file, with the last good config if it names a server.
+    Stored,
+    /// The same, because the server's config has failed or is unavailable.
+    Fallback,
+    /// A new text from the server, which is to be kept if it works.
+    Fetched { text: Vec<u8>, changes_port: bool },
 }
 
 /// `local` is the config file. Returns `None` if the machine is to stop.
 pub fn choose(store: &Store, local: &[u8], uplink: &mut impl Uplink) -> Result<Option<Choice>, String> {
-    let bare = Config { is_from_file: true, ..Config::parse(local).context(FILE)? };
+    let parsed = Config::parse(local).context(FILE).inspect_err(|_| connect_for_repair(store, local, uplink));
+    let bare = Config { is_from_file: true, ..parsed? };
     let has_failed = store.state().is_fetched_on_trial;
     if has_failed {
-        store.report_rollback("the fetched config was rolled back: the broker did not become ready".into());
+        store.report_rollback("the fetched config was rolled back: it did not pass its trial".into());
         warn(store.save(|state| state.is_fetched_on_trial = false));
     }
     if bare.management.url.is_empty() {
@@ -44,13 +56,13 @@ pub fn choose(store: &Store, local: &[u8], uplink: &mut impl Uplink) -> Result<O
             warn(store.save(|state| state.fetched = None));
         }
         uplink.connect(&bare);
-        return Ok(Some(Choice { config: bare, unproven: None }));
+        return Ok(Some(Choice { config: bare, origin: Origin::Stored }));
     }
     let kept = store.fetched_config().and_then(|text| Some((merge(local, &text).ok()?, text)));
     let Some((good, kept)) = kept else {
         uplink.connect(&bare);
         loop {
-            match uplink.fetch(&bare).and_then(|text| try_out(local, text, uplink)) {
+            match uplink.fetch(&bare).and_then(|text| try_out(local, text, None, uplink)) {
                 Ok(choice) => return Ok(Some(choice)),
                 Err(cause) => {
                     uplink.connect(&bare);
@@ -62,31 +74,61 @@ pub fn choose(store: &Store, local: &[u8], uplink: &mut impl Uplink) -> Result<O
         }
     };
     uplink.connect(&good);
-    // A trial tests one change, so that a failure has one cause.
-    if !has_failed && !store.is_on_trial() {
-        match uplink.fetch(&good) {
-            Ok(text) if text == kept => say!("the config server's config is unchanged"),
-            Ok(text) => {
+    let origin = match has_failed {
+        // A trial tests one change, so that a failure has one cause.
+        _ if store.is_on_trial() => Origin::Stored,
+        true => Origin::Fallback,
+        false => match uplink.fetch(&good) {
+            Ok(text) if text == kept => {
+                say!("the config server's config is unchanged");
+                Origin::Stored
+            }
+            fetched => {
                 let begin = |choice| store.save(|state| state.is_fetched_on_trial = true).map(|()| choice);
-                match try_out(local, text, uplink).and_then(begin) {
+                match fetched.and_then(|text| try_out(local, text, Some(&good), uplink)).and_then(begin) {
                     Ok(choice) => return Ok(Some(choice)),
                     Err(cause) => store.report_rollback(format!("using the last good config: {cause}")),
                 }
                 uplink.connect(&good);
+                Origin::Fallback
             }
-            Err(cause) => store.report_rollback(format!("using the last good config: {cause}")),
-        }
-    }
-    Ok(Some(Choice { config: good, unproven: None }))
+        },
+    };
+    Ok(Some(Choice { config: good, origin }))
 }
 
-fn try_out(local: &[u8], text: Vec<u8>, uplink: &mut impl Uplink) -> Result<Choice, String> {
-    let config = merge(local, &text).and_then(|config| uplink.check(&config).map(|()| config));
-    let config = config.context("the fetched config is rejected")?;
+/// Opens the management port of an invalid config file, so that a valid one can be applied.
+fn connect_for_repair(store: &Store, local: &[u8], uplink: &mut impl Uplink) {
+    let mut entries = properties::parse(local).unwrap_or_default();
+    let fetched = store.fetched_config().filter(|_| entries.iter().any(|entry| entry.key == URL));
+    entries.extend(fetched.and_then(|text| properties::parse(&text).ok()).unwrap_or_default());
+    if let Some(config) = Config::for_repair(&entries) {
+        uplink.connect(&config);
+    }
+}
+
+fn try_out(
+    local: &[u8],
+    text: Vec<u8>,
+    good: Option<&Config>,
+    uplink: &mut impl Uplink,
+) -> Result<Choice, String> {
+    let port = good.map(|good| &good.management).filter(|settings| settings.is_port_open());
+    let check = |config: Config| {
+        if port.is_some() && !config.management.is_port_open() {
+            return Err(format!("without {TRUST} it closes the management port"));
+        }
+        if good.is_some_and(|good| !uplink.has_failed_to_boot(good)) && uplink.has_failed_to_boot(&config) {
+            return Err("the machine does not boot with its appliance.kernel.arguments".into());
+        }
+        uplink.check(&config).map(|()| config)
+    };
+    let config = merge(local, &text).and_then(check).context("the fetched config is rejected")?;
     uplink.connect(&config);
     uplink.fetch(&config).context("the fetched config cuts the node off")?;
     say!("using the fetched config {}", fleet::id_of(&text));
-    Ok(Choice { config, unproven: Some(text) })
+    let changes_port = port.is_some_and(|port| !port.has_same_port(&config.management));
+    Ok(Choice { config, origin: Origin::Fetched { text, changes_port } })
 }
 
 /// The fetched keys keep their line numbers, so that errors point into the server's file.

@@ -5,15 +5,15 @@ mod https;
 
 use super::*;
 use crate::config::Config;
-use crate::management::child;
-use crate::management::source::{Uplink, choose, urls};
+use crate::management::source::{Origin, Uplink, choose, urls};
+use crate::management::{child, maybe_repeat_boot};
 
 const LOCAL: &str = "appliance.config.url=https://localhost/{mac}\nb=local";
 
 /// The server has this file, or is down. A config with the key `cut` cannot reach it.
-struct Model(Option<&'static str>, bool);
+struct Model<'a>(Option<&'a str>, bool);
 
-impl Uplink for Model {
+impl Uplink for Model<'_> {
     fn connect(&mut self, config: &Config) {
         self.1 = config.get("cut").is_none();
     }
@@ -24,6 +24,10 @@ impl Uplink for Model {
 
     fn check(&mut self, config: &Config) -> Result<(), String> {
         config.get("invalid").map_or(Ok(()), |_| Err("invalid".into()))
+    }
+
+    fn has_failed_to_boot(&self, config: &Config) -> bool {
+        config.kernel.has_failed_to_boot("\nextra=mem=1M\n", "quiet")
     }
 
     fn back_off(&mut self, _: &str) -> bool {
@@ -44,7 +48,8 @@ fn last_good_config_outlives_every_failure_of_the_server() {
         (Some("a=2\ninvalid=1"), Some("1"), "is rejected"),
         (Some("a=2\ncut=1"), Some("1"), "cuts the node off"),
         (Some("a=2\ndown=1"), Some("2"), ""),
-        (Some("a=2\ndown=1"), Some("1"), "did not become ready"),
+        (Some("a=2\ndown=1"), Some("1"), "did not pass its trial"),
+        (Some("a=2\nappliance.kernel.arguments=mem=1M"), Some("1"), "does not boot"),
         (Some("a=3"), Some("3"), ""),
         (None, Some("3"), "down"),
     ] {
@@ -55,7 +60,9 @@ fn last_good_config_outlives_every_failure_of_the_server() {
         assert_eq!(values, expected.map(|a| (a, "local")), "{served:?}");
         let reported = store.rollbacks().concat();
         assert!(reported.contains(rollback) && reported.is_empty() == rollback.is_empty(), "{reported}");
-        if let Some(text) = choice.filter(|it| it.config.get("down").is_none()).and_then(|it| it.unproven) {
+        if let Some(Origin::Fetched { text, .. }) =
+            choice.filter(|it| it.config.get("down").is_none()).map(|it| it.origin)
+        {
             store.keep_fetched_config(&text).unwrap();
         }
     }
@@ -80,4 +87,54 @@ fn config_is_fetched_by_any_mac_or_by_serial_number_from_a_trusted_server() {
     assert_fails(fetch("{serial}", "B", &server.trust), "status 404");
     assert_fails(fetch("large", "", &server.trust), "larger than");
     assert_fails(fetch("{mac}", "", &os::read(Keys::new().0.join(keys::TRUST_FILE))), "certificate");
+}
+
+#[test]
+fn fetched_config_is_tried_with_its_kernel_arguments_and_rolled_back_without_them() {
+    let disk = Disk::new(LOCAL);
+    disk.boot().keep_fetched_config(b"a=old").unwrap();
+    for (expected, changes_arguments) in [("new", true), ("new", false), ("old", true), ("old", false)] {
+        let store = disk.boot();
+        let choice = choose(&store, LOCAL.as_bytes(), &mut Model(Some("a=new"), false)).unwrap().unwrap();
+        assert_eq!(choice.config.get("a"), Some(expected));
+        assert!(!changes_arguments || maybe_repeat_boot(&store, false, &choice.origin).unwrap());
+    }
+    assert!(!maybe_repeat_boot(&disk.boot(), false, &Origin::Stored).unwrap());
+}
+
+#[test]
+fn fetched_config_cannot_close_the_management_port_and_needs_a_request_to_change_it() {
+    let keys = Keys::new();
+    for (served, expected) in [
+        (keys.config("a=1"), Some(false)),
+        (keys.config("appliance.management.listener=:1"), Some(true)),
+        (Keys::new().config(""), Some(true)),
+        ("a=1".into(), None),
+    ] {
+        let disk = Disk::new(LOCAL);
+        disk.boot().keep_fetched_config(keys.config("").as_bytes()).unwrap();
+        let choice = choose(&disk.boot(), LOCAL.as_bytes(), &mut Model(Some(&served), false));
+        match choice.unwrap().unwrap().origin {
+            Origin::Fetched { changes_port, .. } => assert_eq!(Some(changes_port), expected),
+            _ => assert_eq!(None, expected),
+        }
+    }
+}
+
+#[test]
+fn invalid_file_opens_the_management_port_unless_the_error_is_in_its_keys() {
+    let (keys, disk) = (Keys::new(), Disk::new(""));
+    disk.boot().keep_fetched_config(keys.config("").as_bytes()).unwrap();
+    for (text, is_open) in [
+        (keys.config("appliance.typo=1"), true),
+        (keys.config("node.id=1\nnode.id=2"), true),
+        (keys.config("appliance.network.bond=lacp"), true),
+        (format!("{LOCAL}\nappliance.typo=1"), true),
+        (keys.config("appliance.management.listner={address}:1"), false),
+        ("appliance.typo=1".into(), false),
+    ] {
+        let mut model = Model(None, false);
+        assert_fails(choose(&disk.boot(), text.as_bytes(), &mut model), FILE);
+        assert_eq!(model.1, is_open, "{text}");
+    }
 }

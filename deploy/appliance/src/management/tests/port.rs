@@ -240,3 +240,18 @@ fn both_operators_reach_a_node_while_its_keys_are_replaced() {
         assert_eq!(results.each_ref().map(Result::is_ok), expected, "{results:?}");
     }
 }
+
+#[test]
+fn update_over_the_network_stays_on_trial_until_a_request_arrives() {
+    let keys = Keys::new();
+    let (disk, signed) = (Disk::new(&keys.config("")), keys.sign(&update("broken", 6)));
+    boot(&disk, 0).handle(Request::new(UPDATE, signed.len() as u64).unwrap(), &mut &signed[..]).unwrap();
+    let node = boot(&disk, 1);
+    assert!(node.awaits_operator());
+    node.handle(Request::new(Command::Status, 0).unwrap(), &mut std::io::empty()).unwrap();
+    assert!(!node.awaits_operator());
+
+    let store = disk.boot();
+    assert!(crate::media::maybe_update(&store, &[file(&signed)]).unwrap());
+    assert!(!boot(&disk, 2).awaits_operator(), "an update from a medium needs no request");
+}
