@@ -214,7 +214,9 @@ long_part() {
       [ "$2" != rolling ] || git cat-file -e '7404ebe6^{commit}' 2> /dev/null || skip needs release 7404ebe6, which a shallow clone lacks
       # A part is a module of the test, and qemu is its top level.
       if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi
-      CORELOG_BIN=$PWD/target/release/corelog cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
+      cargo build -q --release -p corelog -p benches -p appliance --bin appliance || return
+      APPLIANCE_BIN=$PWD/target/release/appliance CORELOG_BIN=$PWD/target/release/corelog \
+        cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;

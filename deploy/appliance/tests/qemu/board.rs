@@ -1,7 +1,8 @@
-//! The machine around the data disks: its serial ports, its watchdog, its boot disk, and its replacement.
+//! The machine around the data disks: its serial ports, its watchdog, its boot disk and CD drive, and its
+//! replacement.
 
 use crate::machine::{self, Machine, VIRTIO};
-use crate::{UEFI, single_node};
+use crate::{UEFI, make_update, release, single_node};
 use it::node::{CLUSTER_ID, Node};
 use std::time::Duration;
 
@@ -35,8 +36,13 @@ fn image_for_4096_byte_sectors_boots_with_the_console_of_its_config() {
     let (mut machine, _) =
         single_node("virtio-net-pci", "nvme,logical_block_size=4096,physical_block_size=4096");
     let config = machine.folder.file("config", "appliance.console.port=ttyS1");
-    machine::build(machine.folder.path(), &["--sector-size", "4096", "--config", config.to_str().unwrap()]);
-    machine.shell("mv corelog.img boot");
+    if !release::is_under_test() {
+        machine::build(
+            machine.folder.path(),
+            &["--sector-size", "4096", "--config", config.to_str().unwrap()],
+        );
+        machine.shell("mv corelog.img boot");
+    }
     let sectors =
         "-set device.boot-disk.logical_block_size=4096 -set device.boot-disk.physical_block_size=4096";
     let mut boot = machine.boot("UEFI, 4 KiB sectors", &format!("{UEFI} {sectors} {SECOND_PORT}"));
@@ -71,4 +77,15 @@ fn replaced_standalone_controller_joins_the_existing_quorum() {
     assert!(boot.console().contains("the quorum exists already"), "{}", boot.console());
     // It follows the survivor, where a forked quorum would elect node 7.
     boot.expect(" leader=1 ");
+}
+
+#[test]
+fn update_on_a_cd_is_installed_despite_a_rejected_file() {
+    let (mut machine, _) = single_node("virtio-net-pci", VIRTIO);
+    make_update(&machine, "from-cd", "truncate -s 1M vmlinuz initrd");
+    machine.shell("head -c 9999 update.tar > truncated; mcopy -i boot@@1M truncated ::update.tar");
+    let cd = "-drive if=none,format=raw,media=cdrom,id=cd,file=update.tar -device ide-cd,drive=cd";
+    let mut boot = machine.boot("CD", cd);
+    boot.skip_past("the update is rejected");
+    assert_eq!(boot.expect("appliance: "), "installed from-cd in slot b");
 }

@@ -2,7 +2,7 @@
 //! which has a partition on each of two disks and has lost power.
 
 use crate::machine::{BUILT, Boot, DISK_SIZE, Machine, VIRTIO};
-use crate::{connect, expect_disk, retry, single_node};
+use crate::{connect, expect_disk, release, retry, single_node};
 use client::{Connection, Error, FetchOptions};
 use it::ledger::Ledger;
 use protocol::{Offset, Timestamp};
@@ -29,6 +29,9 @@ static SEED: LazyLock<Seed> = LazyLock::new(|| {
         .iter()
         .for_each(|(id, device)| machine.attach(id, device));
     machine.configure("appliance.disks.ignore=spare");
+    if release::is_under_test() {
+        machine.detach("spare", "nvme");
+    }
     let mut boot = machine.boot("first boot, mixed disks", "");
     boot.ready();
     connect(address).create_topic("orders", 2, 1, &[("flush.messages", "1")]).unwrap();

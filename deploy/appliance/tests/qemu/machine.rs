@@ -3,6 +3,7 @@
 //!
 //! Invariant: a guest can reach nothing outside its QEMU but the loopback sockets that the test gives it.
 
+use crate::release;
 use it::folder::Folder;
 use it::process::Process;
 use std::fs::{self, File};
@@ -14,18 +15,30 @@ use std::time::{Duration, Instant};
 
 pub const DISK_SIZE: u64 = 320 << 20;
 pub const VIRTIO: &str = "virtio-blk-pci,ioeventfd=off";
-const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The output directory of `deploy/appliance/build`.
 pub static BUILT: LazyLock<PathBuf> = LazyLock::new(|| {
+    if release::is_under_test() {
+        return release::build();
+    }
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("appliance");
     build(&out, &[]);
     out
 });
 
+/// For each wait. A loaded host gives a guest a fraction of a core.
+pub fn timeout() -> Duration {
+    Duration::from_secs(std::env::var("APPLIANCE_TIMEOUT").map_or(900, |seconds| seconds.parse().unwrap()))
+}
+
+/// `APPLIANCE_BIN` names an optimized build. The code of a debug build exceeds the limit on memory.
+pub fn init() -> String {
+    std::env::var("APPLIANCE_BIN").unwrap_or_else(|_| env!("CARGO_BIN_EXE_appliance").into())
+}
+
 pub fn build(out: &Path, options: &[&str]) {
     let mut build = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/build"));
-    build.args(["--agent", env!("CARGO_BIN_EXE_appliance"), "--corelog"]).arg(it::binary());
+    build.args(["--agent", &init(), "--corelog"]).arg(it::binary());
     assert!(build.arg("--out").arg(out).args(options).status().expect("bash runs").success());
 }
 
@@ -75,6 +88,8 @@ impl Machine {
 
     /// Writes the config file as Notepad does.
     pub fn configure(&self, text: &str) {
+        let is_kept = |line: &&str| !(release::is_under_test() && release::rejects(line));
+        let text: String = text.split_inclusive('\n').filter(is_kept).collect();
         self.folder.file("corelog.properties", &format!("\u{feff}{}", text.replace('\n', "\r\n")));
         self.shell("mcopy -o -i boot@@1M corelog.properties ::");
     }
@@ -121,6 +136,7 @@ impl Boot {
 
     /// Waits for a complete line with `text`, and returns what follows the text.
     pub fn expect(&mut self, text: &str) -> String {
+        let deadline = Instant::now() + timeout();
         loop {
             let has_exited = self.qemu.try_wait().unwrap().is_some();
             let console = self.console();
@@ -129,7 +145,7 @@ impl Boot {
                 return rest.to_string();
             }
             let is_over = has_exited || recent.contains("the broker is not running\n");
-            assert!(!is_over && self.start.elapsed() < TIMEOUT, "{}: no {text:?} in:\n{console}", self.label);
+            assert!(!is_over && Instant::now() < deadline, "{}: no {text:?} in:\n{console}", self.label);
             std::thread::sleep(Duration::from_millis(200));
         }
     }
@@ -138,11 +154,6 @@ impl Boot {
     pub fn skip_past(&mut self, text: &str) {
         self.expect(text);
         self.skipped += self.console()[self.skipped..].find(text).unwrap() + text.len();
-    }
-
-    /// For a guest that boots several times in one QEMU.
-    pub fn restart_timeout(&mut self) {
-        self.start = Instant::now();
     }
 
     /// Waits until the broker serves, and prints what the boot has cost.
@@ -157,8 +168,9 @@ impl Boot {
 
     /// Waits for a line with `text` and for the guest to reboot or power off.
     pub fn end_with(&mut self, text: &str) {
+        let deadline = Instant::now() + timeout();
         while self.qemu.try_wait().unwrap().is_none() {
-            assert!(self.start.elapsed() < TIMEOUT, "{}: still running:\n{}", self.label, self.console());
+            assert!(Instant::now() < deadline, "{}: still running:\n{}", self.label, self.console());
             std::thread::sleep(Duration::from_millis(200));
         }
         self.expect(text);

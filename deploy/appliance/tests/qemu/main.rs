@@ -9,6 +9,7 @@ mod management;
 mod network;
 mod operator;
 mod rack;
+mod release;
 mod rolling;
 mod switch;
 
@@ -35,7 +36,7 @@ fn single_node(card: &str, disk: &str) -> (Machine, SocketAddr) {
 }
 
 fn retry<T, E: std::fmt::Debug>(mut attempt: impl FnMut() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(600);
+    let deadline = Instant::now() + machine::timeout();
     loop {
         match attempt() {
             Ok(value) => return value,

@@ -1,7 +1,7 @@
 //! One appliance that is operated from a distance: signatures, a config server, rollbacks and power cuts.
 
 use crate::https;
-use crate::machine::{Machine, VIRTIO};
+use crate::machine::{self, Boot, Machine, VIRTIO};
 use crate::operator::{Operator, REBOOTS};
 use it::node::free_ports;
 use std::collections::BTreeSet;
@@ -27,12 +27,13 @@ fn managed_node(network: &str) -> (Machine, String) {
 }
 
 #[test]
-fn node_takes_a_signed_cd_and_a_fetched_config_and_rolls_back_a_config_that_cuts_it_off() {
+fn node_takes_a_signed_cd_and_a_fetched_config_and_rolls_back_changes_that_cut_it_off() {
     let (operator, server) = (Operator::new(), https::Server::start("10.0.2.100"));
     let (mut machine, node) = managed_node(",guestfwd=tcp:10.0.2.100:443-cmd:./forward");
     machine.folder.file("forward", &format!("#!/bin/sh\nexec nc 127.0.0.1 {}\n", server.port));
     let update = operator.sign_update(&machine, "signed", ":");
     let size = fs::copy(update, machine.folder.join("cd")).unwrap();
+    println!("the update has {size} bytes");
     assert!(size < 64 << 20, "the update has {size} bytes");
     crate::make_update(&machine, "unsigned", ":");
     machine.shell("chmod +x forward; mcopy -i boot@@1M update.tar ::");
@@ -61,7 +62,7 @@ fn node_takes_a_signed_cd_and_a_fetched_config_and_rolls_back_a_config_that_cuts
     operator.fail(&format!("update {} {node}", foreign.display()), "matches no key");
     let apply = |more: &str, expected: &str| {
         operator.folder.file("new", &format!("{more}\n{config}"));
-        operator.fail(&format!("apply {node}=new --timeout 600"), expected);
+        operator.fail(&format!("apply {node}=new --timeout 900"), expected);
     };
     apply("num.partitions=many", "line 2, column 1: Invalid value");
     let shown = operator.succeed(&format!("status {node}")) + &operator.succeed(&format!("logs {node}"));
@@ -69,12 +70,33 @@ fn node_takes_a_signed_cd_and_a_fetched_config_and_rolls_back_a_config_that_cuts
     assert!(shown.contains("msg=ready") && !shown.contains("swordfish") && !shown.contains(&key[2..60]));
     operator.check_init_memory(&node);
 
+    let changes = "appliance.kernel.arguments=nosmt\nappliance.management.listener={address}:9406\n\
+                   appliance.update.timeout.seconds=120";
+    fs::write(&served, fs::read_to_string(&served).unwrap() + changes).unwrap();
+    operator.succeed(&format!("reboot {node} --timeout 900"));
+    boot.skip_past("the fetched config changes the management port");
+    boot.expect("the fetched config is kept");
+    assert!(operator.succeed(&format!("logs {node}")).contains(" nosmt\n"), "the trial has the arguments");
+    check_update_that_breaks_the_port(&operator, &machine, &mut boot, &node);
+
     fs::write(served, "num.partitions=many").unwrap();
     apply("appliance.network.address=10.0.2.99/24\nappliance.config.timeout.seconds=20", "was rolled back");
-    boot.restart_timeout();
     boot.skip_past("the applied config was not confirmed within 20 s");
     boot.skip_past("using the last good config: the fetched config is rejected");
     assert!(boot.expect("listeners: ").starts_with("tcp 10.0.2.15:9192"));
+}
+
+fn check_update_that_breaks_the_port(operator: &Operator, machine: &Machine, boot: &mut Boot, node: &str) {
+    // The port's process is a copy of init without privileges.
+    let script = format!(
+        "install -m 700 '{}' init; echo init | cpio -o -H newc -R 0:0 | zstd >> initrd",
+        machine::init()
+    );
+    operator.sign_update(machine, "no-port", &script);
+    operator.fail(&format!("update no-port {node} --timeout 900"), "fell back to slot b");
+    boot.skip_past("no-port, slot a, on trial");
+    boot.skip_past("appliance: ready at ");
+    boot.skip_past("no request reached the management port");
 }
 
 /// The offset and the bytes of each write in a log.
@@ -94,7 +116,7 @@ fn writes(log: &[u8]) -> Vec<(u64, &[u8])> {
 #[test]
 fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
     let (operator, (mut machine, node)) = (Operator::new(), managed_node(""));
-    machine.configure(&format!("num.partitions=many{}", operator.properties));
+    machine.configure(&format!("appliance.typo=1{}", operator.properties));
     let old = machine.shell("cat corelog.properties; cp --sparse=always boot replay; touch writes");
     let new = format!("{}{}", "# The file grows by some clusters.\n".repeat(300), operator.properties);
     operator.folder.file("new", &new);
@@ -102,9 +124,9 @@ fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
 
     let mut boot = machine.boot("recorded", &format!("{REBOOTS} {RECORDS_WRITES}"));
     boot.skip_past("the broker is not running");
-    assert!(operator.status(&node).error.contains("Invalid value"), "the port serves without a broker");
-    operator.succeed(&format!("apply {node}=new --timeout 600"));
-    operator.succeed(&format!("update next {node} --timeout 600"));
+    assert!(operator.status(&node).error.contains("appliance.typo"), "the port serves without a broker");
+    operator.succeed(&format!("apply {node}=new --timeout 900"));
+    operator.succeed(&format!("update next {node} --timeout 900"));
     drop(boot);
 
     let log = fs::read(machine.folder.join("writes")).unwrap();

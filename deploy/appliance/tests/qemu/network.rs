@@ -1,13 +1,13 @@
 //! The choice of a port, DHCP's options, syslog, bonds, VLANs, IPv6 and a second network.
 
-use crate::machine::{BUILT, Boot, Machine, VIRTIO};
+use crate::machine::{BUILT, Boot, Machine, VIRTIO, timeout};
 use crate::rack::{Rack, cable};
 use crate::{connect, retry, switch, tool, write_synced};
 use it::ledger::Ledger;
 use it::node::{CLUSTER_ID, free_ports};
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// A link that leads nowhere.
 const EMPTY_HUB: &str = "-netdev hubport,id=empty,hubid=1";
@@ -45,10 +45,7 @@ fn write_across(boots: &mut [Boot], address: SocketAddr, changes: &[(&str, &str)
         let mut rounds_after = 0;
         while rounds_after < 20 {
             let (result, console) = (ledger.write_round(&mut connection), boots[0].console());
-            assert!(
-                result.is_ok() && start.elapsed() < Duration::from_secs(120),
-                "{change}: {result:?}\n{console}"
-            );
+            assert!(result.is_ok() && start.elapsed() < timeout(), "{change}: {result:?}\n{console}");
             rounds_after += usize::from(console.matches(effect).count() > seen);
         }
     }
@@ -98,6 +95,16 @@ fn network_is_found_on_a_late_card_behind_a_dead_port() {
     boot.ready();
     boot.expect("address 10.0.2.30/24 on eth1");
     ledger.check(rack.broker, true);
+}
+
+#[test]
+fn short_name_resolves_in_the_search_domain_of_the_lease() {
+    let rack = Rack::start(None);
+    rack.servers.has_dhcp.store(true, Ordering::Relaxed);
+    rack.servers.has_time.store(true, Ordering::Relaxed);
+    let mut machine = machine(&rack.options, "appliance.ntp.servers=time");
+    let mut boot = machine.boot("short name", &card("cable0", 0));
+    assert_eq!(boot.expect("Selected source "), format!("{} (time)", switch::TIME_SERVER));
 }
 
 #[test]

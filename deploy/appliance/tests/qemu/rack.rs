@@ -92,12 +92,14 @@ impl Servers {
     }
 }
 
-/// Knows only the IPv4 address of logs.rack.test.
+/// Knows only the IPv4 addresses of logs.rack.test and time.rack.test.
 fn dns(query: &[u8]) -> Vec<u8> {
     let mut response = [&query[..2], &[0x85, 0x80], &query[4..]].concat();
-    if query.ends_with(b"\x04logs\x04rack\x04test\0\0\x01\0\x01") {
-        response[7] = 1;
-        response.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4].iter().chain(&SYSLOG));
+    for (host, address) in [("logs", SYSLOG), ("time", IP)] {
+        if query.ends_with(format!("\x04{host}\x04rack\x04test\0\0\x01\0\x01").as_bytes()) {
+            response[7] = 1;
+            response.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4].iter().chain(&address));
+        }
     }
     response
 }

@@ -3,34 +3,15 @@
 
 use crate::machine::{Boot, Machine};
 use crate::operator::{Operator, REBOOTS};
-use crate::{cluster, retry, tool};
+use crate::{cluster, release, retry, tool};
+use it::node::free_ports;
 use it::process::Process;
 use std::fs::{self, File};
-use std::path::{Path, PathBuf};
 use std::process::Command;
-
-const RELEASE: &str = "7404ebe6";
-
-/// Builds the image once, with the release's own init and scripts. `RELEASED_CORELOG_BIN` saves the build of
-/// its broker.
-fn released_image() -> PathBuf {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("appliance-{RELEASE}"));
-    let script = r#"
-        mkdir -p "$1/source"; git -C ../.. archive "$0" | tar -x -C "$1/source"; cd "$1/source"
-        export CARGO_TARGET_DIR=$1/target APPLIANCE_CACHE=$1/cache CARGO_INCREMENTAL=0
-        cargo build -q --locked -p appliance
-        [ -n "$RELEASED_CORELOG_BIN" ] || cargo build -q --locked --release -p corelog
-        deploy/appliance/build --out "$1" --agent ../target/debug/appliance \
-            --corelog "${RELEASED_CORELOG_BIN:-../target/release/corelog}""#;
-    let mut build = Command::new("sh");
-    build.args(["-ec", script, RELEASE]).arg(&dir).current_dir(env!("CARGO_MANIFEST_DIR"));
-    assert!(build.status().unwrap().success());
-    dir.join("corelog.img")
-}
 
 #[test]
 fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_stops_at_the_first_node() {
-    let (image, operator) = (released_image(), Operator::new());
+    let (image, operator) = (release::build().join("corelog.img"), Operator::new());
     let (mut machines, address, ports) = cluster::machines(|machine| {
         machine.shell(&format!("cp --sparse=always '{}' boot", image.display()));
     });
@@ -51,7 +32,6 @@ fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_s
              mcopy -i boot@@1M '{}' ::update.tar",
             first.display()
         ));
-        boot.restart_timeout();
         boot.monitor("sendkey ctrl-alt-delete");
         boot.skip_past("installed first in slot b");
         boot.skip_past("the update succeeded");
@@ -71,7 +51,7 @@ fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_s
 
     let nodes = ports.map(|port| format!("127.0.0.1:{port}"));
     let update =
-        |file| format!("update {file} {} --bootstrap-server {address} --timeout 600", nodes.join(" "));
+        |file| format!("update {file} {} --bootstrap-server {address} --timeout 900", nodes.join(" "));
     operator.sign_update(&machines[0], "second", ":");
     operator.succeed(&update("second"));
     let before = nodes.each_ref().map(|node| operator.status(node).boot_id);
@@ -93,4 +73,12 @@ fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_s
     );
     assert_eq!(tool(&machines[0], ":", &consume, address), machines[0].shell(&format!("seq -100 {count}")));
     println!("{count} records were acknowledged during the updates");
+    operator.check_init_memory(&nodes[1]);
+
+    let [closed] = free_ports();
+    let config =
+        machines[2].shell(&format!("sed 's/127.0.0.1:[0-9]*/127.0.0.1:{closed}/' corelog.properties"));
+    operator.folder.file("no-clients", &format!("{config}appliance.config.timeout.seconds=120"));
+    let (_, text) = operator.run(&format!("apply {}=no-clients --bootstrap-server {address}", nodes[2]));
+    assert!(text.contains("broker 2 does not respond") && text.contains("was rolled back"), "{text}");
 }
