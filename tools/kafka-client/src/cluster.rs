@@ -93,6 +93,8 @@ pub struct Cluster {
     /// Servers that have already been logged as unreachable.
     unreachable: Vec<String>,
     is_quiet: bool,
+    /// The brokers that a producer or consumer has learned of. A fork tries them after the bootstrap servers.
+    discovered: Vec<String>,
     /// Used instead of the advertised addresses of these nodes.
     addresses: BTreeMap<i32, String>,
 }
@@ -130,6 +132,7 @@ impl Cluster {
             connections: BTreeMap::new(),
             unreachable: Vec::new(),
             is_quiet: false,
+            discovered: Vec::new(),
             addresses: BTreeMap::new(),
         })
     }
@@ -155,7 +158,11 @@ impl Cluster {
     #[must_use]
     pub fn fork(&self, servers: &[String]) -> Self {
         let mut bootstrap = servers.to_vec();
-        bootstrap.extend(self.bootstrap.iter().filter(|server| !servers.contains(server)).cloned());
+        for server in self.bootstrap.iter().chain(&self.discovered) {
+            if !bootstrap.contains(server) {
+                bootstrap.push(server.clone());
+            }
+        }
         Self {
             bootstrap,
             config: self.config.clone(),
@@ -166,9 +173,14 @@ impl Cluster {
             coordinators: BTreeMap::new(),
             connections: BTreeMap::new(),
             unreachable: self.unreachable.clone(),
+            discovered: Vec::new(),
             addresses: self.addresses.clone(),
             ..*self
         }
+    }
+
+    pub(crate) fn set_discovered(&mut self, brokers: &BTreeMap<i32, String>) {
+        self.discovered = brokers.values().cloned().collect();
     }
 
     /// Sets the time limit of a request, including its retries.

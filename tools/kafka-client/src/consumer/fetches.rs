@@ -94,6 +94,7 @@ impl Consumer {
     }
 
     fn on_metadata(&mut self, response: Leaders) -> Result<(), Exception> {
+        self.cluster.set_discovered(&response.nodes);
         self.nodes = response.nodes;
         for part in &mut self.assigned {
             let found = response.topics.iter().find(|(name, _)| *name == part.at.0);

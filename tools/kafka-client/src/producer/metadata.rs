@@ -50,6 +50,7 @@ impl<M> Producer<M> {
         let deadline = Instant::now() + self.config.block_time_max;
         loop {
             let response = leaders::fetch(&mut self.cluster, &[name.to_owned()], self.may_create_topics)?;
+            self.cluster.set_discovered(&response.nodes);
             self.metadata.nodes = response.nodes;
             let Some((_, found)) = response.topics.into_iter().next() else {
                 return Err(Exception::of_code(ErrorCode::UnknownTopicOrPartition.code(), None));
@@ -129,6 +130,7 @@ impl<M> Producer<M> {
 
     /// Updates the leaders and adds new partitions. Partitions are never removed.
     fn on_metadata(&mut self, response: Leaders) {
+        self.cluster.set_discovered(&response.nodes);
         self.metadata.nodes = response.nodes;
         for topic in &mut self.topics {
             let found = response.topics.iter().find(|(name, _)| *name == topic.name);

@@ -104,6 +104,29 @@ fn unresponsive_broker_delays_only_its_own_partitions() {
 }
 
 #[test]
+fn metadata_comes_from_another_broker_when_the_bootstrap_server_is_down() {
+    let (produce_count, (sender, asked)) = (AtomicUsize::new(0), channel());
+    let servers = brokers(2, &[0], move |request| match (request.node, request.key) {
+        (0, ApiKey::Produce) => {
+            produce_count.fetch_add(1, SeqCst);
+            request.reply_to_produce(|_, _| ErrorCode::NotLeaderOrFollower.code())
+        }
+        (0, _) if produce_count.load(SeqCst) > 0 => Reply::NoResponse,
+        (1, ApiKey::Metadata) => {
+            let _ = sender.send(());
+            Reply::Default
+        }
+        _ => Reply::Default,
+    });
+    let mut producer = producer(&servers[..1], &[("linger.ms", "0")]);
+    producer.send(&record(b"v", None), 1).unwrap();
+    while asked.try_recv().is_err() {
+        producer.wait(Instant::now() + Duration::from_millis(100));
+        assert!(producer.delivered().is_none(), "the batch has expired");
+    }
+}
+
+#[test]
 fn message_too_large_splits_the_batch() {
     let (sender, stored) = channel();
     let next = AtomicI32::new(0);

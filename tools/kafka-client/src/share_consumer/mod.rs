@@ -208,6 +208,7 @@ impl ShareConsumer {
     }
 
     fn on_metadata(&mut self, response: Leaders) -> Result<(), Exception> {
+        self.cluster.set_discovered(&response.nodes);
         self.addresses = response.nodes;
         self.leaders = match response.topics.into_iter().next().map(|(_, leaders)| leaders) {
             Some(Ok(leaders)) => leaders,
