@@ -16,6 +16,11 @@ pub struct Operator {
     pub properties: String,
 }
 
+/// `CORELOG_CLIENT_BIN` names another binary than the image's.
+pub fn binary() -> PathBuf {
+    std::env::var_os("CORELOG_CLIENT_BIN").map_or_else(it::binary, PathBuf::from)
+}
+
 impl Operator {
     pub fn new() -> Operator {
         let mut operator = Operator { folder: Folder::new("appliance"), properties: String::new() };
@@ -24,10 +29,9 @@ impl Operator {
         operator
     }
 
-    /// The exit code and the output. `CORELOG_CLIENT_BIN` names another binary than the image's.
+    /// The exit code and the output.
     pub fn run(&self, line: &str) -> (i32, String) {
-        let mut command =
-            Command::new(std::env::var_os("CORELOG_CLIENT_BIN").map_or_else(it::binary, PathBuf::from));
+        let mut command = Command::new(binary());
         command.arg("appliance").args(line.split(' ')).env("CORELOG_APPLIANCE_KEYS", "fleet");
         let done = command.current_dir(self.folder.path()).output().unwrap();
         let text = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();

@@ -2,7 +2,7 @@
 //! over the network.
 
 use crate::machine::{Boot, Machine};
-use crate::operator::{Operator, REBOOTS};
+use crate::operator::{self, Operator, REBOOTS};
 use crate::{cluster, release, retry, tool};
 use it::node::free_ports;
 use it::process::Process;
@@ -42,7 +42,7 @@ fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_s
     }
 
     let retries = "retries=1000000\nenable.idempotence=true\ndelivery.timeout.ms=300000";
-    let mut load = Command::new(it::binary());
+    let mut load = Command::new(operator::binary());
     load.args("verifiable-producer --topic lines --acks -1 --throughput 5 --bootstrap-server".split(' '));
     load.arg(address.to_string()).arg("--command-config").arg(operator.folder.file("producer", retries));
     let load = Process::start(load.stdout(File::create(operator.folder.join("events")).unwrap()));
