@@ -170,7 +170,8 @@ fn update_with_a_broken_kernel_root_or_broker_falls_back() {
     machine.shell(DELIVER);
     machine.boot("install", "").end_with("installed bad-kernel in slot b");
 
-    make_update(&machine, "bad-root", "truncate -s -2M initrd");
+    // The cut is inside /init.
+    make_update(&machine, "bad-root", "truncate -s -300K initrd");
     machine.shell(DELIVER);
     let mut boot = machine.boot("bad kernel", "");
     boot.end_with("installed bad-root in slot b");
