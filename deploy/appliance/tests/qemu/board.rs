@@ -73,10 +73,9 @@ fn replaced_standalone_controller_joins_the_existing_quorum() {
          controller.quorum.bootstrap.servers={{address}}:9093,10.0.2.100:9093\n"
     ));
     let mut boot = machine.boot("replaced controller", "");
-    boot.expect("appliance: cluster id ");
-    assert!(boot.console().contains("the quorum exists already"), "{}", boot.console());
     // It follows the survivor, where a forked quorum would elect node 7.
     boot.expect(" leader=1 ");
+    assert!(boot.console().contains("the quorum exists already"), "{}", boot.console());
 }
 
 #[test]

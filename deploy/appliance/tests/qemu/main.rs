@@ -145,7 +145,7 @@ fn single_node_formats_only_permitted_disks_and_keeps_synced_records_across_a_re
 fn make_update(machine: &Machine, version: &str, script: &str) {
     machine.shell(&format!(
         "rm -rf slot; mkdir slot; cd slot; tar xf \"$BUILT/update.tar\"; {script}
-         release=$(grep ^release corelog-update)
+         release=$(sed -n /^release/p corelog-update)
          (echo {version}; echo $release; sha256sum arguments vmlinuz initrd) > corelog-update
          tar --format=ustar -cf ../update.tar corelog-update arguments vmlinuz initrd"
     ));
