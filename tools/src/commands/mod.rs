@@ -21,7 +21,6 @@ pub mod maintenance;
 pub(crate) mod metadata_quorum;
 pub(crate) mod perf;
 pub(crate) mod reassign_partitions;
-pub(crate) mod records;
 pub(crate) mod replica_verification;
 pub(crate) mod share_groups;
 pub(crate) mod streams_application_reset;

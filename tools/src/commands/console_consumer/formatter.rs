@@ -2,7 +2,7 @@
 
 use crate::cli::EarlyExit;
 use crate::cli::numbers;
-use crate::commands::records::{CoordinatorRecords, Family, Unreadable, remote_log};
+use decode::internal::{CoordinatorRecords, Family, Unreadable, remote_log};
 use kafka_client::consumer::ConsumerRecord;
 use kafka_client::failure::Exception;
 use protocol::records::TimestampType;

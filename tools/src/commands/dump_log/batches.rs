@@ -5,7 +5,7 @@ use crate::cli::progress::Progress;
 use crate::commands::dump_log::FINDINGS_MAX;
 use crate::commands::dump_log::decoder::Decoder;
 use crate::commands::dump_log::segment::{BatchRecords, FileBatch, Segment, old_records};
-use crate::commands::records::ControlRecords;
+use decode::internal::ControlRecords;
 use kafka_client::failure::Exception;
 use protocol::Offset;
 use protocol::compress::{Codec, Scratch};
@@ -56,7 +56,7 @@ pub fn dump(
     let mut batches = segment.batches(0, dump_options.size_max.unwrap_or(u64::MAX))?;
     let mut printer = Printer {
         dump_options,
-        control: ControlRecords::new(),
+        control: ControlRecords::default(),
         scratch: Scratch::new(),
         last: -1,
         gaps,

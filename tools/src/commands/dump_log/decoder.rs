@@ -1,6 +1,6 @@
 //! Kafka's built-in decoders for record keys and values.
 
-use crate::commands::records::{CoordinatorRecords, Family, MetadataRecords, Unreadable, remote_log};
+use decode::internal::{CoordinatorRecords, Family, MetadataRecords, Unreadable, remote_log};
 use kafka_client::failure::Exception;
 
 pub enum Decoder {

@@ -10,9 +10,9 @@ mod segment;
 
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
-use crate::commands::records::{CoordinatorRecords, Family, MetadataRecords};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use batches::{DumpOptions, Gaps};
+use decode::internal::{CoordinatorRecords, Family, MetadataRecords};
 use decoder::{Class, Decoder};
 use indexes::{IndexMode, Mismatches, TimeFindings};
 use kafka_client::failure::Exception;
@@ -147,7 +147,7 @@ fn dump_options(options: &Options) -> Result<DumpOptions, EarlyExit> {
     } else if options.has("transaction-log-decoder") {
         Decoder::Coordinator(CoordinatorRecords::new(Family::Transaction))
     } else if options.has("cluster-metadata-decoder") {
-        Decoder::Metadata(MetadataRecords::new())
+        Decoder::Metadata(MetadataRecords::default())
     } else if options.has("remote-log-metadata-decoder") {
         Decoder::RemoteLog
     } else if options.has("share-group-state-decoder") {

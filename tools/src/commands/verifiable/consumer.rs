@@ -3,8 +3,8 @@
 use super::{event, record_data};
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome, given};
-use crate::commands::records::json::quoted;
 use crate::{Grammar, Streams, Tool, Uncaught};
+use decode::internal::json::quoted;
 use kafka_client::client_config::Client;
 use kafka_client::consumer::{Consumer, Event, Fetched, Subscription, TopicPartition};
 use kafka_client::failure::Exception;

@@ -4,7 +4,7 @@ pub mod consumer;
 pub mod producer;
 pub mod share_consumer;
 
-use crate::commands::records::json::quoted;
+use decode::internal::json::quoted;
 use kafka_client::calendar;
 use kafka_client::consumer::ConsumerRecord;
 use std::io::{self, Write};

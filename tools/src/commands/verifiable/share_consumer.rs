@@ -3,8 +3,8 @@
 use super::{event, record_data};
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome, given};
-use crate::commands::records::json::quoted;
 use crate::{Grammar, Streams, Tool, Uncaught};
+use decode::internal::json::quoted;
 use kafka_client::admin::configs::{Op, Resource};
 use kafka_client::client_config::Client;
 use kafka_client::cluster::Cluster;

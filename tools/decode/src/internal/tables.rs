@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn every_record_schema_is_embedded() {
-        let schema = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../protocol/schema");
+        let schema = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../protocol/schema");
         for (folder, family) in [
             ("group", Family::Group),
             ("transaction", Family::Transaction),

@@ -110,12 +110,13 @@ pub struct MetadataRecords {
     messages: Vec<Message>,
 }
 
-impl MetadataRecords {
-    #[must_use]
-    pub fn new() -> Self {
+impl Default for MetadataRecords {
+    fn default() -> Self {
         Self { messages: Family::Metadata.messages() }
     }
+}
 
+impl MetadataRecords {
     /// A record as JSON: its type, its version and its body.
     pub fn read(&self, value: &[u8]) -> Result<String, String> {
         let mut reader = Reader::new(value);
@@ -156,12 +157,13 @@ pub struct ControlRecords {
     messages: Vec<Message>,
 }
 
-impl ControlRecords {
-    #[must_use]
-    pub fn new() -> Self {
+impl Default for ControlRecords {
+    fn default() -> Self {
         Self { messages: Family::Client.messages() }
     }
+}
 
+impl ControlRecords {
     /// The body of the message of this name, as JSON.
     pub fn read(&self, name: &str, value: &[u8]) -> Result<String, DecodeError> {
         let table = self.messages.iter().find(|message| message.name == name);

@@ -5,7 +5,7 @@
 //!
 //! Invariant: the text is bounded by `TEXT_SIZE_MAX`, whatever lengths the input claims.
 
-use crate::cli::numbers::double;
+use crate::numbers::double;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use protocol::{DecodeError, Reader, Uuid};

@@ -1,0 +1,4 @@
+//! Turns the bytes of records into JSON.
+
+pub mod internal;
+pub mod numbers;
