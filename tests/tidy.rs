@@ -47,6 +47,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "security",
             "tls",
             "decode",
+            "schema-registry",
             "client",
             "storage",
             "metadata",
@@ -54,7 +55,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "planner",
         ],
     ),
-    ("console", &["protocol", "security", "client", "metadata", "kafka-client"]),
+    ("console", &["protocol", "security", "client", "metadata", "kafka-client", "decode", "schema-registry"]),
     (
         "corelog",
         &[
@@ -79,6 +80,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
     ("planner", &[]),
+    ("schema-registry", &["tls", "decode"]),
     ("decode", &["protocol", "protocol-codegen"]),
     ("it", &["protocol", "tls", "client", "bodies", "history"]),
     ("compat", &["protocol", "client", "it", "history"]),

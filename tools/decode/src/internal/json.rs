@@ -190,6 +190,11 @@ fn default_of(field: &Field) -> String {
 /// A JSON string with as few escapes as possible.
 pub fn quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
+    push_quoted(&mut out, text);
+    out
+}
+
+pub(crate) fn push_quoted(out: &mut String, text: &str) {
     out.push('"');
     for c in text.chars() {
         match c {
@@ -205,5 +210,4 @@ pub fn quoted(text: &str) -> String {
         }
     }
     out.push('"');
-    out
 }

@@ -6,6 +6,7 @@
 pub mod json;
 pub mod remote_log;
 mod tables;
+pub(crate) mod topic;
 
 pub use tables::Family;
 

@@ -1,0 +1,175 @@
+//! Detects the encoding of a topic's keys and values, for a reader who has not named one.
+//!
+//! Only a schema or an internal topic makes the result certain. The rest are guesses, so the caller must keep
+//! the bytes available.
+
+use crate::input::{as_text, uuid};
+use crate::internal::json::quoted;
+use crate::internal::topic::InternalTopic;
+use crate::{Format, Schema, SchemaError, Style, json, protobuf, unframe};
+use std::sync::Arc;
+
+/// A 64-bit integer looks like the wire format, with another schema id every few records. After this many
+/// in a row that have no fitting schema, the registry is no longer queried for them.
+const MISSES_MAX: usize = 8;
+
+/// A source of schemas by id.
+pub trait Schemas: Send {
+    fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError>;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    Schema(Format),
+    /// JSON after a schema id, without the schema.
+    Json,
+    /// Protobuf without the schema: fields by number.
+    ProtobufFields,
+    Int32,
+    Int64,
+    Uuid,
+    Internal,
+}
+
+/// A key or a value. It has both `content` and `error` if its schema failed and a guess succeeded.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Decoded {
+    pub schema_id: Option<i32>,
+    /// Compact JSON in [`Style::Plain`].
+    pub content: Option<(Encoding, String)>,
+    /// A sentence for the user.
+    pub error: Option<String>,
+}
+
+/// Decodes the records of one topic during one call.
+pub struct Detector {
+    internal: Option<InternalTopic>,
+    schemas: Option<Box<dyn Schemas>>,
+    /// By [`Part`]. See `MISSES_MAX`.
+    misses: [usize; 2],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Key,
+    Value,
+}
+
+impl Encoding {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Schema(Format::Avro) => "avro",
+            Self::Schema(Format::Protobuf) => "protobuf",
+            Self::Schema(Format::JsonSchema) => "json-schema",
+            Self::Json => "json",
+            Self::ProtobufFields => "protobuf-fields",
+            Self::Int32 => "int32",
+            Self::Int64 => "int64",
+            Self::Uuid => "uuid",
+            Self::Internal => "internal",
+        }
+    }
+}
+
+impl Decoded {
+    fn of(content: (Encoding, String)) -> Self {
+        Self { content: Some(content), ..Self::default() }
+    }
+
+    fn of_internal(result: Result<String, String>) -> Self {
+        match result {
+            Ok(json) => Self::of((Encoding::Internal, json)),
+            Err(message) => Self { error: Some(message), ..Self::default() },
+        }
+    }
+}
+
+impl Detector {
+    #[must_use]
+    pub fn new(topic: &str, schemas: Option<Box<dyn Schemas>>) -> Self {
+        Self { internal: InternalTopic::named(topic), schemas, misses: [0; 2] }
+    }
+
+    /// `None` for text, plain JSON included, and for bytes of no known encoding.
+    pub fn key(&mut self, key: &[u8]) -> Option<Decoded> {
+        match &self.internal {
+            Some(topic) => topic.key(key).map(Decoded::of_internal),
+            None => self.detect(Part::Key, key),
+        }
+    }
+
+    /// Like [`Self::key`]. In an internal topic, the key has the value's type.
+    pub fn value(&mut self, key: Option<&[u8]>, value: &[u8]) -> Option<Decoded> {
+        match &self.internal {
+            Some(topic) => Some(Decoded::of_internal(topic.value(key.unwrap_or_default(), value))),
+            None => self.detect(Part::Value, value),
+        }
+    }
+
+    fn detect(&mut self, part: Part, bytes: &[u8]) -> Option<Decoded> {
+        if let Some((id @ 1.., payload)) = unframe(bytes) {
+            return Some(match primitive(part, bytes) {
+                Some(primitive) => self.framed_or_primitive(part, id, payload, Decoded::of(primitive)),
+                None => self.framed(id, payload),
+            });
+        }
+        if as_text(bytes).is_some() {
+            return None;
+        }
+        let fields = || Some((Encoding::ProtobufFields, protobuf::by_number(bytes).ok()?));
+        primitive(part, bytes).or_else(fields).map(Decoded::of)
+    }
+
+    fn framed(&mut self, id: i32, payload: &[u8]) -> Decoded {
+        self.by_schema(id, payload).unwrap_or_else(|error| {
+            let json = json::compact(payload).ok().filter(|json| json.starts_with(['{', '[', '"']));
+            let fields = || Some((Encoding::ProtobufFields, protobuf::framed_by_number(payload).ok()?));
+            let content = json.map(|json| (Encoding::Json, json)).or_else(fields);
+            Decoded { schema_id: Some(id), content, error: Some(error.to_string()) }
+        })
+    }
+
+    fn framed_or_primitive(&mut self, part: Part, id: i32, payload: &[u8], primitive: Decoded) -> Decoded {
+        if self.misses[part as usize] == MISSES_MAX {
+            return primitive;
+        }
+        match self.by_schema(id, payload) {
+            Ok(decoded) => {
+                self.misses[part as usize] = 0;
+                decoded
+            }
+            Err(SchemaError::Unavailable(message)) => Decoded { error: Some(message), ..primitive },
+            Err(SchemaError::Unusable(_)) => {
+                self.misses[part as usize] += 1;
+                primitive
+            }
+        }
+    }
+
+    fn by_schema(&mut self, id: i32, payload: &[u8]) -> Result<Decoded, SchemaError> {
+        let unset = || SchemaError::Unusable("No schema registry is configured.".into());
+        let schema = self.schemas.as_mut().ok_or_else(unset)?.get(id)?;
+        let json = schema.decode(payload, Style::Plain).map_err(|cause| {
+            SchemaError::Unusable(format!("The bytes do not decode with schema {id}: {cause}."))
+        })?;
+        Ok(Decoded { schema_id: Some(id), ..Decoded::of((Encoding::Schema(schema.format()), json)) })
+    }
+}
+
+/// Big-endian integers, as Kafka's serializers write them, and binary UUIDs. A value is less likely to be one
+/// than a key, so it must be in the range of a count or of a timestamp.
+fn primitive(part: Part, bytes: &[u8]) -> Option<(Encoding, String)> {
+    if part == Part::Value
+        && !matches!(bytes, [0, 0, 0, 0, 0, _, _, _] | [0, 0, 1..=3, _, _, _, _, _] | [0, 0, _, _])
+    {
+        return None;
+    }
+    Some(match bytes.len() {
+        4 => (Encoding::Int32, i32::from_be_bytes(*bytes.first_chunk()?).to_string()),
+        8 => (Encoding::Int64, i64::from_be_bytes(*bytes.first_chunk()?).to_string()),
+        // Two leading zeros are far more likely the wire format.
+        16 if !bytes.starts_with(&[0, 0]) => (Encoding::Uuid, quoted(&uuid(*bytes.first_chunk()?))),
+        _ => return None,
+    })
+}

@@ -1,0 +1,61 @@
+//! Avro's types, references and limits.
+
+use super::*;
+
+pub const SCHEMA: &str = r#"{"type": "record", "name": "R", "namespace": "n", "fields": [
+    {"name": "first-name", "type": ["null", "string"], "default": "not null"},
+    {"name": "e", "type": ["null", {"type": "enum", "name": "E", "symbols": ["A", "B"]}]},
+    {"name": "m", "type": {"type": "map", "values": {"type": "array", "items": "boolean"}}},
+    {"name": "d", "type": {"type": "fixed", "name": "D", "size": 1, "logicalType": "decimal", "precision": 2, "scale": 2}},
+    {"name": "t", "type": {"type": "long", "logicalType": "timestamp-millis"}},
+    {"name": "day", "type": {"type": "int", "logicalType": "date"}},
+    {"name": "f", "type": "float"},
+    {"name": "next", "type": ["null", "R"]}]}"#;
+pub const PAYLOAD: &[u8] = b"\x02\x02\"\x02\x02\x02\x02k\x03\x04\x01\0\0\0\xfb\x01\x02\0\0\xc0\x7f\0";
+
+#[test]
+fn plain_style_unwraps_unions_and_converts_logical_types() {
+    let schema = parse(Format::Avro, SCHEMA);
+    assert_eq!(
+        schema.decode(PAYLOAD, Style::Plain).unwrap(),
+        r#"{"first-name":"\"","e":"B","m":{"k":[true,false]},"d":-0.05,"t":"1969-12-31T23:59:59.999Z","day":"1970-01-02","f":"NaN","next":null}"#
+    );
+    assert_eq!(
+        schema.decode(PAYLOAD, STANDARD).unwrap(),
+        r#"{"first-name":{"string":"\""},"e":{"n.E":"B"},"m":{"k":[true,false]},"d":"û","t":-1,"day":1,"f":"NaN","next":null}"#
+    );
+    assert!(
+        (0..PAYLOAD.len()).all(|size| schema.decode(&PAYLOAD[..size], STANDARD) == Err(Error::Truncated))
+    );
+}
+
+#[test]
+fn top_level_union_resolves_its_references() {
+    let references = [Source { name: "n.R".into(), text: SCHEMA.into() }];
+    let schema = Schema::parse(Format::Avro, r#"["n.R", "n.E"]"#, &references).unwrap();
+    assert_eq!(schema.decode(&[2, 0], STANDARD).unwrap(), r#"{"n.E":"A"}"#);
+}
+
+#[test]
+fn values_without_bytes_cannot_recurse_or_repeat_forever() {
+    let endless = r#"{"type": "record", "name": "R", "fields": [{"name": "r", "type": "R", "default": {}}]}"#;
+    assert_eq!(parse(Format::Avro, endless).decode(&[], STANDARD), Err(Error::TooDeep));
+    let nulls = parse(Format::Avro, r#"{"type": "array", "items": "null"}"#);
+    assert_eq!(nulls.decode(b"\xfe\xff\xff\xff\xff\xff\xff\xff\x7f", STANDARD), Err(Error::TooLarge));
+    let doubling =
+        (1..40).fold(r#"{"type": "record", "name": "R0", "fields": []}"#.to_owned(), |inner, n| {
+            let fields =
+                format!(r#"[{{"name": "a", "type": {inner}}}, {{"name": "b", "type": "R{}"}}]"#, n - 1);
+            format!(r#"{{"type": "record", "name": "R{n}", "fields": {fields}}}"#)
+        });
+    assert_eq!(parse(Format::Avro, &doubling).decode(&[], STANDARD), Err(Error::TooLarge));
+}
+
+#[test]
+fn oversized_schema_is_rejected() {
+    let nested = |depth| r#"{"type": "array", "items": "#.repeat(depth) + "\"int\"" + &"}".repeat(depth);
+    parse(Format::Avro, &nested(127));
+    assert_rejected(Format::Avro, &nested(10_000), "recursion limit");
+    assert_rejected(Format::Avro, &nested(100_000), "larger than 1 MiB");
+    assert_rejected(Format::Avro, &SCHEMA.replace("first", &"x".repeat(600)), "too long");
+}

@@ -1,0 +1,63 @@
+//! What is shown when the reader names no encoding.
+
+use super::*;
+use crate::{Decoded, Detector, SchemaError, Schemas};
+use std::sync::Arc;
+
+pub const OFFSET_KEY: &[u8] = b"\0\x01\0\x01g\0\x01t\0\0\0\x02";
+pub const OFFSET_VALUE: &[u8] = b"\0\0\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\0\0\x08";
+
+/// Has schema 1, and allows this many lookups.
+struct Strings(usize);
+
+impl Schemas for Strings {
+    fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError> {
+        self.0 = self.0.checked_sub(1).expect("too many lookups");
+        (id == 1)
+            .then(|| Arc::new(parse(Format::Avro, "\"string\"")))
+            .ok_or(SchemaError::Unusable("Missing.".into()))
+    }
+}
+
+fn shown(decoded: Option<Decoded>) -> String {
+    let Decoded { schema_id, content, error } = decoded.unwrap_or_default();
+    let content = content.map(|(encoding, json)| format!("{} {json}", encoding.name()));
+    Vec::from_iter([schema_id.map(|id| format!("#{id}")), content, error].into_iter().flatten()).join(" ")
+}
+
+#[test]
+fn keys_are_detected_without_a_registry() {
+    for (bytes, expected) in [
+        (&b"text"[..], ""),
+        (b"\xff\xfe\xfd", ""),
+        (&(-2_i32).to_be_bytes(), "int32 -2"),
+        (&1_700_000_000_000_i64.to_be_bytes(), "int64 1700000000000"),
+        (&[0xab; 16], "uuid \"abababab-abab-abab-abab-abababababab\""),
+        (b"\x08\x01\x08\x02\x12\x03\x0a\x01x", r#"protobuf-fields {"1":[1,2],"2":{"1":"x"}}"#),
+        (b"\0\0\0\0\x07{\"a\": 1}", r#"#7 json {"a":1} No schema registry is configured."#),
+        (b"\0\0\0\0\x07\0\x0a\x01x", r#"#7 protobuf-fields {"1":"x"} No schema registry is configured."#),
+        (b"\0\0\0\0\x07\x02x", "#7 No schema registry is configured."),
+    ] {
+        assert_eq!(shown(Detector::new("t", None).key(bytes)), expected);
+    }
+}
+
+#[test]
+fn long_keys_do_not_flood_the_registry() {
+    let mut detector = Detector::new("t", Some(Box::new(Strings(10))));
+    assert_eq!(shown(detector.key(b"\0\0\0\0\x01\x04ab")), "#1 avro \"ab\"");
+    for key in (2..100_i64).map(|id| id << 24) {
+        assert_eq!(shown(detector.key(&key.to_be_bytes())), format!("int64 {key}"));
+    }
+    let truncated = shown(detector.value(None, b"\0\0\0\0\x01\x06ab"));
+    assert_eq!(truncated, "#1 The bytes do not decode with schema 1: the data ends too early.");
+}
+
+#[test]
+fn offset_commit_is_decoded() {
+    let mut detector = Detector::new("__consumer_offsets", None);
+    let key = r#"internal {"type":"OffsetCommit","data":{"group":"g","topic":"t","partition":2}}"#;
+    assert_eq!(shown(detector.key(OFFSET_KEY)), key);
+    let value = r#"internal {"version":0,"data":{"offset":7,"metadata":"","commitTimestamp":8}}"#;
+    assert_eq!(shown(detector.value(Some(OFFSET_KEY), OFFSET_VALUE)), value);
+}
