@@ -81,7 +81,7 @@ container() {
 }
 # browser ARGUMENT...: runs Node with the packages of tests/console.
 browser() {
-  need node npm "${CHROMIUM:-chromium}"
+  need node npm python3 "${CHROMIUM:-chromium}"
   tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
 }
 # set_workloads SUFFIX VALUE: sets that variable of every workload, unless the caller has.

@@ -1,5 +1,6 @@
-//! Kafka's built-in message formatters, selected by class name.
+//! Kafka's and Confluent's message formatters, selected by class name.
 
+use super::confluent::{self, SchemaDecoder};
 use crate::cli::EarlyExit;
 use crate::cli::numbers;
 use decode::internal::{CoordinatorRecords, Family, Unreadable, remote_log};
@@ -13,6 +14,7 @@ pub const DEFAULT: &str = "org.apache.kafka.tools.consumer.DefaultMessageFormatt
 
 pub enum Formatter {
     Default(Columns),
+    Confluent(Columns, SchemaDecoder),
     /// `NoOpMessageFormatter`.
     Nothing,
     /// Prints coordinator records as JSON. A non-empty `types` restricts the record types.
@@ -75,6 +77,16 @@ impl Formatter {
         (class == remote_log).then_some(Self::RemoteLog)
     }
 
+    pub fn confluent(
+        format: decode::Format,
+        mut properties: BTreeMap<String, String>,
+        unknown: &mut dyn FnMut(&str),
+    ) -> Result<Self, String> {
+        let decoder = SchemaDecoder::new(format, &properties)?;
+        properties.retain(|key, value| !confluent::is_own(key, value));
+        Ok(Self::Confluent(Columns::new(&properties, unknown), decoder))
+    }
+
     /// Writes a record of this partition.
     pub fn write(
         &self,
@@ -83,7 +95,13 @@ impl Formatter {
         out: &mut dyn Write,
     ) -> Result<(), EarlyExit> {
         match self {
-            Self::Default(columns) => columns.write(partition, record, out)?,
+            Self::Default(columns) => columns.write(partition, record, None, out)?,
+            Self::Confluent(columns, decoder) => {
+                // A record that is skipped must not leave half a line.
+                let mut line = Vec::new();
+                columns.write(partition, record, Some(decoder), &mut line)?;
+                out.write_all(&line)?;
+            }
             Self::Nothing => {}
             Self::Coordinator { records, types } => coordinator(records, types, record, out)?,
             Self::RemoteLog => {
@@ -186,6 +204,7 @@ impl Columns {
         &self,
         partition: i32,
         record: &ConsumerRecord<'_>,
+        decoder: Option<&SchemaDecoder>,
         out: &mut dyn Write,
     ) -> Result<(), EarlyExit> {
         let mut is_first = true;
@@ -237,16 +256,30 @@ impl Columns {
         }
         if self.has_key {
             begin(out)?;
-            self.text(self.key, record.key, out)?;
+            self.payload(decoder, self.key, record.key, out)?;
         }
         if self.has_value {
             begin(out)?;
-            self.text(self.value, record.value, out)?;
+            self.payload(decoder, self.value, record.value, out)?;
         }
         if !is_first {
             out.write_all(self.line_separator.as_bytes())?;
         }
         Ok(())
+    }
+
+    fn payload(
+        &self,
+        decoder: Option<&SchemaDecoder>,
+        deserializer: Option<Deserializer>,
+        bytes: Option<&[u8]>,
+        out: &mut dyn Write,
+    ) -> Result<(), EarlyExit> {
+        match (decoder, deserializer, bytes) {
+            (Some(decoder), None, _) => Ok(out.write_all(decoder.show(bytes, &self.null)?.as_bytes())?),
+            (Some(_), Some(_), None) => self.text(None, None, out),
+            _ => self.text(deserializer, bytes, out),
+        }
     }
 
     /// As in Kafka, `null.literal` passes through the deserializer like any other bytes.

@@ -1,5 +1,6 @@
 //! `kafka-console-consumer.sh`: prints records until `--max-messages`, `--timeout-ms` or a signal.
 
+mod confluent;
 mod formatter;
 pub mod share;
 
@@ -40,7 +41,9 @@ pub static TOOL: Tool = Tool {
 const FORMATTER: Opt = Opt::text(
     &["formatter"],
     "class",
-    "How records are printed. Kafka's own formatter classes are built in; others cannot be loaded.",
+    "How records are printed. Kafka's own formatter classes are built in, and so are AvroMessageFormatter, \
+     protobuf.ProtobufMessageFormatter and json.JsonSchemaMessageFormatter of io.confluent.kafka.formatter. \
+     Others cannot be loaded.",
 )
 .default(formatter::DEFAULT);
 const FORMATTER_PROPERTY: Opt = Opt::text(
@@ -53,7 +56,9 @@ const FORMATTER_PROPERTY: Opt = Opt::text(
          headers.\n\
          null.literal is printed for null.\n\
          key.deserializer, value.deserializer and headers.deserializer name classes of \
-         org.apache.kafka.common.serialization.",
+         org.apache.kafka.common.serialization.\n\
+         Confluent's formatters need schema.registry.url, and also take basic.auth.user.info, bearer.auth.token, \
+         schema.registry.ssl.* and print.schema.ids.",
     )
     .repeated();
 const FORMATTER_CONFIG: Opt = Opt::text(
@@ -257,10 +262,14 @@ fn formatter(options: &Options, streams: &mut Streams<'_>) -> Result<Formatter, 
     }
     properties.extend(given::pairs(given::values(options, ["formatter-property", "property"])));
     let class = options.value("formatter").unwrap_or(formatter::DEFAULT);
-    let found = Formatter::named(class, &properties, &mut |deserializer| {
+    let mut unknown = |deserializer: &str| {
         let text = format!("Unable to instantiate a deserializer from {deserializer}");
         streams.log("ERROR", "DefaultMessageFormatter", &text);
-    });
+    };
+    if let Some(format) = confluent::format_of(class) {
+        return Formatter::confluent(format, properties, &mut unknown).map_err(EarlyExit::Usage);
+    }
+    let found = Formatter::named(class, &properties, &mut unknown);
     if found.as_ref().is_some_and(|found| !matches!(found, Formatter::Default(_))) {
         given::warn_of_unused(&properties, "formatter", &[], &[]);
     }

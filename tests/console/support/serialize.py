@@ -1,0 +1,78 @@
+"""Produces orders with the serializers of confluent-kafka. registry.js describes the JSON on stdin."""
+
+import importlib
+import json
+import sys
+import sysconfig
+import tempfile
+from datetime import datetime
+from pathlib import Path
+
+from confluent_kafka import Producer
+from confluent_kafka.schema_registry import (
+    Schema,
+    SchemaReference,
+    SchemaRegistryClient,
+)
+from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka.schema_registry.json_schema import JSONSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
+from confluent_kafka.serialization import (
+    IntegerSerializer,
+    MessageField,
+    SerializationContext,
+)
+from google.protobuf.json_format import ParseDict
+from grpc_tools import protoc
+
+SCHEMAS = Path(__file__).parent / "schemas"
+
+
+def order_schema(registry, kind, suffix, reference):
+    subject = f"customer.{suffix}"
+    registry.register_schema(subject, Schema((SCHEMAS / subject).read_text(), kind))
+    return Schema((SCHEMAS / f"order.{suffix}").read_text(), kind, [SchemaReference(reference, subject, 1)])
+
+
+def avro_serializer(registry):
+    def to_dict(order, _context):
+        return {**order, "placed_at": datetime.fromisoformat(order["placed_at"])}
+
+    return AvroSerializer(registry, order_schema(registry, "AVRO", "avsc", "shop.Customer"), to_dict)
+
+
+def protobuf_serializer(registry):
+    with tempfile.TemporaryDirectory() as out:
+        paths = [SCHEMAS, Path(protoc.__file__).parent / "_proto", sysconfig.get_path("purelib")]
+        options = [*(f"-I{path}" for path in paths), f"--python_out={out}"]
+        assert protoc.main(["protoc", *options, "customer.proto", "order.proto"]) == 0
+        sys.path.append(out)
+        message = importlib.import_module("order_pb2").Order
+    serializer = ProtobufSerializer(message, registry)
+    return lambda order, context: serializer(order and ParseDict(order, message()), context)
+
+
+def main():
+    job = json.load(sys.stdin)
+    registry = SchemaRegistryClient({"url": job["registry"]})
+    serializers = {
+        "avro": avro_serializer(registry),
+        "protobuf": protobuf_serializer(registry),
+        "json": JSONSerializer(order_schema(registry, "JSON", "json", "customer.json"), registry),
+    }
+    producer = Producer({"bootstrap.servers": job["bootstrap"], "enable.idempotence": True})
+    errors = []
+    for record in job["records"]:
+        topic, key = record["topic"], record.get("key")
+        producer.produce(
+            topic,
+            key=IntegerSerializer()(key) if isinstance(key, int) else key,
+            value=serializers[record["format"]](record["value"], SerializationContext(topic, MessageField.VALUE)),
+            headers=record.get("headers", {}),
+            on_delivery=lambda error, _message: errors.append(error),
+        )
+    assert producer.flush(60) == 0 and not any(errors), errors
+
+
+if __name__ == "__main__":
+    main()
