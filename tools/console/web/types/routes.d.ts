@@ -13,6 +13,7 @@ export interface Reads {
   "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
   "node/topics": [{ topic?: string }, N.NodeTopics];
   "node/rebalances": [{ group: string }, N.Rebalances];
+  "node/balancer": [None, N.Balancer];
   overview: [None, C.Overview];
   maintenance: [None, C.MaintenanceList];
   topics: [C.TopicsQuery, C.Topics];

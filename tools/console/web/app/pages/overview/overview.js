@@ -10,6 +10,7 @@ import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js"
 import { useGet } from "../../lib/poll.js";
 import { div, h, strong } from "../../lib/view.js";
 import { manualLink } from "../manual.js";
+import { Balancer } from "./balancer.js";
 import { Brokers, disks } from "./brokers.js";
 import { Traffic } from "./traffic.js";
 
@@ -37,6 +38,7 @@ function ClusterOverview() {
     data && [
       h(Brokers, { brokers: data.brokers }),
       unhealthyPartitions(data),
+      h(Balancer, {}),
       div({ class: "columns" }, data.quorum && quorum(data.quorum), disks(data.brokers)),
     ],
   );
