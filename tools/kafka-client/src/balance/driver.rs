@@ -203,7 +203,10 @@ impl Driver {
         let mut work = Work::default();
         self.run.progress.retain_recorded(snapshot);
         for recorded in snapshot.visible_moves() {
-            let phase = moves::phase(recorded, snapshot);
+            let phase = match moves::phase(recorded, snapshot) {
+                Phase::Undone if self.awaits_log_dirs(&recorded.planned, snapshot, now_ms) => Phase::InFlight,
+                phase => phase,
+            };
             if !matches!(phase, Phase::InFlight | Phase::Ending) {
                 work.ended.push((recorded.clone(), phase));
                 continue;
@@ -230,6 +233,14 @@ impl Driver {
             }
         }
         work
+    }
+
+    /// Only its broker shows a move between log dirs, so the move may be in flight while the broker is down.
+    fn awaits_log_dirs(&self, planned: &Move, snapshot: &Snapshot, now_ms: u64) -> bool {
+        let is_awaited =
+            |id| !snapshot.is_up(id) && self.outages.down_ms(id, now_ms) < self.settings.cancel_after_ms;
+        !matches!(self.task, Task::Cancel(_))
+            && planned.dirs.iter().any(|(id, _)| planned.from.contains(id) && is_awaited(*id))
     }
 
     /// Adds the changes to brokers, the new moves and the elections that are due.

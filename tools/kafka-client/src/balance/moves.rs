@@ -56,7 +56,10 @@ pub(super) fn phase(RecordedMove { planned, topic_id, .. }: &RecordedMove, snaps
     let Some(now) = snapshot.partition(&name).filter(|_| is_same_topic) else { return Phase::TopicDeleted };
     if let Some(reassignment) = snapshot.reassignments.get(&name) {
         let target = reassignment.replicas.iter().filter(|id| !reassignment.removing.contains(id));
-        return if target.eq(&planned.to) { Phase::InFlight } else { Phase::Overtaken };
+        // An entry can outlive its move, and another tool may reach the same target from other replicas.
+        let brokers = BTreeSet::from_iter(planned.from.iter().chain(&planned.to));
+        let is_own = target.eq(&planned.to) && BTreeSet::from_iter(&reassignment.replicas) == brokers;
+        return if is_own { Phase::InFlight } else { Phase::Overtaken };
     }
     let [now, from, to] = [&now.replicas, &planned.from, &planned.to].map(BTreeSet::from_iter);
     let mut dir_moves = planned.dirs.iter().filter(|(id, _)| from.contains(id));

@@ -217,6 +217,21 @@ fn a_reassignment_that_replaces_a_move_is_not_cancelled() {
 }
 
 #[test]
+fn a_later_reassignment_with_the_target_of_a_recorded_move_is_not_cancelled() {
+    let mut fake = Fake::new(3);
+    let mut first = in_mid_move(&mut fake, Task::Balance);
+    let planned = step(&mut fake, &mut first).unwrap().in_flight.remove(0).planned;
+    let name = (planned.topic, planned.partition);
+    fake.set_running(5, true);
+    fake.start(&name, &[5, 4]);
+    (0..3).for_each(|_| fake.tick());
+    fake.copied_per_tick = 0;
+    fake.start(&name, &planned.to);
+    assert!(reports(&run(&mut fake, Task::Cancel(vec![])), "another tool reassigned"));
+    assert_eq!((&fake.moving[&name].0.removing, keys(&fake)), (&vec![5], vec![]));
+}
+
+#[test]
 fn a_decommission_waits_for_a_reassignment_of_another_tool() {
     for (partition, to) in [(0, [1, 4]), (2, [3, 2])] {
         let mut fake = Fake::new(4);
@@ -277,6 +292,24 @@ fn a_move_between_log_dirs_is_throttled_and_can_be_cancelled() {
     fake.copied_per_tick = MIB;
     assert_eq!((run(&mut fake, Task::Balance).completed_count, fake.spare.len()), (2, 2));
     assert_even_and_clean(&fake);
+}
+
+#[test]
+fn a_move_between_log_dirs_stays_throttled_during_a_short_outage_of_its_broker() {
+    for is_back in [true, false] {
+        let mut fake = Fake::new(4);
+        (fake.full_brokers, fake.spare_brokers, fake.copied_per_tick) = ([1].into(), [1].into(), 0);
+        let mut driver = in_mid_move(&mut fake, Task::Balance);
+        fake.set_running(1, false);
+        for _ in 0..5 {
+            assert_eq!(step(&mut fake, &mut driver).unwrap().state, State::Stalled);
+            assert_eq!(fake.get(Resource::Broker, "", RATES[2]), "52428800");
+        }
+        fake.set_running(1, is_back);
+        fake.copied_per_tick = MIB;
+        let count = finish(&mut fake, &mut driver).completed_count;
+        assert_eq!((count, keys(&fake)), (if is_back { 2 } else { 0 }, vec![]));
+    }
 }
 
 #[test]
