@@ -13,6 +13,7 @@ const ONE_SHARD: (&str, &str) = ("corelog.shards", "1");
 /// Three loaded nodes and a new broker, with a balance in mid-move.
 fn growing(word: &str, options: &str) -> Option<(Cluster, Load, Tool)> {
     if !is_full() {
+        it::skipped("it needs CLUSTER_FULL=1");
         return None;
     }
     let settings = [SHORT_SESSIONS[0], SHORT_SESSIONS[1], ONE_SHARD];
@@ -110,7 +111,7 @@ fn reformat_on_small_disks(node: &Node) -> Option<[Tmpfs; 2]> {
 #[test]
 fn full_log_dirs_are_relieved_and_avoided_at_a_feature_level_without_cordons() {
     if !is_full() {
-        return;
+        return it::skipped("it needs CLUSTER_FULL=1");
     }
     let mut cluster =
         Cluster::format("log-dirs", &[BOTH, BROKER, BROKER, BROKER], Voters::Static, &[ONE_SHARD]);
