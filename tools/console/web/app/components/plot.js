@@ -7,6 +7,8 @@ import { div, header, h2, section, span, strong, useLayoutEffect, useRef, useSta
 /** These have enough contrast in both themes. `.swatch` in data.css has the same. */
 const COLORS = ["#4a7fe8", "#d98a1f", "#d6558c"];
 const AXIS_COLOR = "#7c8594";
+/** Equal lines show through each other's gaps. */
+const DASHES = [[], [8, 4], [4, 8]];
 const GRID_COLOR = "#7c859426";
 const HEIGHT = 150;
 const WINDOW_MS_MIN = 30_000;
@@ -82,6 +84,7 @@ function options(seriesCount, format, width, onPoint) {
       ...COLORS.slice(0, seriesCount).map((color, index) => ({
         stroke: color,
         width: 1.5,
+        dash: DASHES[index].map((length) => length * devicePixelRatio),
         fill: index === 0 ? `${color}18` : undefined,
         points: { show: true, size: 4, fill: color, filter: isolatedPoints },
       })),
