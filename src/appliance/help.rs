@@ -88,7 +88,7 @@ Replace the config files of nodes, one node at a time
 Usage: corelog appliance apply NODE=FILE... --keys DIR [OPTIONS]
 
 Every node validates its file first. Then each reboots into it, and rolls it back unless this command reaches
-the node again and finds its broker ready.
+the node again and finds the cluster healthy.
 ",
     keys_option!(),
     "  --dry-run                     Only validate the files
