@@ -154,6 +154,7 @@ fn a_decommission_repairs_an_early_unregistration_unless_acls_hide_a_topic() {
     let mut cluster = Cluster::up("decommission", &[BOTH, BROKER, BROKER], &settings);
     cluster.create("t", 3, 2);
     assert!(Tool::start(&cluster, "decommission --broker 2,3").finish(1).contains("too few brokers"));
+    assert!(Tool::start(&cluster, "decommission --broker 44").finish(0).contains("no broker 44, only 1,2,3"));
     assert!(Tool::start(&cluster, "balance --throttle 0").finish(1).contains("--throttle takes a number"));
     assert!(cluster[3].stop().success());
     let line = format!("cluster unregister --id 3 --bootstrap-server {}", cluster[1].address());

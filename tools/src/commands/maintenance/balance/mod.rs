@@ -112,6 +112,7 @@ fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let driver = driver(&task, options)?;
     let snapshot = Snapshot::read(&mut options.cluster()?)?;
+    output::unregistered(&task, &snapshot, streams);
     let plan = driver.plan(&snapshot);
     output::moves(&plan, streams)?;
     output::load(&plan, &snapshot, streams)?;
@@ -134,6 +135,7 @@ fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
     let mut printer = output::Printer::default();
     if !matches!(task, Task::Cancel(_)) {
         let snapshot = Snapshot::read(&mut cluster)?;
+        output::unregistered(&task, &snapshot, streams);
         let plan = driver.plan(&snapshot);
         output::load(&plan, &snapshot, streams)?;
         printer.problems(&output::problems_of(&plan, &snapshot), streams);

@@ -3,7 +3,7 @@
 use crate::Streams;
 use crate::cli::numbers::size;
 use crate::cli::{EarlyExit, table};
-use kafka_client::balance::{Event, Snapshot, State, Status};
+use kafka_client::balance::{Event, Snapshot, State, Status, Task};
 use planner::{Load, Move, Obstacle, Plan, Problem, Reason};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -120,6 +120,15 @@ pub(super) fn problems(problems: &[String], streams: &mut Streams<'_>) {
     problems
         .iter()
         .for_each(|problem| streams.note(&format!("Problem: {}.\n", problem.trim_end_matches('.'))));
+}
+
+/// Only warns, because a decommission that has finished may be run again.
+pub(super) fn unregistered(task: &Task, snapshot: &Snapshot, streams: &mut Streams<'_>) {
+    let Task::Decommission(ids) = task else { return };
+    let registered: Vec<i32> = snapshot.brokers.keys().copied().collect();
+    for id in ids.iter().filter(|id| !registered.contains(id)) {
+        streams.note(&format!("Warning: the cluster has no broker {id}, only {}.\n", list(&registered)));
+    }
 }
 
 pub(super) fn brokers_are(ids: &[i32]) -> String {
