@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
 use crate::cluster::{BrokerState, Goals};
 use crate::disks::Limit;
@@ -77,9 +78,26 @@ pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
     for (_, _, partition, from, reason) in replicas {
         match choose_target(model, partition, from, model.placements[partition].racks_min, Limit::Max) {
             Ok(slot) => relocate(model, partition, from, slot, reason),
+            Err(Obstacle::TooFewRacks | Obstacle::NoSpace) if lacks_brokers(model, partition, reason) => {
+                findings.add_unreachable(reason, Obstacle::TooFewBrokers, partition);
+            }
             Err(obstacle) => findings.add_unreachable(reason, obstacle, partition),
         }
     }
+}
+
+/// Whether more replicas must move for this kind of reason than there are brokers to take them.
+fn lacks_brokers(model: &Model, partition: usize, reason: Reason) -> bool {
+    let slots = &model.placements[partition].slots;
+    let reasons = slots.iter().filter_map(|slot| model.nodes[slot.node].evacuation);
+    let moving_count = reasons.filter(|other| discriminant(other) == discriminant(&reason)).count();
+    candidates(model, partition).count() < moving_count
+}
+
+/// The nodes that take replicas and have none of the partition.
+fn candidates(model: &Model, partition: usize) -> impl Iterator<Item = usize> {
+    let placement = &model.placements[partition];
+    (0..model.nodes.len()).filter(|&to| model.nodes[to].takes_replicas() && placement.position(to).is_none())
 }
 
 pub(crate) fn relieve_disks(model: &mut Model, findings: &mut Findings) {
@@ -188,9 +206,7 @@ fn choose_target(
         return Err(obstacle);
     }
     let mut obstacle = Obstacle::TooFewBrokers;
-    let candidates = (0..model.nodes.len())
-        .filter(|&to| model.nodes[to].takes_replicas() && placement.position(to).is_none());
-    let ranked = candidates.filter_map(|to| {
+    let ranked = candidates(model, partition).filter_map(|to| {
         let racks_count = model.racks_after(partition, from, to);
         obstacle =
             obstacle.max(if racks_count < racks_min { Obstacle::TooFewRacks } else { Obstacle::NoSpace });

@@ -2,7 +2,7 @@
 
 use super::clusters::{brokers, dir, partition};
 use super::rules::balance;
-use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Scope, Topic};
+use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Obstacle, Problem, Reason, Scope, Topic, plan};
 
 /// One topic, from the replicas and the size of each partition.
 fn cluster(racks: &str, partitions: &[(&[BrokerId], u64)]) -> Cluster {
@@ -124,4 +124,20 @@ fn fill_gives_one_broker_its_share_or_says_why_not() {
         &goals,
         &["cannot even out replicas: no suitable broker has enough disk space (t-1 and 3 more)"],
     );
+}
+
+#[test]
+fn too_few_brokers_are_reported_before_racks_and_space() {
+    for (racks, obstacle) in
+        [("----", Obstacle::TooFewBrokers), ("aabc", Obstacle::TooFewBrokers), ("-----", Obstacle::NoSpace)]
+    {
+        let mut cluster = cluster(racks, &[(&[0, 2, 3], 1)]);
+        for broker in &mut cluster.brokers {
+            broker.dirs = vec![dir("/d", 90, 100)];
+        }
+        let goals = Goals { leaving: vec![2, 3], scope: Scope::Evacuate, ..Goals::default() };
+        let problem =
+            |goal| Problem::Unreachable { goal, obstacle, count: 1, topic: "t".into(), partition: 0 };
+        assert_eq!(plan(&cluster, &goals).problems, [2, 3].map(Reason::Decommission).map(problem), "{racks}");
+    }
 }
