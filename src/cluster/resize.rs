@@ -3,7 +3,7 @@
 //! Invariants:
 //! - the controllers never change, since the quorum is static;
 //! - a new node's `server.properties` appears last, so a node that has one is formatted;
-//! - a node is deleted only if it is stopped and the metadata does not name it.
+//! - a node is deleted only if it is stopped, belongs to this cluster, and the metadata does not name it.
 
 use super::local::{FILE, PORTS_PER_NODE, check_port, escaped, load, node_folder};
 use super::secure::write_private;
@@ -71,8 +71,7 @@ fn broker_properties(first: &Settings, id: u16, folder: &Path) -> Result<Props, 
 }
 
 fn format_node(first: &Settings, folder: &Path, props: &Props) -> Result<(), String> {
-    let meta = MetaProperties::read(metadata_dir(first))?.ok_or("node 1 is not formatted")?;
-    let args = FormatArgs { cluster_id: meta.cluster_id, ..FormatArgs::default() };
+    let args = FormatArgs { cluster_id: cluster_id(first)?, ..FormatArgs::default() };
     let lines: Vec<String> = props.iter().map(|(key, value)| format!("{key}={}\n", escaped(value))).collect();
     let draft = folder.join(FILE).with_extension("new");
     write_private(&draft, lines.concat().as_bytes())?;
@@ -85,6 +84,9 @@ fn check_removable(node: &Settings, all: &[Settings]) -> Result<(), String> {
     let id = BrokerId(node.config.node.id);
     if node.config.node.is_controller {
         return Err(format!("node {id} is a controller, and cannot be removed"));
+    }
+    if cluster_id(node)? != cluster_id(&all[0])? {
+        return Err(format!("node {id} has another cluster id than node 1"));
     }
     let image = newest_metadata(all)?;
     let obstacle = if image.partitions().any(|(.., partition)| partition.replicas.contains(&id)) {
@@ -99,13 +101,25 @@ fn check_removable(node: &Settings, all: &[Settings]) -> Result<(), String> {
     Err(format!("node {id} {obstacle}: finish `corelog cluster decommission --broker {id}` first"))
 }
 
-/// Reads the controllers' logs, which works whether they run or not.
+/// Reads the nodes' logs, which works whether they run or not. The brokers' logs count too: a controller's
+/// log that is damaged or restored from a backup may end before a broker joined.
 fn newest_metadata(nodes: &[Settings]) -> Result<Image, String> {
-    let controllers = nodes.iter().filter(|node| node.config.node.is_controller);
-    let images = controllers.map(|node| Ok(shards::examine::salvage(&StdDisk, metadata_dir(node))?.0));
+    if !nodes.iter().any(|node| node.config.node.is_controller) {
+        return Err("no node is a controller".to_owned());
+    }
+    let images = nodes.iter().map(|node| match node.config.node.is_controller {
+        true => Ok(shards::examine::salvage(&StdDisk, metadata_dir(node))?.0),
+        // A broker that has never started has no log.
+        false => Ok(shards::examine::image(&StdDisk, metadata_dir(node))),
+    });
     let images = images.collect::<Result<Vec<Image>, String>>()?;
     let newest = images.into_iter().max_by_key(|image| (image.provenance.epoch, image.provenance.last));
-    newest.ok_or_else(|| "no node is a controller".to_owned())
+    Ok(newest.unwrap_or_else(Image::empty))
+}
+
+fn cluster_id(node: &Settings) -> Result<String, String> {
+    let meta = MetaProperties::read(metadata_dir(node))?;
+    meta.map(|meta| meta.cluster_id).ok_or_else(|| format!("node {} is not formatted", node.config.node.id))
 }
 
 fn metadata_dir(node: &Settings) -> &Path {

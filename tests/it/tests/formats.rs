@@ -99,6 +99,31 @@ fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_f
 
     let added = corelog(&format!("cluster start -n 4 --dir {}", folder.join("cluster").display()));
     assert_eq!(added, Ok(format!("Node 4 has joined the cluster at 127.0.0.1:{}.\n", first + 30)));
+    assert!(Command::new("kill").arg(cluster.id().to_string()).status().is_ok_and(|it| it.success()));
+    cluster.wait().expect("it is a child process");
+    node_4_is_kept_though_the_controllers_do_not_know_it(&folder);
+}
+
+fn node_4_is_kept_though_the_controllers_do_not_know_it(folder: &Folder) {
+    let backup = unpacked("format-2-cluster");
+    for id in 1..=3 {
+        let log = format!("cluster/node-{id}/data/__cluster_metadata-0");
+        std::fs::rename(folder.join(&log), backup.join(&format!("newer-{id}"))).expect("the log exists");
+        std::fs::rename(backup.join(&log), folder.join(&log)).expect("it is in the archive");
+    }
+    // The invalid override ends the command even if it deletes the node.
+    let shrink =
+        format!("cluster start -n 3 --override node.id=x --dir {}", folder.join("cluster").display());
+    let meta = folder.join("cluster/node-4/data/meta.properties");
+    let assert_kept = |why: &str| {
+        let error = corelog(&shrink).expect_err("the node cannot be removed");
+        assert!(meta.exists(), "node 4 was deleted");
+        assert!(error.contains(why), "{error}");
+    };
+    assert_kept("node 4 is registered");
+    std::fs::write(&meta, "version=1\nnode.id=4\ncluster.id=q1Sh-9_ISia_zwGINzRvyQ\n")
+        .expect("it is writable");
+    assert_kept("node 4 has another cluster id");
 }
 
 fn single_node_opens_whole(name: &str) -> Node {
