@@ -228,9 +228,15 @@ class Helm(Case):
         self.assertEqual(container.wait(), code, container.log())
         self.assertIn(words, container.log())
 
+    def test_no_replica_moves_by_default(self):
+        manifests = render(roles="separate")
+        self.assertNotIn("Job", [kind for kind, _ in manifests])
+        self.assertNotIn("corelog.balancer", str(manifests))
+
     def test_separate_brokers_scale_up_and_down(self):
         config = {"corelog.shards": 1, "offsets.topic.num.partitions": 4, "corelog.balancer.interval.ms": 1000}
         values = {"roles": "separate", "controllers": {"replicas": 1}, "tls": {"secretName": "tls"}, "scram": {"secretName": "users"}}
+        values |= {"balancer": {"enabled": True}}
         # The disk of this machine may be nearly full.
         values |= {"config": config | {"corelog.balancer.disk.percent.max": 100}, "scaleDown": {"args": ["--disk-limit=100"]}}
         three, _ = self.install(**values)
@@ -263,7 +269,7 @@ class Helm(Case):
         self.assertNotIn("-secret", "".join(container.log() for container in self.containers))
 
     def test_a_cluster_that_is_down_can_be_rolled_back_but_not_scaled_down(self):
-        values = {"roles": "separate", "controllers": {"replicas": 1}, "tls": {"secretName": "tls"}}
+        values = {"roles": "separate", "controllers": {"replicas": 1}, "tls": {"secretName": "tls"}, "scaleDown": {"enabled": True}}
         two, pods = self.install(**values, brokers={"replicas": 2})
         self.assert_hook(two, "pre-rollback", 0, "No broker leaves")
         for pod in pods:

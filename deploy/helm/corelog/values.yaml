@@ -33,11 +33,12 @@ brokers:
 
 # With roles=separate: the automatic balancer, which fills the pods that a higher brokers.replicas adds.
 balancer:
-  enabled: true
+  enabled: false
 
 # With roles=separate: hooks that empty the pods that a lower brokers.replicas removes.
 scaleDown:
-  enabled: true
+  # auto follows balancer.enabled.
+  enabled: auto
   # More options of `corelog cluster decommission`, such as --throttle=100000000.
   args: []
 

@@ -2,7 +2,8 @@
 Two hooks around a lower brokers.replicas. The first empties the brokers that leave, and Helm changes the StatefulSet only if
 that succeeds. The second unregisters them once their pods have stopped.
 */ -}}
-{{- if and (eq .Values.roles "separate") (ne (toString (.Values.scaleDown).enabled) "false") }}
+{{- $mode := toString (.Values.scaleDown).enabled }}
+{{- if and (eq .Values.roles "separate") (ne $mode "false") (or (eq $mode "true") (.Values.balancer).enabled) }}
 {{- $name := include "corelog.name" . }}
 {{- $pool := printf "%s-broker" $name }}
 {{- $domain := include "corelog.domain" . }}
