@@ -87,7 +87,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 30] = [
+pub const OWN_KEYS: [OwnKey; 41] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -168,6 +168,50 @@ pub const OWN_KEYS: [OwnKey; 30] = [
             "One with SASL, if there is one",
             "The broker listener through which the console reaches the cluster",
         ],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.url",
+        doc: ["None", "The URLs of the schema registry with which the console decodes records"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.basic.auth.user.info",
+        doc: ["None", "`USER:PASSWORD` for the registry"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.bearer.auth.token",
+        doc: ["None", "A bearer token for the registry"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.bearer.auth.logical.cluster",
+        doc: ["None", "The registry's id in Confluent Cloud"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.bearer.auth.identity.pool.id",
+        doc: ["None", "The token's identity pool in Confluent Cloud"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.ssl.truststore.location",
+        doc: ["The public root CAs", "The registry's CAs, as PEM, PKCS12 or JKS"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.ssl.truststore.password",
+        doc: ["None", "The password of that trust store"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.ssl.keystore.location",
+        doc: ["None", "A client certificate and key for the registry"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.ssl.keystore.password",
+        doc: ["None", "The password of that key store"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.ssl.key.password",
+        doc: ["None", "The password of that key"],
+    },
+    OwnKey {
+        name: "corelog.console.schema.registry.ssl.endpoint.identification.algorithm",
+        doc: ["`https`", "Empty turns off the check of the registry's host name"],
     },
     OwnKey {
         name: TELEMETRY,

@@ -55,7 +55,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "planner",
         ],
     ),
-    ("console", &["protocol", "security", "client", "metadata", "kafka-client"]),
+    ("console", &["protocol", "security", "client", "metadata", "kafka-client", "decode", "schema-registry"]),
     (
         "corelog",
         &[

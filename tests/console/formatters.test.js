@@ -25,7 +25,7 @@ let registry, cluster;
 
 before(async () => {
   registry = await Registry.start();
-  cluster = await Cluster.start();
+  cluster = await Cluster.start({ overrides: [registry.setting, "corelog.console.schema.registry.basic.auth.user.info=user:hunter2"] });
   const formats = Object.keys(FORMATTERS);
   await Promise.all([...formats, "mixed"].map((topic) => cluster.createTopic(topic)));
   await cluster.produce("mixed", [{ value: "plain" }, { value: Buffer.from([0, 0, 0, 9, 9, 1]) }]);
@@ -84,4 +84,10 @@ test("the registry is reached over TLS with basic or bearer authentication", asy
     await assert.rejects(consume("avro", { url, properties: [trust] }), { stderr: /HTTP 401/ });
     await assert.rejects(consume("avro", { url, properties: credentials }), { stderr: /not issued by a CA/ });
   }
+});
+
+test("DescribeConfigs does not return the registry's password", async () => {
+  const configs = await cluster.tool("configs --describe --all --broker 1");
+  assert.match(configs, /log\.dirs=/);
+  assert.doesNotMatch(configs, /hunter2/);
 });

@@ -34,6 +34,11 @@ export class Registry {
     return registry;
   }
 
+  /** For the `overrides` of a cluster. */
+  get setting() {
+    return `corelog.console.schema.registry.url=${this.url}`;
+  }
+
   /** Returns another URL, with a certificate from `CA_FILE`, that requires this Authorization header. */
   async secureUrl(authorization) {
     const pem = readFileSync(join(TLS_DATA, "server.pem"));

@@ -9,8 +9,10 @@ use crate::call::{Failure, Kind, Method};
 use crate::kafka::State;
 use crate::permissions::Grants;
 use client::Connection;
+use decode::Detector;
 use kafka_client::cluster::{Cluster, exception_of};
 use metadata::config::Props;
+use schema_registry::SchemaRegistry;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -21,6 +23,8 @@ const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);
 const CLIENT_ID: &str = "corelog-console";
 /// The time limit of one request with all its retries.
 const API_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long one call waits for the schema registry, over all its records.
+const SCHEMAS_TIMEOUT: Duration = Duration::from_secs(3);
 const CLIENT_CONFIGS: [(&str, &str); 2] = [("client.id", CLIENT_ID), ("request.timeout.ms", "3000")];
 
 /// The node that serves the console.
@@ -30,6 +34,8 @@ pub(crate) struct Home {
     /// `host:port` of the listener that the console uses.
     pub bootstrap: String,
     pub data_dir: PathBuf,
+    /// All users share it, with the credentials in the node's settings.
+    pub schema_registry: Option<SchemaRegistry>,
 }
 
 /// A signed-in user, or the anonymous user on a cluster without sign-in.
@@ -108,7 +114,12 @@ impl Access {
 
     /// Access to a cluster without TLS and SASL, for tests.
     pub fn plaintext(bootstrap: &str) -> Result<Self, Failure> {
-        let home = Home { node_id: -1, bootstrap: bootstrap.to_owned(), data_dir: std::env::temp_dir() };
+        let home = Home {
+            node_id: -1,
+            bootstrap: bootstrap.to_owned(),
+            data_dir: std::env::temp_dir(),
+            ..Home::default()
+        };
         Ok(Self::new(Arc::new(User::new(None, &home, Props::new())?)))
     }
 
@@ -139,6 +150,13 @@ impl Access {
     #[must_use]
     pub fn node_id(&self) -> i32 {
         self.user.home.node_id
+    }
+
+    /// Decodes the keys and values of `topic` during this call.
+    #[must_use]
+    pub fn detector(&self, topic: &str) -> Detector {
+        let registry = self.user.home.schema_registry.as_ref();
+        Detector::new(topic, registry.map(|registry| registry.lookups(SCHEMAS_TIMEOUT)))
     }
 
     /// The first of `log.dirs`.

@@ -9,6 +9,7 @@ use crate::access::Home;
 use metadata::config::error::ConfigError;
 use metadata::config::listener::{Endpoint, SecurityProtocol};
 use metadata::config::static_config::StaticConfig;
+use schema_registry::SchemaRegistry;
 use security::sasl::Mechanism;
 
 pub const ENABLE: &str = "corelog.console.enable";
@@ -16,6 +17,7 @@ pub const CHANGES: &str = "corelog.console.changes";
 pub const REMOTE: &str = "corelog.console.remote";
 pub const HOSTS: &str = "corelog.console.hosts";
 pub const LISTENER: &str = "corelog.console.listener.name";
+const SCHEMA_REGISTRY_PREFIX: &str = "corelog.console.schema.registry.";
 
 #[derive(Clone, Debug, Default)]
 pub struct Config {
@@ -72,13 +74,15 @@ impl Config {
             .chain([admin_host]);
         let (mode, bootstrap) = choose(config, get(LISTENER).filter(|name| !name.is_empty()))?;
         let data_dir = node.log_dirs.first().map(Into::into).unwrap_or_default();
+        let schema_registry =
+            SchemaRegistry::configure(SCHEMA_REGISTRY_PREFIX, &get).map_err(ConfigError::invalid_config)?;
         let console = Self {
             allows_changes: flag(CHANGES, false)?,
             allows_remote: flag(REMOTE, false)?,
             mode,
             hosts: hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect(),
             has_authorizer: config.authorizer.is_some(),
-            home: Home { node_id: node.id, bootstrap, data_dir },
+            home: Home { node_id: node.id, bootstrap, data_dir, schema_registry },
         };
         Ok(flag(ENABLE, true)?.then_some(console))
     }
@@ -216,6 +220,15 @@ mod tests {
         let config = read(["PLAINTEXT"; 2], "").unwrap().unwrap();
         assert!(!config.allows_changes && !config.allows_remote && config.has_host("outer"));
         assert!(read(["PLAINTEXT"; 2], "corelog.console.enable=FALSE").unwrap().is_none());
+    }
+
+    #[test]
+    fn schema_registry_is_configured_without_showing_its_password() {
+        let read = |url: &str| read(["PLAINTEXT"; 2], &format!("{SCHEMA_REGISTRY_PREFIX}url={url}"));
+        let config = read("http://user:hunter2@127.0.0.1:1").unwrap().unwrap();
+        assert!(config.home.schema_registry.is_some() && !format!("{config:?}").contains("hunter2"));
+        let error = read("user:hunter2@127.0.0.1:1").unwrap_err().message;
+        assert!(error.contains("corelog.console.schema.registry.url") && !error.contains("hunter2"));
     }
 
     #[test]
