@@ -6,6 +6,8 @@
 // - Responses to GET may be a second old, and up to five on a large cluster. Records, previews and
 //   `maintenance` are never cached, and a change drops what is.
 
+import type { Decoded } from "./records.js";
+
 /** A 64-bit integer in decimal. */
 export type Int64 = string;
 /** Milliseconds since the epoch. */
@@ -246,6 +248,8 @@ export interface Payload {
   /** Of the whole, before any cut. */
   sizeBytes: number;
   truncated: boolean;
+  /** Absent for headers, for text (plain JSON included) and for bytes of no known format. */
+  decoded?: Decoded;
 }
 
 export interface BatchError { type: "error"; partition: number; offset: Int64; lastOffset: Int64; message: string }

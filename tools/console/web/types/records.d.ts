@@ -1,0 +1,18 @@
+// What the node decodes of a record. `GET records` itself is in cluster.d.ts.
+
+/** The first three come from a schema, and `internal` from the format of one of Kafka's own topics. The others are guesses. */
+export type DecodedFormat = "avro" | "protobuf" | "json-schema" | "internal" | "json" | "protobuf-fields" | "int32" | "int64" | "uuid";
+
+/** A decoded key or value. It has both `json` and `error` if its schema failed and a guess succeeded. */
+export interface Decoded {
+  /** `null` outside the Confluent wire format. */
+  schemaId: number | null;
+  /** `null` if `json` is. */
+  format: DecodedFormat | null;
+  /** Compact JSON, as text so that numbers keep their digits. It is decoded from all the bytes, and then cut after `maxBytes`. */
+  json: string | null;
+  /** `json` is cut, so it does not parse. */
+  truncated: boolean;
+  /** A sentence for the user. */
+  error: string | null;
+}
