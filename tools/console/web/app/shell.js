@@ -4,10 +4,11 @@
 import { actionButton, choice, useAction } from "./components/fields.js";
 import { icon } from "./components/icon.js";
 import { badge, clipped, inline, muted } from "./components/marks.js";
-import { failure, notice } from "./components/notice.js";
+import { failure, loading, notice } from "./components/notice.js";
 import { events, signOut } from "./lib/api.js";
 import { sentence } from "./lib/format.js";
 import { href, segments } from "./lib/location.js";
+import { useClusterPermissions } from "./lib/permissions.js";
 import { escaped } from "./lib/text.js";
 import { savedTheme, setTheme } from "./lib/theme.js";
 import { a, aside, div, footer, h, img, main, nav, useErrorBoundary, useLayoutEffect, useRef, useState } from "./lib/view.js";
@@ -16,6 +17,7 @@ import { SECTIONS, route } from "./routes.js";
 
 /** @param {{ session: Session }} props */
 export function Shell({ session }) {
+  const { isPending } = useClusterPermissions();
   const [first, name, tab] = segments();
   const section = first || "overview";
   const place = JSON.stringify([section, name]);
@@ -48,7 +50,7 @@ export function Shell({ session }) {
       { ref: content, tabIndex: -1, class: "stack" },
       isChangeDropped && notice("critical", "The change was not made, because this page now shows another user or another cluster."),
       session.notice && notice("info", session.notice),
-      session.state !== "unsupported" && h(Boundary, { key: place, section, name, tab }),
+      session.state !== "unsupported" && (isPending ? loading() : h(Boundary, { key: place, section, name, tab })),
     ),
   );
 }

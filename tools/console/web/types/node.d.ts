@@ -49,6 +49,8 @@ export interface Session {
   csrfToken: string;
   /** False unless `corelog.console.changes` is true. */
   changesAllowed: boolean;
+  /** Whether ACLs may restrict the user. If not, `GET permissions` is not needed. */
+  hasAcls: boolean;
   nodeId: number;
   clusterId: string;
   version: string;

@@ -2,12 +2,14 @@
 
 import type * as C from "./cluster.js";
 import type * as N from "./node.js";
+import type { Permissions, PermissionsQuery } from "./permissions.js";
 
 type None = Record<string, never>;
 
 /** GET; the request is sent as query parameters. */
 export interface Reads {
   session: [None, N.Session];
+  permissions: [PermissionsQuery, Permissions];
   "node/overview": [{ since?: number }, N.NodeOverview];
   "node/problems": [None, { problems: C.Problem[] }];
   "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
