@@ -6,9 +6,13 @@ import { escaped } from "./text.js";
 /** Where a formula could start: at the start of a cell, or after `;`, which separates cells in some locales. */
 const FORMULA = /(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g;
 const COLUMNS = ["partition", "offset", "timestamp", "key", "key_encoding", "value", "value_encoding", "headers", "truncated"];
+/** Added if any record has them. */
+const DECODED_COLUMNS = ["key", "value"].flatMap((part) => ["decoded", "format", "schema_id", "error"].map((name) => `${part}_${name}`));
 
 /** @param {RecordEntry[]} records */
 export function recordsCsv(records) {
+  const hasDecoded = records.some(({ key, value }) => key?.decoded ?? value?.decoded);
+  const columns = hasDecoded ? [...COLUMNS, ...DECODED_COLUMNS] : COLUMNS;
   const rows = records.map((record) => {
     const payloads = [record.key, record.value, ...record.headers.map(({ value }) => value)];
     const headers = record.headers.map(({ name, value }) => ({ name, value: value?.data ?? null, encoding: value?.encoding }));
@@ -19,16 +23,23 @@ export function recordsCsv(records) {
       ...payloadCells(record.key),
       ...payloadCells(record.value),
       JSON.stringify(headers),
-      String(payloads.some((payload) => payload?.truncated) || record.headerCount > headers.length),
+      String(payloads.some((payload) => payload?.truncated || payload?.decoded?.truncated) || record.headerCount > headers.length),
+      ...(hasDecoded ? [record.key, record.value].flatMap(decodedCells) : []),
     ];
   });
   // The byte order mark makes Excel read UTF-8.
-  return `\ufeff${[COLUMNS, ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("")}`;
+  return `\ufeff${[columns, ...rows].map((row) => `${row.map(cell).join(",")}\r\n`).join("")}`;
 }
 
 /** @param {Payload | null} payload */
 function payloadCells(payload) {
   return payload ? [payload.data, payload.encoding] : ["", "null"];
+}
+
+/** @param {Payload | null} payload */
+function decodedCells(payload) {
+  const { json, format, schemaId, error } = payload?.decoded ?? {};
+  return [json, format, schemaId, error].map((value) => String(value ?? ""));
 }
 
 /** @param {string} text */

@@ -1,6 +1,7 @@
 // Records as rows that open to show the whole record.
 
-/** @import { BatchError, Payload, RecordEntry } from "../../../types/cluster.js" */
+/** @import { BatchError, RecordEntry } from "../../../types/cluster.js" */
+/** @import { Format } from "./payload-view.js" */
 import { actionButton, useAction } from "../../components/fields.js";
 import { icon } from "../../components/icon.js";
 import { facts } from "../../components/layout.js";
@@ -9,15 +10,11 @@ import { failure, notice } from "../../components/notice.js";
 import { Failure, get } from "../../lib/api.js";
 import { bytes, count, dateTime, sentence } from "../../lib/format.js";
 import { href, param } from "../../lib/location.js";
-import { bytesOf, hex, hexDump, jsonTokens } from "../../lib/payload.js";
-import { Fragment, a, button, code, div, h, h3, multiline, pre, span, table, tbody, td, th, thead, tr, useState } from "../../lib/view.js";
-
-/** @typedef {"json" | "text" | "hex"} Format Bytes that are not UTF-8 are always shown as hex, and text that is not JSON as text. */
+import { Fragment, a, button, code, div, h, h3, table, tbody, td, th, thead, tr, useState } from "../../lib/view.js";
+import { PayloadBlock, inFull, preview, schemaMark } from "./payload-view.js";
 
 /** Each title with its classes. */
-const COLUMNS = [["Time"], ["Partition", "number minor"], ["Offset", "number minor"], ["Key", "minor"], ["Value"], ["Size", "number minor"]];
-const PREVIEW_LENGTH = 240;
-const COLORED_TOKENS_MAX = 10_000;
+const COLUMNS = [["Time"], ["Partition", "number minor"], ["Offset", "number minor"], ["Key", "minor"], ["Value"], ["Schema", "minor"], ["Size", "number minor"]];
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /**
@@ -26,18 +23,25 @@ const PAYLOAD_BYTES_MAX = 1024 * 1024;
  * @param {Format} format
  */
 export function recordTable(topic, entries, format) {
+  const hasSchemas = entries.some((entry) => entry.type === "record" && schemaMark(entry.value));
+  const columns = columnsOf(hasSchemas);
   const rows = entries.map((entry) => {
     const key = `${entry.partition}:${entry.offset}`;
-    if (entry.type === "record") return h(Row, { key, topic, record: entry, format, isLinked: key === param("open") });
+    if (entry.type === "record") return h(Row, { key, topic, record: entry, format, hasSchemas, isLinked: key === param("open") });
     const place = `Partition ${entry.partition}, offsets ${entry.offset} to ${entry.lastOffset}: `;
-    return tr({ key }, td({ colSpan: COLUMNS.length, class: "wraps" }, notice("critical", place, entry.message)));
+    return tr({ key }, td({ colSpan: columns.length, class: "wraps" }, notice("critical", place, entry.message)));
   });
-  const headings = COLUMNS.map(([title, classes]) => th({ scope: "col", class: classes }, title));
+  const headings = columns.map(([title, classes]) => th({ scope: "col", class: classes }, title));
   return div({ class: "scrolls" }, table({ class: "records", "aria-label": "Records" }, thead(tr(headings)), tbody(rows)));
 }
 
-/** @param {{ topic: string, record: RecordEntry, format: Format, isLinked: boolean }} props */
-function Row({ topic, record, format, isLinked }) {
+/** @param {boolean} hasSchemas */
+function columnsOf(hasSchemas) {
+  return COLUMNS.filter(([title]) => hasSchemas || title !== "Schema");
+}
+
+/** @param {{ topic: string, record: RecordEntry, format: Format, hasSchemas: boolean, isLinked: boolean }} props */
+function Row({ topic, record, format, hasSchemas, isLinked }) {
   const [isOpen, setOpen] = useState(isLinked);
   const { transaction } = record;
   const isMarker = transaction?.endsWith("_marker");
@@ -58,9 +62,10 @@ function Row({ topic, record, format, isLinked }) {
           !isMarker && preview(record.value, format),
         ),
       ),
+      hasSchemas && td({ class: "minor" }, schemaMark(record.value)),
       td({ class: "number minor" }, bytes((record.key?.sizeBytes ?? 0) + (record.value?.sizeBytes ?? 0))),
     ),
-    isOpen && tr({ class: "details" }, td({ colSpan: COLUMNS.length }, h(Details, { topic, listed: record, format }))),
+    isOpen && tr({ class: "details" }, td({ colSpan: columnsOf(hasSchemas).length }, h(Details, { topic, listed: record, format }))),
   );
 }
 
@@ -69,7 +74,7 @@ function Details({ topic, listed, format }) {
   const [record, setRecord] = useState(listed);
   const { error, run } = useAction();
   const { partition, offset, headers, headerCount, transaction } = record;
-  const isCut = [record.key, record.value, ...headers.map(({ value }) => value)].some((payload) => payload?.truncated);
+  const isCut = [record.key, record.value, ...headers.map(({ value }) => value)].some((payload) => payload?.truncated || payload?.decoded?.truncated);
   const loadWhole = async () => {
     const { entries } = await get("records", { topic, partition, from: "offset", offset, limit: 1, uncommitted: true, maxBytes: PAYLOAD_BYTES_MAX });
     const [found] = entries;
@@ -88,8 +93,8 @@ function Details({ topic, listed, format }) {
     { class: "record" },
     div(
       { class: "stack tight" },
-      block("Key", record.key, format),
-      block("Value", record.value, format),
+      h(PayloadBlock, { title: "Key", payload: record.key, format }),
+      h(PayloadBlock, { title: "Value", payload: record.value, format }),
       isCut && record === listed && div(actionButton("Load up to 1 MiB", () => run(loadWhole), "small")),
       error && failure(error),
     ),
@@ -110,57 +115,4 @@ function Details({ topic, listed, format }) {
       div(a({ href: link }, "Link to this record")),
     ),
   );
-}
-
-/**
- * @param {Payload | null} payload
- * @param {Format} format
- */
-function preview(payload, format) {
-  if (!payload?.data) return muted(payload ? "empty" : "null");
-  const start = { ...payload, data: payload.data.slice(0, PREVIEW_LENGTH) };
-  return code({ class: "clipped" }, isShownAsHex(payload, format) ? hex(bytesOf(start)) : start.data, start.data !== payload.data && "…");
-}
-
-/**
- * @param {Payload | null} payload
- * @param {Format} format
- */
-function inFull(payload, format) {
-  if (!payload?.data) return preview(payload, format);
-  return code(isShownAsHex(payload, format) ? hex(bytesOf(payload)) : payload.data, payload.truncated && "…");
-}
-
-/**
- * @param {string} title
- * @param {Payload | null} payload
- * @param {Format} format
- */
-function block(title, payload, format) {
-  if (!payload?.data) return h3(title, " ", preview(payload, format));
-  const notes = [bytes(payload.sizeBytes), payload.encoding === "base64" && "not UTF-8", payload.truncated && "truncated"];
-  return [
-    h3(title, " ", muted(notes.filter(Boolean).join(" · "))),
-    pre({ class: isShownAsHex(payload, format) ? "hex" : undefined, role: "group", "aria-label": title }, content(payload, format)),
-  ];
-}
-
-/**
- * @param {Payload} payload
- * @param {Format} format
- */
-function content(payload, format) {
-  if (isShownAsHex(payload, format)) return multiline(hexDump(bytesOf(payload)));
-  const tokens = format === "json" ? jsonTokens(payload.data) : null;
-  if (!tokens) return multiline(payload.data);
-  if (tokens.length > COLORED_TOKENS_MAX) return multiline(tokens.map(({ text }) => text).join(""));
-  return tokens.map(({ kind, text }) => (kind === "syntax" ? multiline(text) : span({ class: `json-${kind}` }, text)));
-}
-
-/**
- * @param {Payload} payload
- * @param {Format} format
- */
-function isShownAsHex({ encoding }, format) {
-  return format === "hex" || encoding === "base64";
 }
