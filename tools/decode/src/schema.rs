@@ -38,7 +38,7 @@ pub struct Schema(Parsed);
 #[derive(Debug)]
 enum Parsed {
     Avro(avro::Types),
-    Protobuf(prost_reflect::FileDescriptor),
+    Protobuf(protobuf::File),
     Json,
 }
 
@@ -50,7 +50,7 @@ impl Schema {
         }
         let parsed = match format {
             Format::Avro => avro::Types::parse(text, references).map(Parsed::Avro),
-            Format::Protobuf => protobuf::link(text, references).map(Parsed::Protobuf),
+            Format::Protobuf => protobuf::File::parse(text, references).map(Parsed::Protobuf),
             Format::JsonSchema => Ok(Parsed::Json),
         };
         // A parser's message quotes the schema.
@@ -71,7 +71,7 @@ impl Schema {
     pub fn size_bytes(&self) -> usize {
         match &self.0 {
             Parsed::Avro(types) => types.size_bytes(),
-            Parsed::Protobuf(file) => protobuf::size_bytes(file.parent_pool()),
+            Parsed::Protobuf(file) => protobuf::size_bytes(file.descriptor.parent_pool()),
             Parsed::Json => 0,
         }
     }
@@ -95,14 +95,9 @@ pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
     Some((i32::from_be_bytes(*id), payload))
 }
 
-/// Runs a recursive parser on a stack that fits `depth` levels of it, whatever the caller's stack is.
-pub(crate) fn with_stack<T: Send>(
-    depth: usize,
-    parse: impl FnOnce() -> Result<T, String> + Send,
-) -> Result<T, String> {
-    const LEVEL_SIZE: usize = 32 << 10;
-    let thread =
-        std::thread::Builder::new().name("schema-parser".into()).stack_size((64 + depth) * LEVEL_SIZE);
+/// Runs a recursive parser on a stack that fits its own limit on depth, whatever the caller's stack is.
+pub(crate) fn with_stack<T: Send>(parse: impl FnOnce() -> Result<T, String> + Send) -> Result<T, String> {
+    let thread = std::thread::Builder::new().name("schema-parser".into()).stack_size(10 << 20);
     std::thread::scope(|scope| {
         let parser =
             thread.spawn_scoped(scope, parse).map_err(|error| format!("its parser cannot start: {error}"))?;

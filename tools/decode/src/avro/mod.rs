@@ -1,6 +1,7 @@
 //! Converts Avro's binary encoding to JSON, with the writer's schema.
 
 mod logical;
+mod names;
 mod types;
 
 pub use types::Types;
@@ -11,6 +12,8 @@ use crate::{Error, Style};
 use logical::Logical;
 use types::{Shape, Type};
 
+const NO_SUCH_BRANCH: &str = "a union has no such branch";
+
 struct Reader<'a> {
     types: &'a [Type],
     input: Input<'a>,
@@ -19,11 +22,14 @@ struct Reader<'a> {
 
 pub fn write(types: &Types, payload: &[u8], style: Style, out: &mut Output) -> Outcome {
     let mut reader = Reader { types: &types.all, input: Input(payload), style };
-    // For the schema "bytes", Confluent's serializers write no length.
-    if let Type { shape: Shape::Bytes, logical: None, .. } = types.all[types.root] {
-        return reader.write_bytes(payload, None, out);
-    }
-    reader.value(types.root, out)?;
+    let root = &types.all[types.root];
+    let index = match &root.shape {
+        // At the top level, Confluent's serializers write no length and its formatter prints no branch name.
+        Shape::Bytes => return reader.write_bytes(payload, root.logical, out),
+        Shape::Union(branches) => *reader.choose(branches, NO_SUCH_BRANCH)?,
+        _ => types.root,
+    };
+    reader.value(index, out)?;
     // Java ignores the rest. To a reader, it is the sign of a wrong schema.
     if style == Style::Plain && !reader.input.0.is_empty() {
         return Err(Error::Malformed("bytes remain after the last field"));
@@ -69,7 +75,7 @@ impl<'a> Reader<'a> {
     }
 
     fn union(&mut self, branches: &[usize], out: &mut Output) -> Outcome {
-        let index = *self.choose(branches, "a union has no such branch")?;
+        let index = *self.choose(branches, NO_SUCH_BRANCH)?;
         let branch = &self.types[index];
         if self.style == Style::Plain || matches!(branch.shape, Shape::Null) {
             return self.value(index, out);

@@ -3,9 +3,8 @@
 use super::logical::Logical;
 use crate::Source;
 use crate::schema::{NAME_SIZE_MAX, with_stack};
+use apache_avro::Schema;
 use apache_avro::schema::{FixedSchema, InnerDecimalSchema, Name, UuidSchema};
-use apache_avro::validator::{RecordFieldNameValidator, set_record_field_name_validator};
-use apache_avro::{AvroResult, Schema};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -26,8 +25,8 @@ const ATTRIBUTES: [&str; 11] = [
 ];
 /// The parser copies a type into each record around it, so a JSON value weighs as much as it is deep.
 const WEIGHT_MAX: usize = 300_000;
-/// `serde_json` rejects deeper text.
-const JSON_DEPTH_MAX: usize = 128;
+/// `serde_json` allocates about 600 bytes for an object, which may be 7 bytes of text.
+const OBJECTS_MAX: usize = 30_000;
 
 #[derive(Debug, Default)]
 pub struct Types {
@@ -62,22 +61,17 @@ pub(super) enum Shape {
     Record(Vec<(String, usize)>),
 }
 
-/// Serializers outside Java accept field names that the specification does not, such as `first-name`.
-struct AnyFieldName;
-
-impl RecordFieldNameValidator for AnyFieldName {
-    fn validate(&self, _: &str) -> AvroResult<()> {
-        Ok(())
-    }
-}
-
 impl Types {
     pub fn parse(text: &str, references: &[Source]) -> Result<Self, String> {
-        let _ = set_record_field_name_validator(Box::new(AnyFieldName));
-        with_stack(2 * JSON_DEPTH_MAX, || {
+        super::names::accept_all();
+        with_stack(|| {
             // As the fields of one record, each schema sees the names of those before it.
-            let (mut fields, mut weight) = (Vec::new(), 0);
+            let (mut fields, mut weight, mut object_count) = (Vec::new(), 0, 0);
             for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
+                object_count += text.matches('{').count();
+                if object_count > OBJECTS_MAX {
+                    return Err("it has too many definitions".into());
+                }
                 let mut schema: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
                 strip(&mut schema, 1, &mut weight)?;
                 fields.push(json!({"name": format!("f{}", fields.len()), "type": schema}));

@@ -3,7 +3,7 @@
 //! The linker sees only what decides the encoding. Options, services and extensions are dropped, so their
 //! imports need not exist. Each file sees all files before it, so imports cannot form a cycle.
 
-use super::{NESTING_MAX, text};
+use super::{NESTING_MAX, implicit, text};
 use crate::Source;
 use crate::schema::NAME_SIZE_MAX;
 use prost_reflect::prost::Message;
@@ -14,24 +14,6 @@ use std::collections::BTreeSet;
 const DEFINITIONS_MAX: usize = 20_000;
 /// These are always linked, so that an `Any` can hold them and a schema cannot redefine them.
 const WELL_KNOWN: [&str; 7] = ["any", "duration", "empty", "field_mask", "struct", "timestamp", "wrappers"];
-
-/// Common files that serializers import without registering them. The folder is the package.
-const IMPLICIT: [(&str, &str); 8] = [
-    ("confluent/type/decimal.proto", "Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"),
-    ("google/type/date.proto", "Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
-    ("google/type/decimal.proto", "Decimal { string value = 1; }"),
-    ("google/type/fraction.proto", "Fraction { int64 numerator = 1; int64 denominator = 2; }"),
-    (
-        "google/type/interval.proto",
-        "Interval { protobuf.Timestamp start_time = 1; protobuf.Timestamp end_time = 2; }",
-    ),
-    ("google/type/latlng.proto", "LatLng { double latitude = 1; double longitude = 2; }"),
-    ("google/type/money.proto", "Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"),
-    (
-        "google/type/timeofday.proto",
-        "TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
-    ),
-];
 
 #[derive(Default)]
 struct Linker {
@@ -50,6 +32,11 @@ pub fn link(text: &str, references: &[Source]) -> Result<FileDescriptor, String>
         }
     }
     let root = text::parse(text)?;
+    // A schema that only re-exports one file stands for that file.
+    if let ([], [name], [0]) = (&root.message_type[..], &root.dependency[..], &root.public_dependency[..]) {
+        linker.import(name)?;
+        return linker.pool.get_file_by_name(name).ok_or_else(|| format!("its import {name:?} is missing"));
+    }
     // A record may itself be of a well-known type.
     let first = root.message_type.first().filter(|_| root.package() == "google.protobuf");
     match first.and_then(|it| linker.pool.get_message_by_name(&format!("google.protobuf.{}", it.name()))) {
@@ -75,12 +62,8 @@ impl Linker {
         }
         if let Some(file) = DescriptorPool::global().get_file_by_name(name) {
             self.add(name, file.file_descriptor_proto().clone())?;
-        } else if let Some((_, message)) = IMPLICIT.iter().find(|(path, _)| *path == name) {
-            let package = name.rsplit_once('/').unwrap_or_default().0.replace('/', ".");
-            self.add(
-                name,
-                text::parse(&format!("syntax = 'proto3'; package {package}; message {message}"))?,
-            )?;
+        } else if let Some(text) = implicit::text(name) {
+            self.add(name, text::parse(&text)?)?;
         }
         Ok(())
     }
@@ -90,6 +73,12 @@ impl Linker {
             return Err("only proto2 and proto3 are supported".into());
         }
         file.dependency.iter().try_for_each(|import| self.import(import))?;
+        // The linker re-encodes `map_entry`, the only option that it sees, with the pool's own definition of
+        // this message. It panics if that changes the wire type.
+        if file.package() == "google.protobuf" {
+            let options = file.message_type.iter_mut().filter(|it| it.name() == "MessageOptions");
+            options.for_each(|it| it.field.clear());
+        }
         let mut scope_size = 0;
         if !file.package().is_empty() {
             scope_size = file.package().split('.').try_fold(0, |size, part| self.define(size, part))?;

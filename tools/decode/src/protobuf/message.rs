@@ -42,10 +42,7 @@ impl Printer {
 
     pub fn field(self, field: &FieldDescriptor, fields: &Fields<'_>, out: &mut Output) -> Outcome {
         let (kind, run) = (field.kind(), fields.all(field.number()));
-        let wire_type = if field.is_group() { WireType::StartGroup } else { kind.wire_type() };
-        let is_packable = field.is_list() && kind.wire_type() != WireType::LengthDelimited;
-        let is_packed = |it: &Field<'_>| is_packable && it.wire_type == WireType::LengthDelimited;
-        if !run.iter().all(|it| it.wire_type == wire_type || is_packed(it)) {
+        if !accepts(field, &kind, run) {
             return Err(WRONG_TYPE);
         }
         match &kind {
@@ -54,7 +51,11 @@ impl Printer {
             }
             _ if field.is_list() => out.array(|out| {
                 run.iter().try_for_each(|it| {
-                    if is_packed(it) { self.packed(&kind, it.bytes, out) } else { self.value(&kind, it, out) }
+                    if is_packed(&kind, it) {
+                        self.packed(&kind, it.bytes, out)
+                    } else {
+                        self.value(&kind, it, out)
+                    }
                 })
             }),
             // The occurrences of a message are merged.
@@ -108,6 +109,20 @@ impl Printer {
             _ => out.literal(integer(kind, bits)),
         }
     }
+}
+
+/// Whether the message declares each of these fields, with its wire type.
+pub fn fits(message: &MessageDescriptor, fields: &Fields<'_>) -> bool {
+    fields.runs().all(|run| message.get_field(run[0].number).is_some_and(|it| accepts(&it, &it.kind(), run)))
+}
+
+fn accepts(field: &FieldDescriptor, kind: &Kind, run: &[Field<'_>]) -> bool {
+    let wire_type = if field.is_group() { WireType::StartGroup } else { kind.wire_type() };
+    run.iter().all(|it| it.wire_type == wire_type || (field.is_list() && is_packed(kind, it)))
+}
+
+fn is_packed(kind: &Kind, field: &Field<'_>) -> bool {
+    field.wire_type == WireType::LengthDelimited && kind.wire_type() != WireType::LengthDelimited
 }
 
 fn is_written(field: &FieldDescriptor, fields: &Fields<'_>, out: &mut Output) -> Result<bool, Error> {

@@ -5,7 +5,7 @@ use crate::schema::{NAME_SIZE_MAX, with_stack};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::prost::Message;
-use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
+use prost_reflect::prost_types::FileDescriptorProto;
 
 const BLOCKS_MAX: usize = 4_000;
 /// Statements and list items. The parser keeps several source locations for each.
@@ -17,29 +17,15 @@ const DESCRIPTOR_SIZE_MAX: usize = 256 << 10;
 pub fn parse(text: &str) -> Result<FileDescriptorProto, String> {
     match STANDARD.decode(text) {
         Ok(bytes) if bytes.len() > DESCRIPTOR_SIZE_MAX => Err("its descriptor is too large".into()),
-        Ok(bytes) => {
-            with_stack(NESTING_MAX, || FileDescriptorProto::decode(&*bytes).map_err(|it| it.to_string()))
-        }
+        Ok(bytes) => with_stack(|| FileDescriptorProto::decode(&*bytes).map_err(|it| it.to_string())),
         Err(_) => {
             let text = without_comments(text)?;
-            // While it recovers from an error, the parser may skip closing braces. Only the count of opening
-            // ones is sure to bound its depth.
-            let blocks = text.matches('{').count();
-            if blocks > BLOCKS_MAX || text.matches([';', ',']).count() > ITEMS_MAX {
+            if text.matches('{').count() > BLOCKS_MAX || text.matches([';', ',']).count() > ITEMS_MAX {
                 return Err("it has too many definitions".into());
             }
-            let mut file =
-                with_stack(blocks, || protox_parse::parse("", &text).map_err(|it| it.to_string()))?;
-            move_map_entries_last(&mut file.message_type);
-            Ok(file)
+            with_stack(|| protox_parse::parse("", &text).map_err(|it| it.to_string()))
         }
     }
-}
-
-/// A record's message indexes count the messages of the text, and not those that the parser adds for maps.
-fn move_map_entries_last(messages: &mut [DescriptorProto]) {
-    messages.sort_by_key(|message| message.options.as_ref().is_some_and(|options| options.map_entry()));
-    messages.iter_mut().for_each(|message| move_map_entries_last(&mut message.nested_type));
 }
 
 /// Also checks the nesting and the size of names.

@@ -30,10 +30,10 @@ fn plain_style_unwraps_unions_and_converts_logical_types() {
 }
 
 #[test]
-fn top_level_union_resolves_its_references() {
+fn top_level_union_resolves_its_references_and_has_no_wrapper() {
     let references = [Source { name: "n.R".into(), text: SCHEMA.into() }];
     let schema = Schema::parse(Format::Avro, r#"["n.R", "n.E"]"#, &references).unwrap();
-    assert_eq!(schema.decode(&[2, 0], STANDARD).unwrap(), r#"{"n.E":"A"}"#);
+    assert_eq!(schema.decode(&[2, 0], STANDARD).unwrap(), r#""A""#);
 }
 
 #[test]
@@ -58,4 +58,24 @@ fn oversized_schema_is_rejected() {
     assert_rejected(Format::Avro, &nested(10_000), "recursion limit");
     assert_rejected(Format::Avro, &nested(100_000), "larger than 1 MiB");
     assert_rejected(Format::Avro, &SCHEMA.replace("first", &"x".repeat(600)), "too long");
+    let objects = format!(r#"{{"type": "int", "doc": [{}0]}}"#, r#"{"":0},"#.repeat(100_000));
+    assert_rejected(Format::Avro, &objects, "too many");
+}
+
+#[test]
+fn names_outside_the_specification_are_accepted() {
+    let text = r#"{"type": "record", "name": "Größe", "namespace": "db-1.2024", "fields": [
+        {"name": "a", "type": {"type": "enum", "name": "E", "symbols": ["in-stock"]}},
+        {"name": "b", "type": ["db-1.2024.E", "Größe"]}]}"#;
+    let json = parse(Format::Avro, text).decode(&[0, 0, 0], STANDARD).unwrap();
+    assert_eq!(json, r#"{"a":"in-stock","b":{"db-1.2024.E":"in-stock"}}"#);
+    for name in ["", ".", "..", ".é", "é."] {
+        parse(Format::Avro, &format!(r#"{{"type": "fixed", "name": "{name}", "size": 1}}"#));
+    }
+}
+
+#[test]
+fn top_level_decimal_has_no_length() {
+    let text = r#"{"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 1}"#;
+    assert_eq!(parse(Format::Avro, text).decode(&[1, 0], Style::Plain).unwrap(), "25.6");
 }

@@ -96,3 +96,36 @@ fn oversized_schema_is_rejected() {
         assert_rejected(Format::Protobuf, &text, cause);
     }
 }
+
+#[test]
+fn schema_may_redefine_the_options_that_mark_a_map() {
+    let text = "syntax = 'proto3'; package google.protobuf;
+        message M { map<string, bool> m = 1; } message MessageOptions { repeated bool packed = 7; }";
+    assert_eq!(decode(text, b"\x0a\x03\x0a\x01k").unwrap(), r#"{"m":{"k":false}}"#);
+}
+
+#[test]
+fn message_indexes_may_count_map_entries_or_not() {
+    let nested = "message A { string a = 1; } message B { int32 b = 1; }";
+    let short = "map<int32, int32> m = 1;";
+    let long = "repeated E m = 1; message E { option map_entry = true; int32 key = 1; int32 value = 2; }";
+    for (map, if_both_fit) in [(short, r#"{"b":0}"#), (long, r#"{"a":""}"#)] {
+        let schema = parse(Format::Protobuf, &format!("syntax = 'proto3'; message M {{ {map} {nested} }}"));
+        for (index, message, expected) in [
+            (0, &b"\x0a\x01x"[..], r#"{"a":"x"}"#),
+            (1, b"\x0a\x01x", r#"{"a":"x"}"#),
+            (1, b"\x08\x07", r#"{"b":7}"#),
+            (2, b"\x08\x07", r#"{"b":7}"#),
+            (1, b"", if_both_fit),
+        ] {
+            let payload = [&[4, 0, 2 * index], message].concat();
+            assert_eq!(schema.decode(&payload, STANDARD).unwrap(), expected, "{map} {index}");
+        }
+    }
+}
+
+#[test]
+fn schema_of_one_public_import_stands_for_that_file() {
+    let text = "import public 'google/type/datetime.proto';";
+    assert!(decode(text, b"\x4a\x03\x0a\x01Z").unwrap().ends_with(r#""time_zone":{"id":"Z","version":""}}"#));
+}
