@@ -27,12 +27,13 @@ before(async () => {
   registry = await Registry.start();
   cluster = await Cluster.start({ overrides: [registry.setting, "corelog.console.schema.registry.basic.auth.user.info=user:hunter2"] });
   const formats = Object.keys(FORMATTERS);
-  await Promise.all([...formats, "mixed"].map((topic) => cluster.createTopic(topic)));
+  await Promise.all([...formats, "mixed", "guids", "keys"].map((topic) => cluster.createTopic(topic)));
   await cluster.produce("mixed", [{ value: "plain" }, { value: Buffer.from([0, 0, 0, 9, 9, 1]) }]);
   const value = order(1, { note: "gift" });
   await registry.produce(cluster, [
     ...formats.map((format) => ({ topic: format, format, key: 7, value })),
     ...formats.map((format) => ({ topic: "mixed", format, value })),
+    ...formats.map((format) => ({ topic: "guids", format, value, guidInHeader: true })),
     { topic: "avro", format: "avro", value: null },
     { topic: "protobuf", format: "protobuf", value: order(2, { details: DETAILS }) },
   ]);
@@ -63,6 +64,21 @@ test("keys, schema ids and tombstones are printed", async () => {
   const output = await consume("avro", { count: 2, properties: [...key, "print.schema.ids=true", "schema.id.separator=#", "null.literal=-"] });
   const { id } = await (await fetch(`${registry.url}/subjects/avro-value/versions/1`)).json();
   assert.equal(output, `7\t${AVRO}#${id}\n-\t-#null\n`);
+});
+
+test("a schema's GUID is read from a header", async () => {
+  for (const format of Object.keys(FORMATTERS)) {
+    const output = await consume(format, { topic: "guids", count: 3, properties: ["print.schema.ids=true"], more: ["--skip-message-on-error"] });
+    const { guid } = await (await fetch(`${registry.url}/subjects/${format}-value/versions/1`)).json();
+    assert.equal(output, `${(await consume(format)).trim()}\t${guid}\n`);
+  }
+});
+
+test("keys of another format are decoded with Confluent's deserializer", async () => {
+  const id = registry.register("keys-key", { schema: '"int"' });
+  await cluster.produce("keys", [{ key: Buffer.from([0, 0, 0, 0, id, 14]), value: null }, { key: null, value: null }]);
+  const properties = ["print.key=true", "print.schema.ids=true", "null.literal=-", "key.deserializer=io.confluent.kafka.serializers.KafkaAvroDeserializer"];
+  assert.equal(await consume("protobuf", { topic: "keys", count: 2, properties }), `7\t${id}\t-\tnull\n-\t-\t-\tnull\n`);
 });
 
 test("a record that does not decode stops the consumer, or is skipped whole", async () => {

@@ -56,6 +56,7 @@ export class Registry {
   /**
    * Produces `{ topic, format, value, key, headers }` records with confluent-kafka for Python. The format is "avro", "protobuf" or
    * "json", the value an `order()` or null, and the key a string or a 32-bit integer. Each call starts Python.
+   * With `guidInHeader`, a header names the value's schema.
    */
   async produce(cluster, records) {
     const python = (await run(join(ROOT, "tests/compat/peer/clients"), ["serializers"])).stdout.trim();
@@ -85,6 +86,7 @@ export class Registry {
   #respond({ method, url }, body) {
     const [, root, name, part, version] = url.split("?")[0].split("/").map(decodeURIComponent);
     if (root === "schemas" && name === "ids") return this.#schema(Number(part));
+    if (root === "schemas" && name === "guids") return this.#schema(this.#schemas.findIndex((_, index) => guid(index + 1) === part) + 1);
     if (root !== "subjects") return failure(404, "Not found");
     if (method === "POST" && part === "versions") return this.#version(name, this.register(name, JSON.parse(body)));
     const ids = this.#subjects.get(name);
@@ -94,7 +96,7 @@ export class Registry {
   }
 
   #version(subject, id) {
-    return this.#schema(id, { subject, id, version: this.#subjects.get(subject).indexOf(id) + 1 });
+    return this.#schema(id, { subject, id, guid: guid(id), version: this.#subjects.get(subject).indexOf(id) + 1 });
   }
 
   #schema(id, more = {}) {
@@ -102,6 +104,10 @@ export class Registry {
     const stored = JSON.parse(this.#schemas[id - 1]);
     return [200, { ...stored, ...more, schema: stored.schemaType === "PROTOBUF" ? protoText(stored.schema) : stored.schema }];
   }
+}
+
+function guid(id) {
+  return `abcdef00-0000-4000-8000-${String(id).padStart(12, "0")}`;
 }
 
 function failure(code, message) {

@@ -6,7 +6,8 @@
 use crate::input::{as_text, uuid};
 use crate::internal::json::quoted;
 use crate::internal::topic::InternalTopic;
-use crate::{Format, Schema, SchemaError, Style, json, protobuf, unframe};
+use crate::{Format, Frame, Part, Schema, SchemaError, SchemaId, Style, json, protobuf, unframe};
+use protocol::records::Header;
 use std::sync::Arc;
 
 /// A 64-bit integer looks like the wire format, with another schema id every few records. After this many
@@ -16,6 +17,10 @@ const MISSES_MAX: usize = 8;
 /// A source of schemas by id.
 pub trait Schemas: Send {
     fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError>;
+
+    fn get_by_guid(&mut self, guid: [u8; 16]) -> Result<Arc<Schema>, SchemaError> {
+        Err(SchemaError::Unusable(format!("There is no schema {}.", SchemaId::Guid(guid))))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +39,7 @@ pub enum Encoding {
 /// A key or a value. It has both `content` and `error` if its schema failed and a guess succeeded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decoded {
+    /// `None` for a GUID too.
     pub schema_id: Option<i32>,
     /// Compact JSON in [`Style::Plain`].
     pub content: Option<(Encoding, String)>,
@@ -47,12 +53,6 @@ pub struct Detector {
     schemas: Option<Box<dyn Schemas>>,
     /// By [`Part`]. See `MISSES_MAX`.
     misses: [usize; 2],
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
-    Key,
-    Value,
 }
 
 impl Encoding {
@@ -107,11 +107,22 @@ impl Detector {
         }
     }
 
+    /// `None` unless a header names the schema. It takes precedence over [`Self::key`] and [`Self::value`].
+    pub fn by_header<'a>(
+        &mut self,
+        part: Part,
+        headers: impl IntoIterator<Item = Header<'a>>,
+        bytes: &[u8],
+    ) -> Option<Decoded> {
+        let frame = Frame::read(Some(part.schema_header(headers)?), bytes)?;
+        Some(self.framed(frame.id, &frame.payload))
+    }
+
     fn detect(&mut self, part: Part, bytes: &[u8]) -> Option<Decoded> {
         if let Some((id @ 1.., payload)) = unframe(bytes) {
             return Some(match primitive(part, bytes) {
                 Some(primitive) => self.framed_or_primitive(part, id, payload, Decoded::of(primitive)),
-                None => self.framed(id, payload),
+                None => self.framed(id.into(), payload),
             });
         }
         if as_text(bytes).is_some() {
@@ -121,12 +132,12 @@ impl Detector {
         primitive(part, bytes).or_else(fields).map(Decoded::of)
     }
 
-    fn framed(&mut self, id: i32, payload: &[u8]) -> Decoded {
+    fn framed(&mut self, id: SchemaId, payload: &[u8]) -> Decoded {
         self.by_schema(id, payload).unwrap_or_else(|error| {
             let json = json::compact(payload).ok().filter(|json| json.starts_with(['{', '[', '"']));
             let fields = || Some((Encoding::ProtobufFields, protobuf::framed_by_number(payload).ok()?));
             let content = json.map(|json| (Encoding::Json, json)).or_else(fields);
-            Decoded { schema_id: Some(id), content, error: Some(error.to_string()) }
+            Decoded { schema_id: id.number(), content, error: Some(error.to_string()) }
         })
     }
 
@@ -134,7 +145,7 @@ impl Detector {
         if self.misses[part as usize] == MISSES_MAX {
             return primitive;
         }
-        match self.by_schema(id, payload) {
+        match self.by_schema(id.into(), payload) {
             Ok(decoded) => {
                 self.misses[part as usize] = 0;
                 decoded
@@ -147,13 +158,17 @@ impl Detector {
         }
     }
 
-    fn by_schema(&mut self, id: i32, payload: &[u8]) -> Result<Decoded, SchemaError> {
+    fn by_schema(&mut self, id: SchemaId, payload: &[u8]) -> Result<Decoded, SchemaError> {
         let unset = || SchemaError::Unusable("No schema registry is configured.".into());
-        let schema = self.schemas.as_mut().ok_or_else(unset)?.get(id)?;
+        let schemas = self.schemas.as_mut().ok_or_else(unset)?;
+        let schema = match id {
+            SchemaId::Number(id) => schemas.get(id)?,
+            SchemaId::Guid(guid) => schemas.get_by_guid(guid)?,
+        };
         let json = schema.decode(payload, Style::Plain).map_err(|cause| {
             SchemaError::Unusable(format!("The bytes do not decode with schema {id}: {cause}."))
         })?;
-        Ok(Decoded { schema_id: Some(id), ..Decoded::of((Encoding::Schema(schema.format()), json)) })
+        Ok(Decoded { schema_id: id.number(), ..Decoded::of((Encoding::Schema(schema.format()), json)) })
     }
 }
 

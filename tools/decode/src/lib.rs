@@ -11,6 +11,7 @@
 mod avro;
 mod detector;
 mod error;
+mod frame;
 mod input;
 pub mod internal;
 mod json;
@@ -23,4 +24,5 @@ mod tests;
 
 pub use detector::{Decoded, Detector, Encoding, Schemas};
 pub use error::{Error, SchemaError};
-pub use schema::{Format, SCHEMA_SIZE_MAX, Schema, Source, Style, unframe};
+pub use frame::{Frame, Part, SchemaId, unframe};
+pub use schema::{Format, SCHEMA_SIZE_MAX, Schema, Source, Style};

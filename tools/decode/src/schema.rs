@@ -1,4 +1,4 @@
-//! A parsed schema of any format, and the Confluent wire format that names it.
+//! A parsed schema of any format.
 
 use crate::output::Output;
 use crate::{Error, avro, json, protobuf};
@@ -86,13 +86,6 @@ impl Schema {
             Parsed::Json => json::compact(payload),
         }
     }
-}
-
-/// Splits the Confluent wire format, which is a zero byte, the schema id and the payload.
-#[must_use]
-pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
-    let (id, payload) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
-    Some((i32::from_be_bytes(*id), payload))
 }
 
 /// Runs a recursive parser on a stack that fits its own limit on depth, whatever the caller's stack is.

@@ -2,7 +2,7 @@
 //!
 //! Invariant: failures never evict a schema, so records with random ids cost other topics no reload.
 
-use decode::{Schema, SchemaError};
+use decode::{Schema, SchemaError, SchemaId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,9 +19,9 @@ pub type Loaded = Result<(Schema, usize), SchemaError>;
 
 #[derive(Default)]
 pub struct Cache {
-    schemas: BTreeMap<i32, Entry>,
+    schemas: BTreeMap<SchemaId, Entry>,
     /// Each with the time at which it expires.
-    failures: BTreeMap<i32, (Instant, SchemaError)>,
+    failures: BTreeMap<SchemaId, (Instant, SchemaError)>,
     outage: Option<(Instant, SchemaError)>,
 }
 
@@ -33,7 +33,7 @@ struct Entry {
 }
 
 impl Cache {
-    pub fn get(&mut self, id: i32, now: Instant) -> Option<Result<Arc<Schema>, SchemaError>> {
+    pub fn get(&mut self, id: SchemaId, now: Instant) -> Option<Result<Arc<Schema>, SchemaError>> {
         if let Some(entry) = self.schemas.get_mut(&id) {
             entry.used_at = now;
             return Some(Ok(Arc::clone(&entry.schema)));
@@ -41,12 +41,12 @@ impl Cache {
         self.failure(id, now).cloned().map(Err)
     }
 
-    pub fn needs_load(&self, id: i32, now: Instant) -> bool {
+    pub fn needs_load(&self, id: SchemaId, now: Instant) -> bool {
         self.schemas.get(&id).is_none_or(|it| now >= it.loaded_at + REFRESH_AGE)
             && self.failure(id, now).is_none()
     }
 
-    pub fn insert(&mut self, id: i32, loaded: Loaded, now: Instant) {
+    pub fn insert(&mut self, id: SchemaId, loaded: Loaded, now: Instant) {
         match loaded {
             Ok((schema, size_bytes)) => {
                 self.schemas.remove(&id);
@@ -64,7 +64,7 @@ impl Cache {
         }
     }
 
-    fn failure(&self, id: i32, now: Instant) -> Option<&SchemaError> {
+    fn failure(&self, id: SchemaId, now: Instant) -> Option<&SchemaError> {
         let mut known = self.failures.get(&id).into_iter().chain(&self.outage);
         known.find(|(expiry, _)| now < *expiry).map(|(_, error)| error)
     }
@@ -90,25 +90,25 @@ mod tests {
     #[test]
     fn least_recently_used_schema_is_evicted_but_not_by_failures() {
         let (mut cache, now) = (Cache::default(), Instant::now());
-        (1..=4).for_each(|id| cache.insert(id, loaded(SIZE_BYTES_MAX / 4), now));
-        cache.get(1, now + OUTAGE_BACKOFF);
-        cache.insert(5, loaded(1), now);
-        (6..2000).for_each(|id| cache.insert(id, Err(SchemaError::Unusable(String::new())), now));
-        assert_eq!(Vec::from_iter(cache.schemas.keys().copied()), [1, 3, 4, 5]);
+        (1..=4).for_each(|id| cache.insert(id.into(), loaded(SIZE_BYTES_MAX / 4), now));
+        cache.get(1.into(), now + OUTAGE_BACKOFF);
+        cache.insert(5.into(), loaded(1), now);
+        (6..2000).for_each(|id| cache.insert(id.into(), Err(SchemaError::Unusable(String::new())), now));
+        assert_eq!(Vec::from_iter(cache.schemas.keys().copied()), [1, 3, 4, 5].map(SchemaId::from));
         assert!(cache.failures.len() <= ENTRIES_MAX);
-        assert!(!cache.needs_load(1999, now) && cache.needs_load(1999, now + FAILURE_AGE_MAX));
-        (6..600).for_each(|id| cache.insert(id, loaded(1), now));
+        assert!(!cache.needs_load(1999.into(), now) && cache.needs_load(1999.into(), now + FAILURE_AGE_MAX));
+        (6..600).for_each(|id| cache.insert(id.into(), loaded(1), now));
         assert_eq!(cache.schemas.len(), ENTRIES_MAX);
     }
 
     #[test]
     fn outage_backs_off_all_loads_and_keeps_old_schemas() {
         let (mut cache, start) = (Cache::default(), Instant::now());
-        cache.insert(1, loaded(1), start);
+        cache.insert(1.into(), loaded(1), start);
         let now = start + REFRESH_AGE;
-        assert!(cache.needs_load(1, now));
-        cache.insert(1, Err(SchemaError::Unavailable(String::new())), now);
-        assert!(cache.get(1, now).unwrap().is_ok() && cache.get(2, now).unwrap().is_err());
-        assert!(!cache.needs_load(2, now) && cache.needs_load(2, now + OUTAGE_BACKOFF));
+        assert!(cache.needs_load(1.into(), now));
+        cache.insert(1.into(), Err(SchemaError::Unavailable(String::new())), now);
+        assert!(cache.get(1.into(), now).unwrap().is_ok() && cache.get(2.into(), now).unwrap().is_err());
+        assert!(!cache.needs_load(2.into(), now) && cache.needs_load(2.into(), now + OUTAGE_BACKOFF));
     }
 }

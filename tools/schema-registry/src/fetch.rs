@@ -2,7 +2,7 @@
 
 use crate::cache::Loaded;
 use crate::config::Endpoint;
-use decode::{Format, SCHEMA_SIZE_MAX, Schema, SchemaError, Source};
+use decode::{Format, SCHEMA_SIZE_MAX, Schema, SchemaError, SchemaId, Source};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 
 struct Load<'a> {
     endpoint: &'a Endpoint,
-    id: i32,
+    id: SchemaId,
     deadline: Instant,
     text_size: usize,
     /// The names of the references that were requested. Those not yet in `sources` are being resolved.
@@ -37,12 +37,13 @@ struct Reference {
     path: String,
 }
 
-pub fn load(endpoint: &Endpoint, id: i32) -> Loaded {
+pub fn load(endpoint: &Endpoint, id: SchemaId) -> Loaded {
     let deadline = Instant::now() + LOAD_TIMEOUT;
     let mut load =
         Load { endpoint, id, deadline, text_size: 0, requested: BTreeSet::new(), sources: Vec::new() };
     let missing = || SchemaError::Unusable(format!("The schema registry has no schema {id}."));
-    let root = load.document(&format!("/schemas/ids/{id}"))?.ok_or_else(missing)?;
+    let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
+    let root = load.document(&format!("/schemas/{kind}/{id}"))?.ok_or_else(missing)?;
     load.resolve(root.references)?;
     let schema =
         Schema::parse(root.format, &root.text, &load.sources).map_err(|cause| load.unusable(&cause))?;

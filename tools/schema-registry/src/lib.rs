@@ -17,7 +17,7 @@ mod tests;
 
 use cache::{Cache, Loaded};
 use config::Endpoint;
-use decode::{Schema, SchemaError, Schemas};
+use decode::{Schema, SchemaError, SchemaId, Schemas};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -38,7 +38,7 @@ struct Shared {
 #[derive(Default)]
 struct State {
     cache: Cache,
-    in_flight: BTreeSet<i32>,
+    in_flight: BTreeSet<SchemaId>,
 }
 
 /// Lookups that share one timeout.
@@ -65,8 +65,8 @@ impl SchemaRegistry {
         Box::new(Lookups { registry: self.clone(), time_left: timeout })
     }
 
-    pub fn schema(&self, id: i32, timeout: Duration) -> Result<Arc<Schema>, SchemaError> {
-        let (mut state, deadline) = (self.state(), Instant::now() + timeout);
+    pub fn schema(&self, id: impl Into<SchemaId>, timeout: Duration) -> Result<Arc<Schema>, SchemaError> {
+        let (id, mut state, deadline) = (id.into(), self.state(), Instant::now() + timeout);
         loop {
             let now = Instant::now();
             if now < deadline && state.cache.needs_load(id, now) {
@@ -85,7 +85,7 @@ impl SchemaRegistry {
         }
     }
 
-    fn maybe_load(&self, state: &mut State, id: i32) {
+    fn maybe_load(&self, state: &mut State, id: SchemaId) {
         if state.in_flight.len() == LOADS_MAX || !state.in_flight.insert(id) {
             return;
         }
@@ -100,7 +100,7 @@ impl SchemaRegistry {
         }
     }
 
-    fn on_loaded(&self, state: &mut State, id: i32, loaded: Loaded) {
+    fn on_loaded(&self, state: &mut State, id: SchemaId, loaded: Loaded) {
         state.in_flight.remove(&id);
         state.cache.insert(id, loaded, Instant::now());
         self.0.loaded.notify_all();
@@ -119,6 +119,16 @@ impl fmt::Debug for SchemaRegistry {
 
 impl Schemas for Lookups {
     fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError> {
+        self.look_up(id.into())
+    }
+
+    fn get_by_guid(&mut self, guid: [u8; 16]) -> Result<Arc<Schema>, SchemaError> {
+        self.look_up(SchemaId::Guid(guid))
+    }
+}
+
+impl Lookups {
+    fn look_up(&mut self, id: SchemaId) -> Result<Arc<Schema>, SchemaError> {
         let began = Instant::now();
         let result = self.registry.schema(id, self.time_left);
         self.time_left = self.time_left.saturating_sub(began.elapsed());

@@ -1,7 +1,8 @@
 //! What is shown when the reader names no encoding.
 
 use super::*;
-use crate::{Decoded, Detector, SchemaError, Schemas};
+use crate::{Decoded, Detector, Part, SchemaError, Schemas};
+use protocol::records::Header;
 use std::sync::Arc;
 
 pub const OFFSET_KEY: &[u8] = b"\0\x01\0\x01g\0\x01t\0\0\0\x02";
@@ -60,4 +61,19 @@ fn offset_commit_is_decoded() {
     assert_eq!(shown(detector.key(OFFSET_KEY)), key);
     let value = r#"internal {"version":0,"data":{"offset":7,"metadata":"","commitTimestamp":8}}"#;
     assert_eq!(shown(detector.value(Some(OFFSET_KEY), OFFSET_VALUE)), value);
+}
+
+#[test]
+fn last_header_names_the_schema_and_holds_the_message_indexes() {
+    let check = |part, header: &[u8], bytes: &[u8]| {
+        let headers = [b"\0\0\0\0\x02", header].map(|it| Header { key: b"__key_schema_id", value: Some(it) });
+        shown(Detector::new("t", Some(Box::new(Strings(1)))).by_header(part, headers, bytes))
+    };
+    assert_eq!(check(Part::Key, b"\0\0\0\0\x01", b"\x02a"), "#1 avro \"a\"");
+    assert_eq!(check(Part::Value, b"\0\0\0\0\x01", b"\x02a"), "");
+    assert_eq!(check(Part::Key, &[1; 16], b"\x02a"), "");
+    assert_eq!(
+        check(Part::Key, &[&[1; 17][..], &[0]].concat(), b"\x08\x07"),
+        r#"protobuf-fields {"1":7} There is no schema 01010101-0101-0101-0101-010101010101."#
+    );
 }

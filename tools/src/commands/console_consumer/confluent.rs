@@ -1,7 +1,7 @@
 //! What Confluent's Avro, Protobuf and JSON Schema formatters add to the default one: keys and values are
 //! decoded with their schemas from a registry.
 
-use decode::{Format, Style, unframe};
+use decode::{Format, Frame, Part, SchemaId, Style};
 use kafka_client::failure::Exception;
 use metadata::config::Props;
 use schema_registry::{SchemaRegistry, config};
@@ -20,6 +20,8 @@ const SOURCES: [(&str, &[&str]); 2] = [
 
 pub struct SchemaDecoder {
     format: Format,
+    /// With one of Confluent's, keys may have another format than values.
+    has_key_deserializer: bool,
     registry: SchemaRegistry,
     style: Style,
     /// Set if schema ids are printed.
@@ -61,6 +63,7 @@ impl SchemaDecoder {
         let is_set = |key| get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
         Ok(Self {
             format,
+            has_key_deserializer: properties.contains_key("key.deserializer"),
             registry: registry.ok_or("This formatter needs --formatter-property schema.registry.url=URL")?,
             style: Style::Standard { keeps_proto_names: is_set(PROTO_NAMES) },
             id_separator: is_set(PRINT_IDS).then(|| get(ID_SEPARATOR).unwrap_or("\t").to_owned()),
@@ -68,11 +71,18 @@ impl SchemaDecoder {
     }
 
     /// The column of a key or a value.
-    pub fn show(&self, bytes: Option<&[u8]>, null: &str) -> Result<String, Exception> {
-        let (mut text, id) = match bytes.map(|bytes| self.decode(bytes)) {
+    pub fn show(
+        &self,
+        part: Part,
+        header: Option<&[u8]>,
+        bytes: Option<&[u8]>,
+        null: &str,
+    ) -> Result<String, Exception> {
+        let (mut text, id) = match bytes.map(|bytes| self.decode(part, header, bytes)) {
             Some(Ok((json, id))) => (json, id.to_string()),
             Some(Err(message)) => return Err(Exception::kafka("Serialization", message)),
-            None => (null.to_owned(), "null".to_owned()),
+            // Confluent applies `null.literal` to the id of a key, but not of a value.
+            None => (null.to_owned(), if part == Part::Key { null } else { "null" }.to_owned()),
         };
         if let Some(separator) = &self.id_separator {
             text.extend([separator.as_str(), &id]);
@@ -80,14 +90,14 @@ impl SchemaDecoder {
         Ok(text)
     }
 
-    fn decode(&self, bytes: &[u8]) -> Result<(String, i32), String> {
-        let (id, payload) = unframe(bytes).ok_or("Unknown magic byte!")?;
+    fn decode(&self, part: Part, header: Option<&[u8]>, bytes: &[u8]) -> Result<(String, SchemaId), String> {
+        let Frame { id, payload } = Frame::read(header, bytes).ok_or("Unknown magic byte!")?;
         let schema = self.registry.schema(id, TIMEOUT).map_err(|error| error.to_string())?;
         let format = schema.format();
-        if format != self.format {
+        if format != self.format && (part == Part::Value || !self.has_key_deserializer) {
             return Err(format!("Schema {id} needs the {format:?}MessageFormatter."));
         }
-        let json = schema.decode(payload, self.style);
+        let json = schema.decode(&payload, self.style);
         Ok((
             json.map_err(|cause| format!("Error deserializing {format:?} message for id {id}: {cause}"))?,
             id,

@@ -3,6 +3,7 @@
 use super::confluent::{self, SchemaDecoder};
 use crate::cli::EarlyExit;
 use crate::cli::numbers;
+use decode::Part;
 use decode::internal::{CoordinatorRecords, Family, Unreadable, remote_log};
 use kafka_client::consumer::ConsumerRecord;
 use kafka_client::failure::Exception;
@@ -256,11 +257,11 @@ impl Columns {
         }
         if self.has_key {
             begin(out)?;
-            self.payload(decoder, self.key, record.key, out)?;
+            self.payload(decoder, Part::Key, record, out)?;
         }
         if self.has_value {
             begin(out)?;
-            self.payload(decoder, self.value, record.value, out)?;
+            self.payload(decoder, Part::Value, record, out)?;
         }
         if !is_first {
             out.write_all(self.line_separator.as_bytes())?;
@@ -271,12 +272,19 @@ impl Columns {
     fn payload(
         &self,
         decoder: Option<&SchemaDecoder>,
-        deserializer: Option<Deserializer>,
-        bytes: Option<&[u8]>,
+        part: Part,
+        record: &ConsumerRecord<'_>,
         out: &mut dyn Write,
     ) -> Result<(), EarlyExit> {
+        let (deserializer, bytes) = match part {
+            Part::Key => (self.key, record.key),
+            Part::Value => (self.value, record.value),
+        };
         match (decoder, deserializer, bytes) {
-            (Some(decoder), None, _) => Ok(out.write_all(decoder.show(bytes, &self.null)?.as_bytes())?),
+            (Some(decoder), None, _) => {
+                let header = part.schema_header(record.headers.into_iter().flatten());
+                Ok(out.write_all(decoder.show(part, header, bytes, &self.null)?.as_bytes())?)
+            }
             (Some(_), Some(_), None) => self.text(None, None, out),
             _ => self.text(deserializer, bytes, out),
         }
