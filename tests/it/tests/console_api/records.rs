@@ -120,6 +120,40 @@ fn the_console_shows_binary_and_text_records_of_every_codec_unchanged() {
 }
 
 #[test]
+fn without_a_registry_records_are_decoded_as_far_as_their_bytes_allow() {
+    let (node, api) = start(&[]);
+    create(&node, "t", 1);
+    let records: [(&[u8], &[u8]); 4] = [
+        (&(-7_i32).to_be_bytes(), b"\0\0\0\0\x05{\"city\": \"Oslo\"}"),
+        (&1_234_567_890_123_i64.to_be_bytes(), b"\0\0\0\0\x06\0\x08\x96\x01\x12\x04Oslo"),
+        (&0x123e_4567_e89b_42d3_a456_4266_1417_4000_u128.to_be_bytes(), b"\0\0\0\0\x07\x08Oslo"),
+        (b"text", br#"{"city": "OSLO"}"#),
+    ];
+    let mut batch = BatchBuilder::new(Offset(0));
+    for (time, (key, value)) in (0..).zip(records) {
+        batch.append(Timestamp(time), Some(key), Some(value), []);
+    }
+    connect(&node).produce("t", 0, &batch.finish(), &Default::default()).unwrap();
+    let entries = read(&api, &[("topic", "t"), ("from", "oldest")]);
+    assert_eq!(
+        table(&entries, "key/decoded/json value/decoded/schemaId value/decoded/json")[..3],
+        [
+            r#"-7 5 {"city":"Oslo"}"#,
+            r#"1234567890123 6 {"1":150,"2":"Oslo"}"#,
+            r#""123e4567-e89b-42d3-a456-426614174000" 7 null"#
+        ]
+    );
+    assert!(entries[3]["key"]["decoded"].is_null() && entries[3]["value"]["decoded"].is_null());
+    let cut = read(&api, &[("topic", "t"), ("field", "1=150"), ("maxBytes", "8")]);
+    assert_eq!(table(&cut, "value/decoded/json value/decoded/truncated"), [r#"{"1":150 true"#]);
+    assert_eq!(times(&api, &[("key", "e89b-42d3")]), [2]);
+    assert_eq!(times(&api, &[("text", "567890")]), [1]);
+    assert_eq!(times(&api, &[("field", "city=Oslo")]), [0]);
+    assert_eq!(times(&api, &[("field", "city=Oslo"), ("ignoreCase", "true")]), [0, 3]);
+    assert_eq!(times(&api, &[("text", "oslo"), ("ignoreCase", "true")]), [0, 1, 2, 3]);
+}
+
+#[test]
 fn a_corrupt_range_is_an_error_between_the_records_around_it() {
     let (mut node, _) = start(&[]);
     create(&node, "t", 1);

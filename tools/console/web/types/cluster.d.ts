@@ -195,12 +195,16 @@ export interface RecordsQuery {
   cursor?: string;
   /** 50 by default, 500 at most. */
   limit?: number;
-  /** The key contains this text. All filters are case-sensitive, and all must match. */
+  /** The key contains this text, in its bytes or decoded. All filters must match. */
   key?: string;
   /** `name` or `name=text`: a header has this name, and its value contains the text. */
   header?: string;
   /** The key, the value or a header contains this text. */
   text?: string;
+  /** `path=value`, `path~text` or `path`: a field of the value or the key equals the value, contains the text or exists. */
+  field?: string;
+  /** For all filters, but not for the path of `field`. */
+  ignoreCase?: boolean;
   /** Also returns aborted records, records of open transactions and transaction markers. */
   uncommitted?: boolean;
   /** Keys, values and headers are cut after this many bytes: 16,384 by default, 1,048,576 at most. */
@@ -215,6 +219,11 @@ export interface Records {
   stopped: "end" | "limit" | "budget";
   scannedRecords: number;
   scannedBytes: number;
+  /** How far this response has moved the cursor, and how far it has left to go, over the partitions whose offsets are known. */
+  passedOffsets: number;
+  remainingOffsets: number;
+  /** Why a filter could not decode a record, which therefore might have matched. */
+  decodeError: string | null;
   /** Offsets that `live` jumped over, because records arrive faster than they are shown. */
   skippedRecords: number;
   /** Offsets from the first open transaction on, which only `uncommitted` returns. */

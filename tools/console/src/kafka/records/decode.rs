@@ -2,22 +2,25 @@
 //!
 //! Invariants:
 //! - a batch that cannot be decoded becomes an error entry, and costs no other batch;
-//! - one batch is decompressed at a time, to at most `DECOMPRESSED_BYTES_MAX`.
+//! - one batch is decompressed at a time, to at most `DECOMPRESSED_BYTES_MAX`;
+//! - a search can stop inside a batch in either direction, so records that are slow to decode cannot hold it.
 
 use super::Query;
-use super::entry::{Entry, Origin, Payload, Record};
+use super::entry::{Entry, Origin, Record, RecordView};
 use client::Aborted;
+use decode::Detector;
 use protocol::compress::{Codec, DecompressError, Scratch, decompress};
 use protocol::records::{
-    BatchError, BatchView, ControlType, Header, Headers, LegacyError, LegacyMessage, MixedBatch, Records,
-    TimestampType, peek_header,
+    BatchError, BatchView, ControlType, LegacyError, LegacyMessage, MixedBatch, Records, TimestampType,
+    peek_header,
 };
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::time::Instant;
 
 const DECOMPRESSED_BYTES_MAX: u64 = 32 << 20;
-const HEADERS_COUNT_MAX: usize = 100;
-const HEADER_NAME_BYTES_MAX: usize = 256;
+/// A batch with more candidates is read in several passes.
+const CANDIDATES_MAX: usize = 16_384;
 
 #[derive(Debug)]
 pub struct Batch<'a> {
@@ -25,6 +28,7 @@ pub struct Batch<'a> {
     pub end: i64,
     /// The base offset. For a v0 or v1 batch, the end offset of the previous batch.
     pub start: i64,
+    pub size: usize,
     content: Result<MixedBatch<'a>, String>,
     is_aborted: bool,
 }
@@ -39,7 +43,8 @@ pub fn split(mut bytes: &[u8], from: i64, mut aborted: Aborted) -> Vec<Batch<'_>
             Ok(_) | Err(BatchError::Torn { .. }) => return batches,
             Err(error) => {
                 let content = Err(format!("The batch is corrupt: {error}."));
-                batches.push(Batch { start: next, end: next.saturating_add(1), content, is_aborted: false });
+                let (end, size) = (next.saturating_add(1), bytes.len());
+                batches.push(Batch { start: next, end, size, content, is_aborted: false });
                 return batches;
             }
         };
@@ -59,7 +64,13 @@ pub fn split(mut bytes: &[u8], from: i64, mut aborted: Aborted) -> Vec<Batch<'_>
             end = peek_header(rest).map_or(start, |next| next.base_offset.0);
         }
         let is_aborted = matches!(&content, Ok(MixedBatch::V2(batch)) if aborted.has(batch));
-        batches.push(Batch { start, end: end.max(next.saturating_add(1)), content, is_aborted });
+        batches.push(Batch {
+            start,
+            end: end.max(next.saturating_add(1)),
+            size: own.len(),
+            content,
+            is_aborted,
+        });
     }
 }
 
@@ -75,6 +86,11 @@ pub struct Scanned {
 pub struct Decoder<'a> {
     pub query: &'a Query,
     pub scanned: Scanned,
+    pub detector: Detector,
+    /// Why the first record that a filter could not decode failed. That record might have matched.
+    pub error: Option<String>,
+    /// After this time a search stops inside a batch.
+    pub deadline: Instant,
     scratch: Scratch,
     buffer: Vec<u8>,
 }
@@ -87,47 +103,107 @@ pub struct Selection {
     pub count_max: usize,
 }
 
-/// The first matches in a batch, or the last ones when reading backwards.
-struct Matches<'a> {
+#[derive(Default)]
+pub struct Matches {
+    /// In the order of the scan.
+    pub entries: Vec<Entry>,
+    /// The position of the scan, if it has stopped inside the batch.
+    pub stopped_at: Option<i64>,
+}
+
+/// The first records of a batch that may match, or the last ones when reading backwards.
+struct Candidates<'a> {
     query: &'a Query,
     wanted: &'a Selection,
-    entries: VecDeque<Entry>,
-    /// The offset after the last record that was decoded.
+    list: VecDeque<Candidate<'a>>,
+    count_max: usize,
+    /// The offset after the last record that was parsed.
     next: i64,
     record_count: usize,
 }
 
+struct Candidate<'a> {
+    offsets: Range<i64>,
+    /// The number of records that were parsed up to and including this one.
+    record_count: usize,
+    content: Result<RecordView<'a>, String>,
+}
+
 impl<'a> Decoder<'a> {
-    pub fn new(query: &'a Query) -> Self {
-        Self { query, scanned: Scanned::default(), scratch: Scratch::new(), buffer: Vec::new() }
+    pub fn new(query: &'a Query, detector: Detector, deadline: Instant) -> Self {
+        let (scanned, scratch) = (Scanned::default(), Scratch::new());
+        Self { query, scanned, detector, error: None, deadline, scratch, buffer: Vec::new() }
     }
 
-    /// Returns the matching entries in offset order.
-    pub fn decode(&mut self, batch: &Batch<'_>, wanted: &Selection) -> VecDeque<Entry> {
-        let next = batch.start.max(wanted.offsets.start);
-        let mut matches =
-            Matches { query: self.query, wanted, entries: VecDeque::new(), next, record_count: 0 };
-        self.buffer.clear();
+    pub fn decode(&mut self, batch: &Batch<'_>, wanted: &Selection) -> Matches {
+        let mut buffer = std::mem::take(&mut self.buffer);
+        buffer.clear();
+        let mut candidates = Candidates {
+            query: self.query,
+            wanted,
+            list: VecDeque::new(),
+            count_max: if self.query.is_search() { CANDIDATES_MAX } else { wanted.count_max },
+            next: batch.start.max(wanted.offsets.start),
+            record_count: 0,
+        };
         let result = match &batch.content {
-            Ok(MixedBatch::V2(view)) => self.decode_v2(view, batch.is_aborted, &mut matches),
-            Ok(MixedBatch::Old(message)) => self.decode_old(message, &mut matches),
+            Ok(MixedBatch::V2(view)) => {
+                candidates.read_v2(view, batch.is_aborted, &mut self.scratch, &mut buffer)
+            }
+            Ok(MixedBatch::Old(message)) => candidates.read_old(message, &mut self.scratch, &mut buffer),
             Err(message) => Err(message.clone()),
         };
-        let offsets = matches.next..batch.end.min(wanted.offsets.end);
+        let offsets = candidates.next..batch.end.min(wanted.offsets.end);
         if let (Err(message), false) = (result, offsets.is_empty()) {
-            matches.push(Entry { partition: wanted.partition, offsets, content: Err(message) });
+            candidates.push(offsets, Err(message));
         }
-        self.scanned.records += matches.record_count;
+        let matches = self.select(candidates);
         self.scanned.held_bytes += matches.entries.iter().map(Entry::size).sum::<usize>();
-        self.scanned.bytes += batch.content.as_ref().map_or(0, MixedBatch::total_len).max(self.buffer.len());
-        matches.entries
+        self.scanned.bytes += batch.size.max(buffer.len());
+        self.buffer = buffer;
+        matches
     }
 
-    fn decode_v2(
+    /// Applies the filter to the candidates in the order of the scan, and to at least one.
+    fn select(&mut self, candidates: Candidates<'_>) -> Matches {
+        let Candidates { query, wanted, mut list, count_max, mut record_count, .. } = candidates;
+        let (mut matches, has_more) = (Matches::default(), list.len() == count_max);
+        while let Some(next) = if query.is_backward() { list.pop_back() } else { list.pop_front() } {
+            let (position, passed_count) = if query.is_backward() {
+                (next.offsets.start, record_count - next.record_count + 1)
+            } else {
+                (next.offsets.end, next.record_count)
+            };
+            if next.content.as_ref().ok().is_none_or(|record| self.is_match(record)) {
+                let content = next.content.map(|record| Record::new(&record, query.payload_bytes_max));
+                matches.entries.push(Entry { partition: wanted.partition, offsets: next.offsets, content });
+            }
+            let is_late = || query.is_search() && Instant::now() >= self.deadline;
+            if matches.entries.len() == wanted.count_max || if list.is_empty() { has_more } else { is_late() }
+            {
+                (matches.stopped_at, record_count) = (Some(position), passed_count);
+                break;
+            }
+        }
+        self.scanned.records += record_count;
+        matches
+    }
+
+    fn is_match(&mut self, record: &RecordView<'_>) -> bool {
+        self.query.filter.matches(record, &mut self.detector).unwrap_or_else(|message| {
+            self.error.get_or_insert(message);
+            false
+        })
+    }
+}
+
+impl<'a> Candidates<'a> {
+    fn read_v2(
         &mut self,
-        batch: &BatchView<'_>,
+        batch: &BatchView<'a>,
         is_aborted: bool,
-        matches: &mut Matches<'_>,
+        scratch: &mut Scratch,
+        buffer: &'a mut Vec<u8>,
     ) -> Result<(), String> {
         if batch.record_count() == 0 || ((is_aborted || batch.is_control()) && !self.query.with_uncommitted) {
             return Ok(());
@@ -136,100 +212,103 @@ impl<'a> Decoder<'a> {
             batch.codec().map_err(|id| format!("The batch has the unknown compression type {id}."))?;
         let mut payload = batch.payload();
         if codec != Codec::None {
-            decompress(codec, 2, payload, DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.buffer)
+            decompress(codec, 2, payload, DECOMPRESSED_BYTES_MAX, scratch, buffer)
                 .map_err(|error| describe(LegacyError::Decompress(error)))?;
-            payload = &self.buffer;
+            payload = buffer;
         }
-        let is_open = batch.base_offset().0 >= matches.wanted.last_stable_offset;
+        let (filter, base_offset) = (&self.query.filter, batch.base_offset());
+        let may_have_text = filter.may_have_text(payload);
         for record in Records::new(payload, batch.record_count()) {
-            let record =
-                record.map_err(|error| format!("A record of the batch is malformed ({error:?})."))?;
-            let transaction = match batch.is_control().then(|| ControlType::of_key(record.key)) {
-                Some(Some(ControlType::Commit)) => Some("commit_marker"),
-                Some(Some(ControlType::Abort)) => Some("abort_marker"),
-                Some(_) => continue,
-                None if !batch.is_transactional() => None,
-                None if is_aborted => Some("aborted"),
-                None if is_open => Some("open"),
-                None => Some("committed"),
+            let record = match &record {
+                Ok(record) => record,
+                Err(error) => return Err(format!("A record of the batch is malformed ({error:?}).")),
             };
-            let is_append_time = batch.timestamp_type() == TimestampType::LogAppendTime;
-            let origin = Origin { is_append_time, codec, producer_id: batch.producer_id().0, transaction };
-            let offset = batch.base_offset().plus(record.offset_delta.into()).0;
-            let timestamp = batch.record_timestamp(record.timestamp_delta).0;
-            if !matches.offer(offset, timestamp, record.key, record.value, Some(record.headers()), origin) {
+            let (offset, key, value) =
+                (base_offset.plus(record.offset_delta.into()).0, record.key, record.value);
+            if offset >= self.wanted.offsets.end {
                 break;
+            }
+            if self.advance(offset)
+                && (may_have_text || filter.may_hide_text(key, value))
+                && let Some(origin) = self.origin(batch, codec, is_aborted, key)
+            {
+                let timestamp = batch.record_timestamp(record.timestamp_delta).0;
+                if !self.offer(RecordView { timestamp, key, value, headers: Some(record.headers()), origin })
+                {
+                    break;
+                }
             }
         }
         Ok(())
     }
 
-    fn decode_old(&mut self, message: &LegacyMessage<'_>, matches: &mut Matches<'_>) -> Result<(), String> {
+    /// `None` for a control record that is not a transaction marker.
+    fn origin(
+        &self,
+        batch: &BatchView<'_>,
+        codec: Codec,
+        is_aborted: bool,
+        key: Option<&[u8]>,
+    ) -> Option<Origin> {
+        let transaction = match batch.is_control().then(|| ControlType::of_key(key)) {
+            Some(Some(ControlType::Commit)) => Some("commit_marker"),
+            Some(Some(ControlType::Abort)) => Some("abort_marker"),
+            Some(_) => return None,
+            None if !batch.is_transactional() => None,
+            None if is_aborted => Some("aborted"),
+            None if batch.base_offset().0 >= self.wanted.last_stable_offset => Some("open"),
+            None => Some("committed"),
+        };
+        let is_append_time = batch.timestamp_type() == TimestampType::LogAppendTime;
+        Some(Origin { is_append_time, codec, producer_id: batch.producer_id().0, transaction })
+    }
+
+    fn read_old(
+        &mut self,
+        message: &'a LegacyMessage<'a>,
+        scratch: &mut Scratch,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<(), String> {
         let origin = Origin {
             is_append_time: message.timestamp_type() == Some(TimestampType::LogAppendTime),
             codec: message.codec().unwrap_or(Codec::None),
             producer_id: -1,
             transaction: None,
         };
-        for record in
-            message.records(DECOMPRESSED_BYTES_MAX, &mut self.scratch, &mut self.buffer).map_err(describe)?
-        {
-            if !matches.offer(record.offset.0, record.timestamp.0, record.key, record.value, None, origin) {
+        for record in message.records(DECOMPRESSED_BYTES_MAX, scratch, buffer).map_err(describe)? {
+            let (offset, timestamp) = (record.offset.0, record.timestamp.0);
+            let view = RecordView { timestamp, key: record.key, value: record.value, headers: None, origin };
+            if offset >= self.wanted.offsets.end || (self.advance(offset) && !self.offer(view)) {
                 break;
             }
         }
         Ok(())
     }
-}
 
-impl Matches<'_> {
-    /// Returns whether later records of the batch are of interest.
-    fn offer(
-        &mut self,
-        offset: i64,
-        timestamp: i64,
-        key: Option<&[u8]>,
-        value: Option<&[u8]>,
-        headers: Option<Headers<'_>>,
-        origin: Origin,
-    ) -> bool {
-        if offset < self.next || offset >= self.wanted.offsets.end {
-            return offset < self.next;
+    /// Moves past the record at `offset`. Returns false if the scan had already passed it.
+    #[inline]
+    fn advance(&mut self, offset: i64) -> bool {
+        let is_new = offset >= self.next;
+        if is_new {
+            self.next = offset + 1;
+            self.record_count += 1;
         }
-        self.next = offset + 1;
-        self.record_count += 1;
-        let all = headers.into_iter().flatten();
-        if self.query.filter.matches(key, value, all.clone()) {
-            let size_max = self.query.payload_bytes_max;
-            // The values of all headers share one bound.
-            let mut bytes_left = size_max;
-            let shown = all.take(HEADERS_COUNT_MAX).map(|Header { key, value }| {
-                let payload = value.map(|bytes| Payload::new(bytes, bytes_left));
-                bytes_left = bytes_left.saturating_sub(value.map_or(0, <[u8]>::len));
-                (Payload::new(key, HEADER_NAME_BYTES_MAX), payload)
-            });
-            let record = Record {
-                timestamp,
-                key: key.map(|bytes| Payload::new(bytes, size_max)),
-                value: value.map(|bytes| Payload::new(bytes, size_max)),
-                headers: shown.collect(),
-                header_count: headers.map_or(0, |headers| headers.len()),
-                origin,
-            };
-            self.push(Entry {
-                partition: self.wanted.partition,
-                offsets: offset..self.next,
-                content: Ok(record),
-            });
-        }
-        self.query.is_backward() || self.entries.len() < self.wanted.count_max
+        is_new
     }
 
-    fn push(&mut self, entry: Entry) {
-        if self.entries.len() == self.wanted.count_max {
-            self.entries.pop_front();
+    /// Takes the record that `advance` has just passed. Returns whether later ones are of interest.
+    fn offer(&mut self, record: RecordView<'a>) -> bool {
+        if self.query.filter.may_match(&record) {
+            self.push(self.next - 1..self.next, Ok(record));
         }
-        self.entries.push_back(entry);
+        self.query.is_backward() || self.list.len() < self.count_max
+    }
+
+    fn push(&mut self, offsets: Range<i64>, content: Result<RecordView<'a>, String>) {
+        if self.list.len() == self.count_max {
+            self.list.pop_front();
+        }
+        self.list.push_back(Candidate { offsets, record_count: self.record_count, content });
     }
 }
 

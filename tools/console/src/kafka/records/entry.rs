@@ -3,9 +3,14 @@
 use crate::kafka::page::{int64, known};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use decode::{Decoded, Detector};
 use protocol::compress::Codec;
+use protocol::records::{Header, Headers};
 use serde_json::{Value, json};
 use std::ops::Range;
+
+const HEADERS_COUNT_MAX: usize = 100;
+const HEADER_NAME_BYTES_MAX: usize = 256;
 
 #[derive(Debug)]
 pub struct Entry {
@@ -15,6 +20,16 @@ pub struct Entry {
     pub content: Result<Record, String>,
 }
 
+/// A record inside its batch.
+pub struct RecordView<'a> {
+    pub timestamp: i64,
+    pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
+    pub headers: Option<Headers<'a>>,
+    pub origin: Origin,
+}
+
+/// Its key and value are whole until `decode`, which only the records that reach a page need.
 #[derive(Debug)]
 pub struct Record {
     pub timestamp: i64,
@@ -40,6 +55,8 @@ pub struct Origin {
 pub struct Payload {
     bytes: Vec<u8>,
     size: usize,
+    /// With whether its JSON is truncated.
+    decoded: Option<Box<(Decoded, bool)>>,
 }
 
 impl Entry {
@@ -51,7 +68,7 @@ impl Entry {
     pub fn size(&self) -> usize {
         let Ok(record) = &self.content else { return size_of::<Self>() };
         let headers = record.headers.iter().flat_map(|(name, value)| std::iter::once(name).chain(value));
-        let payloads = headers.chain(&record.key).chain(&record.value).map(|payload| payload.bytes.len());
+        let payloads = headers.chain(&record.key).chain(&record.value).map(Payload::held_size);
         size_of::<Self>() + size_of_val(record.headers.as_slice()) + payloads.sum::<usize>()
     }
 
@@ -92,9 +109,60 @@ impl Entry {
     }
 }
 
+impl<'a> RecordView<'a> {
+    pub fn headers(&self) -> impl Iterator<Item = Header<'a>> {
+        self.headers.into_iter().flatten()
+    }
+}
+
+impl Record {
+    /// The values of all headers share `headers_size_max`.
+    pub fn new(view: &RecordView<'_>, headers_size_max: usize) -> Self {
+        let mut bytes_left = headers_size_max;
+        let headers = view.headers().take(HEADERS_COUNT_MAX).map(|Header { key, value }| {
+            let payload = value.map(|bytes| Payload::new(bytes, bytes_left));
+            bytes_left = bytes_left.saturating_sub(value.map_or(0, <[u8]>::len));
+            (Payload::new(key, HEADER_NAME_BYTES_MAX), payload)
+        });
+        Self {
+            timestamp: view.timestamp,
+            key: view.key.map(|bytes| Payload::new(bytes, bytes.len())),
+            value: view.value.map(|bytes| Payload::new(bytes, bytes.len())),
+            headers: headers.collect(),
+            header_count: view.headers.map_or(0, |headers| headers.len()),
+            origin: view.origin,
+        }
+    }
+
+    /// Decodes the key and the value, and then truncates their bytes and their JSON.
+    pub fn decode(&mut self, detector: &mut Detector, size_max: usize) {
+        let [key, value] = [&self.key, &self.value]
+            .map(|payload| payload.as_ref().filter(|_| !self.origin.is_marker()).map(|it| &it.bytes[..]));
+        let decoded =
+            [key.and_then(|key| detector.key(key)), value.and_then(|value| detector.value(key, value))];
+        for (payload, decoded) in [&mut self.key, &mut self.value].into_iter().zip(decoded) {
+            if let Some(payload) = payload {
+                let decoded = decoded.map(|decoded| Box::new(truncated(decoded, size_max)));
+                *payload = Payload { decoded, ..Payload::new(&payload.bytes, size_max) };
+            }
+        }
+    }
+}
+
+impl Origin {
+    pub fn is_marker(&self) -> bool {
+        matches!(self.transaction, Some("commit_marker" | "abort_marker"))
+    }
+}
+
 impl Payload {
     pub fn new(bytes: &[u8], size_max: usize) -> Self {
-        Self { bytes: bytes[..bytes.len().min(size_max)].to_vec(), size: bytes.len() }
+        Self { bytes: bytes[..bytes.len().min(size_max)].to_vec(), size: bytes.len(), decoded: None }
+    }
+
+    fn held_size(&self) -> usize {
+        let content = self.decoded.as_deref().and_then(|(decoded, _)| decoded.content.as_ref());
+        self.bytes.len() + content.map_or(0, |(_, json)| json.len())
     }
 
     fn is_truncated(&self) -> bool {
@@ -110,8 +178,28 @@ impl Payload {
             }
             Err(_) => ("base64", STANDARD.encode(&self.bytes)),
         };
-        json!({"encoding": encoding, "data": data, "sizeBytes": self.size, "truncated": self.is_truncated()})
+        let mut payload = json!({"encoding": encoding, "data": data, "sizeBytes": self.size, "truncated": self.is_truncated()});
+        if let Some((decoded, is_truncated)) = self.decoded.as_deref() {
+            payload["decoded"] = json!({
+                "schemaId": decoded.schema_id,
+                "format": decoded.content.as_ref().map(|(encoding, _)| encoding.name()),
+                "json": decoded.content.as_ref().map(|(_, json)| json),
+                "truncated": is_truncated,
+                "error": decoded.error,
+            });
+        }
+        payload
     }
+}
+
+/// Also returns whether the JSON was longer than `size_max`.
+fn truncated(mut decoded: Decoded, size_max: usize) -> (Decoded, bool) {
+    let Some((_, json)) = decoded.content.as_mut().filter(|(_, json)| json.len() > size_max) else {
+        return (decoded, false);
+    };
+    json.truncate((0..=size_max).rfind(|end| json.is_char_boundary(*end)).unwrap_or(0));
+    json.shrink_to_fit();
+    (decoded, true)
 }
 
 #[cfg(test)]

@@ -1,59 +1,139 @@
-//! Which records a search keeps. The user's text is matched literally, in the whole key, value and headers.
+//! Which records a search keeps. The user's text is matched in the whole key, value and headers, and in the
+//! decoded key and value.
+//!
+//! Each step costs more than the one before, and sees fewer records: `may_have_text` takes a whole batch,
+//! `may_match` a record's bytes, and only `matches` decodes.
 
+use super::entry::RecordView;
+use super::field::Field;
+use super::needle::Needle;
 use crate::call::{Call, Failure};
-use protocol::records::Header;
-use regex::bytes::Regex;
+use crate::kafka::context::is_internal;
+use decode::{Decoded, Detector, Encoding};
 
 #[derive(Debug, Default)]
 pub struct Filter {
-    key: Option<Regex>,
+    key: Option<Needle>,
     /// A header's name, and what its value contains.
-    header: Option<(String, Option<Regex>)>,
-    text: Option<Regex>,
+    header: Option<(Needle, Option<Needle>)>,
+    text: Option<Needle>,
+    field: Option<Field>,
+    is_internal_topic: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Key,
+    Value,
+}
+
+/// A record whose key and value are decoded on first use.
+struct Lazy<'a> {
+    record: &'a RecordView<'a>,
+    detector: &'a mut Detector,
+    /// By [`Part`].
+    decoded: [Option<Decoded>; 2],
 }
 
 impl Filter {
     pub fn of(call: &Call) -> Result<Self, Failure> {
+        let ignores_case = call.parsed("ignoreCase")?.unwrap_or(false);
         let param = |name| call.param(name).unwrap_or_default();
+        let needle = |text: &str| (!text.is_empty()).then(|| Needle::new(text, ignores_case)).transpose();
         let (name, value) = param("header").split_once('=').unwrap_or((param("header"), ""));
-        let header = (name.to_owned(), literal(value)?);
+        let header = (Needle::new(name, ignores_case)?, needle(value)?);
+        let field = (!param("field").is_empty()).then(|| Field::parse(param("field"), ignores_case));
         Ok(Self {
-            key: literal(param("key"))?,
+            key: needle(param("key"))?,
             header: (!param("header").is_empty()).then_some(header),
-            text: literal(param("text"))?,
+            text: needle(param("text"))?,
+            field: field.transpose()?,
+            is_internal_topic: is_internal(param("topic")),
         })
     }
 
     pub fn is_empty(&self) -> bool {
-        self.key.is_none() && self.header.is_none() && self.text.is_none()
+        self.key.is_none() && self.header.is_none() && self.text.is_none() && self.field.is_none()
     }
 
-    pub fn matches<'a>(
-        &self,
-        key: Option<&[u8]>,
-        value: Option<&[u8]>,
-        headers: impl Iterator<Item = Header<'a>> + Clone,
-    ) -> bool {
-        let has = |bytes: Option<&[u8]>, text: &Regex| bytes.is_some_and(|bytes| text.is_match(bytes));
-        self.key.as_ref().is_none_or(|text| has(key, text))
+    /// False only if no record of a batch has the text in its bytes.
+    pub fn may_have_text(&self, records: &[u8]) -> bool {
+        self.text.as_ref().is_none_or(|text| text.may_be_in(records))
+    }
+
+    /// Whether decoding can reveal a text that is not in a record's bytes.
+    #[inline]
+    pub fn may_hide_text(&self, key: Option<&[u8]>, value: Option<&[u8]>) -> bool {
+        self.is_encoded(Part::Key, key) || self.is_encoded(Part::Value, value)
+    }
+
+    pub fn may_match(&self, record: &RecordView<'_>) -> bool {
+        self.key.as_ref().is_none_or(|text| self.is_encoded(Part::Key, record.key) || has(record.key, text))
             && self.header.as_ref().is_none_or(|(name, text)| {
-                let mut named = headers.clone().filter(|header| header.key == name.as_bytes());
+                let mut named = record.headers().filter(|header| name.equals(header.key));
                 named.any(|header| text.as_ref().is_none_or(|text| has(header.value, text)))
             })
+    }
+
+    /// Takes a record that has passed `may_match`. Fails if it does not match and could not be decoded.
+    pub fn matches(&self, record: &RecordView<'_>, detector: &mut Detector) -> Result<bool, String> {
+        let mut lazy = Lazy { record, detector, decoded: [None, None] };
+        let mut contains = |part, text| {
+            has(part_of(record, part), text)
+                || (self.is_encoded(part, part_of(record, part)) && has(lazy.json(part), text))
+        };
+        let is_match = self.key.as_ref().is_none_or(|text| contains(Part::Key, text))
             && self.text.as_ref().is_none_or(|text| {
-                has(key, text)
-                    || has(value, text)
-                    || headers.clone().any(|header| has(Some(header.key), text) || has(header.value, text))
+                record.headers().any(|header| text.is_in(header.key) || has(header.value, text))
+                    || contains(Part::Key, text)
+                    || contains(Part::Value, text)
             })
+            && self.field.as_ref().is_none_or(|field| {
+                [Part::Value, Part::Key].into_iter().any(|part| {
+                    let plain = part_of(record, part).and_then(|bytes| field.matches(bytes));
+                    plain.or_else(|| field.matches(lazy.json(part)?)) == Some(true)
+                })
+            });
+        if is_match { Ok(true) } else { lazy.into_error().map_or(Ok(false), Err) }
+    }
+
+    /// Whether the bytes can be in the wire format, an integer or a UUID. Protobuf without a schema id does
+    /// not count: its strings are in its bytes, and to detect it would take a pass over every plain record.
+    #[inline]
+    fn is_encoded(&self, part: Part, bytes: Option<&[u8]>) -> bool {
+        let Some(bytes) = bytes else { return false };
+        self.is_internal_topic
+            || matches!(bytes, [0, ..])
+            || (part == Part::Key
+                && matches!(bytes.len(), 4 | 8 | 16)
+                && !bytes.iter().all(u8::is_ascii_graphic))
     }
 }
 
-/// `None` for an empty text.
-fn literal(text: &str) -> Result<Option<Regex>, Failure> {
-    const SIZE_MAX: usize = 1_024;
-    if text.is_empty() {
-        return Ok(None);
+impl Lazy<'_> {
+    fn json(&mut self, part: Part) -> Option<&[u8]> {
+        let bytes = part_of(self.record, part).filter(|_| !self.record.origin.is_marker())?;
+        let decoded = self.decoded[part as usize].get_or_insert_with(|| match part {
+            Part::Key => self.detector.key(bytes).unwrap_or_default(),
+            Part::Value => self.detector.value(self.record.key, bytes).unwrap_or_default(),
+        });
+        decoded.content.as_ref().map(|(_, json)| json.as_bytes())
     }
-    let regex = (text.len() <= SIZE_MAX).then(|| Regex::new(&regex::escape(text)).ok()).flatten();
-    regex.map(Some).ok_or_else(|| Failure::invalid(format!("A filter may have at most {SIZE_MAX} bytes.")))
+
+    fn into_error(self) -> Option<String> {
+        // JSON is complete without its schema.
+        let is_incomplete = |decoded: &Decoded| !matches!(decoded.content, Some((Encoding::Json, _)));
+        self.decoded.into_iter().flatten().filter(is_incomplete).find_map(|decoded| decoded.error)
+    }
+}
+
+fn part_of<'a>(record: &RecordView<'a>, part: Part) -> Option<&'a [u8]> {
+    match part {
+        Part::Key => record.key,
+        Part::Value => record.value,
+    }
+}
+
+fn has(bytes: Option<&[u8]>, text: &Needle) -> bool {
+    bytes.is_some_and(|bytes| text.is_in(bytes))
 }

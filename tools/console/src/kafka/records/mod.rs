@@ -2,12 +2,15 @@
 //! timestamp.
 //!
 //! `scan.rs` fetches and merges, `partition_scan.rs` tracks one partition, and `decode.rs` turns a batch into
-//! entries.
+//! entries. A search is a scan with a filter. The browser continues it page by page, so it ends with its tab.
 
 mod cursor;
 mod decode;
 mod entry;
+mod field;
 mod filter;
+mod needle;
+mod pace;
 mod partition_scan;
 mod scan;
 
@@ -69,7 +72,10 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut warnings = Warnings::default();
     let (mut scans, unstable) = scans(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
     let skipped = if query.start == Start::Live { catch_up(&mut scans, &query) } else { 0 };
-    let page = Scan::new(&brokers, &topic.name, &query, &mut warnings).run(&mut scans)?;
+    let left =
+        |scans: &[PartitionScan]| scans.iter().map(PartitionScan::beyond_cursor).fold(0, i64::saturating_add);
+    let (left_before, detector) = (left(&scans), context.access.detector(&topic.name));
+    let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
     for scan in &scans {
         positions[scan.slot] = Some(scan.cursor());
     }
@@ -82,6 +88,9 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "stopped": page.stop.name(),
         "scannedRecords": page.scanned.records,
         "scannedBytes": page.scanned.bytes,
+        "passedOffsets": left_before - left(&scans),
+        "remainingOffsets": left(&scans),
+        "decodeError": page.decode_error,
         "skippedRecords": skipped,
         "unstableRecords": unstable,
         "warnings": warnings.to_json(),
@@ -109,6 +118,10 @@ impl Query {
             with_uncommitted: call.parsed("uncommitted")?.unwrap_or(false),
             payload_bytes_max: call.parsed("maxBytes")?.unwrap_or(16 << 10).min(1 << 20),
         })
+    }
+
+    fn is_search(&self) -> bool {
+        !self.filter.is_empty()
     }
 
     fn is_backward(&self) -> bool {

@@ -9,6 +9,7 @@
 use super::Query;
 use super::decode::{Batch, Decoder, Selection};
 use super::entry::Entry;
+use super::pace::SEARCH_FETCH_BYTES;
 use kafka_client::cluster::Partition;
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -25,6 +26,7 @@ pub struct PartitionScan {
     /// In the order of the scan.
     pub entries: VecDeque<Entry>,
     pub fetch_bytes: usize,
+    pub fetch_count: usize,
     /// The number of consecutive Fetch responses without a complete batch.
     pub miss_count: usize,
     /// The partition is left out of the rest of this scan.
@@ -49,13 +51,14 @@ impl PartitionScan {
     ) -> Self {
         let is_backward = query.is_backward();
         let share =
-            if query.filter.is_empty() { FETCH_BYTES_MAX / 4 } else { FETCH_BYTES_MAX * 4 } / partition_count;
+            if query.is_search() { SEARCH_FETCH_BYTES } else { FETCH_BYTES_MAX / 4 } / partition_count;
         Self {
             slot,
             partition: partition.index,
             leader: partition.leader,
             entries: VecDeque::new(),
-            fetch_bytes: share.clamp(FETCH_BYTES_MIN, FETCH_BYTES_MAX),
+            fetch_bytes: share.max(FETCH_BYTES_MIN),
+            fetch_count: 0,
             miss_count: 0,
             has_failed: false,
             is_backward,
@@ -100,6 +103,11 @@ impl PartitionScan {
         }
     }
 
+    /// The number of offsets that are left for the next page.
+    pub fn beyond_cursor(&self) -> i64 {
+        if self.is_backward { self.cursor() - self.log.start } else { self.log.end - self.cursor() }
+    }
+
     /// The offset range of the next Fetch. It never crosses the last stable offset, because only
     /// `read_committed` returns the aborted transactions, and only `read_uncommitted` reads beyond that
     /// offset.
@@ -128,7 +136,10 @@ impl PartitionScan {
         has_budget: impl Fn(&Decoder<'_>) -> bool,
     ) -> bool {
         let (wanted, before) = (self.fetch_range(), self.position);
-        self.fetch_bytes = (self.fetch_bytes * 4).min(FETCH_BYTES_MAX);
+        let is_search = decoder.query.is_search();
+        self.fetch_bytes =
+            (self.fetch_bytes * 4).min(if is_search { SEARCH_FETCH_BYTES } else { FETCH_BYTES_MAX });
+        self.fetch_count += 1;
         let Some(last) = batches.last() else {
             self.miss_count += 1;
             return false;
@@ -150,7 +161,11 @@ impl PartitionScan {
         // Compaction leaves offset gaps between batches.
         if is_complete && self.is_backward {
             self.position = self.position.min(wanted.start);
-            self.window = self.window.saturating_mul(4);
+            self.window = if is_search && count > 0 {
+                fitting_window(batches, self.fetch_bytes)
+            } else {
+                self.window.saturating_mul(4)
+            };
         } else if is_complete && count < batches.len() {
             self.position = wanted.end;
         }
@@ -173,7 +188,7 @@ impl PartitionScan {
         });
     }
 
-    /// Returns whether more entries fit.
+    /// Returns whether the scan can go on to the next batch.
     fn scan(&mut self, batch: &Batch<'_>, wanted: &Range<i64>, decoder: &mut Decoder<'_>) -> bool {
         // Going backwards, the part of a batch before the window is scanned too, so that the batch is fetched
         // only once.
@@ -181,17 +196,22 @@ impl PartitionScan {
         let passed = if self.is_backward { batch.start } else { batch.end }.clamp(offsets.start, offsets.end);
         let count_max = decoder.query.limit - self.entries.len();
         let (partition, last_stable_offset) = (self.partition, self.last_stable_offset);
-        let entries = decoder.decode(batch, &Selection { partition, offsets, last_stable_offset, count_max });
-        let is_full = entries.len() == count_max;
-        if self.is_backward {
-            self.position = entries.front().filter(|_| is_full).map_or(passed, |entry| entry.offsets.start);
-            self.entries.extend(entries.into_iter().rev());
-        } else {
-            self.position = entries.back().filter(|_| is_full).map_or(passed, |entry| entry.offsets.end);
-            self.entries.extend(entries);
-        }
-        !is_full
+        let matches = decoder.decode(batch, &Selection { partition, offsets, last_stable_offset, count_max });
+        self.position = matches.stopped_at.unwrap_or(passed);
+        self.entries.extend(matches.entries);
+        matches.stopped_at.is_none()
     }
+}
+
+/// The window that nearly fills a fetch, if the log goes on like `batches`. A larger one would be dropped,
+/// and a smaller one would fetch the same bytes again.
+fn fitting_window(batches: &[Batch<'_>], fetch_bytes: usize) -> i64 {
+    const FILL: f64 = 0.95;
+    let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return 1 };
+    let offsets = last.end.saturating_sub(first.start) as f64;
+    let size = batches.iter().map(|batch| batch.size).sum::<usize>() as f64;
+    // The response begins up to one batch before the window.
+    ((offsets * (FILL * fetch_bytes as f64 / size - 1.0 / batches.len() as f64)) as i64).max(1)
 }
 
 #[cfg(test)]
@@ -199,9 +219,12 @@ mod tests {
     use super::super::decode::split;
     use super::super::{Filter, Start};
     use super::*;
+    use crate::call::{Call, Method};
+    use decode::Detector;
     use protocol::compress::{Codec, Compression};
     use protocol::records::BatchBuilder;
     use protocol::{Offset, Rng, Timestamp};
+    use std::time::{Duration, Instant};
 
     /// A batch and the offset after it.
     type Stored = (Vec<u8>, i64);
@@ -214,26 +237,63 @@ mod tests {
         (builder.finish(), offsets[offsets.len() - 1] + 1)
     }
 
+    fn search(start: Start, limit: usize, text: &str) -> Query {
+        let query = [("text".to_owned(), text.to_owned())].into();
+        let call = Call { method: Method::Get, path: Vec::new(), query, body: Default::default() };
+        Query {
+            start,
+            limit,
+            filter: Filter::of(&call).unwrap(),
+            with_uncommitted: false,
+            payload_bytes_max: 9,
+        }
+    }
+
+    fn scan_of(end: i64, position: i64, query: &Query) -> PartitionScan {
+        let partition =
+            Partition { index: 0, error_code: 0, leader: 1, leader_epoch: 0, replicas: vec![], isr: vec![] };
+        PartitionScan::new(0, &partition, 0..end, end, position, query, 1)
+    }
+
+    fn decoder(query: &Query, has_time: bool) -> Decoder<'_> {
+        let time = Duration::from_secs(if has_time { 3_600 } else { 0 });
+        Decoder::new(query, Detector::new("t", None), Instant::now() + time)
+    }
+
+    /// Searches a whole log. Returns the offsets of the matches and the number of fetches.
+    fn find(log: &[Stored], start: Start, text: &str, has_time: bool) -> (Vec<i64>, usize) {
+        let (query, end) = (search(start, 50, text), log[log.len() - 1].1);
+        let mut scan = scan_of(end, if query.is_backward() { end } else { 0 }, &query);
+        let mut decoder = decoder(&query, has_time);
+        while scan.remaining() > 0 {
+            let from = scan.fetch_range().start;
+            let batches: Vec<&[u8]> = log.iter().filter(|(_, end)| *end > from).map(|it| &it.0[..]).collect();
+            let mut bytes = batches.concat();
+            bytes.truncate(scan.fetch_bytes.max(batches[0].len()));
+            scan.accept(&split(&bytes, from, Default::default()), &mut decoder, |_| has_time);
+        }
+        assert_eq!(decoder.scanned.records as i64, end);
+        (scan.entries.iter().map(|entry| entry.offsets.start).collect(), scan.fetch_count)
+    }
+
     /// Reads a log in pages, from a broker that returns few batches at a time. Returns the offsets read, with
     /// those of error entries negated.
     fn read(log: &[Stored], start: Start, rng: &mut Rng) -> Vec<i64> {
         let end = log[log.len() - 1].1;
-        let limit = 1 + rng.below(9) as usize;
-        let query =
-            Query { start, limit, filter: Filter::default(), with_uncommitted: false, payload_bytes_max: 9 };
-        let partition =
-            Partition { index: 0, error_code: 0, leader: 1, leader_epoch: 0, replicas: vec![], isr: vec![] };
+        let query = search(start, 1 + rng.below(9) as usize, ["", "v"][rng.below(2) as usize]);
         let (mut position, mut offsets) = (if query.is_backward() { end } else { 0 }, Vec::new());
         loop {
-            let mut scan = PartitionScan::new(0, &partition, 0..end, end, position, &query, 1);
+            let mut scan = scan_of(end, position, &query);
             while scan.needs_fetch() {
                 let from = scan.fetch_range().start;
                 let batches = log.iter().filter(|(_, end)| *end > from).take(1 + rng.below(3) as usize);
                 let bytes: Vec<u8> = batches.flat_map(|(bytes, _)| bytes).copied().collect();
                 let has_budget = rng.below(2) == 0;
-                scan.accept(&split(&bytes, from, Default::default()), &mut Decoder::new(&query), |_| {
-                    has_budget
-                });
+                scan.accept(
+                    &split(&bytes, from, Default::default()),
+                    &mut decoder(&query, has_budget),
+                    |_| has_budget,
+                );
             }
             if scan.is_done() {
                 break;
@@ -268,6 +328,29 @@ mod tests {
             assert_eq!(read(&log, Start::Offset(0), &mut rng), offsets, "seed {seed}");
             assert_eq!(read(&log, Start::Newest, &mut rng), offsets, "seed {seed}");
         }
+    }
+
+    #[test]
+    fn a_search_resumes_inside_a_batch_when_it_runs_out_of_time_or_candidates() {
+        let integers = |count: i32| {
+            let mut builder = BatchBuilder::new(Offset(0));
+            for number in 0..count {
+                builder.append(Timestamp(1), Some(&number.to_be_bytes()), None, []);
+            }
+            [(builder.finish(), count.into())]
+        };
+        assert_eq!(find(&integers(20), Start::Offset(0), "7", false), (vec![7, 17], 20));
+        assert_eq!(find(&integers(20), Start::Newest, "7", false), (vec![17, 7], 20));
+        assert_eq!(find(&integers(20_000), Start::Offset(0), "6384", true), (vec![6_384, 16_384], 2));
+        assert_eq!(find(&integers(20_000), Start::Newest, "3615", true), (vec![13_615, 3_615], 2));
+    }
+
+    #[test]
+    fn a_backward_search_fetches_little_more_than_a_forward_one() {
+        let offsets: Vec<i64> = (0..6_000).collect();
+        let log: Vec<Stored> = offsets.chunks(15).map(|it| batch(it, Codec::None, &[b'v'; 1_000])).collect();
+        let [forward, backward] = [Start::Offset(0), Start::Newest].map(|it| find(&log, it, "none", true).1);
+        assert!(backward <= forward * 5 / 4, "{backward} fetches against {forward}");
     }
 
     #[test]

@@ -9,11 +9,13 @@
 use super::Query;
 use super::decode::{Decoder, Scanned, split};
 use super::entry::Entry;
+use super::pace::{Pace, SEARCH_FETCH_BYTES};
 use super::partition_scan::PartitionScan;
 use crate::call::{Failure, Kind};
 use crate::kafka::brokers::Brokers;
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Aborted, Connection, Error};
+use decode::Detector;
 use kafka_client::cluster;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use protocol::records::HEAD_SIZE;
@@ -22,10 +24,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-const SCAN_BYTES_MAX: usize = 32 << 20;
+const SCAN_BYTES_MAX: usize = 128 << 20;
+const HELD_BYTES_MAX: usize = 32 << 20;
 const SCAN_TIME_MAX: Duration = Duration::from_millis(500);
 /// This limit ends even a scan that has made no progress.
 const STALL_TIME_MAX: Duration = Duration::from_secs(5);
+/// The time for decoding the entries of a page. It exceeds a call's wait for the schema registry.
+const DECODE_TIME_MAX: Duration = Duration::from_secs(4);
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// The fetch size of one round, over all brokers.
 const ROUND_BYTES_MAX: usize = 8 << 20;
@@ -56,6 +61,8 @@ pub struct Page {
     pub entries: Vec<Entry>,
     pub stop: Stop,
     pub scanned: Scanned,
+    /// See [`Decoder::error`].
+    pub decode_error: Option<String>,
 }
 
 pub struct Scan<'a> {
@@ -64,19 +71,26 @@ pub struct Scan<'a> {
     query: &'a Query,
     warnings: &'a mut Warnings,
     decoder: Decoder<'a>,
-    started: Instant,
+    /// The time spent on decoding the entries of the page. It extends the deadline of the scan.
+    decode_time: Duration,
     has_moved: bool,
 }
 
 impl<'a> Scan<'a> {
-    pub fn new(brokers: &'a Brokers, topic: &'a str, query: &'a Query, warnings: &'a mut Warnings) -> Self {
+    pub fn new(
+        brokers: &'a Brokers,
+        topic: &'a str,
+        query: &'a Query,
+        detector: Detector,
+        warnings: &'a mut Warnings,
+    ) -> Self {
         Self {
             brokers,
             topic,
             query,
             warnings,
-            decoder: Decoder::new(query),
-            started: Instant::now(),
+            decoder: Decoder::new(query, detector, Instant::now() + SCAN_TIME_MAX),
+            decode_time: Duration::ZERO,
             has_moved: false,
         }
     }
@@ -84,10 +98,14 @@ impl<'a> Scan<'a> {
     pub fn run(mut self, scans: &mut [PartitionScan]) -> Result<Page, Failure> {
         let (mut entries, mut size) = (Vec::<Entry>::new(), 0);
         let mut stop = Stop::End;
+        let mut pace = self.query.is_search().then(Pace::begin);
         // Most partitions of a wide topic may be idle.
         let mut scans: Vec<&mut PartitionScan> = scans.iter_mut().filter(|scan| !scan.is_done()).collect();
         loop {
-            if entries.len() >= self.query.limit || size >= PAGE_BYTES_MAX {
+            if entries.len() >= self.query.limit
+                || size >= PAGE_BYTES_MAX
+                || self.decode_time >= DECODE_TIME_MAX
+            {
                 if stop == Stop::End && scans.iter().any(|scan| !scan.is_done()) {
                     stop = Stop::Limit;
                 }
@@ -97,11 +115,16 @@ impl<'a> Scan<'a> {
                 if self.is_over() {
                     stop = Stop::Budget;
                 } else {
+                    let began = Instant::now();
                     self.round(&mut scans)?;
+                    if let Some(pace) = &mut pace {
+                        pace.maybe_pause(began.elapsed());
+                    }
                 }
                 continue;
             }
-            let Some(entry) = self.next(&mut scans) else { break };
+            let Some(mut entry) = self.next(&mut scans) else { break };
+            self.decode(&mut entry);
             size += entry.size();
             match entries.last_mut() {
                 Some(last) if continues(last, &entry) => {
@@ -111,7 +134,16 @@ impl<'a> Scan<'a> {
                 _ => entries.push(entry),
             }
         }
-        Ok(Page { entries, stop, scanned: self.decoder.scanned })
+        Ok(Page { entries, stop, scanned: self.decoder.scanned, decode_error: self.decoder.error })
+    }
+
+    fn decode(&mut self, entry: &mut Entry) {
+        let Ok(record) = &mut entry.content else { return };
+        let began = Instant::now();
+        record.decode(&mut self.decoder.detector, self.query.payload_bytes_max);
+        let spent = began.elapsed();
+        self.decode_time += spent;
+        self.decoder.deadline += spent;
     }
 
     /// Takes the next entry by timestamp. An error has no timestamp, and comes first.
@@ -124,23 +156,28 @@ impl<'a> Scan<'a> {
     }
 
     fn is_over(&self) -> bool {
-        (self.has_moved && !has_budget(&self.decoder, self.started))
-            || self.started.elapsed() > STALL_TIME_MAX
+        (self.has_moved && !has_budget(&self.decoder)) || Instant::now() > self.stall_deadline()
+    }
+
+    fn stall_deadline(&self) -> Instant {
+        self.decoder.deadline + (STALL_TIME_MAX - SCAN_TIME_MAX)
     }
 
     /// One fetch from each leader, for partitions that have no entry.
     fn round(&mut self, scans: &mut [&mut PartitionScan]) -> Result<(), Failure> {
         let mut waiting: Vec<&mut PartitionScan> =
             scans.iter_mut().map(|scan| &mut **scan).filter(|scan| scan.needs_fetch()).collect();
-        // Only the first partition of a fetch is sure to get a batch, however large.
-        waiting.sort_by_key(|scan| Reverse(scan.miss_count));
+        // Only the first partition of a fetch is sure to get a batch, however large. Otherwise they take turns.
+        waiting.sort_by_key(|scan| (Reverse(scan.miss_count), scan.fetch_count));
         let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut PartitionScan>>::new(), 0);
         for scan in waiting {
             let own = leaders.entry(scan.leader).or_default();
             let may_join = |first: &&mut PartitionScan| {
                 first.is_stable() == scan.is_stable() && first.miss_count < ALONE_MISS_COUNT
             };
-            if own.first().is_none_or(may_join) {
+            let is_full = self.query.is_search()
+                && own.iter().map(|it| it.fetch_bytes).sum::<usize>() + scan.fetch_bytes > SEARCH_FETCH_BYTES;
+            if own.first().is_none_or(|first| !is_full && may_join(first)) {
                 size += scan.fetch_bytes;
                 own.push(scan);
             }
@@ -192,8 +229,7 @@ impl<'a> Scan<'a> {
             aborted.map(|row| (Offset(row.first_offset), ProducerId(row.producer_id))).collect(),
         );
         let batches = split(data.records.as_deref().unwrap_or_default(), scan.fetch_range().start, aborted);
-        let started = self.started;
-        self.has_moved |= scan.accept(&batches, &mut self.decoder, |decoder| has_budget(decoder, started));
+        self.has_moved |= scan.accept(&batches, &mut self.decoder, has_budget);
         if !is_first {
             scan.miss_count = scan.miss_count.min(1);
         }
@@ -208,7 +244,7 @@ impl<'a> Scan<'a> {
 
     /// Finds the end of a corrupt range by bisection, because the broker does not report it.
     fn pass_hole(&mut self, scan: &mut PartitionScan) -> Result<(), Failure> {
-        let (wanted, topic, deadline) = (scan.fetch_range(), self.topic, self.started + STALL_TIME_MAX);
+        let (wanted, topic, deadline) = (scan.fetch_range(), self.topic, self.stall_deadline());
         let end = self.brokers.call(scan.leader, |connection| {
             // Offsets below `low` are unreadable. `high` is readable, or the end.
             let (mut low, mut high, mut step) = (wanted.start, wanted.end, 0_i64);
@@ -238,9 +274,10 @@ impl<'a> Scan<'a> {
     }
 }
 
-fn has_budget(decoder: &Decoder<'_>, started: Instant) -> bool {
-    decoder.scanned.bytes.max(decoder.scanned.held_bytes) < SCAN_BYTES_MAX
-        && started.elapsed() < SCAN_TIME_MAX
+fn has_budget(decoder: &Decoder<'_>) -> bool {
+    decoder.scanned.bytes < SCAN_BYTES_MAX
+        && decoder.scanned.held_bytes < HELD_BYTES_MAX
+        && Instant::now() < decoder.deadline
 }
 
 /// Whether two entries are the same error at adjacent offsets.

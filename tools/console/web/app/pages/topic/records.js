@@ -4,10 +4,10 @@
 /** @import { Scan } from "./scan.js" */
 import { actionButton, checkbox, choice, field, numberInput, textInput, timeInput, useFields } from "../../components/fields.js";
 import { card, switcher } from "../../components/layout.js";
-import { badge } from "../../components/marks.js";
+import { badge, bar, inline } from "../../components/marks.js";
 import { empty, failure, loading, notice, warnings } from "../../components/notice.js";
 import { recordsCsv } from "../../lib/csv.js";
-import { count, dateTime, plural } from "../../lib/format.js";
+import { bytes, count, dateTime, plural } from "../../lib/format.js";
 import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
 import { button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
 import { recordTable } from "./record-table.js";
@@ -30,6 +30,8 @@ export function Records({ topic, partitionCount }) {
     key: param("key"),
     header: param("header"),
     text: param("text"),
+    field: param("field"),
+    ignoreCase: param("ignoreCase") === "true",
     uncommitted: param("uncommitted") === "true",
   };
   const key = JSON.stringify(query);
@@ -52,6 +54,7 @@ function fieldsOf(query) {
     key: query.key ?? "",
     header: query.header ?? "",
     text: query.text ?? "",
+    field: query.field ?? "",
   };
 }
 
@@ -59,9 +62,11 @@ function fieldsOf(query) {
 function QueryForm({ query, partitionCount, onRepeat }) {
   const [values, bind, setValues] = useFields(fieldsOf(query));
   const [isUncommitted, setUncommitted] = useState(query.uncommitted === true);
+  const [ignoresCase, setIgnoresCase] = useState(query.ignoreCase === true);
   // The form follows the address in place, which keeps the focus.
   useLayoutEffect(() => {
     setValues(fieldsOf(query));
+    setIgnoresCase(query.ignoreCase === true);
     setUncommitted(query.uncommitted === true);
   }, [JSON.stringify(query)]);
   const submit = () => {
@@ -70,6 +75,7 @@ function QueryForm({ query, partitionCount, onRepeat }) {
       from: values.from === STARTS[0] ? null : values.from,
       offset: values.from === "offset" ? values.offset : null,
       time: values.from === "time" ? Math.max(0, new Date(values.time).getTime()) : null,
+      ignoreCase: ignoresCase ? "true" : null,
       uncommitted: isUncommitted ? "true" : null,
       open: null,
     });
@@ -91,7 +97,9 @@ function QueryForm({ query, partitionCount, onRepeat }) {
     field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "All" })),
     field("Key contains", textInput(bind("key"))),
     field("Header", textInput(bind("header"), { placeholder: "name or name=text" })),
+    field("Field", textInput(bind("field"), { placeholder: "user.id=7", title: "path=value, path~text or path" })),
     field("Anything contains", textInput(bind("text"))),
+    checkbox("Ignore case", ignoresCase, setIgnoresCase),
     checkbox("Uncommitted", isUncommitted, setUncommitted),
     button({ class: "button" }, "Find"),
   );
@@ -100,39 +108,56 @@ function QueryForm({ query, partitionCount, onRepeat }) {
 /** @param {{ query: RecordsQuery }} props */
 function Results({ query }) {
   const isLive = query.from === "live";
-  const [isPaused, setPaused] = useState(false);
-  const { scan, error, isPending, more } = useScan(query, isPaused);
+  const { scan, error, isRunning, toggle } = useScan(query);
+  const isSearching = isRunning && !isLive && isSearch(query) && Boolean(scan?.cursor);
   const format = choiceParam("format", FORMATS);
   const records = scan?.entries.filter((entry) => entry.type === "record") ?? [];
   const actions = [
-    isLive && actionButton(isPaused ? "Resume" : "Pause", () => setPaused(!isPaused), "small"),
+    isLive && actionButton(isRunning ? "Pause" : "Resume", toggle, "small"),
+    isSearching && actionButton("Stop", toggle, "small"),
     switcher("segments", "Format", FORMATS.map((to) => [FORMAT_NAMES[to], hrefWith({ format: to }), to === format])),
     records.length > 0 && actionButton("Export CSV", () => download(`${query.topic}.csv`, recordsCsv(records)), "small"),
   ];
+  const note = isLive ? badge(isRunning ? "Live" : "Paused", isRunning ? "good" : "neutral") : scan?.cursor && isSearch(query) && progress(scan);
   const none = isLive ? "Waiting for new records…" : scan?.cursor ? "No match so far." : "No records found.";
   return div(
     { class: "stack", "aria-busy": !scan && !error },
     error && failure(error),
     scan && warnings(scan.warnings),
+    scan?.decodeError && notice("warning", "Some records could not be decoded, so matches may be missing. ", scan.decodeError),
     scan && lacksLinkedRecord(query, scan) &&
       notice("warning", `Partition ${query.partition} has no record to show at offset ${query.offset}. Retention or compaction may have deleted it.`),
     scan && scan.unstableRecords > 0 &&
       notice("info", `An open transaction holds back ${plural(scan.unstableRecords, "offset")}. Select Uncommitted to read them.`),
     (scan || !error) && card(
-      { title: "Records", note: isLive && badge(isPaused ? "Paused" : "Live", isPaused ? "neutral" : "good"), actions },
+      { title: "Records", note, actions },
       !scan ? loading() : scan.entries.length === 0 ? empty(none) : recordTable(query.topic, scan.entries, format),
       scan && div(
         { class: "table-footer" },
         span(
           `${count(records.length)} shown · ${count(scan.scannedRecords)} scanned`,
+          isSearch(query) && ` (${bytes(scan.scannedBytes)})`,
           scan.skippedRecords > 0 && ` · ${count(scan.skippedRecords)} skipped to keep up`,
           scan.isTrimmed && " · earlier rows dropped",
         ),
-        !isLive && scan.cursor !== null &&
-          button({ type: "button", class: "button small", "aria-busy": isPending, onClick: more }, scan.stopped === "budget" ? "Keep searching" : "Load more"),
+        !isLive && scan.cursor !== null && button(
+          { type: "button", class: "button small", "aria-busy": isRunning, onClick: () => isRunning || toggle() },
+          !isSearch(query) ? "Load more" : isRunning ? "Searching…" : "Keep searching",
+        ),
       ),
     ),
   );
+}
+
+/** @param {RecordsQuery} query */
+function isSearch(query) {
+  return Boolean(query.key || query.header || query.field || query.text);
+}
+
+/** @param {Scan} scan */
+function progress({ passedOffsets, remainingOffsets }) {
+  const done = Math.floor((100 * passedOffsets) / Math.max(1, passedOffsets + remainingOffsets));
+  return span({ role: "progressbar", "aria-label": "Search", "aria-valuenow": done }, inline(bar(done / 100, "info"), `${done}% searched`));
 }
 
 /**
@@ -140,8 +165,9 @@ function Results({ query }) {
  * @param {RecordsQuery} query
  * @param {Scan} scan
  */
-function lacksLinkedRecord({ partition, offset, key, header, text }, scan) {
-  if (param("open") !== `${partition}:${offset}` || key || header || text || scan.isTrimmed) return false;
+function lacksLinkedRecord(query, scan) {
+  const { partition, offset } = query;
+  if (param("open") !== `${partition}:${offset}` || isSearch(query) || scan.isTrimmed) return false;
   const [first] = scan.entries;
   if (first) return first.type === "record" && first.offset !== offset;
   return scan.cursor === null && scan.unstableRecords === 0 && scan.warnings.length === 0;

@@ -1,4 +1,4 @@
-// Reads the records of one query: page by page on request, or continuously if it is live.
+// Reads the records of one query: until a page of them is found or the user stops it, or continuously if it is live.
 
 /** @import { Records, RecordsQuery } from "../../../types/cluster.js" */
 import { Failure, get } from "../../lib/api.js";
@@ -9,42 +9,55 @@ import { useLayoutEffect, useRef, useState } from "../../lib/view.js";
 
 const LIVE_INTERVAL_MS = 1000;
 const LIVE_ROWS_MAX = 200;
+const PAGE_ROWS = 50;
 const ROWS_MAX = 2000;
 
 /**
  * @param {RecordsQuery} query Must not change while the component is mounted.
- * @param {boolean} isPaused
  */
-export function useScan(query, isPaused) {
-  const [state, setState] = useState(/** @type {{ scan?: Scan, error?: Failure, isPending?: boolean }} */ ({}));
-  const [pagesCount, setPagesCount] = useState(1);
+export function useScan(query) {
+  const [state, setState] = useState(/** @type {{ scan?: Scan, error?: Failure }} */ ({}));
+  const [isRunning, setRunning] = useState(true);
   const scan = useRef(/** @type {Scan | undefined} */ (undefined));
   const isLive = query.from === "live";
 
-  useLayoutEffect(() => {
-    /** @param {AbortSignal} signal */
-    const read = async (signal) => {
-      try {
-        const page = await get("records", { ...query, cursor: scan.current?.cursor ?? undefined }, signal);
-        if (signal.aborted) return;
-        scan.current = merge(scan.current, page, isLive);
-        setState({ scan: scan.current });
-      } catch (thrown) {
-        if (!signal.aborted) setState({ scan: scan.current, error: Failure.from(thrown) });
-      }
-    };
-    if (isLive) return isPaused ? undefined : poll(read, LIVE_INTERVAL_MS);
-    const stop = new AbortController();
-    read(stop.signal);
-    return () => stop.abort();
-  }, [isPaused, pagesCount]);
-
-  const more = () => {
-    if (state.isPending) return;
-    setState({ scan: scan.current, isPending: true });
-    setPagesCount(pagesCount + 1);
+  /**
+   * @param {AbortSignal} signal
+   * @param {number} limit
+   * @returns {Promise<Records | null>} Null if the request has failed or was aborted.
+   */
+  const read = async (signal, limit) => {
+    try {
+      const page = await get("records", { ...query, limit, cursor: scan.current?.cursor ?? undefined }, signal);
+      if (signal.aborted) return null;
+      scan.current = merge(scan.current, page, isLive);
+      setState({ scan: scan.current });
+      return page;
+    } catch (thrown) {
+      if (!signal.aborted) setState({ scan: scan.current, error: Failure.from(thrown) });
+      return null;
+    }
   };
-  return { ...state, more };
+
+  /** @param {AbortSignal} signal */
+  const fillPage = async (signal) => {
+    for (let missing = PAGE_ROWS; missing > 0; ) {
+      const page = await read(signal, missing);
+      if (page?.stopped !== "budget" || page.passedOffsets === 0) break;
+      missing -= page.entries.length;
+    }
+    if (!signal.aborted) setRunning(false);
+  };
+
+  useLayoutEffect(() => {
+    if (!isRunning) return undefined;
+    if (isLive) return poll(async (signal) => void (await read(signal, PAGE_ROWS)), LIVE_INTERVAL_MS);
+    const stop = new AbortController();
+    fillPage(stop.signal);
+    return () => stop.abort();
+  }, [isRunning]);
+
+  return { ...state, isRunning, toggle: () => setRunning(!isRunning) };
 }
 
 /**
@@ -65,6 +78,9 @@ function merge(scan, page, isLive) {
     warnings: [...new Map(warnings.map((warning) => [warning.message, warning])).values()],
     isTrimmed: scan?.isTrimmed === true || entries.length < all.length,
     scannedRecords: (scan?.scannedRecords ?? 0) + page.scannedRecords,
+    scannedBytes: (scan?.scannedBytes ?? 0) + page.scannedBytes,
+    passedOffsets: (scan?.passedOffsets ?? 0) + page.passedOffsets,
+    decodeError: scan?.decodeError ?? page.decodeError,
     skippedRecords: (scan?.skippedRecords ?? 0) + page.skippedRecords,
   };
 }
