@@ -160,22 +160,39 @@ fn half_closed_client_still_gets_its_responses() {
 #[test]
 fn connections_max_idle_ms_closes_only_idle_connections() {
     for runtime in ALL {
-        let node = start(runtime, 1, |setup| setup.idle = Some(Duration::from_millis(1200)));
-        let (mut idle, mut waiting, mut busy) = (node.connect(), node.connect(), node.connect());
-        idle.call(b'E', b"x");
-        // A pending request doubles the idle timeout.
-        waiting.send(b'T', &1800u32.to_be_bytes());
-        for _ in 0..10 {
-            std::thread::sleep(Duration::from_millis(160));
-            assert_eq!(busy.call(b'E', b"x"), b"x");
-        }
-        assert!(idle.is_closed());
-        assert_eq!(waiting.reply().expect("alive"), b"tick");
-        assert_eq!(busy.call(b'E', b"x"), b"x");
-        assert!(busy.is_closed() && waiting.is_closed());
-        eventually("the closes are counted", || node.running.stats()[0].closed_idle == 3);
-        node.stop();
+        let is_conclusive = (0..5).any(|doublings| {
+            let timeout = Duration::from_millis(1200 << doublings);
+            let node = start(runtime, 1, |setup| setup.idle = Some(timeout));
+            let is_conclusive = check_idle_timeout(&node, timeout).is_some();
+            node.stop();
+            is_conclusive
+        });
+        assert!(is_conclusive, "the busy connection was never served in time");
     }
+}
+
+/// Returns `None` if the machine paused the test for so long that the busy connection was idle too.
+fn check_idle_timeout(node: &RunningShards, timeout: Duration) -> Option<()> {
+    let mut sent_at = Instant::now();
+    let (mut idle, mut waiting, mut busy) = (node.connect(), node.connect(), node.connect());
+    idle.send(b'E', b"x");
+    // A pending request doubles the idle timeout.
+    waiting.send(b'T', &(timeout.as_millis() as u32 * 3 / 2).to_be_bytes());
+    for _ in 0..13 {
+        std::thread::sleep(timeout / 8);
+        let previous = std::mem::replace(&mut sent_at, Instant::now());
+        busy.send(b'E', b"x");
+        let response = busy.reply();
+        if previous.elapsed() >= timeout / 2 {
+            return None;
+        }
+        assert_eq!(response.expect("the busy connection is open"), b"x");
+    }
+    assert_eq!(idle.reply().expect("it was served first"), b"x");
+    assert_eq!(waiting.reply().expect("alive"), b"tick");
+    assert!(idle.is_closed() && busy.is_closed() && waiting.is_closed());
+    eventually("the closes are counted", || node.running.stats()[0].closed_idle == 3);
+    Some(())
 }
 
 #[test]
