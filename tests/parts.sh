@@ -84,6 +84,13 @@ browser() {
   need node npm python3 "${CHROMIUM:-chromium}"
   tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
 }
+# count VARIABLE DEFAULT NIGHTLY_VALUE: exports how much a long part runs, unless the caller has, and notes it for its row.
+count() {
+  local value=$2
+  [ "${NIGHTLY:-}" != 1 ] || value=$3
+  export "$1=${!1:-$value}"
+  echo "$1=${!1}" >> "${COUNTS_FILE:-/dev/null}"
+}
 # set_workloads SUFFIX VALUE: sets that variable of every workload, unless the caller has.
 set_workloads() {
   local workload
@@ -169,27 +176,28 @@ long_part() {
         BALANCE_SEEDS=${BALANCE_SEEDS:-300} lives --test cluster balancing::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
-    it:group-crash) GROUP_CRASH_SECONDS=600 it --test group_crash;;
+    it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test group_crash;;
     it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
-    it:kills-*) CLUSTER_KILLS=500 CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
-    it:queue) QUEUE_KILLS=100 it --test cluster a_share_group;;
+    it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
+    it:queue) count QUEUE_KILLS 40 100; it --test cluster a_share_group;;
     # One test is about a kernel that rejects what glommio needs.
     it:glommio) CORELOG_RUNTIME=glommio it -- --skip falls_back_to_epoll;;
     smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
-    # The number of kills is also the seed.
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
-    cluster:kills-*) CLUSTER_KILLS=$((248 + ${2#kills-})) compat cluster kills --full;;
+    # The number of kills is also the seed.
+    cluster:kills-*) count CLUSTER_KILLS $((23 + ${2#kills-})) $((248 + ${2#kills-})); compat cluster kills --full;;
     clients:rejections) compat rejections;;
-    clients:* | programs:* | cluster:*) compat "$1" "$2" --full;;
+    clients:*) count CLIENTS_RECORDS 100000 1000000; compat clients "$2" --full;;
+    programs:* | cluster:*) compat "$1" "$2" --full;;
     exchange:untouched) compat untouched;;
     exchange:groups) compat share-streams handover;;
     kafka-tests:tiered) compat kafka-tests own @tiered;;
     exchange:tiered) compat tiered handover --full;;
     exchange:stop) compat rounds stop --full;;
-    exchange:kill-*) ROUNDS_SEED=$((5 * ${2#kill-} - 3)) ROUNDS_SEEDS=5 compat rounds kill --full;;
+    exchange:kill-*) count ROUNDS_SEEDS 2 5; ROUNDS_SEED=$((5 * ${2#kill-} - 3)) compat rounds kill --full;;
     exchange:older) ROUNDS_SEED=12 compat rounds 4.0 3.9 3.6 --full;;
     tools:kafka)
       local scripts=(tests/compat/tools/*.txt)
@@ -220,8 +228,10 @@ long_part() {
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;
-    soak:healthy) compat soak healthy;;
-    soak:*) unshare --mount true 2> /dev/null || skip needs root to mount small disks; compat soak;;
+    soak:healthy) count SOAK_SECONDS 300 1500; compat soak healthy;;
+    soak:*)
+      unshare --mount true 2> /dev/null || skip needs root to mount small disks
+      count SOAK_SECONDS 600 1500; compat soak;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.

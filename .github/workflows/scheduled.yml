@@ -32,6 +32,8 @@ jobs:
 
   long:
     needs: groups
+    env:
+      NIGHTLY: "1"
     runs-on: ubuntu-24.04
     strategy:
       fail-fast: false

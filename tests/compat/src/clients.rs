@@ -2,7 +2,7 @@
 //! number of shards, and after kill -9.
 //!
 //! By default each client runs every codec once with few records, spread over the four runtime
-//! configurations, plus one run with a kill. `--full` produces a million records per language and codec with
+//! configurations, plus one run with a kill. `--full` produces `CLIENTS_RECORDS` per language and codec with
 //! a kill in the middle, and 20,000 in every other combination.
 
 use crate::here;
@@ -22,7 +22,7 @@ struct Client {
     /// The client that consumes this client's records.
     reader: &'static str,
     is_idempotent: bool,
-    /// Whether this client is the one of its programming language that does the runs of a million records.
+    /// Whether this client is the one of its programming language that does the long runs.
     is_of_language: bool,
 }
 
@@ -71,13 +71,16 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
         }
     }
     if is_full {
+        let count = std::env::var("CLIENTS_RECORDS").map_or(1_000_000, |it| it.parse().expect("a number"));
         for client in chosen.iter().filter(|c| c.is_of_language) {
             for (nth, codec) in CODECS.iter().enumerate().filter(|(_, codec)| is_selected(codec)) {
                 let (shards, backend) = RUNTIMES[nth % RUNTIMES.len()];
                 let mut node = up(shards, backend);
                 let title =
-                    format!("{} {codec} 1,000,000 records, kill -9 {shards} shards {backend}", client.name);
-                report.check(&title, || killed(&mut node, client, codec, 1_000_000, 400_000, None));
+                    format!("{} {codec} {count} records, kill -9 {shards} shards {backend}", client.name);
+                report.check(&title, || {
+                    killed(&mut node, client, codec, count, i64::from(count) * 2 / 5, None)
+                });
             }
         }
     }
