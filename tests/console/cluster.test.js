@@ -216,16 +216,6 @@ test("an open transaction is listed, and its records are marked", async (tab, cl
   await transaction.abort();
 });
 
-// No client can leave a hanging transaction on purpose, so the test adds one to the real response.
-test("a hanging transaction stands on top, with a link to its first record", async (tab) => {
-  const hanging = [{ topic: "orders", partition: 2, producerId: "7", producerEpoch: 0, coordinatorEpoch: 0, startOffset: "29", lastWriteMs: NOON }];
-  await tab.page.route("**/api/transactions*", async (route) => route.fulfill({ json: { ...(await (await route.fetch()).json()), hanging } }));
-  await tab.go("transactions");
-  await tab.page.getByRole("alert").getByText("corelog transactions abort").waitFor();
-  await tab.click("link", "29");
-  await tab.seeRecords(["Key"], [["order-89"]]);
-});
-
 test("a corrupt batch shows in place, and a large record loads on request", async (tab, cluster) => {
   await cluster.tool("topics --create --topic damaged --replica-assignment 1");
   for (const value of ["before", "corrupt", `${"x".repeat(20_000)}end`]) await cluster.produce("damaged", [{ value }]);

@@ -4,7 +4,7 @@
 import { Search, changeButton } from "../../components/fields.js";
 import { page, stats, switcher, toolbar } from "../../components/layout.js";
 import { clipped, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";
-import { loaded, warnings } from "../../components/notice.js";
+import { loaded, notice, warnings } from "../../components/notice.js";
 import { Plot } from "../../components/plot.js";
 import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.js";
 import { UNKNOWN, count, plural, sentence, short } from "../../lib/format.js";
@@ -17,6 +17,9 @@ import { Rebalances } from "./rebalances.js";
 import { ResetOffsets } from "./reset.js";
 
 const TABS = ["partitions", "members", "rebalances"];
+const NOT_READY =
+  "No task is assigned. A source topic is missing, an internal topic is not created yet, or partition counts do not fit the topology. " +
+  "The coordinator sends the cause to the members, so see the application's log.";
 
 /** @param {{ id: string, tab?: string }} props */
 export function Group({ id, tab: requested }) {
@@ -34,6 +37,7 @@ export function Group({ id, tab: requested }) {
     },
     loaded(group, (shown) => [
       warnings(shown.warnings),
+      shown.state === "NotReady" && notice("warning", NOT_READY),
       figures(shown),
       lagPlot(shown),
       switcher("tabs", "Group", TABS.map((to) => [sentence(to), href(["groups", id, to]), to === tab])),
