@@ -8,10 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Tab, launch } from "./support/browser.js";
 import { Cluster, ROOT } from "./support/cluster.js";
 
-const LISTS = ["overview", "cores", "topics", "groups", "transactions", "access"];
+const LISTS = ["overview", "brokers", "cores", "topics", "groups", "transactions", "access"];
 const DETAILS = [
   "topics/orders?from=oldest&partition=0&open=0:1", "topics/orders/partitions", "topics/orders/configs", "groups/billing", "groups/billing/members",
-  "groups/billing/rebalances", "manual/recovery.md",
+  "groups/billing/rebalances", "brokers/1", "brokers/1/configs", "manual/recovery.md",
 ];
 const PLOT_MS = 35_000;
 
@@ -72,7 +72,7 @@ async function review(tab) {
   await show(tab, "overview");
   await tab.see("Fenced");
   await tab.page.emulateMedia({ colorScheme: "light" });
-  await saveAll("broken", [...LISTS, "topics/scratch", "topics/scratch/partitions", "groups/billing", "topics/missing"]);
+  await saveAll("broken", [...LISTS, "brokers/3", "topics/scratch", "topics/scratch/partitions", "groups/billing", "topics/missing"]);
   await show(tab, "overview");
   cluster.kill(1);
   await tab.see("does not respond");

@@ -5,9 +5,12 @@ use super::offsets::ByPartition;
 use super::page::sum;
 use super::warnings::Warnings;
 use crate::call::{Failure, Kind};
+use kafka_client::admin::offsets::PartitionName;
 use kafka_client::cluster::{self, Topic};
 use kafka_client::health::brokers::LogDir;
-use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use protocol::client::describe_log_dirs::{
+    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
+};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -15,6 +18,18 @@ pub struct LogDirs {
     /// The log directories of each unfenced broker.
     pub brokers: BTreeMap<i32, Result<Vec<LogDir>, Failure>>,
     pub sizes: ByPartition<Size>,
+    /// The copies of replicas that are moving to another directory of their broker (KIP-113).
+    pub future_logs: Vec<(PartitionName, Log)>,
+    /// The current logs, by broker.
+    logs: BTreeMap<i32, ByPartition<Log>>,
+}
+
+/// The log of one replica.
+#[derive(Clone, Copy, Debug)]
+pub struct Log {
+    pub broker: i32,
+    dir_index: usize,
+    pub size_bytes: i64,
 }
 
 /// The size of a partition, in bytes.
@@ -37,27 +52,49 @@ impl LogDirs {
             cluster::checked(response.error_code, None)?;
             Ok(response.into_owned().results)
         });
-        let mut sizes = ByPartition::<Size>::default();
-        let mut dirs = BTreeMap::new();
+        let mut dirs = Self::default();
         for (id, results) in responses {
-            let described = results.map(|results| {
-                let dirs = results.into_iter().map(|result| {
-                    let dir = LogDir::new(&result);
-                    for topic in result.topics {
-                        let sizes = sizes.topic_mut(topic.name.into_owned());
-                        for replica in topic.partitions.iter().filter(|replica| !replica.is_future_key) {
-                            let size = sizes.entry(replica.partition_index).or_default();
-                            size.largest_replica = size.largest_replica.max(replica.partition_size);
-                            size.all_replicas = size.all_replicas.saturating_add(replica.partition_size);
-                        }
-                    }
-                    dir
-                });
-                dirs.collect()
-            });
-            dirs.insert(id, described);
+            for (dir_index, result) in results.iter().flatten().enumerate() {
+                dirs.add_logs(id, dir_index, result);
+            }
+            dirs.brokers.insert(id, results.map(|results| results.iter().map(LogDir::new).collect()));
         }
-        Self { brokers: dirs, sizes }
+        dirs
+    }
+
+    fn add_logs(&mut self, broker: i32, dir_index: usize, result: &DescribeLogDirsResult<'_>) {
+        for topic in &result.topics {
+            let sizes = self.sizes.topic_mut(topic.name.to_string());
+            let logs = self.logs.entry(broker).or_default().topic_mut(topic.name.to_string());
+            for replica in &topic.partitions {
+                let log = Log { broker, dir_index, size_bytes: replica.partition_size };
+                if replica.is_future_key {
+                    self.future_logs.push(((topic.name.to_string(), replica.partition_index), log));
+                    continue;
+                }
+                logs.insert(replica.partition_index, log);
+                let size = sizes.entry(replica.partition_index).or_default();
+                size.largest_replica = size.largest_replica.max(log.size_bytes);
+                size.all_replicas = size.all_replicas.saturating_add(log.size_bytes);
+            }
+        }
+    }
+
+    pub fn log(&self, broker: i32, topic: &str, index: i32) -> Option<Log> {
+        self.logs.get(&broker)?.get(topic, index)
+    }
+
+    pub fn path(&self, log: Log) -> Option<&str> {
+        Some(&self.of_broker(log.broker).get(log.dir_index)?.path)
+    }
+
+    /// An offline directory does not list its replicas.
+    pub fn has_offline_dir(&self, broker: i32) -> bool {
+        self.of_broker(broker).iter().any(|dir| dir.error.is_some())
+    }
+
+    fn of_broker(&self, id: i32) -> &[LogDir] {
+        self.brokers.get(&id).and_then(|dirs| dirs.as_deref().ok()).unwrap_or_default()
     }
 
     /// The sum of `part` over the topic's partitions, if the size of each is known.

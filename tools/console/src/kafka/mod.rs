@@ -7,6 +7,7 @@
 //! - what one user has read is never shown to another: every cache is in that user's `State`;
 //! - a broker that fails costs a read only its own part of the response.
 
+mod broker;
 mod brokers;
 mod cache;
 mod changes;
@@ -17,6 +18,7 @@ mod offsets;
 mod overview;
 mod page;
 mod principals;
+mod reassignments;
 mod records;
 mod topics;
 mod transactions;
@@ -37,6 +39,8 @@ pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
     let context = &mut context;
     let response = match (call.method, call.segments().as_slice()) {
         (Method::Get, ["overview"]) => cached(overview::get, call, context),
+        (Method::Get, ["broker"]) => cached(broker::get, call, context),
+        (Method::Get, ["reassignments"]) => cached(reassignments::list, call, context),
         (Method::Get, ["topics"]) => cached(topics::list, call, context),
         (Method::Get, ["topic"]) => cached(topics::get, call, context),
         (Method::Get, ["groups"]) => cached(groups::list, call, context),

@@ -61,7 +61,7 @@ pub fn add_node_problems(overview: &mut Value, problems: Result<Vec<Value>, Fail
     }
 }
 
-fn with_log_dirs(mut brokers: BTreeMap<i32, Broker>, dirs: &LogDirs) -> BTreeMap<i32, Broker> {
+pub fn with_log_dirs(mut brokers: BTreeMap<i32, Broker>, dirs: &LogDirs) -> BTreeMap<i32, Broker> {
     for (id, broker) in &mut brokers {
         match dirs.brokers.get(id) {
             Some(Ok(dirs)) => broker.dirs = Some(dirs.clone()),
@@ -76,7 +76,7 @@ fn with_log_dirs(mut brokers: BTreeMap<i32, Broker>, dirs: &LogDirs) -> BTreeMap
 }
 
 /// For requests that the broker forwards, which time out while no controller leads.
-fn with_short_timeout<T>(cluster: &mut Cluster, request: impl FnOnce(&mut Cluster) -> T) -> T {
+pub fn with_short_timeout<T>(cluster: &mut Cluster, request: impl FnOnce(&mut Cluster) -> T) -> T {
     let timeout = cluster.timeout();
     cluster.set_timeout(TIMEOUT);
     let response = request(cluster);
@@ -84,7 +84,7 @@ fn with_short_timeout<T>(cluster: &mut Cluster, request: impl FnOnce(&mut Cluste
     response
 }
 
-fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs) -> Value {
+pub fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs) -> Value {
     let mut row = broker.to_json(id);
     row["error"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     row

@@ -111,7 +111,7 @@ fn summary(topic: &Topic, dirs: &LogDirs, bounds: &Bounds) -> Value {
     })
 }
 
-fn config(entry: &Entry) -> Value {
+pub fn config(entry: &Entry) -> Value {
     let source = match ConfigSource::try_from(entry.source) {
         Ok(ConfigSource::TopicConfig) => "topic",
         Ok(ConfigSource::DynamicBrokerConfig) => "broker",

@@ -6,6 +6,8 @@ import { page } from "./components/layout.js";
 import { empty } from "./components/notice.js";
 import { a, h } from "./lib/view.js";
 import { Access } from "./pages/access.js";
+import { Broker } from "./pages/broker/broker.js";
+import { BrokerList } from "./pages/broker/list.js";
 import { Cores } from "./pages/cores.js";
 import { Group } from "./pages/group/group.js";
 import { Groups } from "./pages/groups.js";
@@ -18,6 +20,7 @@ import { Transactions } from "./pages/transactions.js";
 /** @type {{ name: IconName, needsBroker: boolean }[]} The name is also the first segment of the address. */
 export const SECTIONS = [
   { name: "overview", needsBroker: false },
+  { name: "brokers", needsBroker: true },
   { name: "cores", needsBroker: false },
   { name: "topics", needsBroker: true },
   { name: "groups", needsBroker: true },
@@ -35,6 +38,8 @@ export function route(section, name, tab) {
   switch (section) {
     case "overview":
       return h(Overview, {});
+    case "brokers":
+      return name ? h(Broker, { id: name, tab }) : h(BrokerList, {});
     case "cores":
       return h(Cores, {});
     case "topics":

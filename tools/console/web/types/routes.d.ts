@@ -1,5 +1,6 @@
 // The routes under `/console/api/` that the page uses, each with its request and its response.
 
+import type * as B from "./brokers.js";
 import type * as C from "./cluster.js";
 import type * as N from "./node.js";
 import type { Permissions, PermissionsQuery } from "./permissions.js";
@@ -17,6 +18,8 @@ export interface Reads {
   "node/rebalances": [{ group: string }, N.Rebalances];
   "node/balancer": [None, N.Balancer];
   overview: [None, C.Overview];
+  broker: [B.BrokerQuery, B.BrokerDetails];
+  reassignments: [B.ReassignmentsQuery, B.Reassignments];
   maintenance: [None, C.MaintenanceList];
   topics: [C.TopicsQuery, C.Topics];
   topic: [C.TopicQuery, C.Topic];

@@ -43,12 +43,16 @@ pub fn find(
 ) -> Vec<Problem> {
     let mut problems = of_quorum(quorum);
     problems.extend(of_partitions(degraded, brokers));
-    for (&id, broker) in brokers {
-        problems.extend(of_broker(id, broker));
-        problems.extend(broker.dirs.iter().flatten().filter_map(|dir| of_log_dir(id, dir)));
-    }
+    problems.extend(brokers.iter().flat_map(|(&id, broker)| of_broker(id, broker)));
     problems.sort_by_key(|problem| (problem.severity, problem.rank()));
     problems
+}
+
+/// The problems of one broker and of its log directories.
+#[must_use]
+pub fn of_broker(id: i32, broker: &Broker) -> Vec<Problem> {
+    let of_dirs = broker.dirs.iter().flatten().filter_map(|dir| of_log_dir(id, dir));
+    of_state(id, broker).into_iter().chain(of_dirs).collect()
 }
 
 impl Severity {
@@ -78,7 +82,7 @@ impl Problem {
     }
 }
 
-fn of_broker(id: i32, broker: &Broker) -> Option<Problem> {
+fn of_state(id: i32, broker: &Broker) -> Option<Problem> {
     let (kind, state, cause) = match &broker.state {
         State::Up => return None,
         State::Unreachable(why) => {

@@ -3,6 +3,7 @@ import { path, svg } from "../lib/view.js";
 /** Strokes on a grid of 16 by 16. */
 const PATHS = {
   overview: "M1.5 8.5h3l2-5.5 3 10 2-4.5h3",
+  brokers: "M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.1M4.5 11.25h.1",
   cores: "M4 4h8v8H4zM6.5 1.5V4M9.5 1.5V4M6.5 12v2.5M9.5 12v2.5M1.5 6.5H4M1.5 9.5H4M12 6.5h2.5M12 9.5h2.5",
   topics: "M2.5 4h8M2.5 8h11M2.5 12h6",
   groups: "M6 7.5a2.25 2.25 0 1 0 0-4.5 2.25 2.25 0 0 0 0 4.5M1.5 13.5c0-4.5 9-4.5 9 0M10.5 3.2a2.2 2.2 0 0 1 0 4.2M12.5 10.2c1.2.6 2 1.7 2 3.3",

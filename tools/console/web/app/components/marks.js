@@ -56,6 +56,11 @@ export function topicLink(name) {
   return a({ class: "clipped", href: href(["topics", name]), title: name }, name);
 }
 
+/** @param {number} id */
+export function brokerLink(id) {
+  return a({ href: href(["brokers", String(id)]) }, `Broker ${id}`);
+}
+
 /** @param {{ replicas: number[], isr: number[], leader: number | null }} partition */
 export function replicaList({ replicas, isr, leader }) {
   return inline(

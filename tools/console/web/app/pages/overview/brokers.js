@@ -1,10 +1,10 @@
 // Brokers and their disks, with drain and restore.
 
-/** @import { Broker, Maintenance } from "../../../types/cluster.js" */
+/** @import { Broker, LogDir, Maintenance } from "../../../types/cluster.js" */
 import { Dialog } from "../../components/dialog.js";
 import { changeButton } from "../../components/fields.js";
 import { card } from "../../components/layout.js";
-import { badge, bar, clipped, inline, muted } from "../../components/marks.js";
+import { badge, bar, brokerLink, clipped, inline, muted } from "../../components/marks.js";
 import { notice } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
 import { post, session } from "../../lib/api.js";
@@ -30,7 +30,7 @@ export function Brokers({ brokers }) {
   return card(
     { title: "Brokers" },
     dataTable({ rows: brokers }, { label: "Brokers", none: "No broker is registered.", key: (row) => row.id }, [
-      { title: "Broker", cell: (row) => inline(strong(row.id), row.id === session?.nodeId && muted("this node")) },
+      { title: "Broker", cell: (row) => inline(brokerLink(row.id), row.id === session?.nodeId && muted("this node")) },
       { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
       { title: "Address", isMinor: true, cell: (row) => (row.host === null ? UNKNOWN : `${row.host}:${row.port}`) },
       brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
@@ -49,26 +49,27 @@ export function Brokers({ brokers }) {
 /** @param {Broker[]} brokers */
 export function disks(brokers) {
   const rows = brokers.flatMap(({ id, logDirs }) => (logDirs ?? []).map((dir) => ({ id, ...dir })));
-  /** @param {(typeof rows)[number]} row */
-  const usage = ({ error, totalBytes, usableBytes }) => {
-    if (error) return span({ title: error }, badge("Offline", "critical"));
-    if (!totalBytes || usableBytes === null) return UNKNOWN;
-    return inline(bar(1 - usableBytes / totalBytes), percent(1 - usableBytes / totalBytes));
-  };
   const none = brokers.find(({ error }) => error)?.error?.message ?? "No broker has reported its log directories.";
   return card(
     { title: "Disks" },
     dataTable({ rows }, { label: "Disks", none }, [
       { title: "Broker", cell: (row) => row.id },
       { title: "Log directory", fills: true, cell: (row) => clipped(row.path) },
-      { title: "Used", cell: usage },
+      { title: "Used", cell: diskUsage },
       { title: "Free", isNumber: true, cell: (row) => bytes(row.usableBytes) },
     ]),
   );
 }
 
+/** @param {LogDir} dir */
+export function diskUsage({ error, totalBytes, usableBytes }) {
+  if (error) return span({ title: error }, badge("Offline", "critical"));
+  if (!totalBytes || usableBytes === null) return UNKNOWN;
+  return inline(bar(1 - usableBytes / totalBytes), percent(1 - usableBytes / totalBytes));
+}
+
 /** @param {Broker} broker */
-function stateBadge({ state, error }) {
+export function stateBadge({ state, error }) {
   return span({ title: error?.message }, badge(sentence(state), state === "up" ? "good" : "critical"));
 }
 

@@ -9,6 +9,7 @@ import { session } from "../../lib/api.js";
 import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h, strong } from "../../lib/view.js";
+import { ReassignmentSummary } from "../broker/reassignments.js";
 import { manualLink } from "../manual.js";
 import { Balancer } from "./balancer.js";
 import { Brokers, disks } from "./brokers.js";
@@ -24,7 +25,7 @@ function ControllerOverview() {
 }
 
 /** @param {Problem} problem */
-function problemNotice({ severity, title, cause, manual }) {
+export function problemNotice({ severity, title, cause, manual }) {
   return notice(severity, strong(title), div(cause, " ", manualLink(manual, "What to do")));
 }
 
@@ -38,6 +39,7 @@ function ClusterOverview() {
     data && [
       h(Brokers, { brokers: data.brokers }),
       unhealthyPartitions(data),
+      data.quorum && h(ReassignmentSummary, {}),
       h(Balancer, {}),
       div({ class: "columns" }, data.quorum && quorum(data.quorum), disks(data.brokers)),
     ],

@@ -1,0 +1,111 @@
+//! One broker with its problems, log directories, replicas and configs.
+//!
+//! The cluster's metadata lists the replicas, so a broker that is down still has a page.
+
+use super::context::Context;
+use super::log_dirs::{Log, LogDirs};
+use super::overview::{broker_json, with_log_dirs, with_short_timeout};
+use super::page::{Page, choice, known};
+use super::topics::config;
+use super::warnings::warning;
+use crate::call::{Call, Failure};
+use kafka_client::admin::configs::Resource;
+use kafka_client::cluster::Partition;
+use kafka_client::health::brokers::{self, Broker, State};
+use kafka_client::health::problems::{self, Problem};
+use serde_json::{Value, json};
+
+struct Replica<'a> {
+    topic: &'a str,
+    partition: &'a Partition,
+    state: ReplicaState,
+    log: Option<Log>,
+}
+
+/// The worst state sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ReplicaState {
+    Offline,
+    OutOfSync,
+    Leader,
+    Follower,
+}
+
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (page, sort) = (Page::of(call)?, choice(call, "sort", &["state", "name", "size"])?);
+    let id = call.required("id")?;
+    let unknown = || Failure::not_found(format!("The cluster has no broker {id:.300}."));
+    let id: i32 = id.parse().map_err(|_| unknown())?;
+    let (connections, topics) = (context.brokers()?, context.topics()?);
+    let dirs = context.log_dirs(&connections)?;
+    let brokers = with_log_dirs(brokers::list(&connections.registry, &topics.0), &dirs);
+    let broker = brokers.get(&id).ok_or_else(unknown)?;
+
+    let assigned = topics.partitions().filter(|(_, partition)| partition.replicas.contains(&id));
+    let mut replicas: Vec<_> =
+        assigned.map(|(topic, partition)| Replica::new(id, broker, topic, partition, &dirs)).collect();
+    let count = |state| replicas.iter().filter(|replica| replica.state == state).count();
+    let mut response = broker_json(id, broker, &dirs);
+    response["offlineCount"] = count(ReplicaState::Offline).into();
+    response["outOfSyncCount"] = count(ReplicaState::OutOfSync).into();
+    response["problems"] = problems::of_broker(id, broker).iter().map(Problem::to_json).collect();
+    response["configs"] = configs(id, broker, context);
+
+    replicas.retain(|replica| page.matches(replica.topic));
+    match sort {
+        "state" => replicas.sort_by_key(|replica| (replica.state, replica.partition.leader >= 0)),
+        "size" => replicas.sort_by_key(|replica| replica.log.map(|log| log.size_bytes)),
+        _ => {}
+    }
+    response["replicas"] = page.to_json(replicas, |replica| replica.to_json(&dirs));
+    Ok(response)
+}
+
+/// Only a broker itself describes its configs. Any other knows the dynamic defaults of the cluster.
+fn configs(id: i32, broker: &Broker, context: &mut Context<'_>) -> Value {
+    let name = if broker.state == State::Up { id.to_string() } else { String::new() };
+    match with_short_timeout(context.cluster(), |it| it.describe_configs(Resource::Broker, &name, false)) {
+        Ok(entries) => json!({"rows": entries.iter().map(config).collect::<Value>(), "error": null}),
+        Err(exception) => json!({"rows": [], "error": warning(&exception.into())}),
+    }
+}
+
+impl<'a> Replica<'a> {
+    fn new(id: i32, broker: &Broker, topic: &'a str, partition: &'a Partition, dirs: &LogDirs) -> Self {
+        let log = dirs.log(id, topic, partition.index);
+        let state = if broker.state == State::Fenced || (log.is_none() && dirs.has_offline_dir(id)) {
+            ReplicaState::Offline
+        } else if partition.leader == id {
+            ReplicaState::Leader
+        } else if partition.isr.contains(&id) {
+            ReplicaState::Follower
+        } else {
+            ReplicaState::OutOfSync
+        };
+        Self { topic, partition, state, log }
+    }
+
+    fn to_json(&self, dirs: &LogDirs) -> Value {
+        json!({
+            "topic": self.topic,
+            "partition": self.partition.index,
+            "state": self.state.name(),
+            "leader": known(self.partition.leader),
+            "replicas": self.partition.replicas,
+            "isr": self.partition.isr,
+            "logDir": self.log.and_then(|log| dirs.path(log)),
+            "sizeBytes": self.log.map(|log| log.size_bytes),
+        })
+    }
+}
+
+impl ReplicaState {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Offline => "offline",
+            Self::OutOfSync => "out_of_sync",
+            Self::Leader => "leader",
+            Self::Follower => "follower",
+        }
+    }
+}

@@ -1,0 +1,52 @@
+// A searchable table of configs, with the source of each value.
+
+/** @import { Config } from "../../types/cluster.js" */
+/** @import { Column } from "./table.js" */
+import { bytes, duration } from "../lib/format.js";
+import { param } from "../lib/location.js";
+import { code, div, h } from "../lib/view.js";
+import { Search } from "./fields.js";
+import { toolbar } from "./layout.js";
+import { badge, inline, muted } from "./marks.js";
+import { dataTable } from "./table.js";
+
+const SOURCES = {
+  topic: "This topic",
+  broker: "Dynamic, this broker",
+  cluster: "Dynamic, all brokers",
+  static: "server.properties",
+  default: "Default",
+  unknown: "Unknown",
+};
+
+/**
+ * @param {Config[]} configs
+ * @param {{ own: Config["source"], none: string }} options `own` is the source to highlight.
+ * @param {Column<Config> | false} [action]
+ */
+export function configTable(configs, { own, none }, action = false) {
+  const search = param("search")?.toLowerCase() ?? "";
+  /** @param {Config} config */
+  const rank = ({ source }) => Object.keys(SOURCES).indexOf(source);
+  const rows = configs.filter(({ name }) => name.includes(search)).sort((left, right) => rank(left) - rank(right) || left.name.localeCompare(right.name));
+  return [
+    toolbar(h(Search, { label: "Search configs" })),
+    div(
+      { class: "card" },
+      dataTable({ rows }, { label: "Configs", none: configs.length > 0 ? "No config matches the search." : none, key: (row) => row.name }, [
+        { title: "Name", cell: (row) => row.name },
+        { title: "Value", wraps: true, cell: value },
+        { title: "Source", cell: ({ source }) => (source === "default" ? muted(SOURCES[source]) : badge(SOURCES[source], source === own ? "info" : "neutral")) },
+        action,
+      ]),
+    ),
+  ];
+}
+
+/** @param {Config} config */
+function value({ name, value: text, sensitive }) {
+  if (!text) return muted(sensitive ? "Hidden" : text === null ? "Not set" : "Empty");
+  const number = Number(text);
+  const format = name.endsWith(".ms") ? duration : name.endsWith(".bytes") ? bytes : null;
+  return inline(code(text), format && number >= 1000 && number <= Number.MAX_SAFE_INTEGER && muted(format(number)));
+}

@@ -1,0 +1,96 @@
+// One broker: its problems, figures and disks, and tabs for replicas, reassignments and configs.
+
+/** @import { BrokerDetails } from "../../../types/brokers.js" */
+import { configTable } from "../../components/configs.js";
+import { Search } from "../../components/fields.js";
+import { card, page, stats, switcher, toolbar } from "../../components/layout.js";
+import { badge, clipped, inline, muted, replicaList, topicLink } from "../../components/marks.js";
+import { failure, loaded, noneVisible, notice } from "../../components/notice.js";
+import { dataTable, pageQuery, sortQuery } from "../../components/table.js";
+import { UNKNOWN, bytes, count, sentence } from "../../lib/format.js";
+import { href, param } from "../../lib/location.js";
+import { useGet } from "../../lib/poll.js";
+import { div, h } from "../../lib/view.js";
+import { diskUsage, stateBadge } from "../overview/brokers.js";
+import { problemNotice } from "../overview/overview.js";
+import { Reassignments } from "./reassignments.js";
+
+const TABS = ["replicas", "reassignments", "configs"];
+const TONES = /** @type {const} */ ({ offline: "critical", out_of_sync: "warning", leader: "info", follower: "neutral" });
+
+/** @param {{ id: string, tab?: string }} props */
+export function Broker({ id, tab: requested }) {
+  const tab = TABS.find((known) => known === requested) ?? TABS[0];
+  const sorted = sortQuery(/** @type {const} */ (["state", "name", "size"]));
+  const broker = useGet("broker", { id, ...pageQuery(), ...sorted });
+  const { data } = broker;
+  return page(
+    {
+      title: `Broker ${id}`,
+      parent: ["Brokers", href(["brokers"])],
+      beside: data && [stateBadge(data), data.host !== null && muted(`${data.host}:${data.port}`)],
+    },
+    loaded(broker, (shown) => [
+      shown.problems.map(problemNotice),
+      figures(shown),
+      shown.error?.kind !== "denied" && disks(shown),
+      switcher("tabs", "Broker", TABS.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
+      tab === "replicas" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, replicas(shown, sorted))],
+      tab === "reassignments" && h(Reassignments, { broker: shown.id }),
+      tab === "configs" && configs(shown),
+    ]),
+  );
+}
+
+/** @param {BrokerDetails} broker */
+function figures({ leaderCount, replicaCount, outOfSyncCount, offlineCount, logDirs, rack }) {
+  return stats([
+    ["Leaders", count(leaderCount)],
+    ["Replicas", count(replicaCount)],
+    ["Out of sync", count(outOfSyncCount), outOfSyncCount > 0 && "warning"],
+    ["Offline", count(offlineCount), offlineCount > 0 && "critical"],
+    ["Size", bytes(logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))],
+    rack !== null && ["Rack", clipped(rack)],
+  ]);
+}
+
+/** @param {BrokerDetails} broker */
+function disks({ logDirs, error }) {
+  const none = error?.message ?? "A broker reports its log directories only while it is up.";
+  return card(
+    { title: "Disks" },
+    dataTable({ rows: logDirs ?? [] }, { label: "Disks", none, key: (row) => row.path }, [
+      { title: "Log directory", fills: true, cell: (row) => clipped(row.path) },
+      { title: "Used", cell: (row) => inline(diskUsage(row), row.cordoned && badge("Cordoned", "warning")) },
+      { title: "Replicas", isMinor: true, isNumber: true, cell: (row) => (row.error ? UNKNOWN : count(row.replicaCount)) },
+      { title: "Size", isMinor: true, isNumber: true, hint: "The size of its replicas", cell: (row) => (row.error ? UNKNOWN : bytes(row.sizeBytes)) },
+      { title: "Free", isNumber: true, cell: (row) => bytes(row.usableBytes) },
+      { title: "Capacity", isMinor: true, isNumber: true, cell: (row) => bytes(row.totalBytes) },
+    ]),
+  );
+}
+
+/**
+ * @param {BrokerDetails} broker
+ * @param {{ sort: string, order: string }} sorted
+ */
+function replicas({ replicas: rows, logDirs }, sorted) {
+  const none = param("search") ? "No topic matches the search." : noneVisible("replicas on this broker");
+  return dataTable(rows, { label: "Replicas", none, key: (row) => `${row.topic} ${row.partition}`, sorted }, [
+    { title: "Topic", sort: "name", cell: (row) => topicLink(row.topic) },
+    { title: "Partition", isNumber: true, cell: (row) => row.partition },
+    { title: "State", sort: "state", cell: (row) => inline(badge(sentence(row.state), TONES[row.state]), row.leader === null && badge("No leader", "critical")) },
+    { title: "Replicas", isMinor: true, cell: replicaList },
+    logDirs !== null && logDirs.length > 1 && { title: "Log directory", isMinor: true, cell: (row) => clipped(row.logDir ?? UNKNOWN) },
+    { title: "Size", sort: "size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
+  ]);
+}
+
+/** @param {BrokerDetails} broker */
+function configs({ state, configs: { rows, error } }) {
+  if (error) return failure(error);
+  return [
+    state !== "up" && notice("info", "A broker reports its own configs only while it is up. These are the dynamic configs of all brokers."),
+    configTable(rows, { own: "broker", none: "No dynamic config is set for all brokers." }),
+  ];
+}

@@ -1,0 +1,15 @@
+// All brokers, with the reassignments between them and their disks.
+
+import { page } from "../../components/layout.js";
+import { loaded } from "../../components/notice.js";
+import { useGet } from "../../lib/poll.js";
+import { h } from "../../lib/view.js";
+import { Brokers, disks } from "../overview/brokers.js";
+import { Reassignments } from "./reassignments.js";
+
+export function BrokerList() {
+  return page(
+    { title: "Brokers" },
+    loaded(useGet("overview", {}), ({ brokers }) => [h(Brokers, { brokers }), h(Reassignments, { broker: undefined }), disks(brokers)]),
+  );
+}
