@@ -41,6 +41,7 @@ impl Api {
     }
 
     /// Polls until the response satisfies `holds`, since responses are cached.
+    #[track_caller]
     pub fn until(&self, route: &str, query: &[(&str, &str)], holds: impl Fn(&Value) -> bool) -> Value {
         let deadline = std::time::Instant::now() + Duration::from_secs(60);
         loop {
@@ -54,6 +55,29 @@ impl Api {
             }
             std::thread::sleep(Duration::from_millis(100));
         }
+    }
+
+    /// Polls until `table` of the list at `list`, such as `partitions/rows`, is `expected`. The parts of one
+    /// response come from separate requests and caches, so one part does not show that another is current.
+    #[track_caller]
+    pub fn until_rows(
+        &self,
+        route: &str,
+        query: &[(&str, &str)],
+        list: &str,
+        names: &str,
+        expected: &[&str],
+    ) -> Value {
+        self.until(route, query, |it| {
+            it.pointer(&format!("/{list}"))
+                .is_some_and(|rows| rows.is_array() && table(rows, names) == expected)
+        })
+    }
+
+    /// Polls until `fields` of the response is `expected`.
+    #[track_caller]
+    pub fn until_fields(&self, route: &str, query: &[(&str, &str)], names: &str, expected: &str) -> Value {
+        self.until(route, query, |it| fields(it, names) == expected)
     }
 
     pub fn post(&self, route: &str, body: Value) -> Response {

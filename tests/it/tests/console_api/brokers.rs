@@ -54,6 +54,7 @@ fn the_console_restores_its_own_drained_broker_after_a_restart_and_reports_a_los
     let overview =
         api.until("overview", &[], |it| problems(it) == ["quorum_no_leader", "broker_unreachable"]);
     assert_eq!(fields(&overview, "quorum partitionCount"), "null 6");
+    api.until_fields("reassignments", &[], "total warnings/0/kind", "0 unavailable");
 }
 
 #[test]
@@ -79,6 +80,8 @@ fn a_hung_or_dead_broker_is_reported_with_partial_results() {
     let topic =
         api.until("topic", &[("name", "single")], |it| it["partitions"]["rows"][0]["endOffset"] == "1");
     assert_eq!(fields(&topic, "endOffsetSum partitions/rows/1/endOffset"), "null null");
+    let names = "state problems/0/kind replicas/total logDirs configs/error";
+    api.until_fields("broker", &[("id", "3")], names, "unreachable broker_unreachable 2 null null");
 
     cluster[3].kill();
     let expected = ["offline_partitions", "under_min_isr", "broker_down", "under_replicated"];

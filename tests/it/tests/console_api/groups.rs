@@ -61,7 +61,6 @@ fn groups_of_every_type_show_their_members_and_lag() {
         connection.call_highest(&join).unwrap().assignment?.topic_partitions.pop()
     });
 
-    let groups = api.until("groups", &[], |it| it["total"] == 5 && it["warnings"] == json!([]));
     let expected = [
         &format!("{HOSTILE} classic 0 1"),
         "busy share 1 null",
@@ -69,13 +68,12 @@ fn groups_of_every_type_show_their_members_and_lag() {
         "modern consumer 1 6",
         "stopped streams 0 15",
     ];
-    assert_eq!(table(&groups["rows"], "id type memberCount lag"), expected);
+    api.until_rows("groups", &[], "rows", "id type memberCount lag", &expected);
     // `busy` has no offset, and `modern` has none in one partition.
-    assert_eq!(table(&groups["rows"], "lagPartial"), ["false", "true", "false", "true", "false"]);
-    let behind =
-        api.get("groups", &[("sort", "lag"), ("order", "desc"), ("skip", "2"), ("limit", "1")]).unwrap();
-    assert_eq!(fields(&behind, "total rows/0/id"), "5 modern");
-    assert_eq!(api.get("groups", &[("type", "streams"), ("topic", "words")]).unwrap()["total"], 2);
+    api.until_rows("groups", &[], "rows", "lagPartial", &["false", "true", "false", "true", "false"]);
+    let behind = [("sort", "lag"), ("order", "desc"), ("skip", "2"), ("limit", "1")];
+    api.until_fields("groups", &behind, "total rows/0/id warnings", "5 modern []");
+    api.until_fields("groups", &[("type", "streams"), ("topic", "words")], "total", "2");
     assert_eq!(api.get("groups", &[("topic", "other")]).unwrap()["total"], 0);
 
     let group = |id| api.until("group", &[("id", id)], |it| it["warnings"] == json!([]));
@@ -142,8 +140,7 @@ fn an_offset_reset_commits_the_previewed_offsets_or_nothing() {
         apply(HOSTILE).unwrap_err(),
         "conflict: The offset of t-0 has changed since the preview. Preview it again."
     );
-    let group = api.get("group", &[("id", HOSTILE)]).unwrap();
-    assert_eq!(table(&group["partitions"]["rows"], "offset lag"), ["10 4", "3 0"]);
+    api.until_rows("group", &[("id", HOSTILE)], "partitions/rows", "offset lag", &["10 4", "3 0"]);
 
     create(&node, "u", 1);
     produce(&mut connection, "u", 0, 0..2);
@@ -184,8 +181,12 @@ fn a_classic_group_shows_only_assigned_partitions_that_exist() {
         ..Default::default()
     };
     assert_eq!(connection.call(&sync, 3).unwrap().error_code, 0);
-    let group = api.until("group", &[("id", "g")], |it| it["state"] == "Stable");
-    assert_eq!(fields(&group, "type assignor members/0/lag"), "classic range 0");
+    let group = api.until_fields(
+        "group",
+        &[("id", "g")],
+        "state type assignor members/0/lag",
+        "Stable classic range 0",
+    );
     assert_eq!(group["members"][0]["assignment"], json!([{"topic": "t", "partitions": [0]}]));
     api.until("groups", &[], |it| it["rows"][0]["memberCount"] == 1);
 }

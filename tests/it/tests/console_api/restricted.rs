@@ -56,21 +56,23 @@ fn a_user_restricted_by_acls_sees_only_authorized_data_despite_another_users_cac
     );
 
     assert_eq!(admin.get("topics", &[]).unwrap()["total"], 3);
-    let topics = bob.get("topics", &[]).unwrap();
-    assert_eq!(table(&topics["rows"], "name recordCount sizeBytes"), ["listed 3 null", "open 3 null"]);
-    assert_eq!(table(&topics["warnings"], "kind"), ["denied"]);
-    assert_eq!(fields(&bob.get("topic", &[("name", "open")]).unwrap(), "endOffsetSum configs"), "3 null");
-    assert_eq!(admin.get("groups", &[]).unwrap()["total"], 3);
-    assert_eq!(table(&bob.get("groups", &[]).unwrap()["rows"], "id lag"), ["open 2"]);
-    let overview = bob.get("overview", &[]).unwrap();
+    // These two checks do not poll, which would outlast a cache that users shared.
     assert_eq!(
-        fields(&overview, "problems quorum topicCount brokers/0/state brokers/0/error/kind"),
-        "[] null 2 up denied"
+        table(&bob.get("topics", &[]).unwrap()["rows"], "name sizeBytes"),
+        ["listed null", "open null"]
     );
-    assert_eq!(
-        table(&bob.get("records", &[("topic", "open")]).unwrap()["entries"], "offset"),
-        ["2", "1", "0"]
-    );
+    admin.until_fields("groups", &[], "total", "3");
+    assert!(table(&bob.get("groups", &[]).unwrap()["rows"], "id").iter().all(|id| id == "open"));
+    bob.until_rows("topics", &[], "rows", "name recordCount sizeBytes", &["listed 3 null", "open 3 null"]);
+    bob.until_rows("topics", &[], "warnings", "kind", &["denied"]);
+    bob.until_fields("topic", &[("name", "open")], "endOffsetSum configs", "3 null");
+    bob.until_rows("groups", &[], "rows", "id lag", &["open 2"]);
+    let names = "problems quorum topicCount brokers/0/state brokers/0/error/kind";
+    bob.until_fields("overview", &[], names, "[] null 2 up denied");
+    let names = "replicas/total logDirs error/kind configs/error/kind";
+    bob.until_fields("broker", &[("id", "1")], names, "2 null denied denied");
+    bob.until_fields("reassignments", &[], "total warnings/0/kind", "0 denied");
+    bob.until_rows("records", &[("topic", "open")], "entries", "offset", &["2", "1", "0"]);
     assert_eq!(
         bob.get("records", &[("topic", "listed")]).unwrap_err(),
         "denied: You are not authorized to read the topic listed."
@@ -120,6 +122,8 @@ fn a_transaction_that_has_just_ended_or_has_a_hidden_id_is_not_hanging() {
     node.tool("acls --add --allow-principal User:bob --operation Read --topic t");
     let bob = api.sign_in("bob", "b");
     bob.until("topic", &[("name", "t")], |_| true);
-    let transactions = bob.get("transactions", &[]).unwrap();
-    assert_eq!(fields(&transactions, "hanging open/total warnings/0/kind"), "[] 0 denied");
+    bob.until("transactions", &[], |it| {
+        assert_eq!(fields(it, "hanging open/total"), "[] 0");
+        it["warnings"][0]["kind"] == "denied"
+    });
 }

@@ -14,18 +14,15 @@ fn a_topic_is_created_configured_written_and_deleted() {
     );
     assert_eq!(code(api.post("topics/create", new)), "conflict");
     api.post("topics/create", json!({"name": "audit"})).unwrap();
+    api.until_fields("topics", &[], "total", "2");
 
     // Kafka's Java client sends this key to partition 0 of 3.
     let key = json!({"encoding": "utf8", "data": "abc"});
     let produced =
         api.post("records/produce", json!({"topic": "orders", "key": key, "value": null})).unwrap();
     assert_eq!(fields(&produced, "partition offset"), "0 0");
-    let topics =
-        api.until("topics", &[("sort", "size"), ("order", "desc")], |it| it["warnings"] == json!([]));
-    assert_eq!(
-        table(&topics["rows"], "name partitionCount recordCount sizeBytes"),
-        ["orders 3 1 71", "audit 1 0 0"]
-    );
+    let (by_size, expected) = ([("sort", "size"), ("order", "desc")], ["orders 3 1 71", "audit 1 0 0"]);
+    api.until_rows("topics", &by_size, "rows", "name partitionCount recordCount sizeBytes", &expected);
     let page = api.get("topics", &[("skip", "1"), ("limit", "1")]).unwrap();
     assert_eq!(fields(&page, "total rows/0/name"), "2 orders");
     assert_eq!(fields(&api.get("topics", &[("search", "AUD")]).unwrap(), "total rows/0/name"), "1 audit");
@@ -34,16 +31,15 @@ fn a_topic_is_created_configured_written_and_deleted() {
     assert_eq!(code(api.post("topics/configure", change.clone())), "invalid");
     change["confirm"] = json!("orders");
     api.post("topics/configure", change).unwrap();
-    let topic = api.until("topic", &[("name", "orders"), ("limit", "2")], |it| {
-        it["endOffsetSum"] == "1" && it["partitionCount"] == 4
-    });
-    let partitions =
-        table(&topic["partitions"]["rows"], "partition leader isr startOffset localStartOffset endOffset");
-    assert_eq!(partitions, ["0 1 [1] 0 0 1", "1 1 [1] 0 0 0"]);
-    let configs = table(&topic["configs"], "name value source");
+    let query = [("name", "orders"), ("limit", "2")];
+    api.until_fields("topic", &query, "endOffsetSum partitionCount warnings", "1 4 []");
+    let names = "partition leader isr startOffset localStartOffset endOffset";
+    api.until_rows("topic", &query, "partitions/rows", names, &["0 1 [1] 0 0 1", "1 1 [1] 0 0 0"]);
     for config in ["retention.bytes 1000000 topic", "segment.ms 604800000 default", "retention.ms -1 static"]
     {
-        assert!(configs.iter().any(|it| it == config), "{config} in {configs:?}");
+        api.until("topic", &query, |it| {
+            table(&it["configs"], "name value source").contains(&config.to_owned())
+        });
     }
 
     assert_eq!(code(api.post("topics/delete", json!({"name": "orders", "confirm": "Orders"}))), "invalid");
@@ -59,6 +55,7 @@ fn a_topic_is_created_configured_written_and_deleted() {
 fn bad_input_is_rejected_and_changes_nothing() {
     let (_node, api) = start(&[]);
     api.post("topics/create", json!({"name": "t", "partitions": 2})).unwrap();
+    api.until_fields("topics", &[], "total", "1");
     for (route, body) in [
         ("topics/create", json!({"name": HOSTILE})),
         ("topics/create", json!({"name": "x".repeat(40_000)})),
@@ -88,8 +85,7 @@ fn bad_input_is_rejected_and_changes_nothing() {
         assert_eq!(code(api.get("records", &[("topic", "t"), (name, value)])), "invalid", "{name}");
     }
     assert_eq!(code(api.get("records", &[("topic", "t"), ("from", "time"), ("time", "-2")])), "invalid");
-    let topics = api.until("topics", &[], |it| it["warnings"] == json!([]));
-    assert_eq!(table(&topics["rows"], "name partitionCount recordCount"), ["t 2 0"]);
+    api.until_rows("topics", &[], "rows", "name partitionCount recordCount", &["t 2 0"]);
 }
 
 #[test]
@@ -99,6 +95,7 @@ fn the_node_need_not_reach_its_own_advertised_address() {
     let advertised = format!("PLAINTEXT://127.0.0.1:{mapped},EXTERNAL://127.0.0.1:{external}");
     let (_node, api) = start(&[("advertised.listeners", &advertised)]);
     api.post("topics/create", json!({"name": "t"})).unwrap();
+    api.until_fields("topics", &[], "total", "1");
     api.post("records/produce", json!({"topic": "t"})).unwrap();
     api.until("topics", &[], |it| it["rows"][0]["recordCount"] == "1");
 }
@@ -118,5 +115,5 @@ fn the_console_rejects_changes_to_internal_topics() {
             assert!(api.post(route, body).unwrap_err().contains("is an internal topic"), "{route}");
         }
     }
-    assert_eq!(table(&api.get("topics", &[("internal", "true")]).unwrap()["rows"], "internal"), ["true"; 2]);
+    api.until_rows("topics", &[("internal", "true")], "rows", "internal", &["true"; 2]);
 }
