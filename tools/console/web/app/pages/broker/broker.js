@@ -9,18 +9,19 @@ import { failure, loaded, noneVisible, notice } from "../../components/notice.js
 import { dataTable, pageQuery, sortQuery } from "../../components/table.js";
 import { UNKNOWN, bytes, count, sentence } from "../../lib/format.js";
 import { href, param } from "../../lib/location.js";
+import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
 import { diskUsage, stateBadge } from "../overview/brokers.js";
 import { problemNotice } from "../overview/overview.js";
 import { Reassignments } from "./reassignments.js";
 
-const TABS = ["replicas", "reassignments", "configs"];
 const TONES = /** @type {const} */ ({ offline: "critical", out_of_sync: "warning", leader: "info", follower: "neutral" });
 
 /** @param {{ id: string, tab?: string }} props */
 export function Broker({ id, tab: requested }) {
-  const tab = TABS.find((known) => known === requested) ?? TABS[0];
+  const tabs = ["replicas", mayOnCluster("DESCRIBE") && "reassignments", mayOnCluster("DESCRIBE_CONFIGS") && "configs"].filter((name) => name !== false);
+  const tab = tabs.find((known) => known === requested) ?? tabs[0];
   const sorted = sortQuery(/** @type {const} */ (["state", "name", "size"]));
   const broker = useGet("broker", { id, ...pageQuery(), ...sorted });
   const { data } = broker;
@@ -33,8 +34,8 @@ export function Broker({ id, tab: requested }) {
     loaded(broker, (shown) => [
       shown.problems.map(problemNotice),
       figures(shown),
-      shown.error?.kind !== "denied" && disks(shown),
-      switcher("tabs", "Broker", TABS.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
+      mayOnCluster("DESCRIBE") && disks(shown),
+      switcher("tabs", "Broker", tabs.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
       tab === "replicas" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, replicas(shown, sorted))],
       tab === "reassignments" && h(Reassignments, { broker: shown.id }),
       tab === "configs" && configs(shown),

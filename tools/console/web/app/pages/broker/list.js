@@ -2,6 +2,7 @@
 
 import { page } from "../../components/layout.js";
 import { loaded } from "../../components/notice.js";
+import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { h } from "../../lib/view.js";
 import { Brokers, disks } from "../overview/brokers.js";
@@ -10,6 +11,6 @@ import { Reassignments } from "./reassignments.js";
 export function BrokerList() {
   return page(
     { title: "Brokers" },
-    loaded(useGet("overview", {}), ({ brokers }) => [h(Brokers, { brokers }), h(Reassignments, { broker: undefined }), disks(brokers)]),
+    loaded(useGet("overview", {}), ({ brokers }) => [h(Brokers, { brokers }), mayOnCluster("DESCRIBE") && [h(Reassignments, { broker: undefined }), disks(brokers)]]),
   );
 }
