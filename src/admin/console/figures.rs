@@ -87,6 +87,11 @@ impl console::Node for Figures {
         self.observer.listener_tls(listener).map(|tls| tls.context().server_trust_pem())
     }
 
+    fn certificate_user(&self, listener: &str, key: &str, chain: &str) -> Result<String, String> {
+        let tls = self.observer.listener_tls(listener).ok_or("the listener is not open")?;
+        super::certificate::user(&tls.context(), key, chain)
+    }
+
     fn log(&self, message: &str, fields: &[log::Field]) {
         log::info(message, fields);
     }

@@ -7,6 +7,7 @@
 //! - while no console is open, there is no thread or timer, and no sample is taken.
 
 mod alerts;
+mod certificate;
 mod figures;
 mod readings;
 

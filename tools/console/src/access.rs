@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - a connection is authenticated with the user's own credentials, or with none;
-//! - a deleted user, a changed password or an expired token takes effect within `VERIFIED_AGE_MAX`, or within
-//!   `CONNECTION_AGE_MAX` while the node accepts no new connection.
+//! - a deleted user, a changed password, an expired token or a rejected certificate takes effect within
+//!   `VERIFIED_AGE_MAX`, or within `CONNECTION_AGE_MAX` while the node accepts no new connection.
 
 use crate::call::{Failure, Kind, Method};
 use crate::kafka::State;
@@ -42,6 +42,7 @@ pub(crate) struct Home {
 #[derive(Debug)]
 pub(crate) struct User {
     pub name: Option<String>,
+    has_certificate: bool,
     home: Home,
     /// The client that others are forked from. It holds the credentials and never connects.
     template: Mutex<Cluster>,
@@ -65,6 +66,7 @@ impl User {
     pub fn new(name: Option<String>, home: &Home, mut props: Props) -> Result<Self, Failure> {
         let bootstrap = &home.bootstrap;
         props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        let has_certificate = props.contains_key(crate::login::KEY);
         let mut template = Cluster::new(bootstrap, false, props).map_err(|exception| {
             let cause = exception.cause.as_deref().unwrap_or(&exception).message();
             Failure::unavailable(format!("The console cannot connect to {bootstrap}: {cause}"))
@@ -72,6 +74,7 @@ impl User {
         template.set_quiet();
         Ok(Self {
             name,
+            has_certificate,
             home: home.clone(),
             template: Mutex::new(template),
             idle: Mutex::default(),
@@ -90,6 +93,9 @@ impl User {
         }
         let security = lock(&self.template).security().clone();
         let connected = Connection::connect_with(&self.home.bootstrap, CLIENT_ID, VERIFY_TIMEOUT, &security);
+        if let (true, Err(client::Error::Tls(cause))) = (self.has_certificate, &connected) {
+            return Err(Failure::new(Kind::Unauthenticated, format!("SSL handshake failed: {cause}")));
+        }
         if let Err(failure) = connected.map_err(|error| Failure::from(exception_of(&error)))
             && failure.kind == Kind::Unauthenticated
         {

@@ -35,7 +35,8 @@ pub struct Config {
 pub enum Mode {
     /// As `User:ANONYMOUS`, like any client of the listener.
     Open(Listener),
-    /// As the user who signs in with one of these mechanisms.
+    /// As the user who signs in with one of these mechanisms, or with a client certificate if the listener
+    /// has no SASL.
     SignIn(Listener, Vec<Mechanism>),
     /// The console cannot authenticate, for this reason.
     Unsupported(String),
@@ -110,11 +111,12 @@ fn choose(config: &StaticConfig, named: Option<&str>) -> Result<(Mode, String), 
         let is_inter_broker = endpoint.name == node.inter_broker_listener;
         match mode {
             // The inter-broker listener may know only the brokers' passwords.
-            Mode::SignIn(..) => (0, is_inter_broker),
-            Mode::Unsupported(_) | Mode::Controller => (1, is_inter_broker),
+            Mode::SignIn(..) if endpoint.protocol.has_sasl() => (0, is_inter_broker),
+            Mode::SignIn(..) => (1, is_inter_broker),
+            Mode::Unsupported(_) | Mode::Controller => (2, is_inter_broker),
             // The inter-broker listener's advertised addresses are certain to be reachable from here, also in
             // a container.
-            Mode::Open(_) => (2, !is_inter_broker),
+            Mode::Open(_) => (3, !is_inter_broker),
         }
     };
     let chosen = listeners.map(|endpoint| (mode_of(config, endpoint), endpoint)).min_by_key(preference);
@@ -141,20 +143,26 @@ fn mode_of(config: &StaticConfig, endpoint: &Endpoint) -> Mode {
     let listener = Listener { name: name.clone(), protocol, identification };
     let unsupported = |what: &str| {
         Mode::Unsupported(format!(
-            "Listener {name} needs {what}, which the console cannot present for a user. Add a listener with PLAIN, SCRAM \
-             or OAUTHBEARER, or name another listener in {LISTENER}."
+            "Listener {name} {what}, so the console cannot sign a user in. Add a listener with PLAIN, SCRAM, \
+             OAUTHBEARER or SSL with ssl.client.auth=required, or name another listener in {LISTENER}."
         ))
     };
-    if client_auth == "required" || (client_auth != "none" && !protocol.has_sasl()) {
-        return unsupported("a client certificate");
-    }
-    if !protocol.has_sasl() {
-        return Mode::Open(listener);
+    match (protocol.has_sasl(), client_auth.as_str()) {
+        (false, "none") => return Mode::Open(listener),
+        (false, "required") => return Mode::SignIn(listener, Vec::new()),
+        // A broker that does not know the certificate's CA would authorize the user as `User:ANONYMOUS`.
+        (false, _) => return unsupported("requests a client certificate without requiring one"),
+        (true, "required") => return unsupported("needs both SASL and a client certificate"),
+        (true, _) => {}
     }
     let enabled = setting("sasl.enabled.mechanisms").unwrap_or_default().split(',').map(str::trim);
     let mechanisms: Vec<_> =
         enabled.filter_map(Mechanism::by_name).filter(|it| *it != Mechanism::Gssapi).collect();
-    if mechanisms.is_empty() { unsupported("a Kerberos ticket") } else { Mode::SignIn(listener, mechanisms) }
+    if mechanisms.is_empty() {
+        unsupported("needs a Kerberos ticket")
+    } else {
+        Mode::SignIn(listener, mechanisms)
+    }
 }
 
 /// The address that the listener is bound to; with TLS the advertised one, which its certificate is for.
@@ -200,8 +208,18 @@ mod tests {
                 "[Plain] outer:19092",
             ),
             (["PLAINTEXT", "SASL_PLAINTEXT"], "", "Listener CLIENT needs a Kerberos ticket"),
-            (["PLAINTEXT", "SSL"], "ssl.client.auth=required", "Listener CLIENT needs a client certificate"),
-            (["PLAINTEXT", "SSL"], "ssl.client.auth=requested", "Listener CLIENT needs a client certificate"),
+            (["PLAINTEXT", "SSL"], "ssl.client.auth=required", "[] outer:19092"),
+            (
+                ["SASL_SSL", "SSL"],
+                "sasl.enabled.mechanisms=PLAIN ssl.client.auth=required",
+                "[Plain] inner:9091",
+            ),
+            (
+                ["PLAINTEXT", "SASL_SSL"],
+                "listener.name.client.ssl.client.auth=required",
+                "Listener CLIENT needs both",
+            ),
+            (["PLAINTEXT", "SSL"], "ssl.client.auth=requested", "Listener CLIENT requests a client"),
             (["PLAINTEXT", "SASL_SSL"], "corelog.console.listener.name=internal", "open 127.0.0.1:9091"),
         ] {
             let config = read(protocols, more).unwrap().unwrap();

@@ -1,7 +1,7 @@
 //! Turns a sign-in form into the properties of a Kafka client.
 //!
-//! Invariant: the client gets no key store, no JAAS file and no config provider, so only the form decides its
-//! principal.
+//! Invariant: the client gets no key store file, no JAAS file and no config provider, so only the form decides
+//! its principal.
 
 use crate::call::Failure;
 use crate::config::Listener;
@@ -12,7 +12,12 @@ use security::sasl::Mechanism;
 use security::sasl::classes::STRIMZI_LOGIN;
 use serde_json::Value;
 
+/// Stands for a client certificate in the list of mechanisms.
+pub const CERTIFICATE: &str = "SSL";
+pub const KEY: &str = "ssl.keystore.key";
+pub const CHAIN: &str = "ssl.keystore.certificate.chain";
 const FIELD_SIZE_MAX: usize = 16 << 10;
+const PEM_SIZE_MAX: usize = 32 << 10;
 const PACKAGE: &str = "org.apache.kafka.common.security";
 
 /// The properties to connect to the listener, without credentials. `trusted` are certificates in PEM.
@@ -60,6 +65,27 @@ pub fn credentials(form: &Value, offered: &[Mechanism]) -> Result<(String, Props
     };
     props.insert("sasl.jaas.config".to_owned(), format!("{PACKAGE}.{entry};"));
     Ok((name, props))
+}
+
+/// The key store properties from a form with a private key and its certificate chain in PEM.
+pub fn key_store(form: &Value) -> Result<Props, Failure> {
+    let pem =
+        form["pem"].as_str().filter(|pem| form["mechanism"] == CERTIFICATE && pem.len() <= PEM_SIZE_MAX);
+    let pem = pem.ok_or_else(|| {
+        Failure::invalid("The listener needs a client certificate and its key, in at most 32 KiB of PEM.")
+    })?;
+    // An encrypted key names the cost of its own decryption, and the sender is not authenticated yet.
+    if pem.contains("ENCRYPTED PRIVATE KEY") || pem.contains("4,ENCRYPTED") {
+        return Err(Failure::invalid("The private key is encrypted. Decrypt it with openssl pkey."));
+    }
+    let blocks = |label: &str| {
+        let end = format!("{label}-----");
+        let blocks = pem.split("-----BEGIN ").skip(1).filter(|block| block.contains(&end));
+        let text: String = blocks.flat_map(|block| ["-----BEGIN ", block]).collect();
+        let missing = || Failure::invalid(format!("The files have no {} in PEM.", label.to_lowercase()));
+        if text.is_empty() { Err(missing()) } else { Ok(text) }
+    };
+    Ok(Props::from([(CHAIN.to_owned(), blocks("CERTIFICATE")?), (KEY.to_owned(), blocks("PRIVATE KEY")?)]))
 }
 
 fn quoted(text: &str) -> String {

@@ -42,6 +42,9 @@ pub trait Node: Send + Sync {
     fn release(&self);
     /// The certificates, in PEM, by which a client recognises the brokers on a listener with TLS.
     fn trusted_certificates(&self, listener: &str) -> Option<String>;
+    /// The user name that a listener gives a client with this private key and certificate chain in PEM, or the
+    /// reason why it rejects the client.
+    fn certificate_user(&self, listener: &str, key: &str, chain: &str) -> Result<String, String>;
     fn log(&self, message: &str, fields: &[(&str, &dyn Display)]);
 }
 
@@ -233,23 +236,30 @@ impl Console {
         let Mode::SignIn(listener, mechanisms) = &self.config.mode else {
             return Err(Failure::invalid("This console has no sign-in."));
         };
-        let (name, credentials) = login::credentials(&job.call.body, mechanisms)?;
+        let (name, credentials) = if listener.protocol.has_sasl() {
+            login::credentials(&job.call.body, mechanisms).map(|(name, props)| (Some(name), props))?
+        } else {
+            (None, login::key_store(&job.call.body)?)
+        };
         let client = job.peer.address;
-        // A token's subject is not verified yet, and an opaque token has none.
-        let is_token = credentials["sasl.mechanism"] == Mechanism::OAuthBearer.name();
-        let account =
-            Account::new(client.ip(), if is_token { &credentials["sasl.jaas.config"] } else { &name });
+        let claimed = match &name {
+            None => &credentials[login::CHAIN],
+            // A token's subject is not verified yet, and an opaque token has none.
+            Some(_) if credentials["sasl.mechanism"] == Mechanism::OAuthBearer.name() => {
+                &credentials["sasl.jaas.config"]
+            }
+            Some(name) => name,
+        };
+        let account = Account::new(client.ip(), claimed);
         if !lock(&self.attempts).begin(Instant::now(), account) {
             return Err(Failure::new(Kind::Busy, "Too many failed sign-ins. Try again in a minute."));
         }
-        let user = self.user(Some(name.clone()), listener, credentials)?;
-        if let Err(exception) = Access::new(Arc::clone(&user)).cluster().id() {
+        let user = self.authenticate(name, listener, credentials).inspect_err(|failure| {
             // The name is left out: it may be a password that was typed into the wrong field.
-            let failure = Failure::from(exception);
             self.node.log("console sign-in failed", &[("client", &client), ("reason", &failure.message)]);
-            return Err(failure);
-        }
+        })?;
         lock(&self.attempts).succeed(account);
+        let name = user.name.as_deref().unwrap_or_default();
         self.node.log("console sign-in", &[("user", &format!("{name:.200}")), ("client", &client)]);
         let [id, csrf_token] = [(); 2].map(|()| lock(&self.rng).nonce());
         let session = Session::new(Instant::now(), Secret::new(id.as_str()), csrf_token, user);
@@ -260,6 +270,25 @@ impl Console {
         }
         sessions.insert(session);
         Ok(response)
+    }
+
+    /// Connects with the credentials. Without a `name`, they are a key store, whose certificate names the user.
+    fn authenticate(
+        &self,
+        name: Option<String>,
+        listener: &Listener,
+        credentials: Props,
+    ) -> Result<Arc<User>, Failure> {
+        let of_certificate = || {
+            self.node.certificate_user(&listener.name, &credentials[login::KEY], &credentials[login::CHAIN])
+        };
+        let name = name.map_or_else(of_certificate, Ok).map_err(|cause| {
+            let message = format!("Listener {} rejects the certificate: {cause}.", listener.name);
+            Failure::new(Kind::Unauthenticated, message)
+        })?;
+        let user = self.user(Some(name), listener, credentials)?;
+        Access::new(Arc::clone(&user)).cluster().id()?;
+        Ok(user)
     }
 
     fn anonymous(&self, listener: &Listener) -> Result<Arc<User>, Failure> {
@@ -303,18 +332,23 @@ impl Console {
 
     /// The `Session` of `web/types/node.d.ts`.
     fn describe(&self, session: Option<&Session>) -> Response {
-        let (state, notice, mechanisms) = match &self.config.mode {
-            Mode::Open(_) => ("open", None, &[][..]),
-            Mode::SignIn(_, offered) if session.is_some() => ("signed_in", None, &offered[..]),
-            Mode::SignIn(_, offered) => ("signed_out", None, &offered[..]),
-            Mode::Unsupported(why) => ("unsupported", Some(why.as_str()), &[][..]),
-            Mode::Controller => ("controller", Some(CONTROLLER_NOTICE), &[][..]),
+        let (state, notice) = match &self.config.mode {
+            Mode::Open(_) => ("open", None),
+            Mode::SignIn(..) if session.is_some() => ("signed_in", None),
+            Mode::SignIn(..) => ("signed_out", None),
+            Mode::Unsupported(why) => ("unsupported", Some(why.as_str())),
+            Mode::Controller => ("controller", Some(CONTROLLER_NOTICE)),
+        };
+        let mechanisms = match &self.config.mode {
+            Mode::SignIn(listener, _) if !listener.protocol.has_sasl() => vec![login::CERTIFICATE],
+            Mode::SignIn(_, offered) => offered.iter().map(|mechanism| mechanism.name()).collect(),
+            _ => Vec::new(),
         };
         response::json(&json!({
             "state": state,
             "notice": notice,
             "user": session.and_then(|session| session.user.name.as_deref()),
-            "mechanisms": mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>(),
+            "mechanisms": mechanisms,
             "csrfToken": self.csrf_token_of(session),
             "changesAllowed": self.config.allows_changes,
             "nodeId": self.config.home.node_id,

@@ -359,12 +359,12 @@ fn console_sign_in_accepts_a_bearer_token_unless_the_node_sets_oauth_access_toke
 }
 
 #[test]
-fn with_only_client_certificates_the_console_shows_nothing() {
+fn with_optional_client_certificates_the_console_shows_nothing() {
     let (store, ca) = (data("server.pem"), data("ca.crt"));
     let settings = [
         ("ssl.keystore.location", store.as_str()),
         ("ssl.truststore.location", &ca),
-        ("ssl.client.auth", "required"),
+        ("ssl.client.auth", "requested"),
     ];
     let (_node, browser) = up("SSL", &settings);
     assert_eq!(browser.get("session").json()["state"], "unsupported");

@@ -32,7 +32,8 @@ export interface ErrorResponse {
   error: ApiError;
 }
 
-export type Mechanism = "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | "OAUTHBEARER";
+/** `SSL` is a client certificate. */
+export type Mechanism = "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | "OAUTHBEARER" | "SSL";
 
 /** `GET session` (200 whether signed in or not), `POST session` with a `SignIn`, and `DELETE session`. */
 export interface Session {
@@ -57,7 +58,8 @@ export interface Session {
 }
 
 export type SignIn =
-  | { mechanism: Exclude<Mechanism, "OAUTHBEARER">; username: string; password: string }
+  | { mechanism: Exclude<Mechanism, "OAUTHBEARER" | "SSL">; username: string; password: string }
+  | { mechanism: "SSL"; pem: string }
   | { mechanism: "OAUTHBEARER"; token: string };
 
 /** Milliseconds; null if no request completed in the interval. */
