@@ -98,7 +98,9 @@ async function reviewSignIn() {
     await save("users");
     await tab.click("button", "Sign out");
     await tab.signIn("alice", "secret");
-    await tab.see("Not authorized.");
+    await tab.see("Sign out");
+    await show(tab, "");
+    await save("restricted");
     await show(tab, "overview");
     await save("denied");
     await tab.finish();

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { eventually } from "./support/browser.js";
 import { suite } from "./support/suite.js";
 
-const test = suite({ isSecure: true }, async (cluster) => {
+const test = suite({ isSecure: true, overrides: ["offsets.topic.num.partitions=3"] }, async (cluster) => {
   for (const topic of ["public", "listed", "private"]) await cluster.createTopic(topic);
-  await cluster.tool("producer-perf-test --topic public --num-records 1 --throughput -1 --payload-monotonic");
+  for (const topic of ["public", "listed"]) await cluster.tool(`producer-perf-test --topic ${topic} --num-records 1 --throughput -1 --payload-monotonic`);
   await cluster.tool("acls --add --allow-principal User:alice --operation Read --topic public");
   await cluster.tool("acls --add --allow-principal User:alice --operation Describe --topic listed");
   await cluster.tool("configs --alter --user alice --add-config producer_byte_rate=2000000");
@@ -14,8 +14,22 @@ const test = suite({ isSecure: true }, async (cluster) => {
   await eventually(async () => assert.match(await cluster.tool("configs --describe --user alice"), /SCRAM-SHA-512/));
 });
 
+function allow(cluster, user, operations, resource) {
+  return cluster.tool(`acls --add --allow-principal User:${user} ${resource}`, ...operations.split(" ").flatMap((name) => ["--operation", name]));
+}
+
+/** Opens a page, which must have exactly these buttons and, if given, tabs, and no notice about a missing permission. */
+async function seeOffers(tab, address, buttons, tabs) {
+  await tab.go(address);
+  await eventually(async () => {
+    await tab.settled();
+    const found = await tab.offers();
+    assert.deepEqual(found, { buttons, tabs: tabs ?? found.tabs, denials: [] });
+  });
+}
+
 test("the super user sees ACLs, users and quotas, and leaves nothing behind for the next user", async (tab, cluster) => {
-  tab.expectFailureOf("topics", "node/overview");
+  tab.expectFailureOf("topics", "permissions", "node/overview");
   await tab.go("access");
   await tab.signIn("admin", cluster.adminPassword);
   await tab.seeRows("ACLs", ["Principal", "Operation", "Resource"], [["User:alice", "Describe", "listed"], ["User:alice", "Read", "public"]]);
@@ -31,33 +45,66 @@ test("the super user sees ACLs, users and quotas, and leaves nothing behind for 
   assert.deepEqual(await tab.rows("Topics", ["Name"]), [["listed"], ["public"]]);
 });
 
-test("a restricted user sees what the ACLs allow, and a message for the rest", async (tab) => {
-  tab.expectFailureOf("session", "node/", "records?topic=listed", "topic?name=private", "topics/create", "maintenance");
-  await tab.go("topics");
-  await tab.signIn("alice", "wrong");
-  await tab.page.getByRole("alert").waitFor();
+test("a restricted user lands on their topics, and no page offers more than the ACLs allow", async (tab, cluster) => {
+  await cluster.commit(["watched", "hidden"], "public", 0);
+  await allow(cluster, "alice", "Describe", "--group watched");
+  await tab.go("");
   await tab.signIn("alice", "alice-secret");
-  await tab.seeRows("Topics", ["Name"], [["listed"], ["public"]]);
-
-  await tab.click("button", "Create topic");
-  await tab.field("Name").fill("mine");
-  await tab.submit("Create");
-  await tab.page.getByRole("dialog").getByText("Not authorized.").waitFor();
-  await tab.click("button", "Cancel");
-
+  await tab.seeRows("Topics", ["Name", "Size"], [["listed", undefined], ["public", undefined]]);
+  assert.deepEqual(await tab.page.locator("aside nav a").allTextContents(), ["Overview", "Brokers", "Topics", "Groups", "Transactions"]);
   await tab.click("link", "public");
   await tab.seeRecords(["Value"], [["0"]]);
-  for (const address of ["topics/listed", "topics/private", "cores", "access", "overview"]) {
-    await tab.go(address);
-    await tab.settled();
-    await tab.see("Not authorized.");
-    assert.deepEqual(await tab.rows("Records", ["Value"]), []);
-  }
+  await seeOffers(tab, "topics/public/partitions", [], ["Records", "Partitions", "Groups"]);
+  await seeOffers(tab, "topics/listed", [], ["Partitions", "Groups"]);
+  await seeOffers(tab, "brokers/2", [], ["Replicas"]);
+  for (const address of ["brokers", "topics", "transactions", "groups"]) await seeOffers(tab, address, [], []);
+  await tab.seeRows("Groups", ["Group"], [["watched"]]);
+  await seeOffers(tab, "groups/watched", [], ["Partitions", "Members", "Rebalances"]);
+  await seeOffers(tab, "overview", [], []);
   await tab.seeFigure("Topics", "2");
 });
 
+test("a link to a page that the ACLs deny shows a message, and the brokers reject a change that was not offered", async (tab) => {
+  tab.expectFailureOf("session", "node", "records?topic=listed", "topic?name=private", "topics/create");
+  await tab.go("topics/private");
+  await tab.signIn("alice", "wrong");
+  await tab.page.getByRole("alert").waitFor();
+  await tab.signIn("alice", "alice-secret");
+  for (const address of ["topics/private", "cores", "access"]) {
+    await tab.go(address);
+    await tab.settled();
+    await tab.see("Not authorized.");
+  }
+  assert.equal(await tab.call("records?topic=listed"), "denied");
+  assert.equal(await tab.call("topics/create", { name: "mine" }), "denied");
+});
+
+test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => {
+  await allow(cluster, "bob", "All", "--topic team- --resource-pattern-type prefixed");
+  await allow(cluster, "bob", "Read Write DescribeConfigs", "--topic public");
+  await allow(cluster, "bob", "Read", "--group own");
+  await allow(cluster, "bob", "Describe", "--cluster");
+  await cluster.commit(["own"], "public", 0);
+  await cluster.tool("configs --alter --user bob --add-config SCRAM-SHA-512=[password=bob-secret]");
+  await eventually(async () => assert.match(await cluster.tool("configs --describe --user bob"), /SCRAM-SHA-512/));
+  await tab.go("");
+  await tab.signIn("bob", "bob-secret");
+  await tab.see("Quorum");
+  await seeOffers(tab, "overview", []);
+  await seeOffers(tab, "topics/public/configs", ["Produce record"], ["Records", "Partitions", "Groups", "Configs"]);
+  await seeOffers(tab, "groups/own", ["Reset offsets"]);
+  await seeOffers(tab, "topics?search=other", []);
+  await seeOffers(tab, "topics?search=team-a", ["Create topic"]);
+  await tab.click("button", "Create topic");
+  await tab.field("Name").fill("team-a");
+  await tab.submit("Create");
+  await tab.seeFigure("Partitions", "1");
+  await seeOffers(tab, "topics/team-a/partitions", ["Delete", "Add partitions", "Produce record"]);
+  await seeOffers(tab, "topics", ["Create topic"]);
+});
+
 test("an ended session returns to the sign-in, and then to the same view", async (tab) => {
-  tab.expectFailureOf("topics", "node/overview");
+  tab.expectFailureOf("topics", "permissions");
   await tab.go("topics?search=pub");
   await tab.signIn("alice", "alice-secret");
   await tab.seeRows("Topics", ["Name"], [["public"]]);
@@ -71,11 +118,7 @@ test("a sign-in in another tab replaces the user and all that the page has loade
   await tab.go("topics/private");
   await tab.signIn("admin", cluster.adminPassword);
   await tab.seeFigure("Partitions", "1");
-  await tab.page.evaluate(async (credentials) => {
-    const { csrfToken } = await (await fetch("api/session")).json();
-    const headers = { "Content-Type": "application/json", "X-CSRF-Token": csrfToken };
-    await fetch("api/session", { method: "POST", headers, body: JSON.stringify(credentials) });
-  }, { mechanism: "SCRAM-SHA-512", username: "alice", password: "alice-secret" });
+  await tab.call("session", { mechanism: "SCRAM-SHA-512", username: "alice", password: "alice-secret" });
   await tab.page.locator(".user").getByText("alice").waitFor();
   await tab.see("Not authorized.");
 });

@@ -134,6 +134,22 @@ export class Tab {
     await this.page.keyboard.press("Enter");
   }
 
+  /** The texts of what the page offers, and of its notices about missing permissions. */
+  async offers() {
+    const texts = (selector) => this.page.locator(selector).allTextContents();
+    return { buttons: await texts("main button.button"), tabs: await texts(".tabs a"), denials: await texts('.notice:has-text("Not authorized")') };
+  }
+
+  /** Calls a route in the page's session, with POST if there is a body. Returns the error's code, or `ok`. */
+  call(route, body) {
+    return this.page.evaluate(async ([route, body]) => {
+      const { csrfToken } = await (await fetch("api/session")).json();
+      const headers = { "Content-Type": "application/json", "X-CSRF-Token": csrfToken };
+      const response = await fetch(`api/${route}`, body && { method: "POST", headers, body: JSON.stringify(body) });
+      return (await response.json()).error?.code ?? "ok";
+    }, [route, body]);
+  }
+
   /** Fails if the page had a fault, and leaves the tab as new. */
   async finish() {
     await this.page.goto("about:blank");

@@ -351,6 +351,7 @@ impl Console {
             "mechanisms": mechanisms,
             "csrfToken": self.csrf_token_of(session),
             "changesAllowed": self.config.allows_changes,
+            "hasAcls": self.config.has_authorizer && matches!(state, "open" | "signed_in"),
             "nodeId": self.config.home.node_id,
             "clusterId": self.cluster_id,
             "version": env!("CARGO_PKG_VERSION"),

@@ -15,6 +15,7 @@ mod context;
 mod groups;
 mod log_dirs;
 mod offsets;
+mod operations;
 mod overview;
 mod page;
 mod principals;
@@ -41,6 +42,7 @@ pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
         (Method::Get, ["overview"]) => cached(overview::get, call, context),
         (Method::Get, ["broker"]) => cached(broker::get, call, context),
         (Method::Get, ["reassignments"]) => cached(reassignments::list, call, context),
+        (Method::Get, ["permissions"]) => cached(operations::get, call, context),
         (Method::Get, ["topics"]) => cached(topics::list, call, context),
         (Method::Get, ["topic"]) => cached(topics::get, call, context),
         (Method::Get, ["groups"]) => cached(groups::list, call, context),

@@ -4,6 +4,7 @@
 /** @import { IconName } from "./components/icon.js" */
 import { page } from "./components/layout.js";
 import { empty } from "./components/notice.js";
+import { mayOnCluster } from "./lib/permissions.js";
 import { a, h } from "./lib/view.js";
 import { Access } from "./pages/access.js";
 import { Broker } from "./pages/broker/broker.js";
@@ -17,16 +18,21 @@ import { Topic } from "./pages/topic/topic.js";
 import { Topics } from "./pages/topics.js";
 import { Transactions } from "./pages/transactions.js";
 
-/** @type {{ name: IconName, needsBroker: boolean }[]} The name is also the first segment of the address. */
+/** @type {{ name: IconName, needsBroker: boolean, needsDescribe?: boolean }[]} The name is also the first segment of the address. */
 export const SECTIONS = [
   { name: "overview", needsBroker: false },
   { name: "brokers", needsBroker: true },
-  { name: "cores", needsBroker: false },
+  { name: "cores", needsBroker: false, needsDescribe: true },
   { name: "topics", needsBroker: true },
   { name: "groups", needsBroker: true },
   { name: "transactions", needsBroker: true },
-  { name: "access", needsBroker: true },
+  { name: "access", needsBroker: true, needsDescribe: true },
 ];
+
+/** The section that an empty address shows. */
+export function homeSection() {
+  return mayOnCluster("DESCRIBE") ? "overview" : "topics";
+}
 
 /**
  * @param {string} section
@@ -54,6 +60,6 @@ export function route(section, name, tab) {
     case "manual":
       return h(Manual, { file: name ?? "console.md", anchor: tab });
     default:
-      return page({ title: "No such page" }, empty(a({ href: "#/" }, "Go to the overview")));
+      return page({ title: "No such page" }, empty(a({ href: "#/overview" }, "Go to the overview")));
   }
 }

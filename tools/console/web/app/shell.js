@@ -13,13 +13,13 @@ import { escaped } from "./lib/text.js";
 import { savedTheme, setTheme } from "./lib/theme.js";
 import { a, aside, div, footer, h, img, main, nav, useErrorBoundary, useLayoutEffect, useRef, useState } from "./lib/view.js";
 import { keepSampling } from "./pages/overview/traffic.js";
-import { SECTIONS, route } from "./routes.js";
+import { SECTIONS, homeSection, route } from "./routes.js";
 
 /** @param {{ session: Session }} props */
 export function Shell({ session }) {
-  const { isPending } = useClusterPermissions();
+  const may = useClusterPermissions();
   const [first, name, tab] = segments();
-  const section = first || "overview";
+  const section = first || homeSection();
   const place = JSON.stringify([section, name]);
   const content = useRef(/** @type {HTMLElement | null} */ (null));
   const shownPlace = useRef(place);
@@ -30,12 +30,13 @@ export function Shell({ session }) {
     content.current?.focus({ preventScroll: true });
     if (section !== "manual" || !tab) scrollTo(0, 0);
   }, [place]);
-  const needsSamples = section !== "overview" && session.state !== "unsupported";
+  const needsSamples = section !== "overview" && session.state !== "unsupported" && may("DESCRIBE");
   useLayoutEffect(() => (needsSamples ? keepSampling() : undefined), [needsSamples]);
 
   const isChangeDropped = useDroppedChange(place);
 
-  const links = SECTIONS.filter(({ needsBroker }) => !needsBroker || session.state !== "controller").map(({ name: to }) =>
+  const allowed = SECTIONS.filter(({ needsDescribe }) => !needsDescribe || may("DESCRIBE"));
+  const links = allowed.filter(({ needsBroker }) => !needsBroker || session.state !== "controller").map(({ name: to }) =>
     a({ href: href([to]), "aria-current": to === section ? "page" : undefined }, icon(to), sentence(to)),
   );
   return div(
@@ -43,14 +44,14 @@ export function Shell({ session }) {
     actionButton("Skip to content", () => content.current?.focus(), "skip"),
     aside(
       a({ class: "brand", href: "#/" }, img({ src: "logo.svg", alt: "" }), "Corelog"),
-      nav({ "aria-label": "Sections" }, links),
+      nav({ "aria-label": "Sections" }, !may.isPending && links),
       h(Footer, { session }),
     ),
     main(
       { ref: content, tabIndex: -1, class: "stack" },
       isChangeDropped && notice("critical", "The change was not made, because this page now shows another user or another cluster."),
       session.notice && notice("info", session.notice),
-      session.state !== "unsupported" && (isPending ? loading() : h(Boundary, { key: place, section, name, tab })),
+      session.state !== "unsupported" && (may.isPending ? loading() : h(Boundary, { key: place, section, name, tab })),
     ),
   );
 }

@@ -3,10 +3,12 @@
 /** Kafka's `AclOperation`. */
 export type Operation = "READ" | "WRITE" | "CREATE" | "DELETE" | "ALTER" | "DESCRIBE" | "DESCRIBE_CONFIGS" | "ALTER_CONFIGS";
 
-/** The cluster if it has neither. */
+/** At most one field. Without any: the cluster, where Kafka reports no operation to a user who lacks Describe. */
 export interface PermissionsQuery {
   topic?: string;
   group?: string;
+  /** Returns `CREATE` if the user is known to be allowed to create some topic, or one of this name. It may be empty. */
+  newTopic?: string;
 }
 
 export interface Permissions {

@@ -39,6 +39,14 @@ export function warnings(list) {
   return list.map((warning) => failure(warning));
 }
 
+/**
+ * For a page that leaves out the parts that the user may not see.
+ * @param {Warning[]} list
+ */
+export function exceptDenied(list) {
+  return list.filter(({ kind }) => kind !== "denied");
+}
+
 /** @param {Child[]} children */
 export function empty(...children) {
   return div({ class: "empty" }, ...children);

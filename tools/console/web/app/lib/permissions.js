@@ -5,6 +5,7 @@
 //   may("DELETE") && changeButton("Delete", ...)
 
 /** @import { Operation, Permissions, PermissionsQuery } from "../../types/permissions.js" */
+/** @import { Resource } from "./poll.js" */
 import { get, session } from "./api.js";
 import { usePoll } from "./poll.js";
 
@@ -21,6 +22,17 @@ let cluster;
  */
 export function mayOnCluster(operation) {
   return cluster?.(operation) ?? false;
+}
+
+/**
+ * Keeps a resource loading until the permissions that its page depends on are known.
+ * @template Data
+ * @param {May} may
+ * @param {Resource<Data>} resource
+ * @returns {Resource<Data>}
+ */
+export function afterPermissions(may, resource) {
+  return may.isPending ? {} : resource;
 }
 
 /** For the shell: keeps `mayOnCluster` current. */

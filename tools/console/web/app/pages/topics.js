@@ -2,11 +2,13 @@
 import { Search, changeButton, checkbox } from "../components/fields.js";
 import { page, toolbar } from "../components/layout.js";
 import { badge, inline, muted, topicLink } from "../components/marks.js";
-import { loaded, noneVisible, warnings } from "../components/notice.js";
+import { exceptDenied, loaded, noneVisible, warnings } from "../components/notice.js";
 import { dataTable, pageQuery, sortQuery } from "../components/table.js";
+import { session } from "../lib/api.js";
 import { bytes, count, plural, rate } from "../lib/format.js";
 import { growth, observe } from "../lib/history.js";
 import { filter, param } from "../lib/location.js";
+import { mayOnCluster, usePermissions } from "../lib/permissions.js";
 import { useGet } from "../lib/poll.js";
 import { div, h, useState } from "../lib/view.js";
 import { CreateTopic } from "./topic/changes.js";
@@ -16,19 +18,27 @@ export function Topics() {
   const internal = param("internal") === "true";
   const topics = useGet("topics", { ...pageQuery(), ...sorted, internal });
   const [isCreating, setCreating] = useState(false);
+  const newTopic = topics.data?.total === 0 ? (param("search") ?? "") : "";
   return page(
     {
       title: "Topics",
       beside: topics.data && muted(plural(topics.data.total, "topic")),
-      actions: changeButton("Create topic", () => setCreating(true), "primary"),
+      actions: session?.changesAllowed && h(CreateButton, { newTopic, onClick: () => setCreating(true) }),
     },
     toolbar(
       h(Search, { label: "Search topics" }),
       checkbox("Internal topics", internal, (checked) => filter({ internal: checked ? "true" : null })),
     ),
-    loaded(topics, (data) => [warnings(data.warnings), div({ class: "card" }, topicTable(data, sorted))]),
+    loaded(topics, (data) => [warnings(exceptDenied(data.warnings)), div({ class: "card" }, topicTable(data, sorted))]),
     isCreating && h(CreateTopic, { onClose: () => setCreating(false) }),
   );
+}
+
+/** @param {{ newTopic: string, onClick: () => void }} props */
+function CreateButton({ newTopic, onClick }) {
+  const may = usePermissions({ newTopic });
+  if (mayOnCluster("CREATE") || may("CREATE")) return changeButton("Create topic", onClick, "primary");
+  return div({ "aria-busy": may.isPending });
 }
 
 /**
@@ -36,7 +46,9 @@ export function Topics() {
  * @param {{ sort: string, order: string }} sorted
  */
 function topicTable(topics, sorted) {
-  const none = param("search") ? "No topic matches the search." : noneVisible("topics");
+  const hint = session?.changesAllowed && !mayOnCluster("CREATE") ? " To see whether you may create one, search for its name." : "";
+  const none = param("search") ? "No topic matches the search." : noneVisible("topics") + hint;
+  const hasSizes = mayOnCluster("DESCRIBE");
   return dataTable(topics, { label: "Topics", none, key: (row) => row.name, sorted }, [
     { title: "Name", sort: "name", cell: (row) => inline(topicLink(row.name), row.internal && badge("Internal")) },
     { title: "Health", cell: health },
@@ -44,8 +56,8 @@ function topicTable(topics, sorted) {
     { title: "Replication factor", isMinor: true, isNumber: true, cell: (row) => row.replicationFactor },
     { title: "Records", isMinor: true, isNumber: true, hint: "End offsets minus start offsets", cell: (row) => count(row.recordCount) },
     { title: "Records in", isMinor: true, isNumber: true, cell: (row) => rate(growth(observe(["topic", row.name], topics.sampledMs, row.endOffsetSum))) },
-    { title: "Size", sort: "size", isNumber: true, hint: "Local bytes of one replica of each partition", cell: (row) => bytes(row.sizeBytes) },
-    { title: "All replicas", isMinor: true, isNumber: true, cell: (row) => bytes(row.replicatedBytes) },
+    hasSizes && { title: "Size", sort: "size", isNumber: true, hint: "Local bytes of one replica of each partition", cell: (row) => bytes(row.sizeBytes) },
+    hasSizes && { title: "All replicas", isMinor: true, isNumber: true, cell: (row) => bytes(row.replicatedBytes) },
   ]);
 }
 

@@ -1,8 +1,8 @@
 /** @import { Transactions as TransactionData } from "../../types/cluster.js" */
 import { Search } from "../components/fields.js";
 import { card, page } from "../components/layout.js";
-import { badge, clipped, partitionsByTopic, topicLink } from "../components/marks.js";
-import { loaded, notice, warnings } from "../components/notice.js";
+import { badge, clipped, muted, partitionsByTopic, topicLink } from "../components/marks.js";
+import { exceptDenied, loaded, notice, warnings } from "../components/notice.js";
 import { dataTable, pageQuery } from "../components/table.js";
 import { UNKNOWN, count, dateTime, duration } from "../lib/format.js";
 import { href, param } from "../lib/location.js";
@@ -13,13 +13,14 @@ import { manualLink } from "./manual.js";
 export function Transactions() {
   return page(
     { title: "Transactions" },
-    loaded(useGet("transactions", pageQuery()), (data) => [warnings(data.warnings), hanging(data), open(data)]),
+    loaded(useGet("transactions", pageQuery()), (data) => [warnings(exceptDenied(data.warnings)), hanging(data), open(data)]),
   );
 }
 
 /** @param {TransactionData} data */
 function hanging({ hanging: rows, warnings: missing }) {
   const none = missing.length > 0 ? "None in the partitions that could be checked." : "No hanging transactions.";
+  const limits = missing.filter(({ kind }) => kind === "denied");
   return [
     rows.length > 0 && notice(
       "critical",
@@ -49,6 +50,7 @@ function hanging({ hanging: rows, warnings: missing }) {
         ]),
       ),
     ),
+    limits.map(({ message }) => muted(message)),
   ];
 }
 

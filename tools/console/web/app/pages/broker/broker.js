@@ -50,7 +50,7 @@ function figures({ leaderCount, replicaCount, outOfSyncCount, offlineCount, logD
     ["Replicas", count(replicaCount)],
     ["Out of sync", count(outOfSyncCount), outOfSyncCount > 0 && "warning"],
     ["Offline", count(offlineCount), offlineCount > 0 && "critical"],
-    ["Size", bytes(logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))],
+    mayOnCluster("DESCRIBE") && ["Size", bytes(logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))],
     rack !== null && ["Rack", clipped(rack)],
   ]);
 }
@@ -83,7 +83,7 @@ function replicas({ replicas: rows, logDirs }, sorted) {
     { title: "State", sort: "state", cell: (row) => inline(badge(sentence(row.state), TONES[row.state]), row.leader === null && badge("No leader", "critical")) },
     { title: "Replicas", isMinor: true, cell: replicaList },
     logDirs !== null && logDirs.length > 1 && { title: "Log directory", isMinor: true, cell: (row) => clipped(row.logDir ?? UNKNOWN) },
-    { title: "Size", sort: "size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
+    mayOnCluster("DESCRIBE") && { title: "Size", sort: "size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
   ]);
 }
 

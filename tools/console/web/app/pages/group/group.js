@@ -10,6 +10,7 @@ import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.
 import { UNKNOWN, count, plural, sentence, short } from "../../lib/format.js";
 import { observe } from "../../lib/history.js";
 import { href, param } from "../../lib/location.js";
+import { afterPermissions, usePermissions } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { a, div, h, span, useState } from "../../lib/view.js";
 import { groupName, stateBadge, totalLag, typeName } from "../groups.js";
@@ -25,7 +26,8 @@ const NOT_READY =
 export function Group({ id, tab: requested }) {
   const tab = TABS.find((known) => known === requested) ?? TABS[0];
   const sorted = sortQuery(/** @type {const} */ (["name", "lag"]));
-  const group = useGet("group", { id, ...pageQuery(), ...sorted });
+  const may = usePermissions({ group: id });
+  const group = afterPermissions(may, useGet("group", { id, ...pageQuery(), ...sorted }));
   const [isResetting, setResetting] = useState(false);
   const { data } = group;
   return page(
@@ -33,7 +35,7 @@ export function Group({ id, tab: requested }) {
       title: groupName(id),
       parent: ["Groups", href(["groups"])],
       beside: data && stateBadge(data.state),
-      actions: data && changeButton("Reset offsets", () => setResetting(true)),
+      actions: data && may("READ") && changeButton("Reset offsets", () => setResetting(true)),
     },
     loaded(group, (shown) => [
       warnings(shown.warnings),

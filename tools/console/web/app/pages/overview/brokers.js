@@ -7,14 +7,16 @@ import { card } from "../../components/layout.js";
 import { badge, bar, brokerLink, clipped, inline, muted } from "../../components/marks.js";
 import { notice } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
-import { post, session } from "../../lib/api.js";
+import { get, post, session } from "../../lib/api.js";
 import { UNKNOWN, bytes, count, percent, sentence } from "../../lib/format.js";
-import { useGet } from "../../lib/poll.js";
+import { mayOnCluster } from "../../lib/permissions.js";
+import { usePoll } from "../../lib/poll.js";
 import { div, h, p, span, strong, useState } from "../../lib/view.js";
 
 /** @param {{ brokers: Broker[] }} props */
 export function Brokers({ brokers }) {
-  const maintenance = useGet("maintenance", {}, 2000).data?.brokers ?? [];
+  const mayDescribe = mayOnCluster("DESCRIBE");
+  const maintenance = usePoll(`maintenance ${mayDescribe}`, async (signal) => (mayDescribe ? get("maintenance", {}, signal) : null), 2000).data?.brokers ?? [];
   const [change, setChange] = useState(/** @type {{ broker: number, isDrain: boolean } | null} */ (null));
   /** @param {Broker} broker */
   const maintenanceOf = ({ id }) => maintenance.find(({ broker }) => broker === id);
@@ -28,7 +30,7 @@ export function Brokers({ brokers }) {
     );
   };
   return card(
-    { title: "Brokers" },
+    { title: "Brokers", note: !mayDescribe && "Counts cover the topics that you may describe" },
     dataTable({ rows: brokers }, { label: "Brokers", none: "No broker is registered.", key: (row) => row.id }, [
       { title: "Broker", cell: (row) => inline(brokerLink(row.id), row.id === session?.nodeId && muted("this node")) },
       { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
@@ -36,8 +38,8 @@ export function Brokers({ brokers }) {
       brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
       { title: "Leaders", isNumber: true, cell: (row) => count(row.leaderCount) },
       { title: "Replicas", isMinor: true, isNumber: true, cell: (row) => count(row.replicaCount) },
-      { title: "Size", isMinor: true, isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
-      session?.changesAllowed === true && { title: "Maintenance", isNumber: true, cell: action },
+      mayDescribe && { title: "Size", isMinor: true, isNumber: true, cell: (row) => bytes(row.logDirs?.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)) },
+      session?.changesAllowed === true && mayOnCluster("ALTER") && { title: "Maintenance", isNumber: true, cell: action },
     ]),
     maintenance
       .filter(({ messages }) => messages.length > 0)
@@ -70,7 +72,7 @@ export function diskUsage({ error, totalBytes, usableBytes }) {
 
 /** @param {Broker} broker */
 export function stateBadge({ state, error }) {
-  return span({ title: error?.message }, badge(sentence(state), state === "up" ? "good" : "critical"));
+  return span({ title: error?.kind === "denied" ? undefined : error?.message }, badge(sentence(state), state === "up" ? "good" : "critical"));
 }
 
 /** @param {Maintenance | undefined} maintenance */

@@ -3,10 +3,11 @@
 /** @import { Overview as Cluster, Problem, Quorum } from "../../../types/cluster.js" */
 import { card, page, stats } from "../../components/layout.js";
 import { badge, muted, replicaList, topicLink } from "../../components/marks.js";
-import { loaded, notice, warnings } from "../../components/notice.js";
+import { exceptDenied, loaded, notice, warnings } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
 import { session } from "../../lib/api.js";
 import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js";
+import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h, strong } from "../../lib/view.js";
 import { ReassignmentSummary } from "../broker/reassignments.js";
@@ -32,16 +33,17 @@ export function problemNotice({ severity, title, cause, manual }) {
 function ClusterOverview() {
   const overview = useGet("overview", {});
   const { data } = overview;
+  const mayDescribe = mayOnCluster("DESCRIBE");
   return div(
     { class: "stack" },
     loaded(overview, (cluster) => [problems(cluster, !overview.error), figures(cluster)]),
-    h(Traffic, {}),
+    mayDescribe && h(Traffic, {}),
     data && [
       h(Brokers, { brokers: data.brokers }),
       unhealthyPartitions(data),
       data.quorum && h(ReassignmentSummary, {}),
-      h(Balancer, {}),
-      div({ class: "columns" }, data.quorum && quorum(data.quorum), disks(data.brokers)),
+      mayDescribe && h(Balancer, {}),
+      mayDescribe && div({ class: "columns" }, data.quorum && quorum(data.quorum), disks(data.brokers)),
     ],
   );
 }
@@ -51,24 +53,29 @@ function ClusterOverview() {
  * @param {boolean} isCurrent
  */
 function problems(cluster, isCurrent) {
-  const isHealthy = isCurrent && cluster.problems.length === 0 && cluster.warnings.length === 0;
+  const missing = exceptDenied(cluster.warnings);
+  const isComplete = missing.length === cluster.warnings.length;
+  const scope = isComplete ? "all replicas are in sync. This node has no alert." : "the topics that you may describe are in sync.";
+  const isHealthy = isCurrent && cluster.problems.length === 0 && missing.length === 0;
   return div(
     { class: "stack tight", role: "region", "aria-label": "Problems" },
     cluster.problems.map(problemNotice),
-    warnings(cluster.warnings),
-    isHealthy && notice("good", strong("No problems. "), "All brokers are up and all replicas are in sync. This node has no alert."),
+    warnings(missing),
+    isHealthy && notice("good", strong("No problems. "), `All brokers are up and ${scope}`),
   );
 }
 
 /** @param {Cluster} cluster */
-function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline }) {
+function figures({ brokers, topicCount, partitionCount, underReplicated, underMinIsr, offline, warnings: missing }) {
+  // min.insync.replicas needs DescribeConfigs on each topic.
+  const isMinIsrKnown = underMinIsr.count > 0 || !missing.some(({ message }) => message.startsWith("min.insync.replicas"));
   const upCount = brokers.filter(({ state }) => state === "up").length;
   return stats([
     ["Brokers up", `${upCount} of ${brokers.length}`, upCount < brokers.length && "critical"],
     ["Topics", count(topicCount)],
     ["Partitions", count(partitionCount)],
     ["Under-replicated", count(underReplicated.count), underReplicated.count > 0 && "warning"],
-    ["Under min ISR", count(underMinIsr.count), underMinIsr.count > 0 && "critical"],
+    isMinIsrKnown && ["Under min ISR", count(underMinIsr.count), underMinIsr.count > 0 && "critical"],
     ["Offline", count(offline.count), offline.count > 0 && "critical"],
   ]);
 }

@@ -11,15 +11,15 @@ import { div, h, useState } from "../../lib/view.js";
 /** The server requires the topic's name for these. */
 const DELETES_RECORDS = /cleanup\.policy|retention|remote|compaction|unclean/;
 
-/** @param {{ topic: string, configs: Config[] | null }} props */
-export function Configs({ topic, configs }) {
+/** @param {{ topic: string, configs: Config[] | null, mayEdit: boolean }} props */
+export function Configs({ topic, configs, mayEdit }) {
   const [edited, setEdited] = useState(/** @type {Config | null} */ (null));
   return div(
     { class: "stack" },
     configTable(
       configs ?? [],
       { own: "topic", none: "The configs of this topic could not be read." },
-      session?.changesAllowed === true && { title: "Change", isNumber: true, cell: (row) => changeButton("Edit", () => setEdited(row), "small") },
+      mayEdit && session?.changesAllowed === true && { title: "Change", isNumber: true, cell: (row) => changeButton("Edit", () => setEdited(row), "small") },
     ),
     edited && h(EditConfig, { topic, config: edited, onClose: () => setEdited(null) }),
   );

@@ -4,13 +4,14 @@
 /** @import { TopicLoad } from "../../../types/node.js" */
 import { changeButton } from "../../components/fields.js";
 import { page, stats, switcher } from "../../components/layout.js";
-import { badge, replicaList } from "../../components/marks.js";
-import { loaded, warnings } from "../../components/notice.js";
+import { badge, muted, replicaList } from "../../components/marks.js";
+import { exceptDenied, loaded, warnings } from "../../components/notice.js";
 import { PAGE_ROWS, dataTable } from "../../components/table.js";
 import { session } from "../../lib/api.js";
 import { bytes, count, rate, sentence } from "../../lib/format.js";
 import { growth, observe } from "../../lib/history.js";
 import { href, numberParam } from "../../lib/location.js";
+import { afterPermissions, mayOnCluster, usePermissions } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { a, div, h, useState } from "../../lib/view.js";
 import { GroupList } from "../groups.js";
@@ -18,12 +19,12 @@ import { AddPartitions, DeleteTopic, Produce } from "./changes.js";
 import { Configs } from "./configs.js";
 import { Records } from "./records.js";
 
-const TABS = ["records", "partitions", "groups", "configs"];
-
 /** @param {{ name: string, tab?: string }} props */
 export function Topic({ name, tab: requested }) {
-  const tab = TABS.find((known) => known === requested) ?? TABS[0];
-  const topic = useGet("topic", { name, skip: tab === "partitions" ? numberParam("skip") : undefined, limit: PAGE_ROWS });
+  const may = usePermissions({ topic: name });
+  const tabs = [may("READ") && "records", "partitions", "groups", may("DESCRIBE_CONFIGS") && "configs"].filter((known) => known !== false);
+  const tab = tabs.find((known) => known === requested) ?? tabs[0];
+  const topic = afterPermissions(may, useGet("topic", { name, skip: tab === "partitions" ? numberParam("skip") : undefined, limit: PAGE_ROWS }));
   const load = useGet("node/topics", { topic: name }).data?.topics[0];
   const [dialog, setDialog] = useState(/** @type {"produce" | "grow" | "delete" | null} */ (null));
   const onClose = () => setDialog(null);
@@ -33,20 +34,20 @@ export function Topic({ name, tab: requested }) {
     {
       title: name,
       parent: ["Topics", href(["topics"])],
-      beside: data?.internal && badge("Internal"),
+      beside: data && [data.internal && badge("Internal"), !may("READ") && muted("You may not read its records")],
       actions: data && !data.internal && [
-        changeButton("Delete", () => setDialog("delete")),
-        changeButton("Add partitions", () => setDialog("grow")),
-        changeButton("Produce record", () => setDialog("produce"), "primary"),
+        may("DELETE") && changeButton("Delete", () => setDialog("delete")),
+        may("ALTER") && changeButton("Add partitions", () => setDialog("grow")),
+        may("WRITE") && changeButton("Produce record", () => setDialog("produce"), "primary"),
       ],
     },
-    loaded(topic, (shown) => [warnings(shown.warnings), figures(shown, load)]),
+    loaded(topic, (shown) => [warnings(exceptDenied(shown.warnings)), figures(shown, load)]),
     data && [
-      switcher("tabs", "Topic", TABS.map((to) => [sentence(to), href(["topics", name, to]), to === tab])),
+      switcher("tabs", "Topic", tabs.map((to) => [sentence(to), href(["topics", name, to]), to === tab])),
       tab === "records" && h(Records, { topic: name, partitionCount }),
       tab === "partitions" && partitions(data),
       tab === "groups" && h(GroupList, { topic: name }),
-      tab === "configs" && h(Configs, { topic: name, configs: data.configs }),
+      tab === "configs" && h(Configs, { topic: name, configs: data.configs, mayEdit: may("ALTER_CONFIGS") }),
     ],
     dialog === "produce" && h(Produce, { topic: name, partitionCount, onClose }),
     dialog === "grow" && h(AddPartitions, { topic: name, partitionCount, onClose }),
@@ -65,8 +66,8 @@ function figures(topic, load) {
     ["Replication factor", topic.replicationFactor],
     ["Records", count(topic.recordCount)],
     ["Records in", rate(growth(observe(["topic", topic.name], topic.sampledMs, topic.endOffsetSum)))],
-    [remoteBytes === null ? "Size" : "Local size", bytes(topic.sizeBytes)],
-    ["All replicas", bytes(topic.replicatedBytes)],
+    mayOnCluster("DESCRIBE") && [remoteBytes === null ? "Size" : "Local size", bytes(topic.sizeBytes)],
+    mayOnCluster("DESCRIBE") && ["All replicas", bytes(topic.replicatedBytes)],
     remoteBytes !== null && [`Remote, led by node ${session?.nodeId}`, bytes(remoteBytes)],
   ]);
 }
@@ -90,7 +91,7 @@ function partitions({ name, partitions: rows, sampledMs }) {
       },
       { title: "End offset", isNumber: true, cell: (row) => count(row.endOffset) },
       { title: "Records in", isMinor: true, isNumber: true, cell: (row) => rate(growth(observe(["topic", name, row.partition], sampledMs, row.endOffset))) },
-      { title: isTiered ? "Local size" : "Size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
+      mayOnCluster("DESCRIBE") && { title: isTiered ? "Local size" : "Size", isNumber: true, cell: (row) => bytes(row.sizeBytes) },
     ]),
   );
 }
