@@ -81,7 +81,7 @@ container() {
 }
 # browser ARGUMENT...: runs Node with the packages of tests/console.
 browser() {
-  need node npm python3 "${CHROMIUM:-chromium}"
+  need node npm python3 openssl "${CHROMIUM:-chromium}"
   tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
 }
 # count VARIABLE DEFAULT NIGHTLY_VALUE: exports how much a long part runs, unless the caller has, and notes it for its row.

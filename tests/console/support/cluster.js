@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import kafkajs from "kafkajs";
 
 export const ROOT = resolve(import.meta.dirname, "../../..");
-const BINARY = resolve(process.env.CORELOG_BIN ?? join(ROOT, "target/debug/corelog"));
+export const BINARY = resolve(process.env.CORELOG_BIN ?? join(ROOT, "target/debug/corelog"));
 const START_ATTEMPTS = 3;
 
 export class Cluster {
@@ -19,10 +19,12 @@ export class Cluster {
   #pids = [];
   #producers = new Map();
 
-  static async start({ isSecure = false, overrides = [] } = {}) {
+  /** `format` writes the nodes' folders, in place of those that `cluster start` creates. */
+  static async start({ isSecure = false, overrides = [], format } = {}) {
     for (let attempt = 1; ; attempt++) {
       const cluster = new Cluster(await freePort(), isSecure);
       try {
+        format?.(cluster);
         await cluster.#start(overrides);
         return cluster;
       } catch (error) {
