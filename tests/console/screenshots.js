@@ -60,6 +60,17 @@ async function review(tab) {
     if (step) await tab.submit(step).then(() => tab.see("to confirm"));
     await save(`dialog ${button}`);
   }
+  await cluster.createTopic("dlq.orders");
+  await cluster.produce("dlq.orders", ["0", "1", "999999"].map((offset) => ({
+    value: null,
+    headers: { "__dlq.errors.topic": "orders", "__dlq.errors.partition": "0", "__dlq.errors.offset": offset },
+  })));
+  for (const [address, button] of [[DETAILS[0], "Produce again"], ["topics/dlq.orders", "Move dead letters back"]]) {
+    await show(tab, address);
+    await tab.click("button", button);
+    await tab.settled();
+    await save(`dialog ${button}`);
+  }
   await tab.page.setViewportSize({ width: 390, height: 800 });
   await saveAll("narrow", [...LISTS, DETAILS[0], "groups/billing"]);
   await tab.page.setViewportSize({ width: 1280, height: 800 });

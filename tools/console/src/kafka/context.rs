@@ -67,6 +67,17 @@ pub fn partitions_of(topic: &Topic) -> impl Iterator<Item = (&str, &Partition)> 
     topic.partitions.iter().map(|partition| (topic.name.as_str(), partition))
 }
 
+pub fn leader_of(topic: &Topic, index: i32) -> Result<i32, Failure> {
+    let name = &topic.name;
+    match topic.partitions.iter().find(|partition| partition.index == index) {
+        None => Err(Failure::not_found(format!("The topic {name} has no partition {index}."))),
+        Some(Partition { leader: ..0, .. }) => {
+            Err(Failure::unavailable(format!("{name}-{index} has no leader.")))
+        }
+        Some(partition) => Ok(partition.leader),
+    }
+}
+
 /// One call's view of the cluster.
 pub struct Context<'a> {
     pub access: &'a mut Access,

@@ -4,6 +4,7 @@ import type * as B from "./brokers.js";
 import type * as C from "./cluster.js";
 import type * as N from "./node.js";
 import type { Permissions, PermissionsQuery } from "./permissions.js";
+import type * as R from "./resend.js";
 
 type None = Record<string, never>;
 
@@ -24,6 +25,8 @@ export interface Reads {
   topics: [C.TopicsQuery, C.Topics];
   topic: [C.TopicQuery, C.Topic];
   records: [C.RecordsQuery, C.Records];
+  record: [R.RecordQuery, R.WholeRecord];
+  "records/move-back/preview": [R.PreviewMove, R.MovePreview];
   groups: [C.GroupsQuery, C.Groups];
   group: [C.GroupQuery, C.Group];
   "groups/reset/preview": [C.PreviewReset, C.ResetPreview];
@@ -38,6 +41,8 @@ export interface Changes {
   "topics/configure": [C.ConfigureTopic, None];
   "topics/delete": [C.DeleteTopic, None];
   "records/produce": [C.Produce, C.Produced];
+  "records/resend": [R.Resend, C.Produced];
+  "records/move-back": [R.MoveBack, R.Moved];
   "groups/reset": [C.ApplyReset, None];
   "brokers/drain": [C.DrainBroker, C.Maintenance];
   "brokers/restore": [C.RestoreBroker, C.Maintenance];

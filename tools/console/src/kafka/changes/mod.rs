@@ -3,8 +3,10 @@
 //! Invariant: a destructive change is rejected unless the request body has the resource's name, which the
 //! user typed as confirmation.
 
+mod dead_letter;
 pub mod maintenance;
 pub mod produce;
+pub mod resend;
 pub mod reset;
 pub mod topics;
 

@@ -1,25 +1,38 @@
-//! Produces one record, with `acks=all`.
+//! Produces records one at a time, with `acks=all`.
 //!
-//! Invariant: the record is sent once and never retried, so it is never written twice.
+//! Invariant: a record is sent once and never retried, so it is never written twice.
 
 use super::{integer, name, optional, required};
 use crate::call::{Call, Failure};
-use crate::kafka::context::Context;
+use crate::kafka::context::{Context, leader_of};
 use crate::kafka::page::int64;
+use crate::kafka::records::whole::WholeRecord;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use client::{Error, ProduceOptions};
+use client::{Connection, Error, ProduceOptions};
 use kafka_client::admin::offsets::LATEST;
 use kafka_client::admin::reset::list_offsets;
 use kafka_client::calendar;
 use kafka_client::cluster::{Partition, Route, Topic, exception_of};
 use kafka_client::producer::partition_of_key;
+use protocol::compress::{Codec, Compression};
 use protocol::records::{BatchBuilder, Header};
 use protocol::{ErrorCode, Offset, Timestamp};
 use serde_json::{Value, json};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Less than the connection's timeout, so that the broker's own error arrives.
 const ACKS_TIMEOUT_MS: i32 = 2_500;
+
+/// Writes to one topic during one call.
+pub struct Producer {
+    topic: Topic,
+    /// By leader.
+    connections: BTreeMap<i32, Connection>,
+    /// The partitions that their leaders are known to serve.
+    ready: BTreeSet<i32>,
+}
 
 pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
@@ -27,56 +40,82 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (key, value) = (payload(body, "key")?, payload(body, "value")?);
     let mut headers = Vec::new();
     for header in optional(body, "headers", "an array", Value::as_array)?.into_iter().flatten() {
-        headers.push((super::name(header, "name")?, payload(header, "value")?));
+        headers.push((super::name(header, "name")?.into(), payload(header, "value")?));
     }
-    let headers =
-        headers.iter().map(|(name, value)| Header { key: name.as_bytes(), value: value.as_deref() });
-    let mut batch = BatchBuilder::new(Offset(0));
-    batch.append(Timestamp(calendar::now()), key.as_deref(), value.as_deref(), headers);
-    let batch = batch.finish();
-    let options = ProduceOptions { timeout_ms: ACKS_TIMEOUT_MS, ..ProduceOptions::default() };
-    let topic = context.topic(name)?;
-    if topic.is_internal {
-        return Err(Failure::invalid(format!("{name} is an internal topic, which only the brokers write.")));
-    }
-    let partition = choose(&topic, index, key.as_deref())?;
-    // ListOffsets is retried until the leader serves the partition, which takes a moment for a new topic.
-    list_offsets(context.cluster(), vec![((name.to_owned(), partition.index), LATEST)])?;
-    let mut connection = context.cluster().fork(&[]).connect(Route::Broker(partition.leader))?;
-    let produced = connection.produce(name, partition.index, &batch, &options).map_err(|error| {
-        let in_doubt = [
-            ErrorCode::RequestTimedOut,
-            ErrorCode::NotEnoughReplicasAfterAppend,
-            ErrorCode::NotLeaderOrFollower,
-        ];
-        let mut failure = Failure::from(exception_of(&error));
-        if matches!(error, Error::Timeout | Error::Closed | Error::Io(_))
-            || in_doubt.iter().any(|code| error.code() == Some(code.code()))
-        {
-            failure.message += " The record may have been written.";
-        }
-        failure
-    })?;
-    Ok(json!({"partition": partition.index, "offset": int64(produced.base_offset.0)}))
+    let record = WholeRecord { timestamp: -1, key, value, headers, codec: Codec::None };
+    Producer::new(context, name)?.send(context, index, &record)
 }
 
-fn choose<'a>(topic: &'a Topic, index: Option<i32>, key: Option<&[u8]>) -> Result<&'a Partition, Failure> {
-    let (name, partitions) = (&topic.name, &topic.partitions);
-    let partition = match (index, key) {
-        (Some(index), _) => partitions.iter().find(|partition| partition.index == index),
-        (None, Some(key)) => partitions.get(partition_of_key(key, partitions.len().max(1))),
-        (None, None) => {
+impl Producer {
+    pub fn new(context: &mut Context<'_>, name: &str) -> Result<Self, Failure> {
+        let topic = context.topic(name)?;
+        if topic.is_internal {
+            return Err(Failure::invalid(format!(
+                "{name} is an internal topic, which only the brokers write."
+            )));
+        }
+        Ok(Self { topic, connections: BTreeMap::new(), ready: BTreeSet::new() })
+    }
+
+    pub fn has_partition(&self, index: i32) -> bool {
+        self.topic.partitions.iter().any(|partition| partition.index == index)
+    }
+
+    /// Returns the `Produced` of `web/types/cluster.d.ts`.
+    pub fn send(
+        &mut self,
+        context: &mut Context<'_>,
+        index: Option<i32>,
+        record: &WholeRecord,
+    ) -> Result<Value, Failure> {
+        let index = index.unwrap_or_else(|| choose(&self.topic.partitions, record.key.as_deref()));
+        let (name, leader) = (&self.topic.name, leader_of(&self.topic, index)?);
+        // ListOffsets is retried until the leader serves the partition, which takes a moment for a new topic.
+        if self.ready.insert(index) {
+            list_offsets(context.cluster(), vec![((name.clone(), index), LATEST)])?;
+        }
+        let connection = match self.connections.entry(leader) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(context.cluster().fork(&[]).connect(Route::Broker(leader))?),
+        };
+        let options = ProduceOptions { timeout_ms: ACKS_TIMEOUT_MS, ..ProduceOptions::default() };
+        let produced = connection
+            .produce(name, index, &batch_of(record), &options)
+            .map_err(|error| failure_of(&error))?;
+        Ok(json!({"partition": index, "offset": int64(produced.base_offset.0)}))
+    }
+}
+
+/// The record gets the current time, or retention might delete it at once. It keeps its compression, without
+/// which it might exceed `max.message.bytes`.
+fn batch_of(record: &WholeRecord) -> Vec<u8> {
+    let headers = record.headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
+    let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(record.codec));
+    batch.append(Timestamp(calendar::now()), record.key.as_deref(), record.value.as_deref(), headers);
+    batch.finish()
+}
+
+fn failure_of(error: &Error) -> Failure {
+    let in_doubt =
+        [ErrorCode::RequestTimedOut, ErrorCode::NotEnoughReplicasAfterAppend, ErrorCode::NotLeaderOrFollower];
+    let mut failure = Failure::from(exception_of(error));
+    if matches!(error, Error::Timeout | Error::Closed | Error::Io(_))
+        || in_doubt.iter().any(|code| error.code() == Some(code.code()))
+    {
+        failure.message += " The record may have been written.";
+    }
+    failure
+}
+
+fn choose(partitions: &[Partition], key: Option<&[u8]>) -> i32 {
+    let partition = match key {
+        Some(key) => partitions.get(partition_of_key(key, partitions.len().max(1))),
+        None => {
             let led: Vec<&Partition> = partitions.iter().filter(|partition| partition.leader >= 0).collect();
-            led.get(calendar::now() as usize % led.len().max(1)).copied().or(partitions.first())
+            led.get(calendar::now() as usize % led.len().max(1)).copied()
         }
     };
-    match partition {
-        None => Err(Failure::not_found(format!("The topic {name} has no partition {}.", index.unwrap_or(0)))),
-        Some(Partition { leader: ..0, index, .. }) => {
-            Err(Failure::unavailable(format!("{name}-{index} has no leader.")))
-        }
-        Some(partition) => Ok(partition),
-    }
+    partition.map_or(0, |partition| partition.index)
 }
 
 fn payload(parent: &Value, field: &str) -> Result<Option<Vec<u8>>, Failure> {

@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Instant;
 
-const DECOMPRESSED_BYTES_MAX: u64 = 32 << 20;
+pub const DECOMPRESSED_BYTES_MAX: u64 = 32 << 20;
 /// A batch with more candidates is read in several passes.
 const CANDIDATES_MAX: usize = 16_384;
 
@@ -312,7 +312,7 @@ impl<'a> Candidates<'a> {
     }
 }
 
-fn describe(error: LegacyError) -> String {
+pub fn describe(error: LegacyError) -> String {
     match error {
         LegacyError::Batch(error) => format!("The batch is corrupt: {error}."),
         LegacyError::Decompress(DecompressError::Budget) => {

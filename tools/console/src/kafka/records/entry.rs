@@ -180,16 +180,21 @@ impl Payload {
         };
         let mut payload = json!({"encoding": encoding, "data": data, "sizeBytes": self.size, "truncated": self.is_truncated()});
         if let Some((decoded, is_truncated)) = self.decoded.as_deref() {
-            payload["decoded"] = json!({
-                "schemaId": decoded.schema_id,
-                "format": decoded.content.as_ref().map(|(encoding, _)| encoding.name()),
-                "json": decoded.content.as_ref().map(|(_, json)| json),
-                "truncated": is_truncated,
-                "error": decoded.error,
-            });
+            payload["decoded"] = decoded_json(decoded, *is_truncated);
         }
         payload
     }
+}
+
+/// The `Decoded` of `web/types/records.d.ts`.
+pub fn decoded_json(decoded: &Decoded, is_truncated: bool) -> Value {
+    json!({
+        "schemaId": decoded.schema_id,
+        "format": decoded.content.as_ref().map(|(encoding, _)| encoding.name()),
+        "json": decoded.content.as_ref().map(|(_, json)| json),
+        "truncated": is_truncated,
+        "error": decoded.error,
+    })
 }
 
 /// Also returns whether the JSON was longer than `size_max`.

@@ -13,6 +13,7 @@ mod needle;
 mod pace;
 mod partition_scan;
 mod scan;
+pub mod whole;
 
 use super::brokers::Brokers;
 use super::context::Context;

@@ -294,7 +294,7 @@ fn is_unreadable(data: &PartitionData<'_>) -> bool {
 }
 
 /// Fetches without a session. A part is a partition, an offset and a size.
-fn fetch(
+pub fn fetch(
     connection: &mut Connection,
     topic: &str,
     parts: impl IntoIterator<Item = (i32, i64, usize)>,

@@ -9,7 +9,7 @@ import { failure } from "./notice.js";
 /**
  * @param {object} props
  * @param {string} props.title
- * @param {string} props.submit The label of the button.
+ * @param {string | null} props.submit The label of the button. Null if there is nothing to submit.
  * @param {(typedName: string) => Promise<unknown>} props.onSubmit
  * @param {() => void} props.onClose
  * @param {string} [props.confirm] The name that must be typed first.
@@ -31,7 +31,7 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
     setFields({ typed: "" });
     // After a preview, the focus would stay on a button that is now disabled.
     if (needsName && document.activeElement instanceof HTMLButtonElement) [...(element.current?.querySelectorAll("input") ?? [])].at(-1)?.focus();
-  }, [needsName]);
+  }, [confirm]);
   // A name that is empty or has control characters cannot be typed, so it is confirmed as it is shown.
   const name = confirm || "(empty id)";
   const isConfirmed = !needsName || typed === escaped(name);
@@ -42,7 +42,7 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
       {
         onSubmit: (event) => {
           event.preventDefault();
-          if (isConfirmed) run(() => onSubmit(confirm ?? ""));
+          if (submit && isConfirmed) run(() => onSubmit(confirm ?? ""));
         },
       },
       h2({ id: titleId }, title),
@@ -54,8 +54,8 @@ export function Dialog({ title, submit, onSubmit, onClose, confirm, body }) {
       ),
       footer(
         { class: "actions" },
-        button({ type: "button", class: "button", disabled: isPending, onClick: onClose }, "Cancel"),
-        button({ class: `button ${needsName ? "danger" : "primary"}`, disabled: !isConfirmed, "aria-busy": isPending }, submit),
+        button({ type: "button", class: "button", disabled: isPending, onClick: onClose }, submit ? "Cancel" : "Close"),
+        submit && button({ class: `button ${needsName ? "danger" : "primary"}`, disabled: !isConfirmed, "aria-busy": isPending }, submit),
       ),
     ),
   );

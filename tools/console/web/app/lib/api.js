@@ -20,10 +20,12 @@ export class Failure extends Error {
   /**
    * @param {string} code
    * @param {string} message
+   * @param {boolean} [isInDoubt] A change was sent, and its outcome is unknown.
    */
-  constructor(code, message) {
+  constructor(code, message, isInDoubt = false) {
     super(message);
     this.code = code;
+    this.isInDoubt = isInDoubt;
   }
 
   /** @param {unknown} thrown */
@@ -119,7 +121,7 @@ async function request(method, url, body, signal) {
     });
     text = await response.text();
   } catch {
-    throw new Failure("unavailable", `The node that serves this console does not respond.${doubt}`);
+    throw new Failure("unavailable", `The node that serves this console does not respond.${doubt}`, doubt !== "");
   }
   /** @type {Partial<ErrorResponse> | undefined} */
   let parsed;
@@ -132,6 +134,6 @@ async function request(method, url, body, signal) {
     if (parsed.error.code === "unauthenticated" && url !== "session") await refreshSession();
     throw new Failure(parsed.error.code, parsed.error.message);
   }
-  if (!response.ok || !parsed) throw new Failure("unavailable", `Unexpected response with HTTP status ${response.status}.${doubt}`);
+  if (!response.ok || !parsed) throw new Failure("unavailable", `Unexpected response with HTTP status ${response.status}.${doubt}`, doubt !== "");
   return parsed;
 }

@@ -10,6 +10,19 @@ export function bytesOf({ encoding, data }) {
   return encoding === "utf8" ? new TextEncoder().encode(data) : Uint8Array.from(atob(data), (byte) => byte.charCodeAt(0));
 }
 
+/**
+ * The payload as text, if its bytes are UTF-8.
+ * @param {Payload} payload
+ * @returns {Payload}
+ */
+export function preferText(payload) {
+  try {
+    return { ...payload, encoding: "utf8", data: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytesOf(payload)) };
+  } catch {
+    return payload;
+  }
+}
+
 /** @param {Uint8Array} bytes */
 export function hex(bytes) {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");

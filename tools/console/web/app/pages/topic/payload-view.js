@@ -67,7 +67,7 @@ export function schemaMark(payload) {
   const { schemaId, format, error } = payload.decoded;
   const id = schemaId === null ? "" : ` #${schemaId}`;
   if (error) return span({ title: error }, badge(`${format ? "Guessed" : "Not decoded"}${id}`, "warning"));
-  return id && format ? badge(DECODED_NAMES[format] + id) : null;
+  return format === "avro" || format === "protobuf" || format === "json-schema" ? badge(DECODED_NAMES[format] + id) : null;
 }
 
 /** @param {{ title: string, payload: Payload | null, format: Format, actions?: (format: Format) => Child }} props */
@@ -87,7 +87,7 @@ export function PayloadBlock({ title, payload, format: chosen, actions }) {
   ];
   const toggle = canDecode && actionButton(showsBytes ? "Show decoded" : "Show bytes", () => setShowsBytes(!showsBytes), "small");
   return div(
-    { class: "payload stack tight" },
+    { class: "stack tight" },
     toolbar(h3(title, " ", muted(notes.filter(Boolean).join(" · "))), div({ class: "actions" }, toggle, actions?.(format))),
     decoded?.error && notice("warning", decoded.error),
     pre(

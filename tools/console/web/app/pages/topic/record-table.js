@@ -12,6 +12,7 @@ import { bytes, count, dateTime, sentence } from "../../lib/format.js";
 import { href, param } from "../../lib/location.js";
 import { Fragment, a, button, code, div, h, h3, table, tbody, td, th, thead, tr, useState } from "../../lib/view.js";
 import { PayloadBlock, inFull, preview, schemaMark } from "./payload-view.js";
+import { RecordActions, payloadActions } from "./record-actions.js";
 
 /** Each title with its classes. */
 const COLUMNS = [["Time"], ["Partition", "number minor"], ["Offset", "number minor"], ["Key", "minor"], ["Value"], ["Schema", "minor"], ["Size", "number minor"]];
@@ -93,8 +94,8 @@ function Details({ topic, listed, format }) {
     { class: "record" },
     div(
       { class: "stack tight" },
-      h(PayloadBlock, { title: "Key", payload: record.key, format }),
-      h(PayloadBlock, { title: "Value", payload: record.value, format }),
+      h(PayloadBlock, { title: "Key", payload: record.key, format, actions: (shown) => payloadActions(topic, record, "key", shown) }),
+      h(PayloadBlock, { title: "Value", payload: record.value, format, actions: (shown) => payloadActions(topic, record, "value", shown) }),
       isCut && record === listed && div(actionButton("Load up to 1 MiB", () => run(loadWhole), "small")),
       error && failure(error),
     ),
@@ -113,6 +114,7 @@ function Details({ topic, listed, format }) {
         transaction !== null && ["Transaction", sentence(transaction)],
       ]),
       div(a({ href: link }, "Link to this record")),
+      !transaction?.endsWith("_marker") && h(RecordActions, { topic, record }),
     ),
   );
 }

@@ -6,10 +6,10 @@ import { actionButton, checkbox, choice, field, numberInput, textInput, timeInpu
 import { card, switcher } from "../../components/layout.js";
 import { badge, bar, inline } from "../../components/marks.js";
 import { empty, failure, loading, notice, warnings } from "../../components/notice.js";
-import { recordsCsv } from "../../lib/csv.js";
 import { bytes, count, dateTime, plural } from "../../lib/format.js";
 import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
 import { button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
+import { ListActions } from "./record-actions.js";
 import { recordTable } from "./record-table.js";
 import { useScan } from "./scan.js";
 
@@ -116,7 +116,7 @@ function Results({ query }) {
     isLive && actionButton(isRunning ? "Pause" : "Resume", toggle, "small"),
     isSearching && actionButton("Stop", toggle, "small"),
     switcher("segments", "Format", FORMATS.map((to) => [FORMAT_NAMES[to], hrefWith({ format: to }), to === format])),
-    records.length > 0 && actionButton("Export CSV", () => download(`${query.topic}.csv`, recordsCsv(records)), "small"),
+    records.length > 0 && h(ListActions, { query, records, hasMore: !isLive && Boolean(scan?.cursor ?? scan?.isTrimmed) }),
   ];
   const note = isLive ? badge(isRunning ? "Live" : "Paused", isRunning ? "good" : "neutral") : scan?.cursor && isSearch(query) && progress(scan);
   const none = isLive ? "Waiting for new records…" : scan?.cursor ? "No match so far." : "No records found.";
@@ -171,16 +171,4 @@ function lacksLinkedRecord(query, scan) {
   const [first] = scan.entries;
   if (first) return first.type === "record" && first.offset !== offset;
   return scan.cursor === null && scan.unstableRecords === 0 && scan.warnings.length === 0;
-}
-
-/**
- * @param {string} name
- * @param {string} csv
- */
-function download(name, csv) {
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([csv], { type: "text/csv" }));
-  link.download = name;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }

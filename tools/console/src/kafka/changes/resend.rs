@@ -1,0 +1,76 @@
+//! Produces stored records again: one as it is, or dead letters to their original topic. The bytes never pass
+//! through the browser. `web/types/resend.d.ts` has the JSON.
+//!
+//! Invariants:
+//! - a dead letter is written only to the topic that both its headers and the user name;
+//! - letters are written in order, and the first failure ends the request; the response lists those written.
+
+use super::dead_letter::DeadLetter;
+use super::produce::Producer;
+use super::{confirm, integer, name};
+use crate::call::{Call, Failure};
+use crate::kafka::context::Context;
+use crate::kafka::records::whole::{Position, Reader};
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+
+const LETTERS_COUNT_MAX: usize = 100;
+/// After this time a request starts no further letter, and the page sends the rest again.
+const TIME_MAX: Duration = Duration::from_secs(1);
+
+pub fn again(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let body = &call.body;
+    let at = Position::parse(name(body, "from")?, name(body, "record")?)?;
+    let partition = integer(body, "partition", 0, i32::MAX)?;
+    let mut producer = Producer::new(context, name(body, "topic")?)?;
+    let record = Reader::default().read(context, &at)?;
+    producer.send(context, partition, &record)
+}
+
+pub fn preview(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let positions = positions(call.required("from")?, call.required("records")?)?;
+    let (mut letters, mut originals) = (Reader::default(), Reader::default());
+    let mut plan = |at: &Position| -> Result<Value, Failure> {
+        let letter = DeadLetter::parse(letters.read(context, at)?)?;
+        let topic = letter.topic.clone();
+        let restored = letter.restore(|at| originals.read(context, at))?;
+        Ok(json!({"topic": topic, "message": restored.warning}))
+    };
+    let rows = within_time(&positions)
+        .map(|at| plan(at).unwrap_or_else(|failure| json!({"topic": null, "message": failure.message})));
+    Ok(json!({"letters": rows.collect::<Value>()}))
+}
+
+pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let body = &call.body;
+    let (topic, positions) = (name(body, "topic")?, positions(name(body, "from")?, name(body, "records")?)?);
+    confirm(body, "topic's name", topic)?;
+    let mut producer = Producer::new(context, topic)?;
+    let (mut letters, mut originals, mut moved) = (Reader::default(), Reader::default(), Vec::new());
+    let result = within_time(&positions).try_for_each(|at| {
+        let letter = DeadLetter::parse(letters.read(context, at)?)?;
+        if letter.topic != topic {
+            return Err(Failure::conflict(format!("The dead letter at {at} is not from {topic}.")));
+        }
+        let partition = letter.partition.filter(|index| producer.has_partition(*index));
+        let restored = letter.restore(|at| originals.read(context, at))?;
+        producer.send(context, partition, &restored.record)?;
+        moved.push(format!("{}:{}", at.partition, at.offset));
+        Ok(())
+    });
+    Ok(json!({"moved": moved, "failure": result.err().map(|failure| failure.to_json())}))
+}
+
+fn positions(topic: &str, list: &str) -> Result<Vec<Position>, Failure> {
+    if list.split(',').count() > LETTERS_COUNT_MAX {
+        return Err(Failure::invalid(format!("A request takes at most {LETTERS_COUNT_MAX} records.")));
+    }
+    list.split(',').map(|text| Position::parse(topic, text)).collect()
+}
+
+/// Always yields the first position.
+fn within_time(positions: &[Position]) -> impl Iterator<Item = &Position> {
+    let started = Instant::now();
+    let rest = positions.iter().skip(1).take_while(move |_| started.elapsed() < TIME_MAX);
+    positions.first().into_iter().chain(rest)
+}
