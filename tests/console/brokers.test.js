@@ -1,4 +1,4 @@
-// The page of each broker, and running reassignments. The last tests break the cluster for good.
+// The page of each broker, and running reassignments. The last tests break the cluster for good, so their order matters.
 
 import assert from "node:assert/strict";
 import { appendFile, mkdir, readFile, readdir, rename, writeFile } from "node:fs/promises";
@@ -6,23 +6,25 @@ import { join } from "node:path";
 import { eventually } from "./support/browser.js";
 import { suite } from "./support/suite.js";
 
-/** With quota windows this long, a throttled copy stops after its first fetch. */
-const WINDOWS = ["replication", "alter.log.dirs.replication"].map((quota) => `${quota}.quota.window.size.seconds=3600`);
+/** With a quota window this long, a throttled copy stops after its first fetch. */
+const WINDOW = "replication.quota.window.size.seconds=3600";
 const REPLICA = ["Topic", "Partition", "State"];
 
-const test = suite({ overrides: ["corelog.shards=1", ...WINDOWS] }, async (cluster) => {
+const test = suite({ overrides: ["corelog.shards=1", WINDOW] }, async (cluster) => {
   await addLogDir(cluster);
   await cluster.tool("configs --alter --broker-defaults --add-config log.retention.ms=86400000");
   await cluster.tool("configs --alter --broker 3 --add-config replica.alter.log.dirs.io.max.bytes.per.second=1");
   await cluster.tool("topics --create --topic orders --replica-assignment 1:2,2:1");
   await cluster.produce("orders", [{ partition: 0, value: "abc" }]);
-  await createLargeTopic(cluster, "large");
+  for (const topic of ["large", "stalled"]) {
+    await cluster.tool(`topics --create --topic ${topic} --replica-assignment 1 --config min.insync.replicas=1`);
+    await produceMegabytes(cluster, topic, 4);
+  }
 });
 
-/** One replica on broker 1, which takes four fetches to copy. */
-async function createLargeTopic(cluster, name) {
-  await cluster.tool(`topics --create --topic ${name} --replica-assignment 1 --config min.insync.replicas=1`);
-  for (let batch = 0; batch < 4; batch++) await cluster.produce(name, [{ value: Buffer.alloc(1_000_000) }]);
+/** A follower copies one of them with each fetch. */
+async function produceMegabytes(cluster, topic, count) {
+  for (let batch = 0; batch < count; batch++) await cluster.produce(topic, [{ value: Buffer.alloc(1_000_000) }]);
 }
 
 function logDirs(cluster) {
@@ -89,12 +91,20 @@ test("a reassignment shows its progress until it completes", async (tab, cluster
   await tab.see("No reassignment is running.");
 });
 
-test("a move between log directories is listed", async (tab, cluster) => {
+test("a move between log directories is listed, and its paths fit a narrow screen", async (tab, cluster) => {
+  // The broker copies 8 MiB before the throttle applies.
+  await produceMegabytes(cluster, "large", 8);
   const dirs = logDirs(cluster);
   const [from, to] = (await readdir(dirs[0])).includes("large-0") ? dirs : dirs.reverse();
   await reassign(cluster, "--execute", { topic: "large", replicas: [3], log_dirs: [to] });
   await tab.go("brokers");
-  await tab.seeRows("Reassignments", ["Replicas", "Progress"], [[`3: ${from} → ${to}`, "25%"]]);
+  await tab.seeRows("Reassignments", ["Replicas", "Progress"], [[`3: ${from} → ${to}`, "70%"]]);
+  await tab.page.setViewportSize({ width: 360, height: 700 });
+  for (const address of ["brokers", "brokers/3", "brokers/3/configs"]) {
+    await tab.go(address);
+    await tab.settled();
+    assert.equal(await tab.page.evaluate(() => document.documentElement.scrollWidth), 360, address);
+  }
   await cluster.tool("topics --delete --topic large");
 });
 
@@ -118,7 +128,6 @@ test("an offline log directory shows with the replicas that it held", async (tab
 });
 
 test("a broker that is down keeps its page, and stalls a reassignment to it", async (tab, cluster) => {
-  await createLargeTopic(cluster, "stalled");
   await reassign(cluster, "--execute --throttle 1", { topic: "stalled", replicas: [1, 2] });
   cluster.kill(2);
   await tab.go("brokers/2/reassignments");
