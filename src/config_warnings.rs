@@ -80,6 +80,9 @@ fn misread(key: &str, value: &str) -> Option<&'static str> {
 /// listener protects the metrics.
 fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
     let admin = settings.admin.as_ref()?;
+    if key == crate::admin::console_view::PEERS && settings.console_view.exposes_secret() {
+        return Some("the secret and the figures cross the network unencrypted; use https:// URLs");
+    }
     if let Some(metrics) = settings.metrics.as_ref().filter(|it| key == it.keys.address) {
         return match (metrics.users.is_empty(), admin.users.is_empty()) {
             (true, false) => {

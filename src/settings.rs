@@ -4,7 +4,7 @@
 //! `corelog.*` keys.
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
-use crate::admin::reporter;
+use crate::admin::{console_view, reporter};
 use crate::services::balancer::config as balancer;
 use crate::services::cruise_control;
 use crate::{config_check, output};
@@ -47,6 +47,7 @@ pub struct Settings {
     pub lag_series_max: usize,
     /// `corelog.console.*`; `None` if the web console is off, or the admin listener is.
     pub console: Option<web::Config>,
+    pub console_view: console_view::Config,
     /// The config file; `None` in development mode.
     pub file: Option<String>,
     /// The file's assignments, before overrides and providers.
@@ -87,7 +88,7 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
-pub const OWN_KEYS: [OwnKey; 41] = [
+pub const OWN_KEYS: [OwnKey; 44] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -168,6 +169,21 @@ pub const OWN_KEYS: [OwnKey; 41] = [
             "One with SASL, if there is one",
             "The broker listener through which the console reaches the cluster",
         ],
+    },
+    OwnKey {
+        name: console_view::PEERS,
+        doc: [
+            "None",
+            "`ID@URL,...`: the admin or metrics listeners of the nodes whose figures the console shows",
+        ],
+    },
+    OwnKey {
+        name: console_view::SECRET,
+        doc: ["None", "The secret with which nodes request each other's figures; without it none are served"],
+    },
+    OwnKey {
+        name: console_view::LAG_INTERVAL,
+        doc: ["`15000`", "How often a broker records its groups' lag for the console; 0 turns it off"],
     },
     OwnKey {
         name: "corelog.console.schema.registry.url",
@@ -301,7 +317,7 @@ impl Settings {
             let key = entry.key.strip_prefix(cruise_control::PRODUCER_PREFIX).unwrap_or(&entry.key);
             let is_password = keys::broker_key(key).is_some_and(|known| known.is_secret());
             is_password
-                || [ADMIN.users, METRICS.users].contains(&&*entry.key)
+                || [ADMIN.users, METRICS.users, console_view::SECRET].contains(&&*entry.key)
                 || entry.key.ends_with(".sasl.jaas.config")
         };
         let position = self.entries.iter().position(|entry| entry.key == key).unwrap_or_default();
@@ -443,6 +459,7 @@ pub fn from_props(
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
         text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;
+    let console_view = console_view::Config::read(&props)?;
     let (config, mut notices) = StaticConfig::load(props)?;
     notices.unknown.retain(|key| !cruise_control::is_key(key));
     let admin_host = admin.as_ref().map(Listener::host);
@@ -459,6 +476,7 @@ pub fn from_props(
         reporter,
         lag_series_max: lag_series_max.unwrap_or(LAG_SERIES_DEFAULT),
         console,
+        console_view,
         file: file.map(str::to_string),
         entries: Vec::new(),
         container_notes: None,

@@ -21,6 +21,8 @@ pub enum Denial {
     NeedsTls,
     NoCredentials,
     WrongCredentials,
+    /// On the path for the consoles of other nodes.
+    WrongSecret,
 }
 
 /// `corelog.admin.users` or `corelog.metrics.users`: each is `NAME:PASSWORD`, as in the header.
@@ -82,6 +84,15 @@ impl Users {
             & (self.0.iter().filter(|user| **user == credentials).count() > 0);
         let name = credentials.expose().split(|byte| *byte == b':').next().filter(|_| is_known)?;
         Some(String::from_utf8_lossy(name).into_owned())
+    }
+}
+
+/// Authenticates the console of another node. The listener's users do not apply to it.
+pub fn check_peer(expected: &Secret, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
+    match authorization {
+        _ if lacks_tls => Err(Denial::NeedsTls),
+        Some(header) if Secret::new(header) == *expected => Ok(()),
+        _ => Err(Denial::WrongSecret),
     }
 }
 

@@ -33,15 +33,16 @@ mod socket;
 mod table;
 pub mod view;
 
-pub use console::url as console_url;
+pub use console::{config as console_view, url as console_url};
 
 use crate::log;
 use crate::settings::Settings;
-use listener::{ADMIN, Listener};
+use listener::{ADMIN, Listener, REPORTER};
 use server::{Endpoint, Server};
 use shards::Observer;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc::{Receiver, channel};
@@ -86,28 +87,29 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
         (settings.console.clone(), settings.lag_series_max, lifecycle.clone());
     let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
     let reporter = reporter::Reporter::new(settings.config.originals());
+    let view = settings.console_view.clone();
     let serve = move || {
-        let endpoint = |config: &Listener, address: SocketAddr| -> std::io::Result<_> {
+        let new =
+            |config| console::Service::new(config, &view, observer.clone(), &facts, own_lifecycle.clone());
+        let console = console.map(new).transpose()?.map(Rc::new);
+        let endpoint = |config: &Listener, address: SocketAddr| {
             let tls = observer.listener_tls(config.keys.name);
-            let new = |config| {
-                console::Service::new(config, observer.clone(), facts.clone(), own_lifecycle.clone())
-            };
-            let console = console.clone().filter(|_| *config.keys == ADMIN).map(new).transpose()?;
-            if console.is_some() {
+            let console = console.clone().filter(|_| *config.keys != REPORTER);
+            if console.is_some() && *config.keys == ADMIN {
                 let url = console::url(address, tls.is_some());
                 log::info("serving the web console", &[("url", &url)]);
                 let _ = url_sender.send(url);
             }
-            Ok(Endpoint::new(config.clone(), tls, console))
+            Endpoint::new(config.clone(), tls, console)
         };
         let mut endpoints: Vec<(TcpListener, Endpoint)> = Vec::new();
         let mut open = |config: &Listener| -> std::io::Result<()> {
             if let Some((socket, reporter)) = endpoints.iter_mut().find(|(_, it)| it.has_port_of(config)) {
-                reporter.share_with(endpoint(config, socket.local_addr()?)?);
+                reporter.share_with(endpoint(config, socket.local_addr()?));
             } else {
                 let socket = listen(config)?;
                 let address = socket.local_addr()?;
-                endpoints.push((socket, endpoint(config, address)?));
+                endpoints.push((socket, endpoint(config, address)));
             }
             Ok(())
         };

@@ -1,9 +1,9 @@
 //! Routes the admin server's HTTP requests.
 
-use crate::admin::access::{Access, Denial};
+use crate::admin::access::{Access, Denial, check_peer};
 use crate::admin::console::Service;
 use crate::admin::history::History;
-use crate::admin::listener::{Listener, REPORTER};
+use crate::admin::listener::{ADMIN, Listener, REPORTER};
 use crate::admin::reporter::Reporter;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
 use crate::admin::{Lifecycle, connections, jolokia, lag, prometheus};
@@ -29,6 +29,7 @@ const BODY_SIZE_MAX: usize = 1 << 20;
 const BULK_VALUES_MAX: usize = 200_000;
 /// At most one failed authentication is logged in this time.
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
+const WRONG_SECRET: &str = "wrong corelog.console.peers.secret";
 
 const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json; charset=utf-8";
@@ -52,8 +53,8 @@ pub struct Server {
 pub struct Endpoint {
     config: Listener,
     tls: Option<Arc<ListenerTls>>,
-    /// `None` on the metrics listener, and if the console is off.
-    console: Option<Service>,
+    /// `None` on the reporter's listener, and if the console is off. The metrics listener serves only peers.
+    console: Option<Rc<Service>>,
     /// The default admin listener, if the reporter has its port.
     local: Option<Box<Endpoint>>,
     failure_logged_at: Cell<Option<Instant>>,
@@ -74,7 +75,7 @@ impl AsRef<[u8]> for Large {
 }
 
 impl Endpoint {
-    pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Service>) -> Self {
+    pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Rc<Service>>) -> Self {
         let capacity = Arc::new(Semaphore::new(LARGE_RESPONSES_MAX));
         Self { config, tls, console, local: None, failure_logged_at: Cell::new(None), capacity }
     }
@@ -96,14 +97,18 @@ impl Endpoint {
         if *denial == Denial::NeedsTls {
             return text(StatusCode::FORBIDDEN, "use HTTPS: only /live and /ready are served without TLS");
         }
+        let is_peer = *denial == Denial::WrongSecret;
         let is_due = self.failure_logged_at.get().is_none_or(|at| at.elapsed() > FAILURE_LOG_INTERVAL);
-        if *denial == Denial::WrongCredentials && is_due {
+        if *denial != Denial::NoCredentials && is_due {
             self.failure_logged_at.set(Some(Instant::now()));
-            let reason = "unknown user or wrong password";
+            let reason = if is_peer { WRONG_SECRET } else { "unknown user or wrong password" };
             log::info(
                 "HTTP authentication failed",
                 &[("listener", &self.config.keys.name), ("client", &client), ("reason", &reason)],
             );
+        }
+        if is_peer {
+            return text(StatusCode::UNAUTHORIZED, WRONG_SECRET);
         }
         let mut response =
             text(StatusCode::UNAUTHORIZED, &format!("a user of {} is required", self.config.keys.users));
@@ -157,10 +162,19 @@ impl Server {
         let endpoint = endpoint.for_client(peer.address);
         let lacks_tls = endpoint.tls.is_some() && !peer.has_tls;
         let path = request.uri().path();
-        let console = endpoint.console.as_ref().filter(|_| Console::serves(path));
+        let console =
+            endpoint.console.as_deref().filter(|_| *endpoint.config.keys == ADMIN && Console::serves(path));
         let access =
             if console.is_some_and(Service::has_sign_in) { Access::SignIn } else { Access::of(path) };
         let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
+        if let Some(service) = &endpoint.console
+            && let Some(expected) = service.peer_authorization(path)
+        {
+            return match check_peer(expected, lacks_tls, authorization) {
+                Ok(()) => service.serve_peer(request).await.map(Full::new),
+                Err(denial) => endpoint.deny(&denial, peer.address),
+            };
+        }
         match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
             (Ok(()), Some(console)) => {
                 let user = authorization.and_then(|header| endpoint.config.users.find(header));

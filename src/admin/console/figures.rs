@@ -4,13 +4,13 @@
 //! Invariant: a topic or group is shown only to a user who is authorized to describe it.
 
 use super::alerts::{Alerts, Sample};
-use super::readings::{Counters, Interval, Replica, Replicas, ShardCounters, image, query, round, silent};
+use super::query::{Query, no_route};
+use super::readings::{self, Counters, Interval, Replica, Replicas, ShardCounters, image, round, silent};
 use crate::admin::Lifecycle;
+use crate::admin::lag::history::Recorder;
 use crate::admin::view::{Facts, Parts, State, View};
-use crate::log;
 use crate::services::balancer;
-use console::call::{Call, Failure, Kind};
-use console::permissions::Permissions;
+use console::call::{Call, Failure};
 use serde_json::{Map, Value, json};
 use shards::Observer;
 use shards::metrics::{Histogram, TIME_NS};
@@ -32,6 +32,7 @@ pub struct Figures {
     observer: Observer,
     facts: Arc<Facts>,
     lifecycle: Lifecycle,
+    lag: Recorder,
     readings: Mutex<Readings>,
     /// The alert state. It is kept when the readings are freed, so that the next console visit does not
     /// report the same events again.
@@ -52,21 +53,34 @@ struct Readings {
     samples: VecDeque<(i64, Value)>,
 }
 
-impl console::Node for Figures {
-    fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
-        match call.segments()[..] {
-            ["node", "overview"] => self.overview(call, permissions),
-            ["node", "problems"] => Ok(json!({"problems": self.problems(permissions)?})),
-            ["node", "cores"] => self.cores(call, permissions),
-            ["node", "topics"] => self.topics(call, permissions),
-            ["node", "rebalances"] => self.rebalances(call, permissions),
-            ["node", "balancer"] => self.balancer(permissions),
-            _ => Err(Failure::not_found("There is no such route.")),
+impl Figures {
+    pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle, lag_interval: Duration) -> Self {
+        let lag = Recorder::new(lag_interval);
+        Self { observer, facts, lifecycle, lag, readings: Mutex::default(), problems: Mutex::default() }
+    }
+
+    /// It may block.
+    pub fn read(&self, query: &Query) -> Result<Value, Failure> {
+        self.maybe_start_lag_history();
+        match query.route() {
+            "overview" => self.overview(&query.call),
+            "problems" => Ok(json!({"problems": self.problems()?})),
+            "cores" => self.cores(query),
+            "topics" => self.topics(query),
+            "rebalances" => self.rebalances(query),
+            "balancer" => self.balancer(query),
+            "lag" => Ok(self.lag(query)),
+            _ => Err(no_route()),
         }
     }
 
-    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure> {
-        permissions.check_cluster()?;
+    pub fn maybe_start_lag_history(&self) {
+        if self.facts.is_broker {
+            self.lag.maybe_start(&self.observer, self.facts.node_id, &self.lifecycle);
+        }
+    }
+
+    pub fn problems(&self) -> Result<Vec<Value>, Failure> {
         let Problems { alerts, last } = &mut *self.problems.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(at, _)| at.elapsed() > PROBLEMS_AGE_MAX);
         let (_, problems) = last.get_or_insert_with(|| {
@@ -79,41 +93,25 @@ impl console::Node for Figures {
         problems.clone()
     }
 
-    fn release(&self) {
+    pub fn release(&self) {
         *self.readings() = Readings::default();
     }
 
-    fn trusted_certificates(&self, listener: &str) -> Option<String> {
-        self.observer.listener_tls(listener).map(|tls| tls.context().server_trust_pem())
+    fn lag(&self, query: &Query) -> Value {
+        let points = query.group.as_ref().map(|group| self.lag.points(group, |topic| query.shows(topic)));
+        json!({"intervalMs": self.lag.interval.as_millis() as u64, "points": points.unwrap_or_default()})
     }
 
-    fn certificate_user(&self, listener: &str, key: &str, chain: &str) -> Result<String, String> {
-        let tls = self.observer.listener_tls(listener).ok_or("the listener is not open")?;
-        super::certificate::user(&tls.context(), key, chain)
+    fn balancer(&self, query: &Query) -> Result<Value, Failure> {
+        let sees_all = image(&self.observer)?.topics().values().all(|topic| query.shows(&topic.name));
+        Ok(balancer::report::current().to_json(|topic| topic.map_or(sees_all, |name| query.shows(name))))
     }
 
-    fn log(&self, message: &str, fields: &[log::Field]) {
-        log::info(message, fields);
-    }
-}
-
-impl Figures {
-    pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle) -> Self {
-        Self { observer, facts, lifecycle, readings: Mutex::default(), problems: Mutex::default() }
-    }
-
-    fn balancer(&self, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
-        permissions.check_cluster()?;
-        let topics = permissions.topics()?;
-        let sees_all = image(&self.observer)?.topics().values().all(|topic| topics.contains(&topic.name));
-        Ok(balancer::report::current().to_json(|topic| topic.map_or(sees_all, |name| topics.contains(name))))
-    }
-
-    fn overview(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
-        let since = call.parsed("since")?.unwrap_or(i64::MIN);
-        permissions.check_cluster()?;
+    fn overview(&self, call: &Call) -> Result<Value, Failure> {
+        let (since, seconds) = (call.parsed("since")?, call.parsed::<u32>("seconds")?);
         let Readings { counters, samples, .. } = &mut *self.readings();
-        let now = &self.sample(counters, samples)?.after;
+        let Interval { after: now, time_ms, .. } = self.sample(counters, samples)?;
+        let since = since.or(seconds.map(|seconds| time_ms - 1000 * i64::from(seconds))).unwrap_or(i64::MIN);
         let disks = self.facts.log_dirs.iter().zip(0..).map(|(path, dir)| {
             let is_offline = now.failed_dirs.contains(&dir);
             let state = if now.cordoned_dirs.contains(&dir) { "cordoned" } else { "online" };
@@ -143,11 +141,9 @@ impl Figures {
         }))
     }
 
-    fn cores(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
-        let limit = call.parsed("limit")?.unwrap_or(PARTITIONS_COUNT_DEFAULT).min(PARTITIONS_COUNT_MAX);
-        let only_shard: Option<usize> = call.parsed("shard")?;
-        permissions.check_cluster()?;
-        let visible = permissions.topics()?;
+    fn cores(&self, query: &Query) -> Result<Value, Failure> {
+        let limit = query.call.parsed("limit")?.unwrap_or(PARTITIONS_COUNT_DEFAULT).min(PARTITIONS_COUNT_MAX);
+        let only_shard: Option<usize> = query.call.parsed("shard")?;
         let Readings { counters, replicas, samples } = &mut *self.readings();
         let counters = self.sample(counters, samples)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
@@ -166,7 +162,7 @@ impl Figures {
             })
         });
         let is_shown =
-            |it: &&Replica| only_shard.is_none_or(|id| id == it.shard) && visible.contains(&it.report.topic);
+            |it: &&Replica| only_shard.is_none_or(|id| id == it.shard) && query.shows(&it.report.topic);
         let mut hottest: Vec<&Replica> = replicas.after.0.iter().filter(is_shown).collect();
         hottest.sort_by_cached_key(|it| Reverse((replicas.before.growth(it).1, it.report.size_bytes)));
         Ok(json!({
@@ -179,20 +175,15 @@ impl Figures {
         }))
     }
 
-    fn topics(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
-        let (only, visible) = (call.param("topic"), permissions.topics()?);
-        // Sizes need Describe on the cluster, as in DescribeLogDirs.
-        let shows_sizes = match permissions.check_cluster() {
-            Err(failure) if failure.kind != Kind::Denied => return Err(failure),
-            checked => checked.is_ok(),
-        };
+    fn topics(&self, query: &Query) -> Result<Value, Failure> {
+        let (only, shows_sizes) = (query.call.param("topic"), query.shows_sizes);
         let Readings { counters, replicas, samples } = &mut *self.readings();
         let counters = self.sample(counters, samples)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
         let (mut topics, mut partitions) = (Vec::new(), Vec::new());
         for own in replicas.after.0.chunk_by(|one, other| one.report.topic == other.report.topic) {
             let name = &*own[0].report.topic;
-            if only.is_some_and(|only| only != name) || !visible.contains(name) {
+            if only.is_some_and(|only| only != name) || !query.shows(name) {
                 continue;
             }
             let [before, after] = [&counters.before, &counters.after]
@@ -219,14 +210,13 @@ impl Figures {
         Ok(reply)
     }
 
-    fn rebalances(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
-        let group = call.required("group")?;
-        let (mut coordinator, mut events) = (None, Vec::new());
-        if image(&self.observer)?.topic_named("__consumer_offsets").is_some() {
-            coordinator = permissions.coordinator(group)?;
+    fn rebalances(&self, query: &Query) -> Result<Value, Failure> {
+        let (coordinator, mut events) = (query.coordinator, Vec::new());
+        if let Some(group) = query.group.as_deref() {
             for shard in 0..self.observer.cores_count() - 1 {
                 let request = ReportRequest::GroupEvents(group.into());
-                if let Report::GroupEvents(of_shard) = query(&self.observer, shard, request)?.report {
+                if let Report::GroupEvents(of_shard) = readings::query(&self.observer, shard, request)?.report
+                {
                     events.extend(of_shard);
                 }
             }
@@ -242,7 +232,7 @@ impl Figures {
             "nodeId": self.facts.node_id,
             "coordinator": coordinator,
             "notice": notice,
-            "events": events.iter().rev().map(|event| group_event(event, permissions.has_acls())).collect::<Value>(),
+            "events": events.iter().rev().map(|event| group_event(event, query.has_acls())).collect::<Value>(),
         }))
     }
 

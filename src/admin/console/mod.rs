@@ -4,22 +4,29 @@
 //! Invariants:
 //! - the admin thread never waits for the console, and half of its connections stay free for probes and
 //!   scrapers;
-//! - while no console is open, there is no thread or timer, and no sample is taken.
+//! - while no console is open, only the lag history has a thread and takes samples.
 
 mod alerts;
 mod certificate;
+pub mod config;
 mod figures;
+mod nodes;
+mod peers;
+mod query;
 mod readings;
 
 use crate::admin::Lifecycle;
 use crate::admin::view::Facts;
 use console::call::{Failure, Kind};
 use console::config::Config;
-use console::{Console, Job, Peer, Response, Route};
+use console::{Console, Peer, Response, Route};
 use figures::Figures;
 use http_body_util::{BodyExt, Limited};
 use hyper::Request;
 use hyper::body::{Bytes, Incoming};
+use nodes::Nodes;
+use query::Query;
+use security::secret::Secret;
 use shards::Observer;
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -42,6 +49,12 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 pub struct Service {
     console: Arc<Console>,
+    figures: Arc<Figures>,
+    /// The header that a peer must send; `None` if peers are not served.
+    peer_authorization: Option<Secret>,
+    /// The query string of a peer's request for this node.
+    peer_target: String,
+    peer_threads: Arc<Semaphore>,
     requests: Arc<Semaphore>,
     cluster_threads: Arc<Semaphore>,
     node_threads: Arc<Semaphore>,
@@ -63,17 +76,23 @@ impl AsRef<[u8]> for Counted {
 impl Service {
     pub fn new(
         config: Config,
+        view: &config::Config,
         observer: Observer,
-        facts: Arc<Facts>,
+        facts: &Arc<Facts>,
         lifecycle: Lifecycle,
     ) -> std::io::Result<Self> {
-        let cluster_id = facts.cluster.clone();
+        let figures =
+            Arc::new(Figures::new(observer.clone(), Arc::clone(facts), lifecycle, view.lag_interval));
+        if view.authorization.is_some() {
+            figures.maybe_start_lag_history();
+        }
+        let nodes = Nodes::new(view, Arc::clone(&figures), observer, facts);
         Ok(Self {
-            console: Arc::new(Console::new(
-                config,
-                &cluster_id,
-                Box::new(Figures::new(observer, facts, lifecycle)),
-            )?),
+            console: Arc::new(Console::new(config, &facts.cluster, Box::new(nodes))?),
+            figures,
+            peer_authorization: view.authorization.clone(),
+            peer_target: peers::target(&facts.cluster, facts.node_id),
+            peer_threads: Arc::new(Semaphore::new(NODE_THREADS_COUNT_MAX)),
             requests: Arc::new(Semaphore::new(REQUESTS_COUNT_MAX)),
             cluster_threads: Arc::new(Semaphore::new(CLUSTER_THREADS_COUNT_MAX)),
             node_threads: Arc::new(Semaphore::new(NODE_THREADS_COUNT_MAX)),
@@ -100,25 +119,57 @@ impl Service {
             Route::Done(response) => response,
             Route::Job(mut job) => {
                 job.admin_user = admin_user;
-                self.run(job, body).await.unwrap_or_else(|failure| console::failure(&failure))
+                let threads = if job.is_for_node() { &self.node_threads } else { &self.cluster_threads };
+                let console = Arc::clone(&self.console);
+                let work = move |body: &[u8]| Ok(console.run(job, body));
+                self.run(threads, body, work).await.unwrap_or_else(|failure| console::failure(&failure))
             }
         };
         response.map(|body| Bytes::from_owner(Counted { body, _permit: permit }))
     }
 
-    async fn run(&self, job: Job, body: Incoming) -> Result<Response, Failure> {
+    /// The `Authorization` header that `path` requires, if it is the path for peers and they are served.
+    pub fn peer_authorization(&self, path: &str) -> Option<&Secret> {
+        self.peer_authorization.as_ref().filter(|_| path == peers::PATH)
+    }
+
+    /// Serves the query of a peer that the caller has authenticated.
+    pub async fn serve_peer(&self, request: Request<Incoming>) -> Response {
+        if request.uri().query() != Some(&self.peer_target) {
+            let why = format!("Its URL in {} leads to another node or cluster.", config::PEERS);
+            return console::failure(&Failure::conflict(why));
+        }
+        let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
+            return console::failure(&busy());
+        };
+        self.console.mark_in_use();
+        let figures = Arc::clone(&self.figures);
+        let work = move |body: &[u8]| {
+            let query =
+                serde_json::from_slice(body).map_err(|_| Failure::invalid("The body is not JSON."))?;
+            Ok(console::json(&figures.read(&Query::from_json(&query))?))
+        };
+        let response = self.run(&self.peer_threads, request.into_body(), work).await;
+        let response = response.unwrap_or_else(|failure| console::failure(&failure));
+        response.map(|body| Bytes::from_owner(Counted { body, _permit: permit }))
+    }
+
+    async fn run(
+        &self,
+        threads: &Arc<Semaphore>,
+        body: Incoming,
+        work: impl FnOnce(&[u8]) -> Result<Response, Failure> + Send + 'static,
+    ) -> Result<Response, Failure> {
         let Ok(Ok(body)) = timeout(WAIT_MAX, Limited::new(body, BODY_SIZE_MAX).collect()).await else {
             return Err(Failure::invalid("The request's body is incomplete or larger than 2 MiB."));
         };
-        let threads = if job.is_for_node() { &self.node_threads } else { &self.cluster_threads };
         let Ok(Ok(permit)) = timeout(WAIT_MAX, Arc::clone(threads).acquire_owned()).await else {
             return Err(busy());
         };
         self.maybe_schedule_expiry();
-        let console = Arc::clone(&self.console);
         // The job keeps its permit when the client disconnects, since it cannot be cancelled.
-        let done = spawn_blocking(move || (console.run(job, &body.to_bytes()), permit)).await;
-        done.map(|(response, _)| response).map_err(|_| busy())
+        let done = spawn_blocking(move || (work(&body.to_bytes()), permit)).await;
+        done.map_err(|_| busy())?.0
     }
 
     fn maybe_schedule_expiry(&self) {

@@ -70,7 +70,11 @@ impl Measurer {
             let mut series = Series { group, topic: Arc::clone(&topic), uncommitted, ..Series::default() };
             for (partition, offset) in position.consumed() {
                 let bounds = bounds.get(&(Arc::clone(&topic), partition));
-                series.add_partition(bounds.and_then(|it| Some(it.end? - offset.or(it.start)?)));
+                let lag = bounds.and_then(|it| Some(it.end? - offset.or(it.start)?));
+                series.add_partition(lag);
+                if let (None, Some(lag @ 1..)) = (offset, lag) {
+                    series.uncommitted_lag = series.uncommitted_lag.saturating_add(lag);
+                }
             }
             lags.series.push(series);
         }

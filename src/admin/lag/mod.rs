@@ -1,13 +1,14 @@
 //! The lag of the groups that this broker coordinates, by group and topic.
 //!
 //! A scrape starts a measurement on a worker thread. `measure` queries the shards in slices, and `brokers`
-//! the leaders of the other partitions.
+//! the leaders of the other partitions. `history` takes its own measurements, for the console.
 //!
 //! Invariants:
-//! - at most one measurement is in flight, and none without a scrape;
+//! - the monitor has at most one measurement in flight, and none without a scrape;
 //! - a scrape waits for it only briefly, and otherwise reports the previous one.
 
 mod brokers;
+pub mod history;
 mod measure;
 
 use crate::admin::metric::{Out, Value};
@@ -48,6 +49,8 @@ pub struct Series {
     pub lag: Option<i64>,
     /// Partitions in which the group has no offset.
     pub uncommitted: i64,
+    /// The part of `lag` that is in those partitions.
+    uncommitted_lag: i64,
     /// Partitions whose lag is not known.
     pub unavailable: i64,
 }

@@ -22,5 +22,5 @@ mod server;
 mod sessions;
 
 pub use guard::Peer;
-pub use response::{Response, failure};
+pub use response::{Response, failure, json};
 pub use server::{Console, Job, Node, Route};

@@ -33,6 +33,7 @@ pub fn new(status: StatusCode, content_type: &'static str, body: Bytes) -> Respo
     response
 }
 
+#[must_use]
 pub fn json(value: &Value) -> Response {
     new(StatusCode::OK, JSON, value.to_string().into())
 }

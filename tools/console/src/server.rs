@@ -139,7 +139,7 @@ impl Console {
     /// Blocks for up to several request timeouts.
     #[must_use]
     pub fn run(&self, mut job: Job, body: &[u8]) -> Response {
-        *lock(&self.last_job_at) = Some(Instant::now());
+        self.mark_in_use();
         if !body.is_empty() {
             // The JSON parser's error has a position but no input text, so it cannot leak a password.
             match serde_json::from_slice(body) {
@@ -151,6 +151,11 @@ impl Console {
         }
         let result = if job.call.segments() == ["session"] { self.sign_in(&job) } else { self.call(&job) };
         result.unwrap_or_else(|failure| response::failure(&failure))
+    }
+
+    /// Postpones the release of the node's figures.
+    pub fn mark_in_use(&self) {
+        *lock(&self.last_job_at) = Some(Instant::now());
     }
 
     /// Ends expired sessions and frees what idle users hold. Returns whether it has to be called again. It

@@ -1,0 +1,109 @@
+//! The settings of the console's view of other nodes, and of its lag history.
+//!
+//! Invariant: an error quotes neither the secret nor a URL, which may hold a password.
+
+use crate::settings::own;
+use hyper::Uri;
+use metadata::config::Props;
+use metadata::config::error::ConfigError;
+use security::secret::Secret;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+pub const PEERS: &str = "corelog.console.peers";
+pub const SECRET: &str = "corelog.console.peers.secret";
+pub const LAG_INTERVAL: &str = "corelog.console.lag.interval.ms";
+const LAG_INTERVAL_MS_DEFAULT: u32 = 15_000;
+const SECRET_SIZE_MIN: usize = 16;
+
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// An HTTP listener of each node, by node id. It may include this node.
+    pub peers: BTreeMap<i32, Uri>,
+    /// The `Authorization` header between nodes. Without it, this node serves no peer and has none.
+    pub authorization: Option<Secret>,
+    /// Zero if no history is kept.
+    pub lag_interval: Duration,
+}
+
+impl Config {
+    pub fn read(props: &Props) -> Result<Self, ConfigError> {
+        let get = |key: &str| props.get(key).map(|text| text.trim()).filter(|text| !text.is_empty());
+        let invalid = |key: &str, why: &str| ConfigError::invalid_value(key, "[hidden]", why);
+        let mut peers = BTreeMap::new();
+        for entry in get(PEERS).into_iter().flat_map(|list| list.split(',')) {
+            let why = "Must be ID@http://HOST:PORT or ID@https://HOST:PORT, separated by commas";
+            let (id, url) = parse_peer(entry.trim()).ok_or_else(|| invalid(PEERS, why))?;
+            if peers.insert(id, url).is_some() {
+                return Err(invalid(PEERS, &format!("Node {id} is listed twice")));
+            }
+        }
+        let authorization = match get(SECRET) {
+            None if peers.is_empty() => None,
+            None => return Err(invalid(PEERS, &format!("It needs {SECRET}"))),
+            Some(text) if text.contains("${") => {
+                return Err(invalid(SECRET, "A variable in it has no value"));
+            }
+            Some(text) if text.len() < SECRET_SIZE_MIN || !text.bytes().all(|it| it.is_ascii_graphic()) => {
+                let why = format!("Must be at least {SECRET_SIZE_MIN} ASCII characters, without spaces");
+                return Err(invalid(SECRET, &why));
+            }
+            Some(text) => Some(Secret::new(format!("Bearer {text}"))),
+        };
+        let interval_ms = own(props, LAG_INTERVAL, "Must be 0, or from 1000 to 3600000", |text| {
+            text.parse::<u32>().ok().filter(|ms| matches!(ms, 0 | 1000..=3_600_000))
+        })?;
+        let lag_interval = Duration::from_millis(interval_ms.unwrap_or(LAG_INTERVAL_MS_DEFAULT).into());
+        Ok(Self { peers, authorization, lag_interval })
+    }
+
+    /// Whether the secret is sent to another host without TLS.
+    pub fn exposes_secret(&self) -> bool {
+        let is_local = |host: &str| {
+            host == "localhost"
+                || host.trim_matches(['[', ']']).parse().is_ok_and(|it: IpAddr| it.is_loopback())
+        };
+        self.peers.values().any(|url| url.scheme_str() == Some("http") && !url.host().is_some_and(is_local))
+    }
+}
+
+fn parse_peer(entry: &str) -> Option<(i32, Uri)> {
+    let (id, text) = entry.split_once('@')?;
+    let (id, url): (i32, Uri) = (id.parse().ok()?, text.parse().ok()?);
+    let is_valid = matches!(url.scheme_str()?, "http" | "https")
+        && !url.host()?.is_empty()
+        && url.port_u16().is_some()
+        && url.path() == "/"
+        && !text.contains(['@', '?', '#']);
+    (id >= 0 && is_valid).then_some((id, url))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const VALID: &str = "hunter2-hunter2-hunter2";
+
+    fn read(peers: &str, secret: &str) -> Result<Config, ConfigError> {
+        Config::read(&Props::from([(PEERS.into(), peers.into()), (SECRET.into(), secret.into())]))
+    }
+
+    #[test]
+    fn peers_are_off_by_default_and_plain_http_to_another_host_is_detected() {
+        assert!(Config::read(&Props::new()).unwrap().authorization.is_none());
+        assert!(!read("1@https://a:1/, 2@http://[::1]:2", VALID).unwrap().exposes_secret());
+        assert!(read("1@http://a:1", VALID).unwrap().exposes_secret());
+    }
+
+    #[test]
+    fn malformed_peers_and_weak_secrets_are_rejected_without_being_quoted() {
+        let lists =
+            ["http://a:1", "1@a:1", "1@http://a", "1@http://u:hunter2@a:1", "1@http://a:1,1@http://b:1"];
+        let secrets = ["", "hunter2", "${env:hunter2-hunter2}", "hunter2\nhunter2-hunter2"];
+        let results = lists.map(|it| read(it, VALID)).into_iter();
+        for result in results.chain(secrets.map(|it| read("1@http://a:1", it))) {
+            assert!(!result.unwrap_err().message.contains("hunter2"));
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Serves the routes under `node/` from this node, and with the parameter `nodes` also from its peers.
+//! `tools/console/web/types/nodes.d.ts` defines the combined response.
+//!
+//! Invariant: a controller-only node queries no peer, because it cannot check a viewer's ACLs.
+
+use super::config::Config;
+use super::figures::Figures;
+use super::peers::Peers;
+use super::query::{Query, call_of};
+use crate::admin::listener::{ADMIN, METRICS};
+use crate::admin::view::Facts;
+use crate::log;
+use crate::services::inter_broker::InterBroker;
+use console::call::{Call, Failure, Kind};
+use console::permissions::Permissions;
+use serde_json::{Value, json};
+use shards::Observer;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub struct Nodes {
+    own_id: i32,
+    own: Arc<Figures>,
+    /// `None` on a controller-only node.
+    peers: Option<Peers>,
+    observer: Observer,
+}
+
+impl console::Node for Nodes {
+    fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure> {
+        let query = Query::authorize(call, permissions, &self.observer)?;
+        match call.param("nodes") {
+            None => self.own.read(&query),
+            Some("all") => self.combine(&query, None),
+            Some(_) => self.combine(&query, call.parsed("nodes")?),
+        }
+    }
+
+    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure> {
+        let query = Query::authorize(&call_of("problems"), permissions, &self.observer)?;
+        let mut problems = self.own.problems()?;
+        if let Some(peers) = &self.peers {
+            let body = query.to_json().to_string().into();
+            for figures in peers.ids().filter_map(|id| peers.get(id, &body)?.ok()) {
+                let listed = figures["problems"].as_array().into_iter().flatten();
+                problems.extend(listed.filter(|it| it.is_object()).cloned());
+            }
+        }
+        Ok(problems)
+    }
+
+    fn release(&self) {
+        self.own.release();
+        self.peers.iter().for_each(Peers::release);
+    }
+
+    fn trusted_certificates(&self, listener: &str) -> Option<String> {
+        trusted_certificates(&self.observer, listener)
+    }
+
+    fn certificate_user(&self, listener: &str, key: &str, chain: &str) -> Result<String, String> {
+        let tls = self.observer.listener_tls(listener).ok_or("the listener is not open")?;
+        super::certificate::user(&tls.context(), key, chain)
+    }
+
+    fn log(&self, message: &str, fields: &[log::Field]) {
+        log::info(message, fields);
+    }
+}
+
+impl Nodes {
+    pub fn new(config: &Config, own: Arc<Figures>, observer: Observer, facts: &Facts) -> Self {
+        let source = observer.clone();
+        let trust = Box::new(move || {
+            [ADMIN.name, METRICS.name].iter().filter_map(|name| trusted_certificates(&source, name)).collect()
+        });
+        let peers = facts.is_broker.then(|| Peers::new(config, &facts.cluster, facts.node_id, trust));
+        Self { own_id: facts.node_id, own, peers, observer }
+    }
+
+    fn combine(&self, query: &Query, only: Option<i32>) -> Result<Value, Failure> {
+        let ids: BTreeSet<i32> = self.peers.iter().flat_map(Peers::ids).chain([self.own_id]).collect();
+        let (body, mut nodes) = (query.to_json().to_string().into(), Vec::new());
+        for &id in ids.iter().filter(|id| only.is_none_or(|only| only == **id)) {
+            let outcome = match &self.peers {
+                Some(peers) if id != self.own_id => peers.get(id, &body),
+                _ => match self.own.read(query) {
+                    Err(failure) if failure.kind == Kind::Invalid => return Err(failure),
+                    read => Some(read.map_err(|failure| failure.message)),
+                },
+            };
+            let mut node = json!({"id": id, "figures": null, "error": null});
+            match outcome {
+                Some(Ok(figures)) => node["figures"] = figures,
+                Some(Err(why)) => node["error"] = why.into(),
+                None => {}
+            }
+            nodes.push(node);
+        }
+        let cluster = self.peers.as_ref().and_then(|_| InterBroker::read(&self.observer));
+        let brokers = cluster.iter().flat_map(|it| it.image.alive_brokers()).map(|broker| broker.id.0);
+        let unlisted: Value = brokers.filter(|id| !ids.contains(id)).collect();
+        let mut response = json!({"ids": ids, "unlisted": unlisted});
+        response["nodes"] = nodes.into();
+        Ok(response)
+    }
+}
+
+fn trusted_certificates(observer: &Observer, listener: &str) -> Option<String> {
+    observer.listener_tls(listener).map(|tls| tls.context().server_trust_pem())
+}

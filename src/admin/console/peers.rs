@@ -1,0 +1,193 @@
+//! Requests figures from the nodes in `corelog.console.peers`, and caches their responses.
+//!
+//! Invariants:
+//! - a caller never waits for a peer: it gets the last response, and a thread requests the next;
+//! - the cache key is the whole query with its grants, so only viewers with equal grants share a response;
+//! - only configured addresses are contacted.
+
+use super::config::{Config, SECRET};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use tls::http::Client;
+
+/// The path to which a query is posted, on the admin and the metrics listener.
+pub const PATH: &str = "/peer/figures";
+const TIMEOUT: Duration = Duration::from_secs(4);
+/// Just below the page's shortest polling interval.
+const REFRESH_AGE: Duration = Duration::from_millis(800);
+const AGE_MAX: Duration = Duration::from_secs(15);
+/// This bound and the next are per peer.
+const IN_FLIGHT_COUNT_MAX: usize = 6;
+const ENTRIES_COUNT_MAX: usize = 32;
+const RESPONSE_SIZE_MAX: usize = 2 << 20;
+
+/// A peer's figures, or why there are none.
+pub type Outcome = Result<Value, String>;
+/// Returns the certificates to trust, in PEM; empty for the public root CAs.
+pub type Trust = Box<dyn Fn() -> String + Send + Sync>;
+
+pub struct Peers {
+    by_id: BTreeMap<i32, Arc<Peer>>,
+    transport: Arc<Transport>,
+}
+
+struct Peer {
+    url: String,
+    cache: Mutex<Cache>,
+}
+
+/// Entries by query.
+#[derive(Default)]
+struct Cache(BTreeMap<Arc<str>, Entry>);
+
+struct Entry {
+    requested_at: Instant,
+    is_in_flight: bool,
+    last: Option<Outcome>,
+}
+
+struct Transport {
+    authorization: String,
+    trust: Trust,
+    /// The client, with the certificates that it was built for.
+    client: Mutex<Option<(String, Arc<Client>)>>,
+}
+
+impl Peers {
+    pub fn new(config: &Config, cluster_id: &str, own_id: i32, trust: Trust) -> Self {
+        let peers = config.peers.iter().filter(|(id, _)| **id != own_id).map(|(&id, url)| {
+            let url = format!("{}{PATH}?{}", url.to_string().trim_end_matches('/'), target(cluster_id, id));
+            (id, Arc::new(Peer { url, cache: Mutex::default() }))
+        });
+        let authorization =
+            config.authorization.iter().map(|it| String::from_utf8_lossy(it.expose())).collect();
+        let transport = Arc::new(Transport { authorization, trust, client: Mutex::default() });
+        Self { by_id: peers.collect(), transport }
+    }
+
+    pub fn ids(&self) -> impl Iterator<Item = i32> {
+        self.by_id.keys().copied()
+    }
+
+    /// `None` while the first response to this query is pending.
+    pub fn get(&self, id: i32, query: &Arc<str>) -> Option<Outcome> {
+        let peer = self.by_id.get(&id)?;
+        let mut cache = lock(&peer.cache);
+        if cache.begin(Instant::now(), query) {
+            let (peer, transport, body) = (Arc::clone(peer), Arc::clone(&self.transport), Arc::clone(query));
+            let request = move || {
+                let outcome = transport.request(&peer.url, &body);
+                lock(&peer.cache).complete(&body, outcome);
+            };
+            if let Err(error) = std::thread::Builder::new().name("console-peer".into()).spawn(request) {
+                cache.complete(query, Err(error.to_string()));
+            }
+        }
+        cache.0.get(query)?.last.clone()
+    }
+
+    pub fn release(&self) {
+        for peer in self.by_id.values() {
+            lock(&peer.cache).0.retain(|_, entry| entry.is_in_flight);
+        }
+    }
+}
+
+impl Cache {
+    /// Returns whether the caller must send the query, and then call `complete`.
+    fn begin(&mut self, now: Instant, query: &Arc<str>) -> bool {
+        self.0.retain(|_, entry| {
+            let is_recent = now - entry.requested_at < AGE_MAX;
+            // Resolving a host name has no timeout.
+            if !is_recent {
+                entry.last = Some(Err("timed out".to_owned()));
+            }
+            is_recent || entry.is_in_flight
+        });
+        let is_due =
+            self.0.get(query).is_none_or(|it| !it.is_in_flight && now - it.requested_at >= REFRESH_AGE);
+        if !is_due || self.0.values().filter(|it| it.is_in_flight).count() >= IN_FLIGHT_COUNT_MAX {
+            return false;
+        }
+        let last = self.0.remove(query).and_then(|entry| entry.last);
+        if self.0.len() >= ENTRIES_COUNT_MAX {
+            let oldest = self.0.values().filter(|it| !it.is_in_flight).map(|it| it.requested_at).min();
+            self.0.retain(|_, it| it.is_in_flight || Some(it.requested_at) != oldest);
+        }
+        self.0.insert(Arc::clone(query), Entry { requested_at: now, is_in_flight: true, last });
+        true
+    }
+
+    fn complete(&mut self, query: &str, outcome: Outcome) {
+        if let Some(entry) = self.0.get_mut(query) {
+            (entry.is_in_flight, entry.last) = (false, Some(outcome));
+        }
+    }
+}
+
+impl Transport {
+    fn request(&self, url: &str, query: &str) -> Outcome {
+        let headers = [("authorization", &*self.authorization), ("content-type", "application/json")];
+        let response = self.client()?.post(url, &headers, query.as_bytes())?;
+        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        match (response.status, body["error"]["message"].as_str()) {
+            (_, Some(message)) => Err(format!("{message:.300}")),
+            (200, _) if body.is_object() => Ok(body),
+            (401 | 404, _) => Err(format!("Its console is off, or it does not have the same {SECRET}.")),
+            (403, _) => Err("Its URL must start with https://.".to_owned()),
+            (status, _) => Err(format!("Unexpected response with HTTP status {status}.")),
+        }
+    }
+
+    fn client(&self) -> Result<Arc<Client>, String> {
+        let (trusted, mut slot) = ((self.trust)(), lock(&self.client));
+        if let Some((_, client)) = slot.as_ref().filter(|(known, _)| *known == trusted) {
+            return Ok(Arc::clone(client));
+        }
+        let get =
+            |key: &str| (key == "ssl.truststore.certificates" && !trusted.is_empty()).then_some(&*trusted);
+        let mut client = Client::new(&tls::Settings::of_client(&get)?)?;
+        (client.connect_timeout, client.timeout, client.body_size_max) =
+            (TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
+        Ok(Arc::clone(&slot.insert((trusted, Arc::new(client))).1))
+    }
+}
+
+/// The query string that names a request's recipient, so that a wrong URL shows no other node's figures.
+pub fn target(cluster_id: &str, node_id: i32) -> String {
+    let cluster = percent_encoding::utf8_percent_encode(cluster_id, percent_encoding::NON_ALPHANUMERIC);
+    format!("cluster={cluster}&node={node_id}")
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_peer_has_a_bounded_number_of_requests_in_flight() {
+        let (mut cache, start) = (Cache::default(), Instant::now());
+        let sent = (0..100).filter(|step| cache.begin(start + AGE_MAX * *step, &step.to_string().into()));
+        assert_eq!(sent.count(), IN_FLIGHT_COUNT_MAX);
+        assert_eq!(cache.0["0"].last, Some(Err("timed out".to_owned())));
+    }
+
+    #[test]
+    fn responses_are_shared_and_bounded_and_expire() {
+        let (mut cache, start) = (Cache::default(), Instant::now());
+        for step in 0..100 {
+            let (now, query) = (start + Duration::from_millis(step), step.to_string().into());
+            assert!(cache.begin(now, &query));
+            cache.complete(&query, Ok(step.into()));
+            assert!(!cache.begin(now, &query));
+        }
+        assert_eq!(cache.0.len(), ENTRIES_COUNT_MAX);
+        assert!(cache.begin(start + AGE_MAX / 2, &"99".into()) && cache.0["99"].last == Some(Ok(99.into())));
+        assert!(cache.begin(start + AGE_MAX * 2, &"98".into()) && cache.0["98"].last.is_none());
+    }
+}

@@ -1,0 +1,125 @@
+//! An authorized request for a node's figures. The node that serves the page checks the viewer's ACLs and
+//! writes the result into the query, so that the viewer's credentials never reach a peer.
+//!
+//! Invariant: a missing field grants nothing.
+
+use super::readings::image;
+use console::call::{Call, Failure, Kind, Method};
+use console::permissions::Permissions;
+use serde_json::{Value, json};
+use shards::Observer;
+use std::collections::BTreeSet;
+
+/// The query parameters that a peer gets.
+const PARAMS: [&str; 5] = ["since", "seconds", "limit", "shard", "topic"];
+
+pub struct Query {
+    pub call: Call,
+    /// The topics that the viewer may describe; `None` on a cluster without ACLs.
+    topics: Option<BTreeSet<String>>,
+    pub shows_sizes: bool,
+    /// The requested group, which the viewer may describe. `None` before the cluster has any group.
+    pub group: Option<String>,
+    pub coordinator: Option<i32>,
+}
+
+impl Query {
+    pub fn authorize(
+        call: &Call,
+        permissions: &mut Permissions<'_>,
+        observer: &Observer,
+    ) -> Result<Self, Failure> {
+        let topics = permissions.has_acls().then(BTreeSet::new);
+        let mut query =
+            Self { call: call.clone(), topics, shows_sizes: false, group: None, coordinator: None };
+        match query.route() {
+            "overview" | "problems" | "cores" | "balancer" => permissions.check_cluster()?,
+            // Sizes need Describe on the cluster, as in DescribeLogDirs.
+            "topics" => match permissions.check_cluster() {
+                Err(failure) if failure.kind != Kind::Denied => return Err(failure),
+                checked => query.shows_sizes = checked.is_ok(),
+            },
+            "rebalances" | "lag" => {
+                let group = call.required("group")?;
+                if image(observer)?.topic_named("__consumer_offsets").is_some() {
+                    query.coordinator = permissions.coordinator(group)?;
+                    query.group = Some(group.to_owned());
+                }
+            }
+            _ => return Err(no_route()),
+        }
+        if query.has_acls() && matches!(query.route(), "cores" | "balancer" | "topics" | "lag") {
+            let (visible, image) = (permissions.topics()?, image(observer)?);
+            let only = call.param("topic").filter(|_| query.route() == "topics");
+            let names = image.topics().values().map(|topic| &*topic.name);
+            let names = names.filter(|name| visible.contains(name) && only.is_none_or(|only| only == *name));
+            query.topics = Some(names.map(str::to_owned).collect());
+        }
+        Ok(query)
+    }
+
+    /// The path after `node/`.
+    pub fn route(&self) -> &str {
+        if let [_, route] = &self.call.path[..] { route } else { "" }
+    }
+
+    pub fn has_acls(&self) -> bool {
+        self.topics.is_some()
+    }
+
+    pub fn shows(&self, topic: &str) -> bool {
+        self.topics.as_ref().is_none_or(|names| names.contains(topic))
+    }
+
+    pub fn to_json(&self) -> Value {
+        let params = PARAMS.iter().filter_map(|name| Some((*name, self.call.param(name)?)));
+        json!({
+            "route": self.route(),
+            "params": params.collect::<Value>(),
+            "topics": self.topics.as_ref().map_or(json!("all"), |names| json!(names)),
+            "showsSizes": self.shows_sizes,
+            "group": self.group,
+            "coordinator": self.coordinator,
+        })
+    }
+
+    pub fn from_json(json: &Value) -> Self {
+        let text = |value: &Value| value.as_str().map(str::to_owned);
+        let params = PARAMS.iter().filter_map(|&name| Some((name.to_owned(), text(&json["params"][name])?)));
+        let names = json["topics"].as_array().into_iter().flatten().filter_map(text);
+        Self {
+            call: Call { query: params.collect(), ..call_of(json["route"].as_str().unwrap_or_default()) },
+            topics: (json["topics"] != "all").then(|| names.collect()),
+            shows_sizes: json["showsSizes"] == true,
+            group: text(&json["group"]),
+            coordinator: json["coordinator"].as_i64().and_then(|id| id.try_into().ok()),
+        }
+    }
+}
+
+/// A GET of `node/ROUTE` without parameters.
+pub fn call_of(route: &str) -> Call {
+    Call {
+        method: Method::Get,
+        path: vec!["node".into(), route.into()],
+        query: Vec::new(),
+        body: Value::Null,
+    }
+}
+
+pub fn no_route() -> Failure {
+    Failure::not_found("There is no such route.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn malformed_query_grants_nothing() {
+        for json in [json!(null), json!([1]), json!({"topics": null, "group": 1, "params": 2})] {
+            let query = Query::from_json(&json);
+            assert!(!query.shows("orders") && !query.shows_sizes && query.group.is_none());
+        }
+    }
+}
