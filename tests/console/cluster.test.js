@@ -310,6 +310,15 @@ test("a failed request shows in place, and the page recovers", async (tab) => {
   await tab.see("Not found.");
 });
 
+test("without peers, a node serves none and the pages say what is missing", async (tab) => {
+  assert.equal((await fetch(new URL("/peer/figures", tab.url), { method: "POST" })).status, 404);
+  await tab.go("overview");
+  await tab.see("no plots from nodes 2, 3, which corelog.console.peers does not list");
+  await tab.go("cores");
+  await tab.click("link", "Node 2");
+  await tab.see("no figures from node 2,");
+});
+
 test("the cores page puts a hot partition first", async (tab, cluster) => {
   await cluster.createTopic("hot");
   await tab.go("cores");

@@ -11,12 +11,12 @@ import { Cluster, ROOT } from "./support/cluster.js";
 const LISTS = ["overview", "brokers", "cores", "topics", "groups", "transactions", "access"];
 const DETAILS = [
   "topics/orders?from=oldest&partition=0&open=0:1", "topics/orders/partitions", "topics/orders/configs", "groups/billing", "groups/billing/members",
-  "groups/billing/rebalances", "brokers/1", "brokers/1/configs", "manual/recovery.md",
+  "groups/billing/rebalances", "brokers/1", "brokers/1/configs", "manual/recovery.md", "brokers/2/load", "overview?node=2", "cores?node=3",
 ];
 const PLOT_MS = 35_000;
 
 const reviewFolder = process.argv[2];
-const cluster = await Cluster.start({ overrides: ["corelog.shards=4", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"] });
+const cluster = await Cluster.start({ overrides: (own) => [...own.peerSettings(), "corelog.shards=4", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"] });
 const browser = await launch();
 let isBusy = true;
 try {

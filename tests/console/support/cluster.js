@@ -11,6 +11,7 @@ import kafkajs from "kafkajs";
 
 export const ROOT = resolve(import.meta.dirname, "../../..");
 export const BINARY = resolve(process.env.CORELOG_BIN ?? join(ROOT, "target/debug/corelog"));
+export const PEERS_SECRET = "a-secret-between-nodes";
 const START_ATTEMPTS = 3;
 
 export class Cluster {
@@ -25,7 +26,7 @@ export class Cluster {
       const cluster = new Cluster(await freePort(), isSecure);
       try {
         format?.(cluster);
-        await cluster.#start(overrides);
+        await cluster.#start(typeof overrides === "function" ? overrides(cluster) : overrides);
         return cluster;
       } catch (error) {
         await cluster.stop();
@@ -67,6 +68,12 @@ export class Cluster {
 
   url(node = 1) {
     return `${this.isSecure ? "https" : "http"}://127.0.0.1:${this.port + 10 * (node - 1) + 2}/console/`;
+  }
+
+  /** The settings with which each console shows all nodes, and `more`. */
+  peerSettings(...more) {
+    const peers = [1, 2, 3].map((node) => `${node}@${new URL(this.url(node)).origin}`);
+    return [`corelog.console.peers=${[...peers, ...more]}`, `corelog.console.peers.secret=${PEERS_SECRET}`];
   }
 
   get adminPassword() {

@@ -12,7 +12,7 @@ import { useClusterPermissions } from "./lib/permissions.js";
 import { escaped } from "./lib/text.js";
 import { savedTheme, setTheme } from "./lib/theme.js";
 import { a, aside, div, footer, h, img, main, nav, useErrorBoundary, useLayoutEffect, useRef, useState } from "./lib/view.js";
-import { keepSampling } from "./pages/overview/traffic.js";
+import { keepSampling } from "./pages/overview/samples.js";
 import { SECTIONS, homeSection, route } from "./routes.js";
 
 /** @param {{ session: Session }} props */

@@ -95,7 +95,8 @@ export interface Disk {
 
 /**
  * `GET node/overview?since=TIME`: poll every 1 to 2 s. Needs Describe on the cluster, or fails with `denied`.
- * Without `since`, it returns all samples that are kept (10 minutes). The first request after a pause takes 250 ms and returns one sample.
+ * `seconds=N` in place of `since` returns the samples of the last N seconds.
+ * Without either, it returns all samples that are kept (10 minutes). The first request after a pause takes 250 ms and returns one sample.
  */
 export interface NodeOverview {
   nodeId: number;
@@ -212,7 +213,7 @@ export interface BalancerMove {
 export interface Balancer {
   /** On this node. `docs/balancer.md` explains each. */
   state: "off" | "standby" | "balanced" | "moving" | "waiting" | "stalled";
-  /** The broker that runs it. Only that broker's console has the moves and figures. Always null on a controller-only node. */
+  /** The broker that runs it. Only that broker has the moves and figures. Always null on a controller-only node. */
   activeBroker: number | null;
   /** Why it waits or is stalled, beside each move's `stall`. Null if ACLs hide a topic from the user. */
   problems: string[] | null;

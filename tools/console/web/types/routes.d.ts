@@ -3,6 +3,7 @@
 import type * as B from "./brokers.js";
 import type * as C from "./cluster.js";
 import type * as N from "./node.js";
+import type { LagHistory } from "./nodes.js";
 import type { Permissions, PermissionsQuery } from "./permissions.js";
 import type * as R from "./resend.js";
 
@@ -12,11 +13,12 @@ type None = Record<string, never>;
 export interface Reads {
   session: [None, N.Session];
   permissions: [PermissionsQuery, Permissions];
-  "node/overview": [{ since?: number }, N.NodeOverview];
+  "node/overview": [{ since?: number; seconds?: number }, N.NodeOverview];
   "node/problems": [None, { problems: C.Problem[] }];
   "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
   "node/topics": [{ topic?: string }, N.NodeTopics];
   "node/rebalances": [{ group: string }, N.Rebalances];
+  "node/lag": [{ group: string }, LagHistory];
   "node/balancer": [None, N.Balancer];
   overview: [None, C.Overview];
   broker: [B.BrokerQuery, B.BrokerDetails];

@@ -2,34 +2,40 @@
 
 import uPlot from "../../vendor/uplot.js";
 import { clock } from "../lib/format.js";
+import { separated } from "../lib/lines.js";
 import { div, header, h2, section, span, strong, useLayoutEffect, useRef, useState } from "../lib/view.js";
 
-/** These have enough contrast in both themes. `.swatch` in data.css has the same. */
-const COLORS = ["#4a7fe8", "#d98a1f", "#d6558c"];
+/** These have enough contrast in both themes. */
+const COLORS = ["#4a7fe8", "#d98a1f", "#d6558c", "#22a07a", "#9569e0", "#8a8f3a"];
+export const SERIES_MAX = COLORS.length;
 const AXIS_COLOR = "#7c8594";
-/** Equal lines show through each other's gaps. */
-const DASHES = [[], [8, 4], [4, 8]];
+/** The least distance between two lines, as a part of the largest value. It is about two pixels. */
+const LINE_GAP = 0.022;
 const GRID_COLOR = "#7c859426";
 const HEIGHT = 150;
 const WINDOW_MS_MIN = 30_000;
-const TICKS_MS = [5, 10, 15, 30, 60, 120, 300, 600].map((seconds) => seconds * 1000);
+const TICKS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 10_800, 43_200, 172_800, 864_000].map((seconds) => seconds * 1000);
 
 /**
  * @param {object} props
  * @param {string} props.title
+ * @param {string} [props.note]
  * @param {number[]} props.times
- * @param {{ name: string, values: (number | null)[] }[]} props.series A null leaves a gap.
+ * @param {{ name: string, values: (number | null)[] }[]} props.series At most `SERIES_MAX`. A null leaves a gap.
  * @param {(value: number | null | undefined) => string} props.format
  */
-export function Plot({ title, times, series, format }) {
+export function Plot({ title, note, times, series, format }) {
   const element = useRef(/** @type {HTMLDivElement | null} */ (null));
   const plot = useRef(/** @type {uPlot | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null} */ (null));
+  const top = useRef(0);
 
   useLayoutEffect(() => {
     const parent = element.current;
     if (!parent) return undefined;
-    const created = new uPlot(options(series.length, format, parent.clientWidth, setPointed), [[], ...series.map(() => [])], parent);
+    /** @param {number} tick A plot of zeros has no scale to label. */
+    const label = (tick) => (tick === 0 || top.current > 0 ? format(tick) : "");
+    const created = new uPlot(options(series.length, label, () => top.current, parent.clientWidth, setPointed), [[], ...series.map(() => [])], parent);
     plot.current = created;
     const observer = new ResizeObserver(() => {
       if (parent.clientWidth !== created.width) created.setSize({ width: parent.clientWidth, height: HEIGHT });
@@ -39,16 +45,23 @@ export function Plot({ title, times, series, format }) {
       observer.disconnect();
       created.destroy();
     };
-  }, []);
-  useLayoutEffect(() => plot.current?.setData([times, ...series.map(({ values }) => values)]), [times.length, times.at(-1)]);
+  }, [series.length, format]);
+  useLayoutEffect(() => {
+    const lines = series.map(({ values }) => values);
+    top.current = Math.max(0, ...lines.flat().map(Number));
+    plot.current?.setData([times, ...separated(lines, LINE_GAP * (top.current || 1))]);
+  }, [times, series]);
 
   const index = Math.min(pointed ?? Infinity, times.length - 1);
   return section(
     { class: "card plot", "aria-label": title },
     header(
       h2(title),
-      span({ class: "muted" }, pointed !== null && index >= 0 && clock(times[index])),
-      div({ class: "legend" }, series.map(({ name, values }) => span({ class: "swatch" }, name, " ", strong(format(values[index]))))),
+      span({ class: "muted" }, pointed !== null && index >= 0 ? clock(times[index]) : note),
+      div(
+        { class: "legend" },
+        series.map(({ name, values }, at) => span({ class: "swatch", style: { "--swatch": COLORS[at] } }, name, " ", strong(format(values[index])))),
+      ),
     ),
     div({ class: "canvas", ref: element, "aria-hidden": true }),
   );
@@ -56,15 +69,14 @@ export function Plot({ title, times, series, format }) {
 
 /**
  * @param {number} seriesCount
- * @param {(value: number) => string} format
+ * @param {(value: number) => string} label
+ * @param {() => number} top The largest value.
  * @param {number} width
  * @param {(index: number | null) => void} onPoint
  * @returns {uPlot.Options}
  */
-function options(seriesCount, format, width, onPoint) {
+function options(seriesCount, label, top, width, onPoint) {
   const axis = { stroke: AXIS_COLOR, font: `11px ${getComputedStyle(document.body).fontFamily}`, ticks: { show: false } };
-  /** @type {uPlot.Axis.DynamicValues} A plot of zeros has no scale to label. */
-  const valueLabels = ({ series }, ticks) => ticks.map((tick) => (tick === 0 || series.slice(1).some(({ max }) => (max ?? 0) > 0) ? format(tick) : ""));
   return {
     width,
     height: HEIGHT,
@@ -73,19 +85,18 @@ function options(seriesCount, format, width, onPoint) {
     cursor: { y: false, drag: { x: false, y: false } },
     scales: {
       x: { time: false, range: ({ data: [times] }) => timeRange(times) },
-      y: { range: (_, __, top) => [0, top > 0 ? top * 1.1 : 1] },
+      y: { range: () => [0, (top() || 1) * (1.05 + LINE_GAP * seriesCount)] },
     },
     axes: [
       { ...axis, size: 26, space: 72, incrs: TICKS_MS, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
-      { ...axis, size: 72, space: 34, grid: { stroke: GRID_COLOR, width: 1 }, values: valueLabels },
+      { ...axis, size: 72, space: 34, grid: { stroke: GRID_COLOR, width: 1 }, values: (_, ticks) => ticks.map(label) },
     ],
     series: [
       {},
-      ...COLORS.slice(0, seriesCount).map((color, index) => ({
+      ...COLORS.slice(0, seriesCount).map((color) => ({
         stroke: color,
         width: 1.5,
-        dash: DASHES[index].map((length) => length * devicePixelRatio),
-        fill: index === 0 ? `${color}18` : undefined,
+        fill: seriesCount === 1 ? `${color}18` : undefined,
         points: { show: true, size: 4, fill: color, filter: isolatedPoints },
       })),
     ],

@@ -1,4 +1,4 @@
-// Values over time that the cluster does not keep, such as a group's lag. They last as long as the tab.
+// Values over time that the cluster does not keep, such as a partition's lag. They last as long as the tab.
 
 /** @typedef {[time: number, value: number | null]} Point */
 

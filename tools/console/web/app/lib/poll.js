@@ -15,7 +15,7 @@ import { useLayoutEffect, useState } from "./view.js";
 /**
  * Runs `task` now and then repeatedly, until the returned function is called.
  * @param {(signal: AbortSignal) => Promise<void>} task Must ignore its result once `signal` is aborted.
- * @param {number} intervalMs
+ * @param {number | (() => number)} intervalMs
  */
 export function poll(task, intervalMs) {
   const stop = new AbortController();
@@ -28,8 +28,9 @@ export function poll(task, intervalMs) {
     const start = performance.now();
     await task(stop.signal);
     isInFlight = false;
+    const pauseMs = typeof intervalMs === "number" ? intervalMs : intervalMs();
     // A slow node gets as long a pause as it took.
-    if (!stop.signal.aborted) timer = setTimeout(run, Math.max(intervalMs, performance.now() - start));
+    if (!stop.signal.aborted) timer = setTimeout(run, Math.max(pauseMs, performance.now() - start));
   };
   document.addEventListener("visibilitychange", run, { signal: stop.signal });
   run();
@@ -44,7 +45,7 @@ export function poll(task, intervalMs) {
  * @template Data
  * @param {string} key
  * @param {(signal: AbortSignal, previous: Data | undefined) => Promise<Data>} load
- * @param {number} intervalMs
+ * @param {number | (() => number)} intervalMs
  * @returns {Resource<Data>}
  */
 export function usePoll(key, load, intervalMs) {

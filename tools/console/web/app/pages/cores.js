@@ -1,26 +1,34 @@
-// The shards of the node that serves the page, and its hottest partitions.
+// The shards of a node, and its hottest partitions.
 
 /** @import { NodeCores, Shard } from "../../types/node.js" */
-import { card, facts, page } from "../components/layout.js";
+import { card, facts, page, switcher } from "../components/layout.js";
 import { badge, bar, inline, muted, topicLink } from "../components/marks.js";
-import { loaded } from "../components/notice.js";
+import { missingNodes } from "../components/nodes.js";
+import { loaded, loading } from "../components/notice.js";
 import { dataTable, PAGE_ROWS } from "../components/table.js";
 import { session } from "../lib/api.js";
 import { byteRate, bytes, count, duration, percent, plural, rate } from "../lib/format.js";
 import { hrefWith, numberParam } from "../lib/location.js";
-import { useGet } from "../lib/poll.js";
+import { figuresOf, isPending, useNodes } from "../lib/nodes.js";
 import { a, div, header, strong } from "../lib/view.js";
 
 export function Cores() {
   const selected = numberParam("shard");
-  const cores = useGet("node/cores", { shard: selected, limit: PAGE_ROWS }, 2000);
-  const { data } = cores;
+  const id = numberParam("node") ?? session?.nodeId;
+  const cores = useNodes("node/cores", { shard: selected, limit: PAGE_ROWS }, id, 2000);
+  const data = figuresOf(cores.data).at(0);
+  const ids = [...(cores.data?.ids ?? []), ...(cores.data?.unlisted ?? [])].sort((one, other) => one - other);
   const summary = data ? ` · ${plural(data.shards.length, "shard")} · quorum thread ${percent(data.quorumLoad)} busy` : "";
   return page(
-    { title: "Cores", beside: muted(`Node ${session?.nodeId}${summary}`) },
-    loaded(cores, (node) => [
-      div({ class: "tiles" }, node.shards.map((shard) => tile(shard, shard.id === selected))),
-      hottest(node, selected),
+    {
+      title: "Cores",
+      beside: muted(`Node ${data?.nodeId ?? id}${summary}`),
+      actions: ids.length > 1 && switcher("segments", "Node", ids.map((node) => [`Node ${node}`, hrefWith({ node, shard: null }), node === id])),
+    },
+    loaded(cores, (response) => [
+      missingNodes(response, "figures", id),
+      response.nodes.some(isPending) && loading(),
+      data && [div({ class: "tiles" }, data.shards.map((shard) => tile(shard, shard.id === selected))), hottest(data, selected)],
     ]),
   );
 }

@@ -1,4 +1,4 @@
-// One broker: its problems, figures and disks, and tabs for replicas, reassignments and configs.
+// One broker: its problems, figures and disks, and tabs for replicas, load, reassignments and configs.
 
 /** @import { BrokerDetails } from "../../../types/brokers.js" */
 import { configTable } from "../../components/configs.js";
@@ -14,13 +14,14 @@ import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
 import { diskUsage, stateBadge } from "../overview/brokers.js";
 import { problemNotice } from "../overview/overview.js";
+import { Plots } from "../overview/traffic.js";
 import { Reassignments } from "./reassignments.js";
 
 const TONES = /** @type {const} */ ({ offline: "critical", out_of_sync: "warning", leader: "info", follower: "neutral" });
 
 /** @param {{ id: string, tab?: string }} props */
 export function Broker({ id, tab: requested }) {
-  const tabs = ["replicas", mayOnCluster("DESCRIBE") && "reassignments", mayOnCluster("DESCRIBE_CONFIGS") && "configs"].filter((name) => name !== false);
+  const tabs = ["replicas", ...(mayOnCluster("DESCRIBE") ? ["load", "reassignments"] : []), mayOnCluster("DESCRIBE_CONFIGS") && "configs"].filter((name) => name !== false);
   const tab = tabs.find((known) => known === requested) ?? tabs[0];
   const sorted = sortQuery(/** @type {const} */ (["state", "name", "size"]));
   const broker = useGet("broker", { id, ...pageQuery(), ...sorted });
@@ -37,6 +38,7 @@ export function Broker({ id, tab: requested }) {
       mayOnCluster("DESCRIBE") && disks(shown),
       switcher("tabs", "Broker", tabs.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
       tab === "replicas" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, replicas(shown, sorted))],
+      tab === "load" && h(Plots, { only: shown.id }),
       tab === "reassignments" && h(Reassignments, { broker: shown.id }),
       tab === "configs" && configs(shown),
     ]),

@@ -5,15 +5,15 @@ import { Search, changeButton } from "../../components/fields.js";
 import { page, stats, switcher, toolbar } from "../../components/layout.js";
 import { clipped, inline, muted, partitionsByTopic, sparkline, topicLink } from "../../components/marks.js";
 import { loaded, notice, warnings } from "../../components/notice.js";
-import { Plot } from "../../components/plot.js";
 import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.js";
-import { UNKNOWN, count, plural, sentence, short } from "../../lib/format.js";
+import { UNKNOWN, count, plural, sentence } from "../../lib/format.js";
 import { observe } from "../../lib/history.js";
 import { href, param } from "../../lib/location.js";
 import { afterPermissions, usePermissions } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { a, div, h, span, useState } from "../../lib/view.js";
 import { groupName, stateBadge, totalLag, typeName } from "../groups.js";
+import { LagPlot } from "./lag.js";
 import { Rebalances } from "./rebalances.js";
 import { ResetOffsets } from "./reset.js";
 
@@ -41,7 +41,7 @@ export function Group({ id, tab: requested }) {
       warnings(shown.warnings),
       shown.state === "NotReady" && notice("warning", NOT_READY),
       figures(shown),
-      lagPlot(shown),
+      h(LagPlot, { group: shown }),
       switcher("tabs", "Group", TABS.map((to) => [sentence(to), href(["groups", id, to]), to === tab])),
       tab === "partitions" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, partitions(shown, sorted))],
       tab === "members" && div({ class: "card" }, members(shown)),
@@ -62,17 +62,6 @@ function figures(group) {
     group.epoch !== null && ["Epoch", group.epoch],
     ["Coordinator", `Broker ${group.coordinator}`],
   ]);
-}
-
-/** @param {GroupData} group */
-function lagPlot({ id, sampledMs, lag }) {
-  const points = observe(["lag", id], sampledMs, lag);
-  return h(Plot, {
-    title: "Lag over time",
-    times: points.map(([time]) => time),
-    series: [{ name: "Records", values: points.map(([, value]) => value) }],
-    format: short,
-  });
 }
 
 /**

@@ -1,54 +1,87 @@
-// Live plots of the node that serves the page.
+// Live plots: a line for each node, or the details of one.
 
 /** @import { NodeOverview, Sample } from "../../../types/node.js" */
+/** @import { NodeResult } from "../../../types/nodes.js" */
+import { switcher } from "../../components/layout.js";
 import { muted } from "../../components/marks.js";
-import { loaded } from "../../components/notice.js";
-import { Plot } from "../../components/plot.js";
-import { Failure, get, session } from "../../lib/api.js";
+import { missingNodes } from "../../components/nodes.js";
+import { loaded, loading } from "../../components/notice.js";
+import { Plot, SERIES_MAX } from "../../components/plot.js";
+import { session } from "../../lib/api.js";
 import { byteRate, bytes, duration, percent, plural, rate } from "../../lib/format.js";
-import { poll, usePoll } from "../../lib/poll.js";
-import { div, h, h2, header, section } from "../../lib/view.js";
-
-const INTERVAL_MS = 1000;
-const BACKGROUND_INTERVAL_MS = 5000;
-const WINDOW_MS = 10 * 60_000;
-
-/** Keeps the node sampling while another page is open, so that the plots have no gap. Returns the function that ends it. */
-export function keepSampling() {
-  /** @type {number | undefined} */
-  let since;
-  const stop = poll(async (signal) => {
-    try {
-      since = (await get("node/overview", { since }, signal)).samples.at(-1)?.time ?? since;
-    } catch (thrown) {
-      if (Failure.from(thrown).code === "denied") stop();
-    }
-  }, BACKGROUND_INTERVAL_MS);
-  return stop;
-}
+import { href, hrefWith, param } from "../../lib/location.js";
+import { isPending } from "../../lib/nodes.js";
+import { a, div, h, h2, header, section } from "../../lib/view.js";
+import { INTERVAL_MS, aligned, useSamples } from "./samples.js";
 
 export function Traffic() {
-  const node = usePoll("node/overview", loadSamples, INTERVAL_MS);
-  const { data } = node;
-  const summary =
-    data && `Up ${duration(Date.now() - data.startedAt)} · ${plural(data.connections, "connection")} · ${bytes(data.memoryBytes)} of memory`;
+  return h(Plots, { only: null });
+}
+
+/** @param {{ only: number | null }} props Without a node, the user chooses among all. */
+export function Plots({ only }) {
+  const samples = useSamples(only ?? "all");
+  const choices = choicesOf(samples.data?.nodes ?? []);
+  const chosen = choices.find(({ key }) => key === param("node")) ?? choices.at(0);
+  const shown = chosen?.nodes ?? [];
   return section(
-    { class: "stack tight", "aria-label": "This node" },
-    header({ class: "section-header" }, h2(`Node ${session?.nodeId}`), muted(summary)),
-    loaded(node, ({ samples }) => plots(samples)),
+    { class: "stack tight", "aria-label": only === null && choices.length < 2 ? "This node" : "Plots" },
+    header(
+      { class: "section-header" },
+      h2(chosen?.title ?? `Node ${only ?? session?.nodeId}`),
+      muted(summary(shown)),
+      shown.length === 1 && a({ href: href(["cores"], { node: shown[0].id }) }, "Load per core"),
+      choices.length > 1 && switcher("segments", "Node", choices.map((it) => [it.title, hrefWith({ node: it.key }), it === chosen])),
+    ),
+    loaded(samples, (response) => [
+      shown.length > 1 ? comparison(shown) : shown.map((it) => (it.figures ? plots(it.figures.samples) : isPending(it) && loading())),
+      missingNodes(response, "plots", only ?? undefined),
+    ]),
   );
 }
 
 /**
- * Gets the new samples, and appends them to the previous ones.
- * @param {AbortSignal} signal
- * @param {NodeOverview | undefined} previous
+ * As many nodes together as a plot has colors, and then each node alone.
+ * @param {NodeResult<NodeOverview>[]} all
  */
-async function loadSamples(signal, previous) {
-  const next = await get("node/overview", { since: previous?.samples.at(-1)?.time }, signal);
-  const samples = [...(previous?.samples ?? []), ...next.samples];
-  const start = (samples.at(-1)?.time ?? 0) - WINDOW_MS;
-  return { ...next, samples: samples.filter(({ time }) => time >= start) };
+function choicesOf(all) {
+  const sets = all.flatMap((_, index) => (index % SERIES_MAX === 0 ? [all.slice(index, index + SERIES_MAX)] : []));
+  const together = sets.filter(({ length }) => length > 1).map((nodes) => {
+    const [first, last] = [nodes[0].id, nodes.at(-1)?.id];
+    return { key: `${first}-${last}`, title: sets.length === 1 ? "All nodes" : `Nodes ${first} to ${last}`, nodes };
+  });
+  return [...together, ...all.map((node) => ({ key: String(node.id), title: `Node ${node.id}`, nodes: [node] }))];
+}
+
+/** @param {NodeResult<NodeOverview>[]} nodes */
+function summary(nodes) {
+  const live = nodes.flatMap(({ figures, error }) => (figures && error === null ? [figures] : []));
+  if (live.length === 0) return "";
+  /** @param {"connections" | "memoryBytes"} name */
+  const total = (name) => live.reduce((sum, figures) => sum + figures[name], 0);
+  const uptime = nodes.length === 1 ? `Up ${duration(Date.now() - live[0].startedAt)} · ` : "";
+  return `${uptime}${plural(total("connections"), "connection")} · ${bytes(total("memoryBytes"))} of memory`;
+}
+
+/** @param {NodeResult<NodeOverview>[]} nodes */
+function comparison(nodes) {
+  const { times, rows } = aligned(nodes.map(({ figures }) => figures?.samples ?? []));
+  /**
+   * @param {string} title
+   * @param {(value: number | null | undefined) => string} format
+   * @param {(sample: Sample) => number | null} read
+   */
+  const plot = (title, format, read) => {
+    const series = nodes.map(({ id }, index) => ({ name: `Node ${id}`, values: rows[index].map((sample) => sample && read(sample)) }));
+    return h(Plot, { title, format, times, series });
+  };
+  return div(
+    { class: "columns" },
+    plot("Bytes in", byteRate, (sample) => sample.bytesIn),
+    plot("Bytes out", byteRate, (sample) => sample.bytesOut),
+    plot("Produce p99", duration, (sample) => sample.produce.p99),
+    plot("Busiest core", percent, ({ shardLoads }) => Math.max(0, ...shardLoads)),
+  );
 }
 
 /** @param {Sample[]} samples */
