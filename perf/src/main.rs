@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, replicated, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages, results::Results};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, groups, growth, idle, many, planning, recovery, runtimes, scrape, security,
-    share, tiered, transactions,
+    compaction, console, cores, groups, growth, idle, many, planning, recovery, runtimes, scrape, search,
+    security, share, tiered, transactions,
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
@@ -83,6 +83,8 @@ perf scrape [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what a scrape of 10,000 partitions costs a core, and what a client feels of it
 perf console [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         how long the web console's pages wait with 10,000 partitions and 1,000 groups, and what producers feel of them
+perf search [--rounds N] [--seconds S] [--mib N] [--rate N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
+        the speed and memory of a search in the web console, and the latency of produces beside it
 perf idle [--seconds S] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         what 1,000 silent connections and the heartbeats of 200 groups cost
 perf growth [--rounds N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
@@ -138,6 +140,7 @@ fn main() -> ExitCode {
             "recovery" => recovery(&options),
             "scrape" => scrape(&options),
             "console" => console(&options),
+            "search" => search(&options),
             "replicated" => replicated(&options),
             "failover" => failover(&options),
             "trouble" => trouble(&options),
@@ -531,6 +534,17 @@ fn scrape(options: &Options<'_>) -> io::Result<()> {
 fn console(options: &Options<'_>) -> io::Result<()> {
     let setup = options.setup()?;
     options.conclude(&setup, console::measure(&setup, options.number("--rounds")?.unwrap_or(2)))
+}
+
+fn search(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    let scale = search::Scale {
+        rounds: options.number("--rounds")?.unwrap_or(4),
+        seconds: options.number("--seconds")?.unwrap_or(2.0),
+        topic_mib: options.number("--mib")?.unwrap_or(1024),
+        rate: options.number("--rate")?.unwrap_or(5000.0),
+    };
+    options.conclude(&setup, search::measure(&setup, scale))
 }
 
 fn idle(options: &Options<'_>) -> io::Result<()> {

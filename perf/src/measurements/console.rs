@@ -135,17 +135,22 @@ fn poll(admin: SocketAddr, route: &str, interval_seconds: u64) -> io::Result<u64
     let (start, mut wait_max) = (clock::now() + SECOND / 5, 0);
     for second in (0..TURN_SECONDS).step_by(interval_seconds as usize) {
         std::thread::sleep(Duration::from_nanos((start + second * SECOND).saturating_sub(clock::now())));
-        let (begin, mut response) = (clock::now(), Vec::new());
-        let mut stream = TcpStream::connect(admin)?;
-        stream
-            .write_all(format!("GET /console/api/{route} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes())?;
-        stream.read_to_end(&mut response)?;
+        let begin = clock::now();
+        get(admin, route)?;
         wait_max = wait_max.max(clock::now() - begin);
-        if !response.starts_with(b"HTTP/1.1 200") {
-            return Err(io::Error::other(format!("{route}: {}", String::from_utf8_lossy(&response))));
-        }
     }
     Ok(wait_max)
+}
+
+/// Returns the body of the response to one of the console's routes.
+pub(super) fn get(admin: SocketAddr, route: &str) -> io::Result<String> {
+    let (mut stream, mut response) = (TcpStream::connect(admin)?, String::new());
+    stream.write_all(format!("GET /console/api/{route} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes())?;
+    stream.read_to_string(&mut response)?;
+    match response.split_once("\r\n\r\n") {
+        Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(body.to_owned()),
+        _ => Err(io::Error::other(format!("{route}: {response}"))),
+    }
 }
 
 impl report::Report for Report {

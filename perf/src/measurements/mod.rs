@@ -14,6 +14,7 @@ pub mod planning;
 pub mod recovery;
 pub mod runtimes;
 pub mod scrape;
+pub mod search;
 pub mod security;
 pub mod share;
 pub mod side_by_side;
