@@ -229,7 +229,7 @@ impl<'a> Candidates<'a> {
                 break;
             }
             if self.advance(offset)
-                && (may_have_text || filter.may_hide_text(key, value))
+                && (may_have_text || filter.may_hide_text(record))
                 && let Some(origin) = self.origin(batch, codec, is_aborted, key)
             {
                 let timestamp = batch.record_timestamp(record.timestamp_delta).0;

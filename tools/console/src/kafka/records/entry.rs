@@ -3,7 +3,7 @@
 use crate::kafka::page::{int64, known};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use decode::{Decoded, Detector};
+use decode::{Decoded, Detector, Part};
 use protocol::compress::Codec;
 use protocol::records::{Header, Headers};
 use serde_json::{Value, json};
@@ -37,6 +37,8 @@ pub struct Record {
     pub value: Option<Payload>,
     pub headers: Vec<(Payload, Option<Payload>)>,
     pub header_count: usize,
+    /// The names and values of the headers that name a schema, which `headers` may have truncated.
+    schema_headers: Vec<[Vec<u8>; 2]>,
     pub origin: Origin,
 }
 
@@ -69,6 +71,7 @@ impl Entry {
         let Ok(record) = &self.content else { return size_of::<Self>() };
         let headers = record.headers.iter().flat_map(|(name, value)| std::iter::once(name).chain(value));
         let payloads = headers.chain(&record.key).chain(&record.value).map(Payload::held_size);
+        let payloads = payloads.chain(record.schema_headers.iter().flatten().map(Vec::len));
         size_of::<Self>() + size_of_val(record.headers.as_slice()) + payloads.sum::<usize>()
     }
 
@@ -124,12 +127,18 @@ impl Record {
             bytes_left = bytes_left.saturating_sub(value.map_or(0, <[u8]>::len));
             (Payload::new(key, HEADER_NAME_BYTES_MAX), payload)
         });
+        let schema_header = |part: Part| {
+            let value = part.schema_header(view.headers())?;
+            let name = view.headers().find(|header| part.schema_header([*header]).is_some())?.key;
+            Some([name.to_vec(), value.to_vec()])
+        };
         Self {
             timestamp: view.timestamp,
             key: view.key.map(|bytes| Payload::new(bytes, bytes.len())),
             value: view.value.map(|bytes| Payload::new(bytes, bytes.len())),
             headers: headers.collect(),
             header_count: view.headers.map_or(0, |headers| headers.len()),
+            schema_headers: [Part::Key, Part::Value].into_iter().filter_map(schema_header).collect(),
             origin: view.origin,
         }
     }
@@ -138,8 +147,10 @@ impl Record {
     pub fn decode(&mut self, detector: &mut Detector, size_max: usize) {
         let [key, value] = [&self.key, &self.value]
             .map(|payload| payload.as_ref().filter(|_| !self.origin.is_marker()).map(|it| &it.bytes[..]));
-        let decoded =
-            [key.and_then(|key| detector.key(key)), value.and_then(|value| detector.value(key, value))];
+        let headers = std::mem::take(&mut self.schema_headers);
+        let headers = headers.iter().map(|[key, value]| Header { key, value: Some(value) });
+        let decoded = [(Part::Key, key), (Part::Value, value)]
+            .map(|(part, bytes)| decode_part(detector, part, bytes?, key, headers.clone()));
         for (payload, decoded) in [&mut self.key, &mut self.value].into_iter().zip(decoded) {
             if let Some(payload) = payload {
                 let decoded = decoded.map(|decoded| Box::new(truncated(decoded, size_max)));
@@ -197,6 +208,20 @@ pub fn decoded_json(decoded: &Decoded, is_truncated: bool) -> Value {
     })
 }
 
+/// Decodes `bytes`, which are one part of the record with this key and these headers.
+pub fn decode_part<'a>(
+    detector: &mut Detector,
+    part: Part,
+    bytes: &[u8],
+    key: Option<&[u8]>,
+    headers: impl Iterator<Item = Header<'a>>,
+) -> Option<Decoded> {
+    detector.by_header(part, headers, bytes).or_else(|| match part {
+        Part::Key => detector.key(bytes),
+        Part::Value => detector.value(key, bytes),
+    })
+}
+
 /// Also returns whether the JSON was longer than `size_max`.
 fn truncated(mut decoded: Decoded, size_max: usize) -> (Decoded, bool) {
     let Some((_, json)) = decoded.content.as_mut().filter(|(_, json)| json.len() > size_max) else {
@@ -226,7 +251,15 @@ mod tests {
     fn empty_record_headers_count_towards_the_entry_size() {
         let origin = Origin { is_append_time: false, codec: Codec::None, producer_id: -1, transaction: None };
         let headers = (0..100).map(|_| (Payload::new(b"", 0), None)).collect();
-        let record = Record { timestamp: 0, key: None, value: None, headers, header_count: 100, origin };
+        let record = Record {
+            timestamp: 0,
+            key: None,
+            value: None,
+            headers,
+            header_count: 100,
+            schema_headers: Vec::new(),
+            origin,
+        };
         assert!(
             Entry { partition: 0, offsets: 0..1, content: Ok(record) }.size() > 100 * size_of::<Payload>()
         );

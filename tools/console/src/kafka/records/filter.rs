@@ -4,12 +4,13 @@
 //! Each step costs more than the one before, and sees fewer records: `may_have_text` takes a whole batch,
 //! `may_match` a record's bytes, and only `matches` decodes.
 
-use super::entry::RecordView;
+use super::entry::{RecordView, decode_part};
 use super::field::Field;
 use super::needle::Needle;
 use crate::call::{Call, Failure};
 use crate::kafka::context::is_internal;
-use decode::{Decoded, Detector, Encoding};
+use decode::{Decoded, Detector, Encoding, Part};
+use protocol::records::Record;
 
 #[derive(Debug, Default)]
 pub struct Filter {
@@ -19,12 +20,6 @@ pub struct Filter {
     text: Option<Needle>,
     field: Option<Field>,
     is_internal_topic: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
-    Key,
-    Value,
 }
 
 /// A record whose key and value are decoded on first use.
@@ -63,12 +58,15 @@ impl Filter {
 
     /// Whether decoding can reveal a text that is not in a record's bytes.
     #[inline]
-    pub fn may_hide_text(&self, key: Option<&[u8]>, value: Option<&[u8]>) -> bool {
-        self.is_encoded(Part::Key, key) || self.is_encoded(Part::Value, value)
+    pub fn may_hide_text(&self, record: &Record<'_>) -> bool {
+        let names_schema = |part: Part| part.schema_header(record.headers()).is_some();
+        self.looks_encoded(Part::Key, record.key)
+            || self.looks_encoded(Part::Value, record.value)
+            || (record.headers().len() > 0 && (names_schema(Part::Key) || names_schema(Part::Value)))
     }
 
     pub fn may_match(&self, record: &RecordView<'_>) -> bool {
-        self.key.as_ref().is_none_or(|text| self.is_encoded(Part::Key, record.key) || has(record.key, text))
+        self.key.as_ref().is_none_or(|text| self.is_encoded(Part::Key, record) || has(record.key, text))
             && self.header.as_ref().is_none_or(|(name, text)| {
                 let mut named = record.headers().filter(|header| name.equals(header.key));
                 named.any(|header| text.as_ref().is_none_or(|text| has(header.value, text)))
@@ -79,8 +77,7 @@ impl Filter {
     pub fn matches(&self, record: &RecordView<'_>, detector: &mut Detector) -> Result<bool, String> {
         let mut lazy = Lazy { record, detector, decoded: [None, None] };
         let mut contains = |part, text| {
-            has(part_of(record, part), text)
-                || (self.is_encoded(part, part_of(record, part)) && has(lazy.json(part), text))
+            has(part_of(record, part), text) || (self.is_encoded(part, record) && has(lazy.json(part), text))
         };
         let is_match = self.key.as_ref().is_none_or(|text| contains(Part::Key, text))
             && self.text.as_ref().is_none_or(|text| {
@@ -97,10 +94,14 @@ impl Filter {
         if is_match { Ok(true) } else { lazy.into_error().map_or(Ok(false), Err) }
     }
 
+    fn is_encoded(&self, part: Part, record: &RecordView<'_>) -> bool {
+        self.looks_encoded(part, part_of(record, part)) || part.schema_header(record.headers()).is_some()
+    }
+
     /// Whether the bytes can be in the wire format, an integer or a UUID. Protobuf without a schema id does
     /// not count: its strings are in its bytes, and to detect it would take a pass over every plain record.
     #[inline]
-    fn is_encoded(&self, part: Part, bytes: Option<&[u8]>) -> bool {
+    fn looks_encoded(&self, part: Part, bytes: Option<&[u8]>) -> bool {
         let Some(bytes) = bytes else { return false };
         self.is_internal_topic
             || matches!(bytes, [0, ..])
@@ -113,9 +114,9 @@ impl Filter {
 impl Lazy<'_> {
     fn json(&mut self, part: Part) -> Option<&[u8]> {
         let bytes = part_of(self.record, part).filter(|_| !self.record.origin.is_marker())?;
-        let decoded = self.decoded[part as usize].get_or_insert_with(|| match part {
-            Part::Key => self.detector.key(bytes).unwrap_or_default(),
-            Part::Value => self.detector.value(self.record.key, bytes).unwrap_or_default(),
+        let decoded = self.decoded[part as usize].get_or_insert_with(|| {
+            decode_part(self.detector, part, bytes, self.record.key, self.record.headers())
+                .unwrap_or_default()
         });
         decoded.content.as_ref().map(|(_, json)| json.as_bytes())
     }

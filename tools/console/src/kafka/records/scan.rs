@@ -167,7 +167,7 @@ impl<'a> Scan<'a> {
     fn round(&mut self, scans: &mut [&mut PartitionScan]) -> Result<(), Failure> {
         let mut waiting: Vec<&mut PartitionScan> =
             scans.iter_mut().map(|scan| &mut **scan).filter(|scan| scan.needs_fetch()).collect();
-        // Only the first partition of a fetch is sure to get a batch, however large. Otherwise they take turns.
+        // Only the first partition of a fetch is sure to get a batch, however large. Ties take turns.
         waiting.sort_by_key(|scan| (Reverse(scan.miss_count), scan.fetch_count));
         let (mut leaders, mut size) = (BTreeMap::<i32, Vec<&mut PartitionScan>>::new(), 0);
         for scan in waiting {

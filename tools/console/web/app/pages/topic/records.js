@@ -96,7 +96,7 @@ function QueryForm({ query, partitionCount, onRepeat }) {
     values.from === "time" && field("Local time", timeInput(bind("time"))),
     field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "All" })),
     field("Key contains", textInput(bind("key"))),
-    field("Header", textInput(bind("header"), { placeholder: "name or name=text" })),
+    field("Header", textInput(bind("header"), { placeholder: "name=text", title: "name=text or name" })),
     field("Field", textInput(bind("field"), { placeholder: "user.id=7", title: "path=value, path~text or path" })),
     field("Anything contains", textInput(bind("text"))),
     checkbox("Ignore case", ignoresCase, setIgnoresCase),
