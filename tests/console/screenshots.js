@@ -12,6 +12,7 @@ const LISTS = ["overview", "brokers", "cores", "topics", "groups", "transactions
 const DETAILS = [
   "topics/orders?from=oldest&partition=0&open=0:1", "topics/orders/partitions", "topics/orders/configs", "groups/billing", "groups/billing/members",
   "groups/billing/rebalances", "brokers/1", "brokers/1/configs", "manual/recovery.md", "brokers/2/load", "overview?node=2", "cores?node=3",
+  "topics/orders?field=status%3DPAID&ignoreCase=true", "topics/__consumer_offsets",
 ];
 const PLOT_MS = 35_000;
 
