@@ -3,7 +3,7 @@
 //! Invariant: the result is the record at exactly that offset, or a failure. It is never truncated.
 
 use super::decode::{DECOMPRESSED_BYTES_MAX, describe};
-use super::entry::decoded_json;
+use super::entry::{decode_part, decoded_json};
 use super::scan::fetch;
 use crate::call::{Call, Failure, Kind};
 use crate::kafka::context::{Context, leader_of};
@@ -11,10 +11,10 @@ use crate::kafka::page::{int64, known};
 use crate::kafka::warnings::checked;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use decode::Decoded;
+use decode::{Decoded, Part};
 use protocol::ErrorCode;
 use protocol::compress::{Codec, Scratch, decompress};
-use protocol::records::{HEAD_SIZE, LegacyError, MixedBatch, Records, peek_header};
+use protocol::records::{HEAD_SIZE, Header, LegacyError, MixedBatch, Records, peek_header};
 use serde_json::{Value, json};
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -62,8 +62,11 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     });
     let mut response =
         json!({"partition": at.partition, "offset": int64(at.offset), "timestamp": known(record.timestamp)});
-    response["key"] = key.map(|key| payload(key, detector.key(key))).into();
-    response["value"] = value.map(|value| payload(value, detector.value(key, value))).into();
+    for (name, part, bytes) in [("key", Part::Key, key), ("value", Part::Value, value)] {
+        let headers = record.headers.iter().map(|(key, value)| Header { key, value: value.as_deref() });
+        response[name] =
+            bytes.map(|bytes| payload(bytes, decode_part(&mut detector, part, bytes, key, headers))).into();
+    }
     response["headers"] = headers.collect();
     response["headerCount"] = record.headers.len().into();
     Ok(response)
