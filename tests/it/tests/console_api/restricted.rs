@@ -69,7 +69,7 @@ fn a_user_restricted_by_acls_sees_only_authorized_data_despite_another_users_cac
     bob.until_rows("groups", &[], "rows", "id lag", &["open 2"]);
     let names = "problems quorum topicCount brokers/0/state brokers/0/error/kind";
     bob.until_fields("overview", &[], names, "[] null 2 up denied");
-    let names = "replicas/total logDirs error/kind configs/error/kind";
+    let names = "replicas/total logDirs logDirsError/kind configs/error/kind";
     bob.until_fields("broker", &[("id", "1")], names, "2 null denied denied");
     bob.until_fields("reassignments", &[], "total warnings/0/kind", "0 denied");
     bob.until_rows("records", &[("topic", "open")], "entries", "offset", &["2", "1", "0"]);

@@ -4,7 +4,7 @@
 
 use super::context::Context;
 use super::log_dirs::{Log, LogDirs};
-use super::overview::{broker_json, with_log_dirs, with_short_timeout};
+use super::overview::{with_log_dirs, with_short_timeout};
 use super::page::{Page, choice, known};
 use super::topics::config;
 use super::warnings::warning;
@@ -45,7 +45,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut replicas: Vec<_> =
         assigned.map(|(topic, partition)| Replica::new(id, broker, topic, partition, &dirs)).collect();
     let count = |state| replicas.iter().filter(|replica| replica.state == state).count();
-    let mut response = broker_json(id, broker, &dirs);
+    let mut response = broker.to_json(id);
+    response["logDirsError"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     response["offlineCount"] = count(ReplicaState::Offline).into();
     response["outOfSyncCount"] = count(ReplicaState::OutOfSync).into();
     response["problems"] = problems::of_broker(id, broker).iter().map(Problem::to_json).collect();

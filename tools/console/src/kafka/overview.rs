@@ -84,7 +84,7 @@ pub fn with_short_timeout<T>(cluster: &mut Cluster, request: impl FnOnce(&mut Cl
     response
 }
 
-pub fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs) -> Value {
+fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs) -> Value {
     let mut row = broker.to_json(id);
     row["error"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     row

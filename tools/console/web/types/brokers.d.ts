@@ -10,7 +10,8 @@ export interface BrokerQuery extends PageQuery {
   sort?: "state" | "name" | "size";
 }
 
-export interface BrokerDetails extends Broker {
+export interface BrokerDetails extends Omit<Broker, "error"> {
+  logDirsError: Warning | null;
   problems: Problem[];
   offlineCount: number;
   outOfSyncCount: number;

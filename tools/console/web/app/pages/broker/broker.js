@@ -30,7 +30,7 @@ export function Broker({ id, tab: requested }) {
     {
       title: `Broker ${id}`,
       parent: ["Brokers", href(["brokers"])],
-      beside: data && [stateBadge(data), data.host !== null && muted(`${data.host}:${data.port}`)],
+      beside: data && [stateBadge({ ...data, error: data.logDirsError }), data.host !== null && muted(`${data.host}:${data.port}`)],
     },
     loaded(broker, (shown) => [
       shown.problems.map(problemNotice),
@@ -58,8 +58,8 @@ function figures({ leaderCount, replicaCount, outOfSyncCount, offlineCount, logD
 }
 
 /** @param {BrokerDetails} broker */
-function disks({ logDirs, error }) {
-  const none = error?.message ?? "A broker reports its log directories only while it is up.";
+function disks({ logDirs, logDirsError }) {
+  const none = logDirsError?.message ?? "A broker reports its log directories only while it is up.";
   return card(
     { title: "Disks" },
     dataTable({ rows: logDirs ?? [] }, { label: "Disks", none, key: (row) => row.path }, [
