@@ -33,6 +33,8 @@ struct Case {
     leaving_count: i32,
     /// Otherwise replicas are on consecutive brokers, as in a new topic.
     is_random: bool,
+    /// Its plan may leave goals out of reach.
+    has_full_disks: bool,
 }
 
 const BROKERS_COUNT: usize = 100;
@@ -45,14 +47,19 @@ const GROWTH: Case = Case {
     new_count: 10,
     leaving_count: 0,
     is_random: false,
+    has_full_disks: false,
 };
-const CASES: [Case; 6] = [
+const FULL: Case = Case { name: "10 new brokers, other disks 66-85 % full", has_full_disks: true, ..GROWTH };
+const CASES: [Case; 9] = [
     GROWTH,
     Case { name: "10 new brokers, no racks", racks_count: 0, ..GROWTH },
     Case { name: "10 new brokers, one topic", partitions_per_topic: usize::MAX, ..GROWTH },
     Case { name: "10 new brokers, topics of one partition", partitions_per_topic: 1, ..GROWTH },
     Case { name: "10 brokers leave", new_count: 0, leaving_count: 10, ..GROWTH },
     Case { name: "random placement that ignores the racks", new_count: 0, is_random: true, ..GROWTH },
+    FULL,
+    Case { name: "all disks 66-85 % full", new_count: 0, ..FULL },
+    Case { name: "all disks 66-85 % full, random placement", new_count: 0, is_random: true, ..FULL },
 ];
 
 pub fn measure(setup: &Setup, replicas_count: usize, rounds: usize) -> io::Result<Planning> {
@@ -71,7 +78,7 @@ impl Case {
             let begin = clock::now();
             let plan = planner::plan(&cluster, &goals);
             ms.push(1e3 * clock::seconds_since(begin));
-            if let Some(problem) = plan.problems.first() {
+            if let Some(problem) = plan.problems.first().filter(|_| !self.has_full_disks) {
                 return Err(io::Error::other(format!("{}: {problem}", self.name)));
             }
             moves_count = plan.moves.len() + plan.later.len();
@@ -99,10 +106,14 @@ impl Case {
             let partitions = (0..count as i32).map(|index| self.partition(&mut rng, index, start)).collect();
             Topic { name: format!("topic-{first}"), internal: false, partitions }
         };
-        Cluster {
+        let mut cluster = Cluster {
             brokers: (0..BROKERS_COUNT).map(broker).collect(),
             topics: (0..partitions_count).step_by(self.partitions_per_topic).map(topic).collect(),
+        };
+        if self.has_full_disks {
+            shrink_disks(&mut cluster, &mut rng);
         }
+        cluster
     }
 
     fn partition(&self, rng: &mut Rng, index: i32, start: u64) -> Partition {
@@ -117,6 +128,20 @@ impl Case {
             }
         }
         Partition { index, leader: Some(replicas[0].broker), replicas, ..Partition::default() }
+    }
+}
+
+/// Sizes each log dir that has replicas so that they fill 66 to 85 % of it.
+fn shrink_disks(cluster: &mut Cluster, rng: &mut Rng) {
+    let mut used = [[0; 2]; BROKERS_COUNT];
+    let partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
+    for replica in partitions.flat_map(|partition| &partition.replicas) {
+        used[replica.broker as usize][replica.dir.unwrap_or(0)] += replica.size_bytes;
+    }
+    let dirs = cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs);
+    for (dir, &used_bytes) in dirs.zip(used.as_flattened()).filter(|(_, bytes)| **bytes > 0) {
+        dir.total_bytes = used_bytes * 100 / (66 + rng.below(20));
+        dir.usable_bytes = dir.total_bytes - used_bytes;
     }
 }
 

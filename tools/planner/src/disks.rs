@@ -41,7 +41,12 @@ impl<'a> Disk<'a> {
     }
 
     pub fn accepts(&self, size_bytes: u64, limit: Limit) -> bool {
-        !self.dir.cordoned && self.peak_bytes + i128::from(size_bytes) <= self.limit_bytes(limit)
+        i128::from(size_bytes) <= self.free_bytes(limit)
+    }
+
+    /// Negative if it accepts no replica.
+    pub fn free_bytes(&self, limit: Limit) -> i128 {
+        if self.dir.cordoned { -1 } else { self.limit_bytes(limit) - self.peak_bytes }
     }
 
     /// Negative below the limit.

@@ -9,7 +9,7 @@
 //! - only active brokers that stay get replicas, and only in log dirs without a cordon;
 //! - a partition that is offline or has a move in flight is left alone;
 //! - every stage gets closer to one goal at no cost to a more urgent one, so planning ends, and the plan for
-//!   its result is empty.
+//!   the result of a complete plan is empty.
 
 mod cluster;
 mod disks;
@@ -32,14 +32,19 @@ use repair::Findings;
 
 /// Nearly full disks can take many stages to trade replicas. The rest is then left to the next plan.
 const STAGES_COUNT_MAX: usize = 32;
+const STAGES_COUNT_MIN: usize = 4;
+/// Replicas times stages. Stages after the first are only a forecast, so a large cluster gets fewer.
+const WORK_MAX: usize = 1_000_000;
 
 /// The time is about proportional to replicas times brokers.
 pub fn plan(cluster: &Cluster, goals: &Goals) -> Plan {
     let mut model = Model::new(cluster, goals);
     let mut plan = Plan { before: model.loads(), ..Plan::default() };
-    for stage in 0..STAGES_COUNT_MAX {
+    let replicas_count: usize = plan.before.iter().map(|load| load.replicas).sum();
+    for stage in 0..(WORK_MAX / replicas_count.max(1)).clamp(STAGES_COUNT_MIN, STAGES_COUNT_MAX) {
         plan.problems = plan_stage(&mut model, goals);
         let moves = model.finish_stage();
+        plan.is_partial = !moves.is_empty();
         if moves.is_empty() {
             break;
         }

@@ -72,6 +72,11 @@ impl Node<'_> {
         self.takes_leaders() && (self.disks.is_empty() || self.disks.iter().any(|disk| !disk.dir.cordoned))
     }
 
+    /// The size of the largest replica that evening out may add.
+    pub fn free_bytes(&self) -> i128 {
+        self.disks.iter().map(|disk| disk.free_bytes(Limit::Target)).max().unwrap_or(i128::MAX)
+    }
+
     /// Counts what a move in flight has yet to copy. If its log dir is unknown, every one keeps the space.
     fn expect_bytes(&mut self, target: Option<usize>, bytes: u64) {
         for (index, disk) in self.disks.iter_mut().enumerate() {
@@ -121,10 +126,16 @@ impl<'a> Model<'a> {
 
     /// Whether the replica of `from` may go to `to`, space apart.
     pub fn suits(&self, partition: usize, from: usize, to: usize) -> bool {
-        let placement = &self.placements[partition];
-        placement.position(to).is_none()
-            && (self.nodes[from].rack == self.nodes[to].rack
-                || self.racks_after(partition, from, to) >= placement.racks_min)
+        self.placements[partition].position(to).is_none() && self.keeps_racks(partition, from, to)
+    }
+
+    /// Whether the replica of `from` may go to the rack of `to`, which is registered.
+    pub fn keeps_racks(&self, partition: usize, from: usize, to: usize) -> bool {
+        let (placement, rack) = (&self.placements[partition], self.nodes[to].rack);
+        self.nodes[from].rack == rack
+            || placement.slots.iter().all(|slot| self.nodes[slot.node].rack != rack)
+            || (placement.racks_min < placement.slots.len()
+                && self.racks_after(partition, from, to) >= placement.racks_min)
     }
 
     pub fn has_space(&self, partition: usize, node: usize, limit: Limit) -> bool {

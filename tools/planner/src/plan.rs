@@ -12,6 +12,8 @@ pub struct Plan {
     /// What becomes possible when `moves` have freed space or restored replication, in order. A driver only
     /// shows these: they are among the `moves` of a later plan.
     pub later: Vec<Move>,
+    /// The forecast was cut short: more moves may follow `later`, and solve some of `problems`.
+    pub is_partial: bool,
     /// What is left after `moves` and `later`.
     pub problems: Vec<Problem>,
     /// By broker id. Moves in flight count as finished.

@@ -207,10 +207,14 @@ fn choose_target(
     }
     let mut obstacle = Obstacle::TooFewBrokers;
     let ranked = candidates(model, partition).filter_map(|to| {
+        let has_space = model.has_space(partition, to, limit);
+        if !has_space && obstacle == Obstacle::NoSpace {
+            return None;
+        }
         let racks_count = model.racks_after(partition, from, to);
         obstacle =
             obstacle.max(if racks_count < racks_min { Obstacle::TooFewRacks } else { Obstacle::NoSpace });
-        (racks_count >= racks_min && model.has_space(partition, to, limit)).then(|| {
+        (racks_count >= racks_min && has_space).then(|| {
             let is_tight = !model.has_space(partition, to, Limit::Target);
             (Reverse(racks_count), is_tight, load(model, partition, to), to)
         })

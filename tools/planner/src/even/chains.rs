@@ -3,6 +3,9 @@
 //! Within a topic, only the counts at the ends of a chain change. A chain that evens out the totals may
 //! continue in another topic wherever it reaches a member with fewer units of the topic than the member at
 //! which it entered the topic, since that leaves the topic as even as it was.
+//!
+//! One search may visit every unit. So once its work is used up, a stage takes only one more chain for each
+//! goal, and leaves the others to the next stage.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -20,7 +23,12 @@ pub(super) struct Search {
     links: Vec<(Step, Option<usize>)>,
     /// Partitions with which a chain has failed.
     excluded: BTreeSet<usize>,
+    /// The units and steps that are left to visit.
+    work_left: usize,
 }
+
+const WORK_PER_PARTITION: usize = 256;
+const WORK_MIN: usize = 1_000_000;
 
 /// A node that is to pass on a unit.
 struct Visit {
@@ -40,17 +48,22 @@ impl Search {
             reached: vec![false; model.nodes.len()],
             links: Vec::new(),
             excluded: BTreeSet::new(),
+            work_left: (model.placements.len() * WORK_PER_PARTITION).max(WORK_MIN),
         }
     }
 
     pub fn even_out(&mut self, spread: &mut Spread, topic: Option<usize>) {
-        let mut sources = spread.members.clone();
+        let mut sources: Vec<usize> = spread.sources(topic).collect();
         self.excluded.clear();
         self.clear();
         while let Some(from) = spread.fullest(topic, &sources) {
             match self.find(spread, topic, from) {
                 Some(chain) => {
-                    self.excluded.extend(spread.apply(&chain).err());
+                    let result = spread.apply(&chain);
+                    if result.is_ok() && self.work_left == 0 {
+                        return;
+                    }
+                    self.excluded.extend(result.err());
                     self.clear();
                 }
                 // What the fullest member has searched in vain is of no use to the others: the marks stay.
@@ -74,6 +87,7 @@ impl Search {
         self.reached[source] = true;
         while let Some(visit) = queue.pop_front() {
             for partition in spread.held_by(visit.node, visit.topic) {
+                self.work_left = self.work_left.saturating_sub(1);
                 if self.excluded.contains(&partition) {
                     continue;
                 }
@@ -81,6 +95,7 @@ impl Search {
                 let own = spread.counts(Some(topic));
                 let level = visit.level.unwrap_or(own[visit.node]);
                 for step @ Step { to, .. } in spread.steps(partition, visit.node) {
+                    self.work_left = self.work_left.saturating_sub(1);
                     let cell = topic * own.len() + to;
                     let may_end = !self.reached[to] && (goal.is_some() || own[to] < level);
                     let may_pass = goal.is_none() && own[to] > 0 && self.levels[cell] < level;

@@ -9,6 +9,7 @@
 
 mod chains;
 mod exchanges;
+mod targets;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,6 +20,7 @@ use crate::model::Model;
 use crate::placement::{Placement, Slot};
 use crate::plan::{Obstacle, Reason};
 use crate::repair::Findings;
+use targets::Targets;
 
 /// What may move.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,6 +39,8 @@ pub(crate) struct Spread<'m, 'a> {
     members: Vec<usize>,
     /// For each member, the partitions of which it has a unit that may move.
     held: Vec<BTreeSet<usize>>,
+    /// The members that may get new replicas.
+    targets: Targets,
 }
 
 #[derive(Clone, Copy)]
@@ -71,8 +75,14 @@ impl<'m, 'a> Spread<'m, 'a> {
                 }
             }
         }
-        let members = (0..model.nodes.len()).filter(|&node| is_member(node)).collect();
-        Self { model, unit, members, held: held.into_iter().map(BTreeSet::from_iter).collect() }
+        let members: Vec<usize> = (0..model.nodes.len()).filter(|&node| is_member(node)).collect();
+        let is_target = |node: &usize| match unit {
+            Unit::Replicas | Unit::NewReplicas => true,
+            Unit::ReplicasTo(to) => *node == to,
+            Unit::Leaders => false,
+        };
+        let targets = Targets::new(model, members.iter().copied().filter(is_target));
+        Self { model, unit, members, targets, held: held.into_iter().map(BTreeSet::from_iter).collect() }
     }
 
     pub fn even_out(&mut self) {
@@ -102,35 +112,47 @@ impl<'m, 'a> Spread<'m, 'a> {
 
     /// Reports the partitions whose move would make the cluster more even if there were space.
     pub fn report_lack_of_space(&self, findings: &mut Findings) {
-        let mut blocked = BTreeSet::new();
+        let mut blocked = vec![false; self.model.placements.len()];
         for topic in self.topics_then_all().filter(|&topic| !self.is_even(topic)) {
-            for &from in &self.members {
-                blocked.extend(self.held_by(from, topic).filter(|&partition| {
-                    self.improvements(topic, partition, from).any(|Step { to, .. }| {
-                        !self.model.has_space(partition, to, Limit::Target)
-                            && self.model.suits(partition, from, to)
-                    })
-                }));
+            for from in self.sources(topic) {
+                for partition in self.held_by(from, topic) {
+                    blocked[partition] = blocked[partition] || self.lacks_space(topic, partition, from);
+                }
             }
         }
-        for partition in blocked {
+        for partition in (0..blocked.len()).filter(|&partition| blocked[partition]) {
             findings.add_unreachable(Reason::Replicas, Obstacle::NoSpace, partition);
         }
+    }
+
+    fn lacks_space(&self, topic: Option<usize>, partition: usize, from: usize) -> bool {
+        let full = self.targets.without_space(self.model.placements[partition].size_bytes);
+        full.filter(self.improves(topic, partition, from)).any(|to| {
+            self.model.suits(partition, from, to) && !self.model.has_space(partition, to, Limit::Target)
+        })
+    }
+
+    /// The members that have at least two more than another.
+    fn sources(&self, topic: Option<usize>) -> impl Iterator<Item = usize> {
+        let counts = self.counts(topic);
+        let least = self.members.iter().map(|&node| counts[node]).min().unwrap_or(0);
+        self.members.iter().copied().filter(move |&node| least + 2 <= counts[node])
     }
 
     /// Offers each unit once, always the cheapest of the fullest member, to the emptiest member below
     /// `ceiling`. Returns whether any moved.
     fn sweep(&mut self, topic: Option<usize>, ceiling: u32) -> bool {
         let mut offers: Vec<Option<Vec<usize>>> = vec![None; self.held.len()];
-        let mut sources = self.members.clone();
+        let mut sources: Vec<usize> = self.sources(topic).collect();
         let mut moved = false;
         while let Some(from) = self.fullest(topic, &sources) {
             let offers = offers[from].get_or_insert_with(|| self.cheapest_last(from, topic));
             let (counts, totals) = (self.counts(topic), self.counts(None));
             let step = std::iter::from_fn(|| offers.pop()).find_map(|partition| {
                 let mut best = None;
-                for step in self.improvements(topic, partition, from) {
-                    let rank = (counts[step.to], totals[step.to]);
+                let improves = self.improves(topic, partition, from);
+                for step in self.steps(partition, from).filter(|step| improves(&step.to)) {
+                    let rank = (counts[step.to], totals[step.to], step.to);
                     if rank.0 < ceiling && best.is_none_or(|(best, _)| rank < best) && self.allows(step) {
                         best = Some((rank, step));
                     }
@@ -187,29 +209,28 @@ impl<'m, 'a> Spread<'m, 'a> {
 
     /// The steps to consider for a unit. `allows` has the last word.
     fn steps(&self, partition: usize, from: usize) -> impl Iterator<Item = Step> {
-        let (nodes, slots): (&[usize], &[Slot]) = match &self.unit {
-            Unit::Replicas | Unit::NewReplicas => (&self.members, &[]),
-            Unit::ReplicasTo(to) if self.model.nodes[*to].takes_replicas() => (std::slice::from_ref(to), &[]),
-            Unit::ReplicasTo(_) => (&[], &[]),
-            Unit::Leaders => (&[], &self.model.placements[partition].slots),
+        let placement = &self.model.placements[partition];
+        // These need no space.
+        let slots: &[Slot] = match self.unit {
+            Unit::Leaders => &placement.slots,
+            Unit::Replicas | Unit::NewReplicas => &placement.origin,
+            Unit::ReplicasTo(_) => &[],
         };
-        nodes.iter().copied().chain(slots.iter().map(|slot| slot.node)).map(move |to| Step {
+        let nodes = slots.iter().map(|slot| slot.node).filter(move |&node| {
+            self.unit == Unit::Leaders
+                || (placement.position(node).is_none() && self.model.nodes[node].takes_replicas())
+        });
+        nodes.chain(self.targets.with_space(self.model, partition, from)).map(move |to| Step {
             partition,
             from,
             to,
         })
     }
 
-    /// The steps that make `topic`, or the totals, more even, and the unit's own topic no less so.
-    fn improvements(
-        &self,
-        topic: Option<usize>,
-        partition: usize,
-        from: usize,
-    ) -> impl Iterator<Item = Step> {
+    /// Whether a step to a node makes `topic`, or the totals, more even, and the unit's own topic no less so.
+    fn improves(&self, topic: Option<usize>, partition: usize, from: usize) -> impl Fn(&usize) -> bool {
         let (counts, own) = (self.counts(topic), self.counts(Some(self.model.placements[partition].topic)));
-        self.steps(partition, from)
-            .filter(move |step| counts[step.to] + 2 <= counts[from] && own[step.to] < own[from])
+        move |&to| counts[to] + 2 <= counts[from] && own[to] < own[from]
     }
 
     fn allows(&self, Step { partition, from, to }: Step) -> bool {
@@ -264,9 +285,12 @@ impl<'m, 'a> Spread<'m, 'a> {
     fn put(&mut self, partition: usize, from: usize, slot: Slot) -> Slot {
         self.held[from].remove(&partition);
         self.held[slot.node].insert(partition);
-        match self.unit {
-            Unit::Leaders => self.model.prefer(partition, slot.node),
-            _ => self.model.replace(partition, from, slot),
+        if self.unit == Unit::Leaders {
+            return self.model.prefer(partition, slot.node);
         }
+        let replaced = self.model.replace(partition, from, slot);
+        self.targets.on_space_changed(self.model, from);
+        self.targets.on_space_changed(self.model, slot.node);
+        replaced
     }
 }

@@ -1,7 +1,7 @@
 //! One small cluster for each rule and each problem.
 
 use super::clusters::{brokers, dir, partition};
-use super::rules::balance;
+use super::rules::{balance, carry_out};
 use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Obstacle, Problem, Reason, Scope, Topic, plan};
 
 /// One topic, from the replicas and the size of each partition.
@@ -95,6 +95,23 @@ fn move_that_needs_freed_space_comes_later() {
     cluster.brokers[0].dirs = vec![dir("/a", 90, 100)];
     let expected = ["t-0 to [1]: relieve a full disk of broker 0", "later t-1 to [0]: even out replicas"];
     check(&cluster, &Goals::default(), &expected);
+}
+
+#[test]
+fn long_trade_between_full_disks_is_continued_by_the_next_plan() {
+    let mut cluster = cluster("--", &[(&[0][..], 1); 40]);
+    let partitions = (0..40).map(|index| partition(index, &[1], 1)).collect();
+    cluster.topics.push(Topic { name: "u".into(), internal: false, partitions });
+    cluster.brokers[0].dirs = vec![dir("/a", 75, 100)];
+    cluster.brokers[1].dirs = vec![dir("/a", 74, 100)];
+    let goals = Goals::default();
+    let first = plan(&cluster, &goals);
+    assert!(first.is_partial);
+    for stage in first.moves.chunks(1).chain(first.later.chunks(1)) {
+        carry_out(&mut cluster, &goals, stage);
+    }
+    let rest = balance(&mut cluster, &goals);
+    assert_eq!((first.bytes() + rest.bytes(), rest.problems), (40, vec![]));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Partition, Plan, Reason
 /// Plans, carries the plan out, and checks that it has foretold the result and leaves nothing to do.
 pub fn balance(cluster: &mut Cluster, goals: &Goals) -> Plan {
     let first = plan(cluster, goals);
+    assert!(!first.is_partial);
     let (mut next, mut made) = (first.clone(), Vec::new());
     while !next.moves.is_empty() {
         assert!(next.moves.is_sorted_by_key(|planned| planned.reason));

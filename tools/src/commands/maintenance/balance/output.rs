@@ -94,6 +94,12 @@ pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) 
     let rows: Vec<Vec<String>> = plan.before.iter().zip(&plan.after).map(row).collect();
     table::print(&["BROKER", "REPLICAS", "LEADERS", "SIZE", "DISK"], &rows, streams)?;
     writeln!(streams.out, "\nMoves planned: {}. To copy: {}.", plan.moves.len(), size(plan.bytes()))?;
+    if plan.is_partial {
+        writeln!(
+            streams.out,
+            "The plan is partial: more moves may follow, and solve problems that it reports."
+        )?;
+    }
     if plan.problems.iter().any(|problem| {
         matches!(
             problem,
