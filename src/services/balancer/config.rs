@@ -33,6 +33,17 @@ pub fn merge<'a>(layers: impl IntoIterator<Item = &'a Props>) -> Props {
 }
 
 impl Config {
+    /// As `read`, but a balancer that is off ignores invalid values, so that none keeps it from turning off.
+    pub fn read_dynamic(props: &Props) -> Result<Self, ConfigError> {
+        Self::read(props).or_else(|error| {
+            let mut valid = props.clone();
+            valid.retain(|key, value| {
+                key == ENABLE || Self::read(&Props::from_iter([(key.clone(), value.clone())])).is_ok()
+            });
+            Some(Self::read(&valid)?).filter(|config| !config.is_enabled).ok_or(error)
+        })
+    }
+
     pub fn read(props: &Props) -> Result<Self, ConfigError> {
         let number = |key: &str, range: RangeInclusive<i64>| {
             let reason = match range.clone().into_inner() {
@@ -81,6 +92,17 @@ mod tests {
             (goals.disk_percent_max, goals.disk_percent_target, goals.replace_fenced_after_ms),
             (60, 55, None)
         );
+    }
+
+    #[test]
+    fn an_invalid_dynamic_value_matters_only_to_an_enabled_balancer() {
+        for key in KEYS.into_iter().filter(|key| *key != ENABLE) {
+            let read = |enable| Config::read_dynamic(&props(&[(ENABLE, enable), (key, "x")]));
+            assert!(!read("false").unwrap().is_enabled);
+            assert!(!Config::read_dynamic(&props(&[(key, "x")])).unwrap().is_enabled);
+            assert!(read("true").unwrap_err().message.contains(key));
+            assert!(read("no").unwrap_err().message.contains(ENABLE));
+        }
     }
 
     #[test]

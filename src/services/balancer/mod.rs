@@ -6,7 +6,8 @@
 //! Invariants:
 //! - the driver's lease keeps two brokers, or a broker and a command, from moving replicas at once;
 //! - a balancer that is turned off cancels its moves first, so that it leaves no throttle behind;
-//! - an invalid dynamic config pauses it. Controllers store any value for a key that Kafka does not have.
+//! - an invalid dynamic config pauses it, but never keeps it from turning off. Controllers store any value
+//!   for a key that Kafka does not have.
 
 pub mod config;
 pub mod report;
@@ -64,14 +65,14 @@ impl Service for Balancer {
     fn run_round(&mut self, context: &Context) -> Result<Duration, Failure> {
         // The watchdog reports a shard that does not respond.
         let Some(node) = InterBroker::read(&context.observer) else { return Ok(POLL_INTERVAL) };
-        let config =
-            match Config::read(&config::merge([&self.file].into_iter().chain(node.image.cluster_config()))) {
-                Ok(config) => config,
-                Err(error) => {
-                    report_problem(State::Stalled, &error.message);
-                    return Ok(POLL_INTERVAL);
-                }
-            };
+        let props = config::merge([&self.file].into_iter().chain(node.image.cluster_config()));
+        let config = match Config::read_dynamic(&props) {
+            Ok(config) => config,
+            Err(error) => {
+                report_problem(State::Stalled, &error.message);
+                return Ok(POLL_INTERVAL);
+            }
+        };
         let result = self.advance(&node, &config).map_err(Failure::from);
         self.failing_since = result.is_err().then(|| self.failing_since.unwrap_or_else(Instant::now));
         result.inspect_err(|failure| self.report_failure(failure))?;

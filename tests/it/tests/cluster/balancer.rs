@@ -137,7 +137,7 @@ fn another_broker_finishes_the_move_of_a_balancer_that_died() {
 #[test]
 fn an_invalid_config_pauses_the_balancer_and_turning_it_off_cancels_its_moves() {
     let cluster = with_slow_move();
-    configure(&cluster, "corelog.balancer.enable=no");
+    configure(&cluster, "corelog.balancer.enable=no,corelog.balancer.moves.per.broker.max=many");
     let problems = wait_for_state(&cluster[2], "stalled")["problems"].to_string();
     assert!(problems.contains("corelog.balancer.enable: Must be true or false"), "{problems}");
 
