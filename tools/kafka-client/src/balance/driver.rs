@@ -125,7 +125,7 @@ impl Driver {
     /// The moves that a run would start from this state.
     #[must_use]
     pub fn plan(&self, snapshot: &Snapshot) -> Plan {
-        planner::plan(&snapshot.describe(|_| 0), &self.goals(snapshot))
+        planner::plan(&snapshot.describe_for_driver(|_| 0), &self.goals(snapshot))
     }
 
     /// Call this about once a second until the state is final, also after an error that `is_transient`.
@@ -251,7 +251,7 @@ impl Driver {
         }
         let goals = self.goals(snapshot);
         let plan = |goals: &Goals| {
-            let cluster = snapshot.describe(|id| self.outages.down_ms(id, now_ms));
+            let cluster = snapshot.describe_for_driver(|id| self.outages.down_ms(id, now_ms));
             planner::plan(&self.deletions.anticipate(cluster, goals.disk_percent_max, now_ms), goals)
         };
         self.run.queue.refresh(snapshot, goals, now_ms, plan);

@@ -1,6 +1,7 @@
 //! The cluster as one step reads it, and its description for the planner.
 
 use super::admin::{Admin, Registration, is_transient};
+use super::decommission::CORDON;
 use super::record::{Record, RecordedMove};
 use crate::admin::offsets::PartitionName;
 use crate::admin::topics::Reassignment;
@@ -92,6 +93,40 @@ impl Snapshot {
         planner::Cluster { brokers: brokers.collect(), topics: topics.collect() }
     }
 
+    /// As `describe`, without the cordons that a driver lifts before it moves anything.
+    pub(super) fn describe_for_driver(&self, down_ms: impl Fn(i32) -> u64) -> planner::Cluster {
+        let mut cluster = self.describe(down_ms);
+        for broker in cluster.brokers.iter_mut().filter(|broker| self.has_stale_cordon(broker.id)) {
+            broker.dirs.iter_mut().for_each(|dir| dir.cordoned = false);
+        }
+        cluster
+    }
+
+    /// Fails, with the remedy, if a running broker must get no replica.
+    pub fn check_target(&self, id: i32) -> Result<(), Exception> {
+        let dirs = self.dirs(id);
+        let why = if self.record.leaving.contains(&id) {
+            format!(
+                "is being decommissioned. To keep it, run `corelog cluster decommission --cancel --broker {id}`"
+            )
+        } else if dirs.is_empty() || dirs.iter().any(|dir| !dir.cordoned) {
+            return Ok(());
+        } else if self.has_stale_cordon(id) {
+            format!(
+                "has the cordon of an earlier decommission. Lift it with `corelog cluster decommission --cancel --broker {id}`"
+            )
+        } else {
+            format!("has only cordoned log dirs. Change its {CORDON} first")
+        };
+        Err(Exception::terse(format!("Broker {id} {why}.")))
+    }
+
+    /// Whether a decommission that has ended has left its cordon on this id.
+    #[must_use]
+    pub fn has_stale_cordon(&self, id: i32) -> bool {
+        self.record.cordoned.contains(&id) && !self.record.leaving.contains(&id)
+    }
+
     /// Of the visible topics.
     #[must_use]
     pub fn replica_count(&self, broker: i32) -> usize {
@@ -158,11 +193,7 @@ impl Snapshot {
         } else {
             BrokerState::Active
         };
-        let mut dirs = self.dirs(id).to_vec();
-        // The driver lifts the cordon of an earlier decommission before it moves anything.
-        if self.record.cordoned.contains(&id) && !self.record.leaving.contains(&id) {
-            dirs.iter_mut().for_each(|dir| dir.cordoned = false);
-        }
+        let dirs = self.dirs(id).to_vec();
         planner::Broker {
             id,
             rack: self.brokers.get(&id).and_then(|broker| broker.rack.clone()),

@@ -28,7 +28,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     if !snapshot.reassignments.is_empty() {
         return Err(Exception::terse("Partitions are being reassigned. Wait until that is done.").into());
     }
-    let Plan { moves, problems, .. } = fill(&snapshot.describe(|_| 0), broker);
+    snapshot.check_target(broker)?;
+    let leaving = snapshot.record.leaving.iter().copied().collect();
+    let Plan { moves, problems, .. } = fill(&snapshot.describe(|_| 0), broker, leaving);
     let count = moves.iter().filter(|one| one.to.contains(&broker) && !one.from.contains(&broker)).count();
     writeln!(streams.out, "{}", plan::write(&assignment(moves), &Dirs::new()))?;
     problems.iter().for_each(|problem| streams.note(&format!("Problem: {problem}.\n")));
@@ -37,8 +39,9 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 /// The command has no option for a disk limit, so the replicas only have to fit.
-fn fill(cluster: &planner::Cluster, broker: i32) -> Plan {
+fn fill(cluster: &planner::Cluster, broker: i32, leaving: Vec<i32>) -> Plan {
     let goals = Goals {
+        leaving,
         scope: Scope::Fill(broker),
         disk_percent_max: 100,
         disk_percent_target: 100,
@@ -80,8 +83,8 @@ mod tests {
             )
         };
         let mut all: Assignment = (0..topics * partitions).map(row).collect();
-        all.extend(assignment(fill(&cluster(&all, racks), 4).moves));
-        assert_eq!(fill(&cluster(&all, racks), 4).moves, [], "a second plan has nothing to do");
+        all.extend(assignment(fill(&cluster(&all, racks), 4, vec![]).moves));
+        assert_eq!(fill(&cluster(&all, racks), 4, vec![]).moves, [], "a second plan has nothing to do");
         [1, 2, 3, 4].map(|id| {
             (
                 all.values().filter(|ids| ids.contains(&id)).count(),

@@ -402,6 +402,27 @@ fn a_new_broker_with_a_decommissioned_id_is_uncordoned_and_filled() {
 }
 
 #[test]
+fn a_leaving_or_cordoned_broker_is_no_target_for_other_tools() {
+    let check = |fake: &mut Fake| {
+        fake.tick();
+        let snapshot = Snapshot::read(fake).unwrap();
+        let result = snapshot.check_target(4).map_err(|error| error.message().to_owned());
+        assert_eq!(snapshot.describe(|_| 0).brokers[3].dirs[0].cordoned, result.is_err());
+        result
+    };
+    let mut fake = Fake::new(4);
+    let mut first = in_mid_move(&mut fake, Task::Decommission(vec![4]));
+    assert!(check(&mut fake).unwrap_err().contains("is being decommissioned"));
+    finish(&mut fake, &mut first);
+    fake.set_running(4, true);
+    assert!(check(&mut fake).unwrap_err().contains("an earlier decommission"));
+    run(&mut fake, Task::Cancel(vec![4]));
+    assert_eq!(check(&mut fake), Ok(()));
+    fake.set(Resource::Broker, "4", decommission::CORDON, "*");
+    assert!(check(&mut fake).unwrap_err().contains("only cordoned log dirs"));
+}
+
+#[test]
 fn a_new_replication_factor_keeps_the_leader_and_spreads_over_racks() {
     let mut fake = Fake::new(4);
     fake.create("t", [vec![1], vec![3], vec![1, 2, 3]]);
