@@ -94,12 +94,12 @@ pub fn await_even(cluster: &Cluster) -> [Vec<usize>; 2] {
     })
 }
 
-/// Waits until no throttle is set, and nothing is recorded but the cordons of removed brokers.
+/// Waits until no throttle is set, and nothing is recorded but removed brokers and their cordons.
 pub fn await_no_throttle(cluster: &Cluster) {
     for entities in ["topics", "brokers", "brokers --entity-default"] {
         eventually(&format!("no throttle or record is left on {entities}"), || {
             let configs = cluster.tool("configs", &format!("--describe --entity-type {entities}")).ok()?;
-            let configs = configs.replace("corelog.moves.cordon/", "");
+            let configs = configs.replace("corelog.moves.cordon/", "").replace("corelog.moves.removed/", "");
             (!configs.contains("throttled") && !configs.contains("corelog.moves.")).then_some(())
         });
     }

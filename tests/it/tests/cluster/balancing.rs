@@ -91,11 +91,30 @@ fn an_interrupted_balance_continues_until_another_command_cancels_it() {
     assert!(tool.finish(130).contains("Run this again to continue"));
     let next = Tool::start(&cluster, &format!("balance --execute {CRAWL}"));
     next.wait_for(" in flight, ");
-    Tool::start(&cluster, "balance --cancel").finish(0);
+    let printed = Tool::start(&cluster, "balance --cancel --disk-limit 10").finish(0);
+    assert!(printed.contains("The moves are cancelled") && !printed.contains("stalled"));
     assert!(next.finish(1).contains("another run has cancelled this one"));
     cluster.wait_for(BALLAST, "it has its old replicas", |now| !now.replicas.contains(&4));
     await_no_throttle(&cluster);
     load.check(&cluster);
+}
+
+#[test]
+fn a_reused_broker_id_is_filled_once_its_cordon_is_lifted() {
+    if !is_full() {
+        return it::skipped("it needs CLUSTER_FULL=1");
+    }
+    let mut cluster = Cluster::up("reused", &[BOTH, BROKER], &[ONE_SHARD]);
+    cluster.create("t", 2, 1);
+    let tool = Tool::start(&cluster, "decommission --broker 2");
+    tool.wait_for("can be stopped now");
+    assert!(cluster[2].stop().success());
+    tool.finish(0);
+    cluster.start([2]);
+    let fill = || cluster.tool("cluster fill", "--broker 2");
+    wait_until("the broker is rejected", || fill().is_err_and(|why| why.contains("an earlier decommission")));
+    assert!(Tool::start(&cluster, "decommission --cancel --broker 2").finish(0).contains("is lifted"));
+    wait_until("a replica is planned", || fill().is_ok_and(|plan| plan.contains("[2]")));
 }
 
 /// Formats the node again, with two small log dirs and a metadata version without cordons.
@@ -140,7 +159,9 @@ fn full_log_dirs_are_relieved_and_avoided_at_a_feature_level_without_cordons() {
     );
     cluster.wait_for(BALLAST, "the new broker has it", |now| now.isr.contains(&4));
     assert_eq!(count(&cluster[4]), 0);
-    Tool::start(&cluster, "decommission --broker 1 --cancel").finish(0);
+    assert!(cluster.tool("cluster fill", "--broker 1").unwrap_err().contains("is being decommissioned"));
+    let printed = Tool::start(&cluster, "decommission --broker 1 --cancel").finish(0);
+    assert!(printed.contains("The decommission of broker 1 is cancelled"));
     await_no_throttle(&cluster);
 }
 
@@ -154,8 +175,18 @@ fn a_decommission_repairs_an_early_unregistration_unless_acls_hide_a_topic() {
     let mut cluster = Cluster::up("decommission", &[BOTH, BROKER, BROKER], &settings);
     cluster.create("t", 3, 2);
     assert!(Tool::start(&cluster, "decommission --broker 2,3").finish(1).contains("too few brokers"));
-    assert!(Tool::start(&cluster, "decommission --broker 44").finish(0).contains("no broker 44, only 1,2,3"));
-    assert!(Tool::start(&cluster, "balance --throttle 0").finish(1).contains("--throttle takes a number"));
+    for (words, text) in [
+        ("decommission --broker 3,44", "no broker 44, only 1,2,3"),
+        ("decommission --broker 44 --dry-run", "no broker 44"),
+        ("decommission --broker 44 --cancel", "no broker 44"),
+        ("balance --throttle 50M", "--throttle takes a number of bytes per second"),
+        ("balance --execute --timeout 5s", "--timeout takes a number of milliseconds"),
+    ] {
+        assert!(Tool::start(&cluster, words).finish(1).contains(text));
+    }
+    assert!(
+        cluster.tool("cluster drain", "--broker 3 --timeout 5s").unwrap_err().contains("of milliseconds")
+    );
     assert!(cluster[3].stop().success());
     let line = format!("cluster unregister --id 3 --bootstrap-server {}", cluster[1].address());
     let done = Command::new(it::binary()).args(line.split(' ')).output().unwrap();
@@ -174,4 +205,5 @@ fn a_decommission_repairs_an_early_unregistration_unless_acls_hide_a_topic() {
     }
     cluster.wait_for("t", "it is whole", |now| now.isr.len() == 2 && !now.replicas.contains(&3));
     await_no_throttle(&cluster);
+    assert!(Tool::start(&cluster, "decommission --broker 3").finish(0).contains("empty and not registered"));
 }

@@ -20,10 +20,11 @@ pub(super) enum Action {
     Mark(i32),
     Cordon(i32),
     Unregister(i32),
-    /// Deletes the mark and the drain record of a broker that is gone.
+    /// Deletes the mark and the drain record of a broker that is gone, and records it as removed.
     Forget(i32),
     Unmark(i32),
-    Uncordon(i32),
+    /// Lifts the cordon and deletes the entries that an ended decommission has left.
+    Readmit(i32),
 }
 
 /// What a run remembers of the brokers to decommission.
@@ -62,7 +63,7 @@ impl Brokers {
     }
 
     pub(super) fn due(&self, task: &Task, snapshot: &Snapshot) -> Vec<Action> {
-        let Record { leaving, cordoned, .. } = &snapshot.record;
+        let Record { leaving, cordoned, removed, .. } = &snapshot.record;
         let (to_remove, to_keep): (&[i32], &[i32]) = match task {
             Task::Balance => (&[], &[]),
             Task::Decommission(brokers) => (brokers, &[]),
@@ -80,10 +81,11 @@ impl Brokers {
                     (snapshot.is_up(id) && !self.cordon_tried.contains(&id)).then_some(Action::Cordon(id))
                 }
                 (false, true) => to_keep.contains(&id).then_some(Action::Unmark(id)),
-                (false, false) => snapshot.is_up(id).then_some(Action::Uncordon(id)),
+                (false, false) => snapshot.is_up(id).then_some(Action::Readmit(id)),
             }
         };
-        let ids: BTreeSet<i32> = leaving.iter().chain(cordoned).chain(to_remove).copied().collect();
+        let ids: BTreeSet<i32> =
+            leaving.iter().chain(cordoned).chain(removed).chain(to_remove).copied().collect();
         ids.into_iter().filter_map(action).collect()
     }
 
@@ -99,7 +101,8 @@ impl Brokers {
             Action::Forget(id) => {
                 let drain =
                     record.drains.get(&id).into_iter().flatten().map(|key| (key.clone(), Op::Delete, None));
-                record::write(admin, drain.chain([Entry::Leaving(id).delete()])).map(|()| None)
+                record::write(admin, drain.chain([Entry::Leaving(id).delete(), Entry::Removed(id).set()]))
+                    .map(|()| None)
             }
             Action::Cordon(id) => {
                 let obstacle = cordon(admin, id)?;
@@ -108,7 +111,7 @@ impl Brokers {
                     Event::Notice(format!("Broker {id} is not cordoned, so replicas of new topics will be moved off it too: {why}"))
                 }))
             }
-            Action::Uncordon(id) => uncordon(admin, id).map(|()| None),
+            Action::Readmit(id) => readmit(admin, id, record).map(|()| None),
             Action::Unregister(id) => match admin.unregister(id) {
                 Err(error) if !error.is("BrokerIdNotRegistered") => Err(error),
                 _ => Ok(Some(Event::Unregistered(id))),
@@ -154,11 +157,11 @@ fn cordon(admin: &mut dyn Admin, broker: i32) -> Result<Option<String>, Exceptio
     }
 }
 
-fn uncordon(admin: &mut dyn Admin, broker: i32) -> Result<(), Exception> {
-    if cordoned_dirs(admin, broker)?.as_deref() == Some("*") {
+fn readmit(admin: &mut dyn Admin, broker: i32, record: &Record) -> Result<(), Exception> {
+    if record.cordoned.contains(&broker) && cordoned_dirs(admin, broker)?.as_deref() == Some("*") {
         admin.alter(Resource::Broker, &broker.to_string(), &[(CORDON.into(), Op::Delete, None)])?;
     }
-    record::write(admin, [Entry::Cordon(broker).delete()])
+    record::write(admin, [Entry::Cordon(broker).delete(), Entry::Removed(broker).delete()])
 }
 
 fn cordoned_dirs(admin: &mut dyn Admin, broker: i32) -> Result<Option<String>, Exception> {

@@ -202,6 +202,11 @@ impl Driver {
     fn review_moves(&mut self, snapshot: &Snapshot, now_ms: u64) -> Work {
         let mut work = Work::default();
         self.run.progress.retain_recorded(snapshot);
+        let (is_cancelling, mut settings) = (matches!(self.task, Task::Cancel(_)), self.settings.clone());
+        if is_cancelling {
+            // The moves may have been started under any limit.
+            settings.set_disk_limit(100);
+        }
         for recorded in snapshot.visible_moves() {
             let phase = match moves::phase(recorded, snapshot) {
                 Phase::Undone if self.awaits_log_dirs(&recorded.planned, snapshot, now_ms) => Phase::InFlight,
@@ -211,15 +216,14 @@ impl Driver {
                 work.ended.push((recorded.clone(), phase));
                 continue;
             }
-            let stall =
-                self.run.progress.measure(recorded, snapshot, &self.settings, now_ms, &mut self.events);
+            let stall = self.run.progress.measure(recorded, snapshot, &settings, now_ms, &mut self.events);
             let why = match stall {
                 Some(_) if phase == Phase::Ending => {
                     work.ended.push((recorded.clone(), Phase::Overtaken));
                     continue;
                 }
                 _ if phase == Phase::Ending => continue,
-                _ if matches!(self.task, Task::Cancel(_)) => "on request".to_owned(),
+                _ if is_cancelling => "on request".to_owned(),
                 Some(Stall::TargetDown(id))
                     if self.outages.down_ms(id, now_ms) < self.settings.cancel_after_ms =>
                 {
@@ -232,6 +236,7 @@ impl Driver {
                 work.cancel.push((recorded.clone(), why));
             }
         }
+        self.events.retain(|event| !(is_cancelling && matches!(event, Event::Stalled(..))));
         work
     }
 

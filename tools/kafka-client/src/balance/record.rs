@@ -4,7 +4,7 @@
 //! config. After `corelog.moves.` a key is one of:
 //!
 //! ```text
-//! driver/NAME/BEAT    leaving/BROKER    cordon/BROKER    rate/INDEX/BYTES_PER_SECOND
+//! driver/NAME/BEAT    leaving/BROKER    cordon/BROKER    removed/BROKER    rate/INDEX/BYTES_PER_SECOND
 //! move/TOPIC/TOPIC_ID/PARTITION/FROM/TO/BYTES/REASON/LEADER_THROTTLES/FOLLOWER_THROTTLES/DIRS
 //! ```
 //!
@@ -35,6 +35,8 @@ pub struct Record {
     pub drivers: BTreeMap<String, BTreeSet<u64>>,
     /// The brokers that a driver has cordoned.
     pub(super) cordoned: BTreeSet<i32>,
+    /// The brokers whose decommission has finished, until their ids are in use again.
+    pub(super) removed: BTreeSet<i32>,
     /// For each of `RATES`, the value that a driver has set, and the value now.
     pub(super) own_rates: [Option<u64>; 3],
     pub(super) rates: [Option<Option<u64>>; 3],
@@ -55,6 +57,7 @@ pub(super) enum Entry {
     Driver(String, u64),
     Leaving(i32),
     Cordon(i32),
+    Removed(i32),
     Rate(usize, u64),
     Move(RecordedMove),
 }
@@ -70,6 +73,7 @@ impl Record {
                 Some(Entry::Driver(name, beat)) => record.drivers.entry(name).or_default().extend([beat]),
                 Some(Entry::Leaving(id)) => record.leaving.extend([id]),
                 Some(Entry::Cordon(id)) => record.cordoned.extend([id]),
+                Some(Entry::Removed(id)) => record.removed.extend([id]),
                 Some(Entry::Rate(index, rate)) => record.own_rates[index] = Some(rate),
                 Some(Entry::Move(recorded)) => record.moves.push(recorded),
                 None => {
@@ -113,6 +117,7 @@ impl Entry {
             Self::Driver(name, beat) => format!("{PREFIX}driver/{name}/{beat}"),
             Self::Leaving(id) => format!("{PREFIX}leaving/{id}"),
             Self::Cordon(id) => format!("{PREFIX}cordon/{id}"),
+            Self::Removed(id) => format!("{PREFIX}removed/{id}"),
             Self::Rate(index, rate) => format!("{PREFIX}rate/{index}/{rate}"),
             Self::Move(recorded) => format!("{PREFIX}move/{}", encode_move(recorded).join("/")),
         }
@@ -124,6 +129,7 @@ impl Entry {
             ["driver", name, beat] => Self::Driver(name.to_owned(), beat.parse().ok()?),
             ["leaving", id] => Self::Leaving(id.parse().ok()?),
             ["cordon", id] => Self::Cordon(id.parse().ok()?),
+            ["removed", id] => Self::Removed(id.parse().ok()?),
             ["rate", index, rate] => {
                 Self::Rate(index.parse().ok().filter(|index| *index < RATES.len())?, rate.parse().ok()?)
             }

@@ -121,6 +121,16 @@ impl Snapshot {
         Err(Exception::terse(format!("Broker {id} {why}.")))
     }
 
+    /// Whether the id is certain to have no registration, no replica and no decommission, begun or finished.
+    #[must_use]
+    pub fn is_unknown(&self, id: i32) -> bool {
+        let is_recorded = self.record.leaving.contains(&id) || self.record.removed.contains(&id);
+        !is_recorded
+            && !self.brokers.contains_key(&id)
+            && self.hidden_topics.is_empty()
+            && self.replica_count(id) == 0
+    }
+
     /// Whether a decommission that has ended has left its cordon on this id.
     #[must_use]
     pub fn has_stale_cordon(&self, id: i32) -> bool {

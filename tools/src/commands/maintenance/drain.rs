@@ -1,6 +1,6 @@
 //! `corelog cluster drain` and `restore`: the command line of `kafka_client::drain`.
 
-use super::{BROKER, cluster_and_broker, tool};
+use super::{BROKER, MILLISECONDS, cluster_and_broker, tool, within};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Streams, Tool};
@@ -70,8 +70,8 @@ fn file(options: &Options, cluster: &mut Cluster, broker: i32) -> Result<String,
 }
 
 fn deadline(options: &Options) -> Result<Instant, EarlyExit> {
-    let ms: u32 = options.number("timeout")?.unwrap_or(60_000);
-    Ok(Instant::now() + Duration::from_millis(ms.into()))
+    let ms = within(options, "timeout", MILLISECONDS, 0..=u32::MAX.into())?.unwrap_or(60_000);
+    Ok(Instant::now() + Duration::from_millis(ms))
 }
 
 fn print(report: &Report, streams: &mut Streams<'_>) -> Outcome {

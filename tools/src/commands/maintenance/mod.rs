@@ -12,6 +12,7 @@ use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
+use std::ops::RangeInclusive;
 
 /// The names have two words, such as `cluster drain`.
 pub static TOOLS: &[&Tool] = &[
@@ -56,4 +57,19 @@ fn cluster_and_broker(options: &Options) -> Result<(Cluster, i32), EarlyExit> {
         return Err(Exception::terse(format!("No broker {broker} is running in this cluster.")).into());
     }
     Ok((cluster, broker))
+}
+
+const MILLISECONDS: &str = "a number of milliseconds";
+
+/// An option's number. `what` names its unit in the error.
+fn within(
+    options: &Options,
+    name: &str,
+    what: &str,
+    range: RangeInclusive<u64>,
+) -> Result<Option<u64>, EarlyExit> {
+    let Some(text) = options.value(name) else { return Ok(None) };
+    let (min, max) = (range.start(), range.end());
+    let wrong = || EarlyExit::Usage(format!("--{name} takes {what} from {min} to {max}, not {text:?}."));
+    text.parse().ok().filter(|number| range.contains(number)).map(Some).ok_or_else(wrong)
 }

@@ -105,7 +105,10 @@ fn a_decommission_survives_a_crash_after_every_request() {
         &Task::Decommission(vec![4]),
         |fake| {
             assert!(!fake.image.brokers.contains_key(&4));
-            assert_eq!(keys(fake), ["corelog.moves.cordon/4", "cordoned.log.dirs"]);
+            assert_eq!(
+                keys(fake),
+                ["corelog.moves.cordon/4", "corelog.moves.removed/4", "cordoned.log.dirs"]
+            );
         },
     );
 }
@@ -193,6 +196,39 @@ fn a_cancellation_ends_a_running_driver_and_restores_the_replica_order() {
         assert_eq!(fake.partitions().nth(planned.partition as usize).unwrap().replicas, planned.from);
     }
     assert_eq!(keys(&fake), [""; 0]);
+}
+
+#[test]
+fn a_cancellation_reports_no_stall() {
+    for is_running in [true, false] {
+        let mut fake = Fake::new(3);
+        fake.copied_per_tick = 0;
+        in_mid_move(&mut fake, Task::Balance);
+        fake.full_brokers.insert(4);
+        fake.set_running(4, is_running);
+        let status = until(&mut fake, &mut driver("next", Task::Cancel(vec![])), |status| {
+            assert!(!is_running || status.state != State::Stalled);
+            status.state == State::Done
+        });
+        assert!(reports(&status, "cancelled: on request") && !reports(&status, "stalled"), "{status:?}");
+    }
+}
+
+#[test]
+fn a_removed_broker_is_known_until_it_returns_and_keeps_the_operators_cordon() {
+    let mut fake = Fake::new(4);
+    fake.set(Resource::Broker, "4", decommission::CORDON, "*");
+    run(&mut fake, Task::Decommission(vec![4]));
+    let snapshot = Snapshot::read(&mut fake).unwrap();
+    assert_eq!([3, 4, 5].map(|id| snapshot.is_unknown(id)), [false, false, true]);
+    let write_count = fake.write_count;
+    assert_eq!(
+        (run(&mut fake, Task::Decommission(vec![4])).state, fake.write_count),
+        (State::Done, write_count)
+    );
+    fake.set_running(4, true);
+    run(&mut fake, Task::Balance);
+    assert_eq!(keys(&fake), [decommission::CORDON]);
 }
 
 #[test]
@@ -375,7 +411,7 @@ fn without_cordons_a_decommission_also_moves_new_topics() {
     assert_eq!((run(&mut fake, Task::Balance).state, fake.load(4)), (State::Done, (0, 0)));
     fake.create("late", [vec![4, 1]]);
     assert!(reports(&finish(&mut fake, &mut driver), "Moved late-0"));
-    assert_eq!((fake.image.brokers.len(), keys(&fake)), (3, vec![]));
+    assert_eq!((fake.image.brokers.len(), keys(&fake)), (3, vec!["corelog.moves.removed/4"]));
 }
 
 #[test]
@@ -383,7 +419,7 @@ fn a_decommission_repairs_a_broker_that_was_unregistered_with_replicas() {
     let mut fake = Fake::new(4);
     fake.image.brokers.remove(&4);
     assert_eq!(run(&mut fake, Task::Decommission(vec![4])).state, State::Done);
-    assert_eq!((fake.load(4), keys(&fake)), ((0, 0), vec![]));
+    assert_eq!((fake.load(4), keys(&fake)), ((0, 0), vec!["corelog.moves.removed/4"]));
 }
 
 #[test]

@@ -3,13 +3,13 @@
 mod output;
 mod run;
 
-use super::tool;
+use super::{MILLISECONDS, tool, within};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Streams, Tool};
 use kafka_client::balance::{Driver, Settings, Snapshot, Task};
 use kafka_client::calendar;
-use std::ops::RangeInclusive;
+use kafka_client::failure::Exception;
 use std::time::Duration;
 
 const THROTTLE: Opt = Opt::number(
@@ -112,7 +112,7 @@ fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let driver = driver(&task, options)?;
     let snapshot = Snapshot::read(&mut options.cluster()?)?;
-    output::unregistered(&task, &snapshot, streams);
+    check_brokers(&task, &snapshot)?;
     let plan = driver.plan(&snapshot);
     output::moves(&plan, streams)?;
     output::load(&plan, &snapshot, streams)?;
@@ -126,48 +126,49 @@ fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
 
 fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let driver = driver(&task, options)?;
-    let timeout = within(options, "timeout", 0..=LONG_MAX)?.map(Duration::from_millis);
+    let timeout = within(options, "timeout", MILLISECONDS, 0..=LONG_MAX)?.map(Duration::from_millis);
     // The bootstrap server may be the broker that is stopped, so all brokers serve as such.
     let mut cluster = options.cluster()?;
     let servers: Vec<String> =
         cluster.nodes()?.iter().map(|node| format!("{}:{}", node.host, node.port)).collect();
     let mut cluster = cluster.fork(&servers);
     let mut printer = output::Printer::default();
+    let snapshot = Snapshot::read(&mut cluster)?;
+    check_brokers(&task, &snapshot)?;
     if !matches!(task, Task::Cancel(_)) {
-        let snapshot = Snapshot::read(&mut cluster)?;
-        output::unregistered(&task, &snapshot, streams);
         let plan = driver.plan(&snapshot);
         output::load(&plan, &snapshot, streams)?;
         printer.problems(&output::problems_of(&plan, &snapshot), streams);
     }
     let awaits_stop = !options.has_if_known("no-wait");
-    run::Run { cluster, driver, task, printer, timeout, awaits_stop }.finish(streams)
+    let success = output::success(&task, &snapshot);
+    run::Run { cluster, driver, success, printer, timeout, awaits_stop }.finish(streams)
+}
+
+fn check_brokers(task: &Task, snapshot: &Snapshot) -> Result<(), Exception> {
+    let (Task::Decommission(ids) | Task::Cancel(ids)) = task else { return Ok(()) };
+    let Some(id) = ids.iter().find(|id| snapshot.is_unknown(**id)) else { return Ok(()) };
+    let registered = output::list(&Vec::from_iter(snapshot.brokers.keys().copied()));
+    Err(Exception::terse(format!("The cluster has no broker {id}, only {registered}. Nothing was changed.")))
 }
 
 const LONG_MAX: u64 = i64::MAX.unsigned_abs();
 
 fn driver(task: &Task, options: &Options) -> Result<Driver, EarlyExit> {
     let mut settings = Settings::default();
-    if let Some(rate) = within(options, "throttle", 1..=LONG_MAX)? {
+    if let Some(rate) = within(options, "throttle", "a number of bytes per second", 1..=LONG_MAX)? {
         settings.throttle_bytes_per_second = rate;
     }
-    if let Some(count) = within(options, "moves-per-broker", 1..=1000)? {
+    if let Some(count) = within(options, "moves-per-broker", "a number of copies", 1..=1000)? {
         settings.moves_per_broker_max = count as usize;
     }
-    if let Some(ms) = within(options, "cancel-after", 0..=LONG_MAX)? {
+    if let Some(ms) = within(options, "cancel-after", MILLISECONDS, 0..=LONG_MAX)? {
         settings.cancel_after_ms = ms;
     }
-    if let Some(percent) = within(options, "disk-limit", 10..=100)? {
+    if let Some(percent) = within(options, "disk-limit", "a percentage", 10..=100)? {
         settings.set_disk_limit(percent as u8);
     }
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("{}-pid{}-{:x}", host.trim(), std::process::id(), calendar::now() & 0xff_ffff);
     Ok(Driver::new(&name, task.clone(), settings))
-}
-
-fn within(options: &Options, name: &str, range: RangeInclusive<u64>) -> Result<Option<u64>, EarlyExit> {
-    let wrong =
-        || EarlyExit::Usage(format!("--{name} takes a number from {} to {}.", range.start(), range.end()));
-    let parse = |text: &str| text.parse().ok().filter(|number| range.contains(number)).ok_or_else(wrong);
-    options.value(name).map(parse).transpose()
 }

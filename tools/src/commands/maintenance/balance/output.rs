@@ -128,16 +128,37 @@ pub(super) fn problems(problems: &[String], streams: &mut Streams<'_>) {
         .for_each(|problem| streams.note(&format!("Problem: {}.\n", problem.trim_end_matches('.'))));
 }
 
-/// Only warns, because a decommission that has finished may be run again.
-pub(super) fn unregistered(task: &Task, snapshot: &Snapshot, streams: &mut Streams<'_>) {
-    let Task::Decommission(ids) = task else { return };
-    let registered: Vec<i32> = snapshot.brokers.keys().copied().collect();
-    for id in ids.iter().filter(|id| !registered.contains(id)) {
-        streams.note(&format!("Warning: the cluster has no broker {id}, only {}.\n", list(&registered)));
+/// The last words of a run that succeeds, from the cluster as it was before.
+pub(super) fn success(task: &Task, before: &Snapshot) -> String {
+    match task {
+        Task::Balance => "The cluster is balanced.".to_owned(),
+        Task::Decommission(ids) => format!("{} empty and not registered.", brokers_are(ids)),
+        Task::Cancel(ids) if !ids.is_empty() => {
+            ids.iter().map(|id| cancellation(*id, before)).collect::<Vec<_>>().join("\n")
+        }
+        Task::Cancel(_) if before.record.moves.is_empty() => {
+            "No move or throttle of a balance is left.".to_owned()
+        }
+        Task::Cancel(_) => {
+            "The moves are cancelled and their throttles removed. Finished moves stay.".to_owned()
+        }
     }
 }
 
-pub(super) fn brokers_are(ids: &[i32]) -> String {
+fn cancellation(id: i32, before: &Snapshot) -> String {
+    match before.brokers.get(&id) {
+        None => format!("Broker {id} is already unregistered. Start it to add it again."),
+        Some(_) if before.record.leaving.contains(&id) => format!(
+            "The decommission of broker {id} is cancelled. `corelog cluster balance --execute` gives it its share again."
+        ),
+        Some(broker) if !broker.is_fenced && before.has_stale_cordon(id) => {
+            format!("The cordon of broker {id} is lifted.")
+        }
+        Some(_) => format!("Broker {id} was not being decommissioned."),
+    }
+}
+
+fn brokers_are(ids: &[i32]) -> String {
     if let [id] = ids { format!("Broker {id} is") } else { format!("Brokers {} are", list(ids)) }
 }
 
@@ -156,7 +177,7 @@ fn progress(status: &Status) -> String {
     format!("{done} of {count} moves done, {in_flight} in flight, {copied} of {total} copied{outlook}.")
 }
 
-fn list(ids: &[i32]) -> String {
+pub(super) fn list(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
 }
 

@@ -1,9 +1,9 @@
 //! Steps the driver until its run ends, the time is up or a signal arrives, and picks the exit code.
 
-use super::output::{Printer, brokers_are};
+use super::output::Printer;
 use crate::Streams;
 use crate::cli::Outcome;
-use kafka_client::balance::{Driver, State, Status, Task, is_transient};
+use kafka_client::balance::{Driver, State, Status, is_transient};
 use kafka_client::cluster::Cluster;
 use kafka_client::signals;
 use std::time::{Duration, Instant};
@@ -19,7 +19,8 @@ const INTERRUPTED: u8 = 130;
 pub(super) struct Run {
     pub cluster: Cluster,
     pub driver: Driver,
-    pub task: Task,
+    /// Printed when the task is done.
+    pub success: String,
     pub printer: Printer,
     pub timeout: Option<Duration>,
     pub awaits_stop: bool,
@@ -71,20 +72,13 @@ impl Run {
 
     /// The last line and the exit code, if the command ends in this state.
     fn ending(&self, status: &Status) -> Option<(String, u8)> {
-        let line = match (&status.state, &self.task) {
-            (State::Incomplete, _) if status.completed_count == 0 => {
+        let line = match status.state {
+            State::Incomplete if status.completed_count == 0 => {
                 return Some(("No move was completed.".to_owned(), 1));
             }
-            (State::Incomplete, _) => return Some(("Not every goal was reached.".to_owned(), 1)),
-            (State::Done, Task::Balance) => "The cluster is balanced.".to_owned(),
-            (State::Done, Task::Decommission(ids)) => {
-                format!("{} empty and not registered.", brokers_are(ids))
-            }
-            (State::Done, Task::Cancel(ids)) if ids.is_empty() => {
-                "No move or throttle of a balance is left.".to_owned()
-            }
-            (State::Done, Task::Cancel(ids)) => format!("{} not being decommissioned.", brokers_are(ids)),
-            (State::AwaitingStop(_), _) if !self.awaits_stop => {
+            State::Incomplete => return Some(("Not every goal was reached.".to_owned(), 1)),
+            State::Done => self.success.clone(),
+            State::AwaitingStop(_) if !self.awaits_stop => {
                 "Run this again after the stop, to unregister.".to_owned()
             }
             _ => return None,
