@@ -31,7 +31,9 @@ pub(super) const PORTS_PER_NODE: u16 = 10;
 pub(super) const FILE: &str = "server.properties";
 const LOG: &str = "server.log";
 /// An empty file in a new node's folder. The process that runs the cluster deletes it and starts the node.
-const START_REQUEST: &str = "start";
+pub(super) const START_REQUEST: &str = "start";
+/// An empty file in the cluster's folder, until its first nodes are all formatted.
+const INCOMPLETE: &str = ".incomplete";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -105,9 +107,6 @@ fn resize_running(spec: &ClusterOptions, dir: &Path) -> Result<(), String> {
         ));
     }
     let (folders, (_, security)) = (prepare(spec)?, load_client(spec)?);
-    for folder in folders.iter().skip(count) {
-        File::create(folder.join(START_REQUEST)).map_err(|error| format!("{}: {error}", folder.display()))?;
-    }
     for (id, folder) in (1..).zip(&folders).skip(count) {
         let (address, deadline) = (client_address(&load(folder, &[])?)?, Instant::now() + JOIN_TIMEOUT);
         while !broker_ids(&address, &security).contains(&id) {
@@ -157,6 +156,12 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", spec.dir);
     let dir = std::path::absolute(&spec.dir).map_err(failed)?;
     let folders = |count: u16| (1..=count).map(|id| node_folder(&dir, id));
+    if dir.join(INCOMPLETE).exists() {
+        return Err(format!(
+            "the creation of the cluster in {} has not finished; nothing was touched. Remove it, or pass another --dir",
+            spec.dir
+        ));
+    }
     let found = existing_folders(&dir);
     if !found.is_empty() {
         if spec.is_secure && !dir.join(CLIENT_FILE).exists() {
@@ -174,9 +179,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
                 spec.dir
             ));
         }
-        if let Some(count) = spec.count.filter(|count| usize::from(*count) != found.len()) {
-            resize(&dir, &found, count)?;
-        }
+        resize(&dir, &found, spec.count.unwrap_or(found.len() as u16))?;
         return Ok(existing_folders(&dir));
     }
     settings::check_list_item(&dir.join(""))
@@ -199,6 +202,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     }
     let mut rng = settings::rng();
     std::fs::create_dir_all(&dir).map_err(failed)?;
+    File::create(dir.join(INCOMPLETE)).map_err(failed)?;
     let secrets = spec.is_secure.then(|| Secrets::create(&dir)).transpose()?;
     let (cluster_id, add_scram) =
         (Uuid::random(&mut rng).to_string(), secrets.iter().flat_map(Secrets::users).collect());
@@ -217,6 +221,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
         let settings = load(&folder, &[])?;
         Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
     }
+    std::fs::remove_file(dir.join(INCOMPLETE)).map_err(failed)?;
     Ok(folders(count).collect())
 }
 

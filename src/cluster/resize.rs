@@ -2,10 +2,10 @@
 //!
 //! Invariants:
 //! - the controllers never change, since the quorum is static;
-//! - a new node's `server.properties` appears last, so a node that has one is formatted;
+//! - a node's folder appears and disappears in one rename, so a crash leaves at most `SCRATCH`;
 //! - a node is deleted only if it is stopped, belongs to this cluster, and the metadata does not name it.
 
-use super::local::{FILE, PORTS_PER_NODE, check_port, escaped, load, node_folder};
+use super::local::{FILE, PORTS_PER_NODE, START_REQUEST, check_port, escaped, load, node_folder};
 use super::secure::write_private;
 use crate::admin::listener::ADMIN;
 use crate::cli::FormatArgs;
@@ -16,6 +16,8 @@ use crate::settings::{self, Settings};
 use metadata::config::{Props, properties};
 use metadata::image::Image;
 use protocol::BrokerId;
+use std::fs::File;
+use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use storage::jobs::disk::StdDisk;
@@ -25,14 +27,25 @@ use storage::meta_properties::MetaProperties;
 const NODE_KEYS: [&str; 5] =
     ["broker.id", "advertised.listeners", "log.dir", "metadata.log.dir", "corelog.metrics.listener"];
 
+/// The folder of a node that is being added or deleted.
+const SCRATCH: &str = ".node.tmp";
+
 /// Adds or deletes the last nodes, so that `count` remain. `found` is not empty.
 pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
+    // Two commands must not share the scratch folder. The running cluster holds the lock of `dir` itself.
+    let _lock = File::open(&found[0]).inspect(|first| drop(first.lock()));
+    let scratch = dir.join(SCRATCH);
+    delete(&scratch)?;
+    if found.len() == usize::from(count) {
+        return Ok(());
+    }
     let nodes = found.iter().map(|folder| load(folder, &[])).collect::<Result<Vec<_>, _>>()?;
     let untouched = |why: String| format!("{why}; nothing was touched");
     let kept_count = found.len().min(count.into());
     nodes[kept_count..].iter().try_for_each(|node| check_removable(node, &nodes)).map_err(untouched)?;
     for folder in found[kept_count..].iter().rev() {
-        std::fs::remove_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+        rename(folder, &scratch)?;
+        delete(&scratch)?;
         let _ = output::print(&format!("Deleted {}.\n", folder.display()), 0);
     }
     let added = (kept_count as u16 + 1..=count).map(|id| {
@@ -40,17 +53,30 @@ pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
         broker_properties(&nodes[0], id, &folder).map(|props| (folder, props))
     });
     for (folder, props) in added.collect::<Result<Vec<_>, _>>().map_err(untouched)? {
-        // In a secured cluster, the metadata log contains the SCRAM credentials.
-        let created = std::fs::DirBuilder::new().mode(0o700).create(&folder);
-        created.map_err(|error| format!("{}: {error}", folder.display()))?;
-        format_node(&nodes[0], &folder, &props).inspect_err(|_| drop(std::fs::remove_dir_all(&folder)))?;
+        let created = format_node(&nodes[0], &scratch, &props).and_then(|()| rename(&scratch, &folder));
+        created.inspect_err(|_| drop(delete(&scratch)))?;
     }
     Ok(())
+}
+
+fn rename(from: &Path, to: &Path) -> Result<(), String> {
+    std::fs::rename(from, to)
+        .map_err(|error| format!("cannot rename {} to {}: {error}", from.display(), to.display()))
+}
+
+fn delete(folder: &Path) -> Result<(), String> {
+    match std::fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(format!("{}: {error}", folder.display())),
+        _ => Ok(()),
+    }
 }
 
 /// The first node's properties with another identity. That includes its key store, as the CA's key is gone.
 fn broker_properties(first: &Settings, id: u16, folder: &Path) -> Result<Props, String> {
     settings::check_list_item(folder)?;
+    if folder.exists() {
+        return Err(format!("{} already exists", folder.display()));
+    }
     let [listener] = &first.config.node.advertised_broker[..] else {
         return Err("a node can be added only if node 1 has exactly one listener for clients".into());
     };
@@ -73,11 +99,14 @@ fn broker_properties(first: &Settings, id: u16, folder: &Path) -> Result<Props, 
 fn format_node(first: &Settings, folder: &Path, props: &Props) -> Result<(), String> {
     let args = FormatArgs { cluster_id: cluster_id(first)?, ..FormatArgs::default() };
     let lines: Vec<String> = props.iter().map(|(key, value)| format!("{key}={}\n", escaped(value))).collect();
-    let draft = folder.join(FILE).with_extension("new");
-    write_private(&draft, lines.concat().as_bytes())?;
-    let (settings, mut rng) = (settings::load(&draft.to_string_lossy(), &[])?, settings::rng());
+    // In a secured cluster, the metadata log contains the SCRAM credentials.
+    let created = std::fs::DirBuilder::new().mode(0o700).create(folder);
+    created.map_err(|error| format!("{}: {error}", folder.display()))?;
+    write_private(&folder.join(FILE), lines.concat().as_bytes())?;
+    let log_dirs = ("log.dirs".to_owned(), folder.join("data").to_string_lossy().into_owned());
+    let (settings, mut rng) = (load(folder, &[log_dirs])?, settings::rng());
     Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
-    std::fs::rename(&draft, folder.join(FILE)).map_err(|error| format!("{}: {error}", draft.display()))
+    write_private(&folder.join(START_REQUEST), &[])
 }
 
 fn check_removable(node: &Settings, all: &[Settings]) -> Result<(), String> {

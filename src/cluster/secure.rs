@@ -88,7 +88,8 @@ pub fn load_client(file: &Path) -> Result<Security, String> {
 /// Creates a file that only its owner can read.
 pub fn write_private(path: &Path, bytes: &[u8]) -> Result<(), String> {
     let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path);
-    file.and_then(|mut file| file.write_all(bytes)).map_err(|error| format!("{}: {error}", path.display()))
+    file.and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
+        .map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// 128 random bits.

@@ -23,9 +23,9 @@ fn cluster_start_keeps_topics_across_a_restart() {
     let folder = Folder::new("local");
     // These ports are below those of all other tests.
     let is_free =
-        |first: &u16| (*first..first + 40).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
-    let port = (12_000 + (std::process::id() % 100) as u16 * 40..19_000)
-        .step_by(40)
+        |first: &u16| (*first..first + 50).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
+    let port = (12_000 + (std::process::id() % 100) as u16 * 50..19_000)
+        .step_by(50)
         .find(is_free)
         .expect("free ports");
     let start = format!(
@@ -52,6 +52,28 @@ fn cluster_start_keeps_topics_across_a_restart() {
         assert!(error.contains(why) && error.contains("nothing was touched"), "{error}");
     }
     assert!(folder.join("node-4/data").exists());
+    a_crash_leaves_no_partial_node(&folder, &start);
+}
+
+fn a_crash_leaves_no_partial_node(folder: &Folder, start: &str) {
+    // The invalid override ends the command before it starts a node.
+    let line = |options: &str| format!("{start} --override node.id=x {options}");
+    let crash_at_first_write = |line: &str| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", "ulimit -c 0; ulimit -f 0; exec \"$0\" \"$@\""]).arg(binary());
+        let done = shell.args(line.split(' ')).output().unwrap();
+        assert_eq!(done.status.code(), None, "{done:?}");
+    };
+    crash_at_first_write(&line("-n 5"));
+    assert!(!folder.join("node-5").exists());
+    for count in [5, 4] {
+        let error = corelog(&line(&format!("-n {count}"))).unwrap_err();
+        assert_eq!(folder.join("node-5/data/meta.properties").exists(), count == 5, "{error}");
+        assert_eq!(folder.path().read_dir().unwrap().count(), count);
+    }
+    let create = line(&format!("--dir {}", folder.join("other").display()));
+    crash_at_first_write(&create);
+    assert!(corelog(&create).unwrap_err().contains("has not finished"));
 }
 
 #[test]
