@@ -33,7 +33,7 @@ fn write_mib(cluster: &Cluster, count: usize) {
     cluster.tool("producer-perf-test", &options).unwrap();
 }
 
-fn report(node: &Node) -> Value {
+pub fn report(node: &Node) -> Value {
     serde_json::from_str(&it::http::get(node.external(), "/console/api/node/balancer")).unwrap()
 }
 

@@ -1,5 +1,6 @@
-//! `cluster balance` and `decommission` on real nodes. All tests but the last run only with `CLUSTER_FULL`.
+//! Balancing and decommissioning on real nodes. All tests but the last run only with `CLUSTER_FULL`.
 
+use crate::balancer::report;
 use crate::load::Load;
 use crate::{SHORT_SESSIONS, is_full};
 use it::balancing::{BALLAST, CRAWL, Tool, add_ballast, await_even, await_no_throttle};
@@ -97,6 +98,48 @@ fn an_interrupted_balance_continues_until_another_command_cancels_it() {
     cluster.wait_for(BALLAST, "it has its old replicas", |now| !now.replicas.contains(&4));
     await_no_throttle(&cluster);
     load.check(&cluster);
+}
+
+#[test]
+fn the_balancer_replaces_the_replicas_of_a_long_dead_broker() {
+    if !is_full() {
+        return it::skipped("it needs CLUSTER_FULL=1");
+    }
+    let replace_after = "corelog.balancer.replace.dead.broker.after.ms";
+    let settings = [
+        SHORT_SESSIONS[0],
+        SHORT_SESSIONS[1],
+        ONE_SHARD,
+        ("corelog.balancer.enable", "true"),
+        ("corelog.balancer.interval.ms", "300"),
+        ("corelog.balancer.disk.percent.max", "100"),
+        (replace_after, "3600000"),
+    ];
+    let mut cluster = Cluster::format("dead", &[BOTH, BROKER, BROKER, BROKER], Voters::Static, &settings);
+    crate::set(&cluster[1], &[&format!("corelog.admin.listener={}", cluster[1].external())]);
+    // The oldest broker runs the balancer.
+    cluster.start([1]);
+    cluster.start(2..=4);
+    add_ballast(&cluster);
+    let load = Load::start(&cluster, 2);
+    await_even(&cluster);
+    await_no_throttle(&cluster);
+
+    cluster[4].kill();
+    wait_until("the balancer sees the outage", || {
+        report(&cluster[1])["problems"].to_string().contains("broker 4 is down")
+    });
+    let partitions = cluster.wait_for(BALLAST, "it is fenced", |now| !now.isr.contains(&4));
+    assert_eq!(partitions.iter().filter(|now| now.replicas.contains(&4)).count(), 3);
+
+    cluster.tool("configs", &format!("--alter --broker-defaults --add-config {replace_after}=5000")).unwrap();
+    assert_eq!(await_even(&cluster)[0], [6; 3]);
+    wait_until("the reason is logged", || cluster[1].times_logged("replace dead broker 4") > 0);
+    await_no_throttle(&cluster);
+    load.wait_for_progress();
+
+    cluster.start([4]);
+    check(&cluster, load);
 }
 
 #[test]
