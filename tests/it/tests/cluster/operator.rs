@@ -87,6 +87,9 @@ fn cluster_drain_restore_and_fill_lose_no_record_under_load() {
         cluster.tool("cluster drain", &args).expect("it is drained").ends_with("Broker 2 leads nothing.\n")
     );
     cluster.wait_for("t", "others lead", |partition| partition.leader != 2 && partition.replicas[2] == 2);
+    let line = format!("cluster fill --broker 2 --bootstrap-server {}", cluster[1].address());
+    let done = Command::new(binary()).args(line.split(' ')).output().unwrap();
+    assert!(String::from_utf8_lossy(&done.stderr).contains("broker 2 is drained"), "{done:?}");
     assert!(cluster[2].stop().success());
     cluster.start([2, 4]);
     cluster.tool("cluster restore", &args).expect("it is restored");

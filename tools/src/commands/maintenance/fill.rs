@@ -11,7 +11,7 @@ use crate::commands::reassign_partitions::plan::{self, Assignment, Dirs};
 use crate::{Streams, Tool};
 use kafka_client::balance::Snapshot;
 use kafka_client::failure::Exception;
-use planner::{Goals, Move, Plan, Scope};
+use planner::{BrokerState, Goals, Move, Plan, Scope};
 
 pub static TOOL: Tool = tool(
     "cluster fill",
@@ -29,8 +29,12 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         return Err(Exception::terse("Partitions are being reassigned. Wait until that is done.").into());
     }
     snapshot.check_target(broker)?;
+    let described = snapshot.describe(|_| 0);
+    if described.brokers.iter().any(|it| it.id == broker && it.state == BrokerState::Drained) {
+        streams.note(&format!("Problem: broker {broker} is drained. Run `corelog cluster restore` first.\n"));
+    }
     let leaving = snapshot.record.leaving.iter().copied().collect();
-    let Plan { moves, problems, .. } = fill(&snapshot.describe(|_| 0), broker, leaving);
+    let Plan { moves, problems, .. } = fill(&described, broker, leaving);
     let count = moves.iter().filter(|one| one.to.contains(&broker) && !one.from.contains(&broker)).count();
     writeln!(streams.out, "{}", plan::write(&assignment(moves), &Dirs::new()))?;
     problems.iter().for_each(|problem| streams.note(&format!("Problem: {problem}.\n")));
