@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { recordsCsv } from "../../tools/console/web/app/lib/csv.js";
 import { bytes, count, dateTime, ranges } from "../../tools/console/web/app/lib/format.js";
 import { growth, observe } from "../../tools/console/web/app/lib/history.js";
-import { separated, withGaps } from "../../tools/console/web/app/lib/lines.js";
+import { overlapCounts, separated, withGaps } from "../../tools/console/web/app/lib/lines.js";
 import { jsonTokens } from "../../tools/console/web/app/lib/payload.js";
 import { poll } from "../../tools/console/web/app/lib/poll.js";
 import { escaped } from "../../tools/console/web/app/lib/text.js";
@@ -14,6 +14,7 @@ const indented = (text) => jsonTokens(text)?.map((token) => token.text).join("")
 
 test("lines that would cover each other are moved apart in their order, and a pause breaks a line", () => {
   assert.deepEqual(separated([[0, 51, 9], [0, 50, null], [0, 90, 1]], 2), [[0, 52, 9], [2, 50, null], [4, 90, 1]]);
+  assert.deepEqual(overlapCounts([[5, 50], [5, 51], [5, 90], [5, 50], [0, null]], 2), [0, 1, 0, 2, 0]);
   assert.deepEqual(withGaps([[100, 3], [10, 2], [0, 1]], 30), [[0, 1], [10, 2], [99, null], [100, 3]]);
 });
 

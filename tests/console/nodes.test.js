@@ -1,15 +1,21 @@
-// The figures of all nodes in one console, on a cluster with TLS and ACLs. Node 4 is a server that never responds, and the URL of
-// node 5 leads to node 2.
+// The figures of all nodes in one console, on a cluster with TLS and ACLs. Node 4 is a mock that reports a problem and
+// responds to no other query. The URL of node 5 leads to node 2.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
 import { after } from "node:test";
 import { eventually } from "./support/browser.js";
 import { PEERS_SECRET } from "./support/cluster.js";
 import { suite } from "./support/suite.js";
 
-const silent = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.1");
+const PROBLEM = { severity: "critical", kind: "shard_stuck", title: "Node 4 has a stuck shard", cause: "", manual: "sick-nodes.md" };
+
+const silent = createServer(async (request, response) => {
+  const { route } = await json(request).catch(() => ({}));
+  if (route === "problems") response.end(JSON.stringify({ problems: [PROBLEM] }));
+}).listen(0, "127.0.0.1");
 await once(silent, "listening");
 after(() => void silent.close());
 
@@ -40,7 +46,7 @@ const get = (tab, route) => tab.page.request.get(`${tab.url}api/node/${route}`);
 const firstNode = async (tab, route) => (await (await get(tab, route)).json()).nodes[0];
 const seeLegend = (tab, pattern) => tab.page.getByRole("region", { name: "Busiest core" }).getByText(pattern).waitFor();
 
-test("the plots have a line for each node, and say why a node has none", async (tab, cluster) => {
+test("the overview has each node's plots and problems, or says why not", async (tab, cluster) => {
   await open(tab, "overview", "admin", cluster.adminPassword);
   // A request that had waited for the node would have its timeout as the error.
   assert.deepEqual(await firstNode(tab, "cores?nodes=4"), { id: 4, figures: null, error: null });
@@ -49,6 +55,7 @@ test("the plots have a line for each node, and say why a node has none", async (
   await tab.click("link", "Node 3");
   await tab.page.getByRole("region", { name: "Produce latency" }).waitFor();
   await tab.see(/No plots from node 4.*timed out/);
+  await tab.see(PROBLEM.title);
   await tab.go("brokers/2/load");
   await tab.page.getByRole("heading", { name: "Node 2" }).waitFor();
   await tab.page.getByRole("region", { name: "Core load" }).getByText(/Busiest \d/).waitFor();
@@ -81,6 +88,7 @@ test("a node serves its figures only with the secret and over TLS", async (tab, 
   const url = `${new URL(tab.url).origin}/peer/figures?cluster=${clusterId.replaceAll("-", "%2D").replaceAll("_", "%5F")}&node=1`;
   const status = async (to, authorization, data = { route: "problems" }) => (await tab.page.request.post(to, { headers: { authorization }, data })).status();
   const valid = `Bearer ${PEERS_SECRET}`;
+  assert.ok(!(await cluster.tool("configs --describe --broker 1 --all")).includes(PEERS_SECRET));
   assert.equal(await status(url, valid), 200);
   assert.equal(await status(url, valid, "{"), 400);
   assert.equal(await status(url.replace("https", "http"), valid), 403);

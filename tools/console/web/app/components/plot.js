@@ -2,7 +2,7 @@
 
 import uPlot from "../../vendor/uplot.js";
 import { clock } from "../lib/format.js";
-import { separated } from "../lib/lines.js";
+import { overlapCounts, separated } from "../lib/lines.js";
 import { div, header, h2, section, span, strong, useLayoutEffect, useRef, useState } from "../lib/view.js";
 
 /** These have enough contrast in both themes. */
@@ -11,6 +11,7 @@ export const SERIES_MAX = COLORS.length;
 const AXIS_COLOR = "#7c8594";
 /** The least distance between two lines, as a part of the largest value. It is about two pixels. */
 const LINE_GAP = 0.022;
+const DASH_PERIOD = 10;
 const GRID_COLOR = "#7c859426";
 const HEIGHT = 150;
 const WINDOW_MS_MIN = 30_000;
@@ -49,7 +50,13 @@ export function Plot({ title, note, times, series, format }) {
   useLayoutEffect(() => {
     const lines = series.map(({ values }) => values);
     top.current = Math.max(0, ...lines.flat().map(Number));
-    plot.current?.setData([times, ...separated(lines, LINE_GAP * (top.current || 1))]);
+    const gap = LINE_GAP * (top.current || 1);
+    // A vertical distance does not separate steep lines, so a line that follows others is also dashed.
+    overlapCounts(lines, gap).forEach((count, at) => {
+      const length = (DASH_PERIOD * devicePixelRatio) / (count + 1);
+      if (plot.current) plot.current.series[at + 1].dash = count === 0 ? [] : [length, length * count];
+    });
+    plot.current?.setData([times, ...separated(lines, gap)]);
   }, [times, series]);
 
   const index = Math.min(pointed ?? Infinity, times.length - 1);

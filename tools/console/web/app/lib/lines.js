@@ -18,6 +18,19 @@ export function separated(lines, gap) {
 }
 
 /**
+ * For each line, how many earlier lines are within `gap` of most of its values. Zeros do not count, since they have no slope.
+ * @param {(number | null)[][]} lines
+ * @param {number} gap
+ */
+export function overlapCounts(lines, gap) {
+  return lines.map((values, at) => {
+    /** @param {(number | null)[]} other */
+    const closeCount = (other) => values.filter((value, index) => value && Math.abs(value - (other[index] ?? Infinity)) < gap).length;
+    return lines.slice(0, at).filter((other) => 2 * closeCount(other) > values.filter(Boolean).length).length;
+  });
+}
+
+/**
  * Sorts points by time, and breaks the line where two are further apart than `spacingMax`.
  * @param {Point[]} points
  * @param {number} spacingMax

@@ -19,11 +19,12 @@ export function LagPlot({ group: { id, sampledMs, lag, coordinator } }) {
   const recorded = histories.flatMap(({ points }) => points).filter(([time]) => time < sampledMs);
   const spacingMax = 3 * Math.max(INTERVAL_MS, ...histories.map(({ intervalMs }) => intervalMs));
   const points = withGaps([...recorded, ...observe(["lag", id], sampledMs, lag)], spacingMax);
+  const known = points.flatMap(([, value]) => value ?? []);
   return div(
     { class: "stack tight" },
     h(Plot, {
       title: "Lag over time",
-      note: `Peak ${short(Math.max(0, ...points.map(([, value]) => value ?? 0)))}`,
+      note: known.length > 0 ? `Peak ${short(Math.max(...known))}` : undefined,
       times: points.map(([time]) => time),
       series: [{ name: "Records", values: points.map(([, value]) => value) }],
       format: short,
