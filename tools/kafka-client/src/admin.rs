@@ -9,6 +9,7 @@ pub mod quotas;
 pub mod reassignment_plan;
 pub mod replicas;
 pub mod reset;
+pub mod scram;
 pub mod share_groups;
 pub mod streams_groups;
 pub mod topics;

@@ -5,16 +5,13 @@
 use std::collections::BTreeSet;
 
 use metadata::access::operations_of;
-use protocol::client::create_acls::{AclCreation, CreateAclsRequest};
-use protocol::client::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Grammar, Streams, Tool, Uncaught};
-use kafka_client::admin::acls::{Acls, Entry, Pattern, describe};
-use kafka_client::admin::entry_result;
-use kafka_client::cluster::{self, Cluster, Route};
+use kafka_client::admin::acls::{Acls, Entry, Pattern, create, delete, describe};
+use kafka_client::cluster::{self, Cluster};
 use kafka_client::failure::Exception;
 
 pub static TOOL: Tool = Tool {
@@ -269,25 +266,7 @@ fn add(cluster: &mut Cluster, acls: &Acls, streams: &mut Streams<'_>) -> Result<
             continue;
         }
         writeln!(streams.out, "Adding ACLs for resource `{pattern}`: \n {}\n", lines(&new))?;
-        let creations = new.iter().map(|entry| AclCreation {
-            resource_type: pattern.resource.code(),
-            resource_name: pattern.name.as_str().into(),
-            resource_pattern_type: pattern.kind.code(),
-            principal: entry.principal.as_str().into(),
-            host: entry.host.as_str().into(),
-            operation: entry.operation.code(),
-            permission_type: entry.permission.code(),
-        });
-        let request = CreateAclsRequest { creations: creations.collect() };
-        let created = cluster.call("createAcls", Route::Any, |connection| {
-            let response = connection.call_highest(&request)?;
-            response
-                .results
-                .iter()
-                .map(|result| entry_result(result.error_code, result.error_message.as_deref()))
-                .collect()
-        });
-        created.and_then(|all: Result<(), _>| all).map_err(Exception::executed)?;
+        create(cluster, pattern, &new)?;
     }
     Ok(())
 }
@@ -314,27 +293,7 @@ fn remove(
                 continue;
             }
         }
-        let filters = entries.iter().map(Some).chain(entries.is_empty().then_some(None)).map(|entry| {
-            DeleteAclsFilter {
-                resource_type_filter: pattern.resource.code(),
-                resource_name_filter: Some(pattern.name.as_str().into()),
-                pattern_type_filter: pattern.kind.code(),
-                principal_filter: entry.map(|entry| entry.principal.as_str().into()),
-                host_filter: entry.map(|entry| entry.host.as_str().into()),
-                operation: entry.map_or(AclOperation::Any, |entry| entry.operation).code(),
-                permission_type: entry.map_or(AclPermissionType::Any, |entry| entry.permission).code(),
-            }
-        });
-        let request = DeleteAclsRequest { filters: filters.collect() };
-        let deleted = cluster.call("deleteAcls", Route::Any, |connection| {
-            let response = connection.call_highest(&request)?;
-            response
-                .filter_results
-                .iter()
-                .map(|result| entry_result(result.error_code, result.error_message.as_deref()))
-                .collect()
-        });
-        deleted.and_then(|all: Result<(), _>| all).map_err(Exception::executed)?;
+        delete(cluster, pattern, entries)?;
     }
     Ok(())
 }

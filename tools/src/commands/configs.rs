@@ -6,7 +6,6 @@
 
 mod clients;
 mod resources;
-mod scram;
 
 use crate::cli::options::{COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};

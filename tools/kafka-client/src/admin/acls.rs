@@ -1,7 +1,10 @@
-//! ACL bindings and DescribeAcls.
+//! Describes, creates and deletes ACL bindings.
 
+use super::entry_result;
 use crate::cluster::{self, Cluster, Route};
 use crate::failure::Exception;
+use protocol::client::create_acls::{AclCreation, CreateAclsRequest};
+use protocol::client::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use protocol::client::describe_acls::DescribeAclsRequest;
 use protocol::enums::{AclOperation, AclPermissionType, PatternType, ResourceType};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +59,52 @@ pub fn describe(cluster: &mut Cluster, filter: Option<&Pattern>) -> Result<Acls,
         Ok(acls)
     });
     described.map_err(Exception::executed)
+}
+
+pub fn create(cluster: &mut Cluster, pattern: &Pattern, entries: &BTreeSet<Entry>) -> Result<(), Exception> {
+    let creations = entries.iter().map(|entry| AclCreation {
+        resource_type: pattern.resource.code(),
+        resource_name: pattern.name.as_str().into(),
+        resource_pattern_type: pattern.kind.code(),
+        principal: entry.principal.as_str().into(),
+        host: entry.host.as_str().into(),
+        operation: entry.operation.code(),
+        permission_type: entry.permission.code(),
+    });
+    let request = CreateAclsRequest { creations: creations.collect() };
+    let created = cluster.call("createAcls", Route::Any, |connection| {
+        let response = connection.call_highest(&request)?;
+        response
+            .results
+            .iter()
+            .map(|result| entry_result(result.error_code, result.error_message.as_deref()))
+            .collect()
+    });
+    created.and_then(|all: Result<(), _>| all).map_err(Exception::executed)
+}
+
+/// Without entries, deletes all ACLs that match the pattern.
+pub fn delete(cluster: &mut Cluster, pattern: &Pattern, entries: &BTreeSet<Entry>) -> Result<(), Exception> {
+    let filters =
+        entries.iter().map(Some).chain(entries.is_empty().then_some(None)).map(|entry| DeleteAclsFilter {
+            resource_type_filter: pattern.resource.code(),
+            resource_name_filter: Some(pattern.name.as_str().into()),
+            pattern_type_filter: pattern.kind.code(),
+            principal_filter: entry.map(|entry| entry.principal.as_str().into()),
+            host_filter: entry.map(|entry| entry.host.as_str().into()),
+            operation: entry.map_or(AclOperation::Any, |entry| entry.operation).code(),
+            permission_type: entry.map_or(AclPermissionType::Any, |entry| entry.permission).code(),
+        });
+    let request = DeleteAclsRequest { filters: filters.collect() };
+    let deleted = cluster.call("deleteAcls", Route::Any, |connection| {
+        let response = connection.call_highest(&request)?;
+        response
+            .filter_results
+            .iter()
+            .map(|result| entry_result(result.error_code, result.error_message.as_deref()))
+            .collect()
+    });
+    deleted.and_then(|all: Result<(), _>| all).map_err(Exception::executed)
 }
 
 impl fmt::Display for Pattern {

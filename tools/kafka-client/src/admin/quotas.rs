@@ -1,7 +1,9 @@
 //! Client quotas.
 
+use super::entry_result;
 use crate::cluster::{Cluster, Route, checked};
 use crate::failure::Exception;
+use protocol::client::alter_client_quotas::{AlterClientQuotasRequest, RequestEntryData};
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
 
 /// The quotas of one entity. A name of `None` means the default entity.
@@ -31,5 +33,15 @@ impl Cluster {
             });
             Ok(entries.collect())
         })
+    }
+
+    /// Alters the quotas of one entity.
+    pub fn alter_quotas(&mut self, entry: RequestEntryData<'_>) -> Result<(), Exception> {
+        let request = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
+        self.call("alterClientQuotas", Route::Controller, |connection| {
+            let response = connection.call_highest(&request)?;
+            let entry = response.entries.first().ok_or(client::Error::Missing("entity"))?;
+            entry_result(entry.error_code, entry.error_message.as_deref())
+        })?
     }
 }

@@ -1,18 +1,17 @@
 //! Quotas of users, clients and addresses, and SCRAM credentials of users.
 
 use super::Entities;
-use super::scram::{ITERATIONS_MIN, MECHANISMS, salted};
 use crate::Streams;
 use crate::cli::EarlyExit;
-use kafka_client::admin::entry_result;
 use kafka_client::admin::quotas::Quotas;
+use kafka_client::admin::scram::{self, ITERATIONS_MIN, MECHANISMS};
 use kafka_client::cluster::{Cluster, Route, checked};
 use kafka_client::failure::Exception;
 use kafka_client::hashed;
 use metadata::config::{java, keys};
-use protocol::client::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
+use protocol::client::alter_client_quotas::{EntityData, OpData, RequestEntryData};
 use protocol::client::alter_user_scram_credentials::{
-    AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
+    AlterUserScramCredentialsRequest, ScramCredentialDeletion,
 };
 use protocol::client::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest};
 use protocol::client::describe_user_scram_credentials::{DescribeUserScramCredentialsRequest, UserName};
@@ -201,16 +200,7 @@ fn alter_quotas(
         entity_name: (!name.is_empty()).then(|| (*name).to_owned().into()),
     };
     let entity = entities.types.iter().zip(&entities.names).map(part).collect();
-    let request =
-        AlterClientQuotasRequest { entries: vec![RequestEntryData { entity, ops }], validate_only: false };
-    cluster
-        .call("alterClientQuotas", Route::Controller, |connection| {
-            let response = connection.call_highest(&request)?;
-            let entry = response.entries.first().ok_or(client::Error::Missing("entity"))?;
-            entry_result(entry.error_code, entry.error_message.as_deref())
-        })
-        .and_then(|done| done)
-        .map_err(Exception::executed)
+    cluster.alter_quotas(RequestEntryData { entity, ops }).map_err(Exception::executed)
 }
 
 fn alter_credentials(
@@ -228,31 +218,12 @@ fn alter_credentials(
             let why = "Password must not be empty";
             return Err(Exception::kafka("UnacceptableCredential", why).executed());
         }
-        let salt = salt().map_err(|error| Exception::new("java.io.IOException", error.to_string()))?;
-        let salted_password = salted(number(name), password.as_bytes(), &salt, iterations);
-        upsertions.push(ScramCredentialUpsertion {
-            name: user.into(),
-            mechanism: number(name),
-            iterations,
-            salt: salt.into(),
-            salted_password: salted_password.into(),
-        });
+        upsertions.push(scram::upsertion(user, number(name), password, iterations)?);
     }
     let deletions =
         deleted.iter().map(|name| ScramCredentialDeletion { name: user.into(), mechanism: number(name) });
     let request = AlterUserScramCredentialsRequest { deletions: deletions.collect(), upsertions };
-    cluster
-        .call("alterUserScramCredentials", Route::Controller, |connection| {
-            let response = connection.call_highest(&request)?;
-            for result in &response.results {
-                if let Err(exception) = entry_result(result.error_code, result.error_message.as_deref())? {
-                    return Ok(Err(exception));
-                }
-            }
-            Ok(Ok(()))
-        })
-        .and_then(|done| done)
-        .map_err(Exception::executed)
+    scram::alter(cluster, &request).map_err(Exception::executed)
 }
 
 /// `iterations=N,password=P`, or the password alone.
@@ -274,11 +245,4 @@ fn credential_parts<'a>(mechanism: &str, text: &'a str) -> Result<(i32, &'a str)
         )));
     }
     Ok((iterations, password))
-}
-
-fn salt() -> std::io::Result<Vec<u8>> {
-    use std::io::Read as _;
-    let mut salt = vec![0; 16];
-    std::fs::File::open("/dev/urandom")?.read_exact(&mut salt)?;
-    Ok(salt)
 }
