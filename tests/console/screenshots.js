@@ -72,6 +72,9 @@ async function review(tab) {
     await tab.settled();
     await save(`dialog ${button}`);
   }
+  await cluster.tool("configs --alter --group workers --add-config share.auto.offset.reset=earliest");
+  await cluster.tool("console-share-consumer --topic orders --group workers --max-messages 1 --release");
+  await saveAll("busy", ["groups/workers/deliveries", "groups/workers/configs"]);
   await tab.page.setViewportSize({ width: 390, height: 800 });
   await saveAll("narrow", [...LISTS, DETAILS[0], "groups/billing"]);
   await tab.page.setViewportSize({ width: 1280, height: 800 });
@@ -108,6 +111,12 @@ async function reviewSignIn() {
     await save("acls");
     await show(tab, "access?tab=users");
     await save("users");
+    for (const [list, button] of [["acls", "Add ACL"], ["users", "Add user"], ["quotas", "Add quota"]]) {
+      await show(tab, `access?tab=${list}`);
+      await tab.click("button", button);
+      await save(`add-${list}`);
+      await tab.submit("Cancel");
+    }
     await tab.click("button", "Sign out");
     await tab.signIn("alice", "secret");
     await tab.see("Sign out");

@@ -99,7 +99,7 @@ test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => 
   await tab.field("Name").fill("team-a");
   await tab.submit("Create");
   await tab.seeFigure("Partitions", "1");
-  await seeOffers(tab, "topics/team-a/partitions", ["Delete", "Add partitions", "Produce record"]);
+  await seeOffers(tab, "topics/team-a/partitions", ["Delete", "Empty", "Add partitions", "Produce record"]);
   await seeOffers(tab, "topics", ["Create topic"]);
 });
 

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
+import { changeRoutes, send } from "./support/changes.js";
 import { suite } from "./support/suite.js";
 
 const PACKAGE = "org.apache.kafka.common.security";
@@ -68,8 +69,7 @@ test("OAUTHBEARER signs in a token's subject, unless the token has expired or is
   await tab.page.locator(".user").getByText("bob").waitFor();
 });
 
-test("read-only mode offers even a super user no change, and rejects one", async (tab, cluster) => {
-  tab.expectFailureOf("topics/delete");
+test("read-only mode offers even a super user no change, and rejects every one", async (tab, cluster) => {
   await tab.go("");
   await tab.signIn("admin", cluster.adminPassword);
   await tab.see("Read-only");
@@ -78,7 +78,7 @@ test("read-only mode offers even a super user no change, and rejects one", async
     await tab.settled();
     assert.deepEqual((await tab.offers()).buttons, [], address);
   }
-  assert.equal(await tab.call("topics/delete", { name: "of-bob", confirm: "of-bob" }), "read_only");
+  for (const route of changeRoutes()) assert.equal(await send(tab, route, { name: "of-bob", confirm: "of-bob" }), "read_only", route);
   await tab.go("topics/of-bob");
   await tab.seeRecords(["Value"], [["0"]]);
 });

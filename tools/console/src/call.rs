@@ -113,6 +113,12 @@ impl Failure {
         Exception::of_code(code, message).into()
     }
 
+    /// Appends a sentence to the message.
+    #[must_use]
+    pub fn noting(self, sentence: &str) -> Self {
+        Self { message: format!("{}. {sentence}", self.message.trim_end_matches('.')), ..self }
+    }
+
     /// The `ApiError` of `web/types/node.d.ts`.
     #[must_use]
     pub fn to_json(&self) -> Value {
@@ -186,6 +192,7 @@ impl Kind {
             "ThrottlingQuotaExceeded" => Self::Busy,
             "IllegalArgument" | "NumberFormat" | "Terse" | "Config" | "PolicyViolation" => Self::Invalid,
             "RecordTooLarge" | "RecordBatchTooLarge" | "OffsetOutOfRange" => Self::Invalid,
+            "UnacceptableCredential" => Self::Invalid,
             _ if name.ends_with("Authorization") => Self::Denied,
             _ if name.ends_with("NotFound") => Self::NotFound,
             _ if name.starts_with("Invalid") => Self::Invalid,

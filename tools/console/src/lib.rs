@@ -12,6 +12,7 @@
 pub mod access;
 mod assets;
 pub mod call;
+mod change_log;
 pub mod config;
 mod guard;
 pub mod kafka;

@@ -12,7 +12,7 @@ use crate::guard::{self, Peer, forbidden};
 use crate::permissions::Permissions;
 use crate::response::{self, Response};
 use crate::sessions::{Account, Attempts, RELEASE_AFTER, Session, Sessions};
-use crate::{assets, kafka, login};
+use crate::{assets, change_log, kafka, login};
 use http::header::{COOKIE, SET_COOKIE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
@@ -27,10 +27,6 @@ use std::time::Instant;
 
 const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
-
-/// Maps the first segment of a route to the field of the JSON body that names the resource to change.
-const TARGET_KEYS: [(&str, &str); 4] =
-    [("topics", "name"), ("records", "topic"), ("groups", "group"), ("brokers", "broker")];
 
 /// The console's interface to the node that serves it.
 pub trait Node: Send + Sync {
@@ -208,7 +204,7 @@ impl Console {
         let verified = job.session.as_ref().map_or(Ok(()), |session| session.user.verify(job.call.method));
         let result = verified.and_then(|()| self.dispatch(job, access.as_mut()));
         if job.call.method != Method::Get {
-            self.log_change(job, result.as_ref().err());
+            self.log_change(job, change_log::result(&result));
         }
         match (&result, &job.session) {
             (Err(failure), Some(session)) if failure.kind == Kind::Unauthenticated => {
@@ -363,19 +359,13 @@ impl Console {
         }))
     }
 
-    /// Logs a change request, since the broker's own log shows only this host as the client. Only the
-    /// resource name is taken from the body, because other fields may hold a secret.
-    fn log_change(&self, job: &Job, failure: Option<&Failure>) {
+    /// Logs a change request, since the broker's own log shows only this host as the client.
+    fn log_change(&self, job: &Job, result: &str) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
         let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");
         let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");
-        let key =
-            TARGET_KEYS.iter().find(|(route, _)| job.call.path.first().is_some_and(|first| first == route));
-        let target = key.and_then(|(_, key)| job.call.body.get(key));
-        let target =
-            target.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).unwrap_or_default();
+        let (target, detail) = change_log::describe(&job.call);
         let [user, request, target] = [user, &request, &target].map(|text| format!("{text:.300}"));
-        let result = failure.map_or("ok", |failure| failure.kind.code());
         self.node.log(
             "console change",
             &[
@@ -384,6 +374,7 @@ impl Console {
                 ("request", &request),
                 ("target", &target),
                 ("result", &result),
+                ("detail", &detail),
             ],
         );
     }

@@ -11,7 +11,7 @@ use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
 use protocol::enums::AclOperation;
 use serde_json::{Value, json};
 
-const REPORTED: [AclOperation; 8] = [
+const REPORTED: [AclOperation; 9] = [
     AclOperation::Read,
     AclOperation::Write,
     AclOperation::Create,
@@ -20,6 +20,7 @@ const REPORTED: [AclOperation; 8] = [
     AclOperation::Describe,
     AclOperation::DescribeConfigs,
     AclOperation::AlterConfigs,
+    AclOperation::ClusterAction,
 ];
 
 pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {

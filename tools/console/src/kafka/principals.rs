@@ -6,7 +6,9 @@ use super::warnings::warning;
 use crate::call::{Call, Failure};
 use kafka_client::cluster::{Cluster, Route, checked};
 use protocol::client::describe_client_quotas::DescribeClientQuotasRequest;
-use protocol::client::describe_user_scram_credentials::DescribeUserScramCredentialsRequest;
+use protocol::client::describe_user_scram_credentials::{
+    DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResult,
+};
 use protocol::enums::ScramMechanism;
 use serde_json::{Value, json};
 
@@ -28,12 +30,18 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }))
 }
 
-fn users(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
-    let mut users = cluster.call("describeUserScramCredentials", Route::Any, |connection| {
+pub fn scram_users(
+    cluster: &mut Cluster,
+) -> Result<Vec<DescribeUserScramCredentialsResult<'static>>, Failure> {
+    Ok(cluster.call("describeUserScramCredentials", Route::Any, |connection| {
         let response = connection.call_highest(&DescribeUserScramCredentialsRequest { users: None })?;
         checked(response.error_code, None)?;
         Ok(response.into_owned().results)
-    })?;
+    })?)
+}
+
+fn users(cluster: &mut Cluster, page: &Page) -> Result<Value, Failure> {
+    let mut users = scram_users(cluster)?;
     users.retain(|user| user.error_code == 0 && page.matches(&user.user));
     users.sort_by(|a, b| a.user.cmp(&b.user));
     Ok(page.to_json(users, |user| {

@@ -114,6 +114,7 @@ fn summary(topic: &Topic, dirs: &LogDirs, bounds: &Bounds) -> Value {
 pub fn config(entry: &Entry) -> Value {
     let source = match ConfigSource::try_from(entry.source) {
         Ok(ConfigSource::TopicConfig) => "topic",
+        Ok(ConfigSource::GroupConfig) => "group",
         Ok(ConfigSource::DynamicBrokerConfig) => "broker",
         Ok(ConfigSource::DynamicDefaultBrokerConfig) => "cluster",
         Ok(ConfigSource::StaticBrokerConfig) => "static",

@@ -174,7 +174,7 @@ export interface Config {
   name: string;
   /** `null` if unset or sensitive. */
   value: string | null;
-  source: "topic" | "broker" | "cluster" | "static" | "default" | "unknown";
+  source: "topic" | "group" | "broker" | "cluster" | "static" | "default" | "unknown";
   sensitive: boolean;
 }
 

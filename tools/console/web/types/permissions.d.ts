@@ -1,7 +1,7 @@
 // `GET permissions`: what the ACLs allow the user on the cluster, or on one topic or group.
 
 /** Kafka's `AclOperation`. */
-export type Operation = "READ" | "WRITE" | "CREATE" | "DELETE" | "ALTER" | "DESCRIBE" | "DESCRIBE_CONFIGS" | "ALTER_CONFIGS";
+export type Operation = "READ" | "WRITE" | "CREATE" | "DELETE" | "ALTER" | "DESCRIBE" | "DESCRIBE_CONFIGS" | "ALTER_CONFIGS" | "CLUSTER_ACTION";
 
 /** At most one field. Without any: the cluster, where Kafka reports no operation to a user who lacks Describe. */
 export interface PermissionsQuery {

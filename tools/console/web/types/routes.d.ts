@@ -1,6 +1,7 @@
 // The routes under `/console/api/` that the page uses, each with its request and its response.
 
 import type * as B from "./brokers.js";
+import type * as Edit from "./changes.js";
 import type * as C from "./cluster.js";
 import type * as N from "./node.js";
 import type { LagHistory } from "./nodes.js";
@@ -31,6 +32,8 @@ export interface Reads {
   "records/move-back/preview": [R.PreviewMove, R.MovePreview];
   groups: [C.GroupsQuery, C.Groups];
   group: [C.GroupQuery, C.Group];
+  "group/configs": [{ id: string }, Edit.GroupConfigs];
+  "group/deliveries": [Edit.DeliveriesQuery, Edit.Deliveries];
   "groups/reset/preview": [C.PreviewReset, C.ResetPreview];
   transactions: [C.TransactionsQuery, C.Transactions];
   access: [C.AccessQuery, C.Access];
@@ -41,11 +44,20 @@ export interface Changes {
   session: [N.SignIn, N.Session];
   "topics/create": [C.CreateTopic, C.TopicCreated];
   "topics/configure": [C.ConfigureTopic, None];
+  "topics/replicate": [Edit.Replicate, None];
+  "topics/empty": [Edit.ConfirmedName, None];
   "topics/delete": [C.DeleteTopic, None];
   "records/produce": [C.Produce, C.Produced];
   "records/resend": [R.Resend, C.Produced];
   "records/move-back": [R.MoveBack, R.Moved];
   "groups/reset": [C.ApplyReset, None];
+  "groups/configure": [Edit.ConfigureGroup, None];
+  "groups/delete": [Edit.DeleteGroup, None];
+  "acls/create": [Edit.CreateAcls, None];
+  "acls/delete": [Edit.DeleteAcl, None];
+  "users/set": [Edit.SetUser, None];
+  "users/delete": [Edit.ConfirmedName, None];
+  "quotas/set": [Edit.SetQuotas, None];
   "brokers/drain": [C.DrainBroker, C.Maintenance];
   "brokers/restore": [C.RestoreBroker, C.Maintenance];
 }

@@ -3,16 +3,26 @@
 //! Invariant: a destructive change is rejected unless the request body has the resource's name, which the
 //! user typed as confirmation.
 
+pub mod acls;
+mod configs;
 mod dead_letter;
+pub mod groups;
 pub mod maintenance;
 pub mod produce;
+pub mod quotas;
+pub mod replication;
 pub mod resend;
 pub mod reset;
 pub mod topics;
+pub mod users;
 
 use super::context::check_name;
-use crate::call::Failure;
+use crate::call::{Failure, Kind};
+use kafka_client::admin::offsets::{PartitionName, shown};
+use kafka_client::failure::Exception;
 use serde_json::Value;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 /// `None` for a field that is missing or null.
 fn optional<'a, T>(
@@ -36,6 +46,19 @@ fn name<'a>(body: &'a Value, field: &str) -> Result<&'a str, Failure> {
     check_name(field, name).map(|()| name)
 }
 
+/// The one of `allowed` that `value` names.
+fn one_of<T: Copy>(
+    what: &str,
+    value: &Value,
+    allowed: &[T],
+    name_of: fn(T) -> &'static str,
+) -> Result<T, Failure> {
+    allowed.iter().copied().find(|one| value.as_str() == Some(name_of(*one))).ok_or_else(|| {
+        let names: Vec<&str> = allowed.iter().copied().map(name_of).collect();
+        Failure::invalid(format!("{what} must be one of: {}.", names.join(", ")))
+    })
+}
+
 /// An integer from `min` to `max`.
 fn integer<T: TryFrom<i64> + Into<i64>>(
     body: &Value,
@@ -54,4 +77,27 @@ fn confirm(body: &Value, what: &str, name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::invalid(format!("Type the {what} exactly to confirm this change.")))
+}
+
+/// The result of a request for `count` partitions, each of which is accepted or rejected on its own.
+fn all_applied(count: usize, mut errors: BTreeMap<PartitionName, Exception>) -> Result<(), Failure> {
+    let failed = errors.len();
+    let Some((name, exception)) = errors.pop_first() else { return Ok(()) };
+    let failure = Failure::from(exception);
+    if failed == count {
+        return Err(failure);
+    }
+    let name = shown(&name);
+    Err(failure
+        .noting(&format!("{failed} of {count} partitions failed, such as {name}. The others changed.")))
+}
+
+/// Waits briefly until this node's metadata has the change, so that the next page shows it. The change holds
+/// either way.
+fn wait_until(mut is_visible: impl FnMut() -> Result<bool, Failure>) {
+    let deadline = Instant::now() + Duration::from_secs(2);
+    while !is_visible().unwrap_or_else(|failure| failure.kind != Kind::NotFound) && Instant::now() < deadline
+    {
+        std::thread::sleep(Duration::from_millis(20));
+    }
 }

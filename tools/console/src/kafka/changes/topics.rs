@@ -1,14 +1,14 @@
-//! Creates, configures and deletes a topic.
+//! Creates, configures, empties and deletes a topic.
 
-use super::{confirm, integer, name, optional};
-use crate::call::{Call, Failure, Kind};
-use crate::kafka::context::{Context, check_name, is_internal};
-use kafka_client::admin::configs::{Op, Resource};
+use super::{all_applied, configs, confirm, integer, name, wait_until};
+use crate::call::{Call, Failure};
+use crate::kafka::context::{Context, is_internal};
+use kafka_client::admin::configs::Resource;
+use kafka_client::admin::offsets::LATEST;
+use kafka_client::admin::reset::list_offsets;
 use protocol::client::create_partitions::CreatePartitionsTopic;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig};
-use protocol::enums::ConfigSource;
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
 
 pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let name = name(&call.body, "name")?;
@@ -18,7 +18,7 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
             "{name} is reserved for an internal topic, which the brokers create."
         )));
     }
-    let configs = configs(&call.body)?.into_iter().filter_map(|(name, value)| {
+    let configs = configs::parse(&call.body)?.into_iter().filter_map(|(name, value)| {
         Some(CreatableTopicConfig { name: name.into(), value: Some(value?.into()) })
     });
     let topic = CreatableTopic {
@@ -39,7 +39,7 @@ pub fn create(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
 }
 
 pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
-    let (name, configs) = (name(&call.body, "name")?, configs(&call.body)?);
+    let (name, configs) = (name(&call.body, "name")?, configs::parse(&call.body)?);
     let topic = context.topic(name)?;
     let current = topic.partitions.len();
     let count = integer(&call.body, "partitions", 1, i32::MAX)?.filter(|count| *count as usize != current);
@@ -60,28 +60,7 @@ pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         confirm(&call.body, "topic's name", name)?;
     }
     if !configs.is_empty() {
-        let change = |&(key, value): &(&str, Option<&str>)| {
-            (key.to_owned(), if value.is_some() { Op::Set } else { Op::Delete }, value.map(str::to_owned))
-        };
-        let overrides = |context: &mut Context<'_>| -> Result<_, Failure> {
-            let mut entries = context.cluster().describe_configs(Resource::Topic, name, false)?;
-            entries.retain(|entry| entry.source == ConfigSource::TopicConfig.code());
-            Ok(entries)
-        };
-        let before = overrides(context).ok();
-        context.cluster().alter_configs(
-            Resource::Topic,
-            name,
-            &configs.iter().map(change).collect::<Vec<_>>(),
-        )?;
-        wait_until(|| {
-            let now = overrides(context)?;
-            let value = |key: &str| {
-                now.iter().find(|entry| entry.name == key).and_then(|entry| entry.value.as_deref())
-            };
-            // The broker may normalize a value, so any change of the configs also ends the wait.
-            Ok(configs.iter().all(|(key, wanted)| value(key) == *wanted) || before.as_ref() != Some(&now))
-        });
+        configs::alter(context, Resource::Topic, name, &configs)?;
     }
     if let Some(count) = count {
         let topic = CreatePartitionsTopic { name: name.into(), count, assignments: None };
@@ -110,30 +89,36 @@ pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> 
     Ok(json!({}))
 }
 
+/// Deletes the records below the high watermarks.
+pub fn empty(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let name = name(&call.body, "name")?;
+    confirm(&call.body, "topic's name", name)?;
+    let topic = context.topic(name)?;
+    if topic.is_internal {
+        return Err(Failure::invalid(format!(
+            "{name} is an internal topic, which the console does not empty."
+        )));
+    }
+    if let Some(offline) = topic.partitions.iter().find(|partition| partition.leader < 0) {
+        return Err(Failure::unavailable(format!(
+            "{name}-{} has no leader. No record was deleted.",
+            offline.index
+        )));
+    }
+    // The offsets are listed first, so that a retry does not delete records that have arrived since.
+    let wanted = topic.partitions.iter().map(|partition| ((name.to_owned(), partition.index), LATEST));
+    let ends = list_offsets(context.cluster(), wanted.collect())?;
+    let results = context
+        .cluster()
+        .delete_records(&ends)
+        .map_err(|exception| Failure::from(exception).noting("Some records may have been deleted."))?;
+    if results.values().all(|result| result.as_ref().is_err_and(|error| error.is("PolicyViolation"))) {
+        return Err(Failure::invalid("A topic can be emptied only if its cleanup.policy includes delete."));
+    }
+    let errors = results.into_iter().filter_map(|(name, result)| Some((name, result.err()?)));
+    all_applied(ends.len(), errors.collect()).map(|()| json!({}))
+}
+
 fn can_delete_records(key: &str) -> bool {
     ["cleanup.policy", "retention", "remote", "compaction", "unclean"].iter().any(|part| key.contains(part))
-}
-
-/// A value of `None` deletes the override.
-fn configs(body: &Value) -> Result<Vec<(&str, Option<&str>)>, Failure> {
-    let mut configs = Vec::new();
-    for (key, value) in optional(body, "configs", "an object", Value::as_object)?.into_iter().flatten() {
-        if !value.is_string() && !value.is_null() {
-            return Err(Failure::invalid(format!("The value of {key:.300} must be a string.")));
-        }
-        check_name("name of a config", key)?;
-        check_name("value of a config", value.as_str().unwrap_or_default())?;
-        configs.push((key.as_str(), value.as_str()));
-    }
-    Ok(configs)
-}
-
-/// Waits briefly until this node's metadata has the change, so that the next page shows it. The change holds
-/// either way.
-fn wait_until(mut is_visible: impl FnMut() -> Result<bool, Failure>) {
-    let deadline = Instant::now() + Duration::from_secs(2);
-    while !is_visible().unwrap_or_else(|failure| failure.kind != Kind::NotFound) && Instant::now() < deadline
-    {
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }

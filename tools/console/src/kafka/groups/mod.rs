@@ -1,5 +1,7 @@
 //! The list of groups with their lag, and one group with its members and partitions.
 
+pub mod configs;
+pub mod deliveries;
 pub mod describe;
 pub mod lag;
 pub mod listing;

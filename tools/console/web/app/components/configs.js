@@ -12,6 +12,7 @@ import { dataTable } from "./table.js";
 
 const SOURCES = {
   topic: "This topic",
+  group: "This group",
   broker: "Dynamic, this broker",
   cluster: "Dynamic, all brokers",
   static: "server.properties",

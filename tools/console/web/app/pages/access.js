@@ -1,36 +1,55 @@
 // ACLs, SCRAM users and quotas.
 
 /** @import { Access as AccessData, Quota } from "../../types/cluster.js" */
-import { Search } from "../components/fields.js";
+/** @import { Child } from "../../types/view.js" */
+import { Search, actionButton } from "../components/fields.js";
 import { page, switcher, toolbar } from "../components/layout.js";
 import { badge, clipped, inline, muted } from "../components/marks.js";
 import { failure, loaded } from "../components/notice.js";
 import { dataTable, pageQuery } from "../components/table.js";
-import { byteRate, count, sentence } from "../lib/format.js";
+import { session } from "../lib/api.js";
+import { byteRate, count } from "../lib/format.js";
 import { choiceParam, hrefWith, param } from "../lib/location.js";
+import { mayOnCluster } from "../lib/permissions.js";
 import { useGet } from "../lib/poll.js";
-import { a, div, h, span } from "../lib/view.js";
+import { a, div, h, span, useState } from "../lib/view.js";
+import { DeleteAcl, EditAcl, word } from "./access/acl.js";
+import { DeleteQuota, EditQuota, entityName } from "./access/quota.js";
+import { DeleteUser, EditUser } from "./access/user.js";
+
+/** @typedef {(label: string, dialog: (onClose: () => void) => Child, look?: string) => Child} Opener Makes a button that opens a dialog. */
 
 const TABS = /** @type {const} */ (["acls", "users", "quotas"]);
 const TITLES = { acls: "ACLs", users: "Users", quotas: "Quotas" };
 const TABLES = { acls, users, quotas };
+/** @type {Record<string, [string, (onClose: () => void) => Child]>} */
+const ADD = {
+  acls: ["Add ACL", (onClose) => h(EditAcl, { onClose })],
+  users: ["Add user", (onClose) => h(EditUser, { onClose })],
+  quotas: ["Add quota", (onClose) => h(EditQuota, { onClose })],
+};
 
 export function Access() {
   const tab = choiceParam("tab", TABS);
   const access = useGet("access", pageQuery(), 10_000);
+  const [dialog, setDialog] = useState(/** @type {Child} */ (null));
+  const mayChange = session?.changesAllowed === true && mayOnCluster(tab === "quotas" ? "ALTER_CONFIGS" : "ALTER");
+  /** @type {Opener} */
+  const opener = (label, render, look = "small") => actionButton(label, () => setDialog(render(() => setDialog(null))), look);
   /** @param {(typeof TABS)[number]} name */
   const title = (name) => {
     const list = access.data?.[name];
     return inline(TITLES[name], list && !list.error && badge(count(list.total)));
   };
   return page(
-    { title: "Access" },
+    { title: "Access", actions: mayChange && access.data?.[tab].error === null && opener(...ADD[tab], "primary") },
     switcher("tabs", "Access", TABS.map((to) => [title(to), hrefWith({ tab: to, skip: null }), to === tab])),
     toolbar(h(Search, { label: "Search" })),
     loaded(access, (data) => {
       const { error } = data[tab];
-      return error ? failure(error) : div({ class: "card" }, TABLES[tab](data));
+      return error ? failure(error) : div({ class: "card" }, TABLES[tab](data, mayChange && opener));
     }),
+    dialog,
   );
 }
 
@@ -39,10 +58,11 @@ function noneOr(text) {
   return param("search") ? "Nothing matches the search." : text;
 }
 
-/** @param {AccessData} data */
-function acls(data) {
-  /** @param {string} name */
-  const word = (name) => sentence(name.toLowerCase());
+/**
+ * @param {AccessData} data
+ * @param {Opener | false} opener
+ */
+function acls(data, opener) {
   return dataTable(data.acls, { label: "ACLs", none: noneOr("No ACLs.") }, [
     { title: "Principal", cell: (row) => clipped(row.principal) },
     { title: "Permission", cell: (row) => badge(word(row.permission), row.permission === "ALLOW" ? "good" : "critical") },
@@ -50,11 +70,22 @@ function acls(data) {
     { title: "Resource type", cell: (row) => word(row.resourceType) },
     { title: "Resource", cell: (row) => inline(clipped(row.resourceName), row.patternType !== "LITERAL" && badge(word(row.patternType))) },
     { title: "Host", cell: (row) => row.host },
+    opener && {
+      title: "Change",
+      isNumber: true,
+      cell: (row) => inline(
+        opener("Edit", (onClose) => h(EditAcl, { acl: row, onClose })),
+        opener("Delete", (onClose) => h(DeleteAcl, { acl: row, onClose })),
+      ),
+    },
   ]);
 }
 
-/** @param {AccessData} data */
-function users(data) {
+/**
+ * @param {AccessData} data
+ * @param {Opener | false} opener
+ */
+function users(data, opener) {
   return dataTable(data.users, { label: "Users", none: noneOr("No SCRAM users. Users of other mechanisms are not stored in the cluster.") }, [
     { title: "User", cell: (row) => clipped(row.name) },
     {
@@ -62,15 +93,34 @@ function users(data) {
       cell: (row) => inline(row.credentials.map(({ mechanism, iterations }) => [badge(mechanism), muted(`${count(iterations)} iterations`)])),
     },
     { title: "ACLs", isNumber: true, cell: (row) => a({ href: hrefWith({ tab: "acls", search: `User:${row.name}`, skip: null }) }, "Show") },
+    opener && {
+      title: "Change",
+      isNumber: true,
+      cell: (row) => inline(
+        opener("Change password", (onClose) => h(EditUser, { user: row, onClose })),
+        opener("Delete", (onClose) => h(DeleteUser, { name: row.name, onClose })),
+      ),
+    },
   ]);
 }
 
-/** @param {AccessData} data */
-function quotas(data) {
+/**
+ * @param {AccessData} data
+ * @param {Opener | false} opener
+ */
+function quotas(data, opener) {
   /** @param {Quota["values"][number]} quota */
   const limit = ({ name, value }) => span(muted(name), " ", name.endsWith("byte_rate") ? byteRate(value) : String(value));
   return dataTable(data.quotas, { label: "Quotas", none: noneOr("No quotas.") }, [
-    { title: "Entity", cell: (row) => inline(row.entity.map(({ type, name }) => [muted(type), name === null ? badge("Default") : clipped(name)])) },
+    { title: "Entity", cell: entityName },
     { title: "Limits", wraps: true, cell: (row) => span({ class: "pairs" }, row.values.map(limit)) },
+    opener && {
+      title: "Change",
+      isNumber: true,
+      cell: (row) => inline(
+        opener("Edit", (onClose) => h(EditQuota, { quota: row, onClose })),
+        opener("Delete", (onClose) => h(DeleteQuota, { quota: row, onClose })),
+      ),
+    },
   ]);
 }

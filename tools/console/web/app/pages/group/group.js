@@ -1,4 +1,4 @@
-// One group: its lag over time, and tabs for partitions, members and rebalances.
+// One group: its lag over time, and tabs for partitions, members, rebalances, deliveries and configs.
 
 /** @import { Group as GroupData, GroupPartition } from "../../../types/cluster.js" */
 import { Search, changeButton } from "../../components/fields.js";
@@ -9,10 +9,13 @@ import { dataTable, pageOf, pageQuery, sortQuery } from "../../components/table.
 import { UNKNOWN, count, plural, sentence } from "../../lib/format.js";
 import { observe } from "../../lib/history.js";
 import { href, param } from "../../lib/location.js";
-import { afterPermissions, usePermissions } from "../../lib/permissions.js";
+import { afterPermissions, mayOnCluster, usePermissions } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { a, div, h, span, useState } from "../../lib/view.js";
 import { groupName, stateBadge, totalLag, typeName } from "../groups.js";
+import { Configs } from "./configs.js";
+import { DeleteGroup } from "./delete.js";
+import { Deliveries } from "./deliveries.js";
 import { LagPlot } from "./lag.js";
 import { Rebalances } from "./rebalances.js";
 import { ResetOffsets } from "./reset.js";
@@ -24,29 +27,39 @@ const NOT_READY =
 
 /** @param {{ id: string, tab?: string }} props */
 export function Group({ id, tab: requested }) {
-  const tab = TABS.find((known) => known === requested) ?? TABS[0];
   const sorted = sortQuery(/** @type {const} */ (["name", "lag"]));
   const may = usePermissions({ group: id });
   const group = afterPermissions(may, useGet("group", { id, ...pageQuery(), ...sorted }));
   const [isResetting, setResetting] = useState(false);
+  const [isDeleting, setDeleting] = useState(false);
   const { data } = group;
+  const hasConfigs = data?.type !== "classic" && may("DESCRIBE_CONFIGS");
+  const hasDeliveries = data?.type === "share" && (hasConfigs || mayOnCluster("CLUSTER_ACTION"));
+  const tabs = [...TABS, hasDeliveries && "deliveries", hasConfigs && "configs"].filter((known) => typeof known === "string");
+  const tab = tabs.find((known) => known === requested) ?? tabs[0];
   return page(
     {
       title: groupName(id),
       parent: ["Groups", href(["groups"])],
       beside: data && stateBadge(data.state),
-      actions: data && may("READ") && changeButton("Reset offsets", () => setResetting(true)),
+      actions: data && [
+        may("DELETE") && changeButton("Delete", () => setDeleting(true)),
+        may("READ") && changeButton("Reset offsets", () => setResetting(true)),
+      ],
     },
     loaded(group, (shown) => [
       warnings(shown.warnings),
       shown.state === "NotReady" && notice("warning", NOT_READY),
       figures(shown),
       h(LagPlot, { group: shown }),
-      switcher("tabs", "Group", TABS.map((to) => [sentence(to), href(["groups", id, to]), to === tab])),
+      switcher("tabs", "Group", tabs.map((to) => [sentence(to), href(["groups", id, to]), to === tab])),
       tab === "partitions" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, partitions(shown, sorted))],
       tab === "members" && div({ class: "card" }, members(shown)),
       tab === "rebalances" && h(Rebalances, { group: id }),
+      tab === "deliveries" && h(Deliveries, { group: id }),
+      tab === "configs" && h(Configs, { group: id, type: shown.type, mayEdit: may("ALTER_CONFIGS") }),
     ]),
+    isDeleting && data && h(DeleteGroup, { group: data, onClose: () => setDeleting(false) }),
     isResetting && h(ResetOffsets, { group: id, topics: data?.topics.map(({ topic }) => topic) ?? [], onClose: () => setResetting(false) }),
   );
 }

@@ -18,6 +18,7 @@ import { GroupList } from "../groups.js";
 import { AddPartitions, DeleteTopic, Produce } from "./changes.js";
 import { Configs } from "./configs.js";
 import { Records } from "./records.js";
+import { ChangeReplication, EmptyTopic } from "./storage.js";
 
 /** @param {{ name: string, tab?: string }} props */
 export function Topic({ name, tab: requested }) {
@@ -26,19 +27,22 @@ export function Topic({ name, tab: requested }) {
   const tab = tabs.find((known) => known === requested) ?? tabs[0];
   const topic = afterPermissions(may, useGet("topic", { name, skip: tab === "partitions" ? numberParam("skip") : undefined, limit: PAGE_ROWS }));
   const load = useGet("node/topics", { topic: name }).data?.topics[0];
-  const [dialog, setDialog] = useState(/** @type {"produce" | "grow" | "delete" | null} */ (null));
+  const [dialog, setDialog] = useState(/** @type {"produce" | "grow" | "replicate" | "empty" | "delete" | null} */ (null));
   const onClose = () => setDialog(null);
   const { data } = topic;
   const partitionCount = data?.partitions.total ?? 0;
+  /** @param {Parameters<typeof may>[0]} operation */
+  const mayEdit = (operation) => !data?.internal && may(operation);
   return page(
     {
       title: name,
       parent: ["Topics", href(["topics"])],
       beside: data && [data.internal && badge("Internal"), !may("READ") && muted("You may not read its records")],
-      actions: data && !data.internal && [
-        may("DELETE") && changeButton("Delete", () => setDialog("delete")),
-        may("ALTER") && changeButton("Add partitions", () => setDialog("grow")),
-        may("WRITE") && changeButton("Produce record", () => setDialog("produce"), "primary"),
+      actions: data && [
+        mayEdit("DELETE") && [changeButton("Delete", () => setDialog("delete")), changeButton("Empty", () => setDialog("empty"))],
+        mayOnCluster("ALTER") && changeButton("Change replication", () => setDialog("replicate")),
+        mayEdit("ALTER") && changeButton("Add partitions", () => setDialog("grow")),
+        mayEdit("WRITE") && changeButton("Produce record", () => setDialog("produce"), "primary"),
       ],
     },
     loaded(topic, (shown) => [warnings(exceptDenied(shown.warnings)), figures(shown, load)]),
@@ -51,6 +55,8 @@ export function Topic({ name, tab: requested }) {
     ],
     dialog === "produce" && h(Produce, { topic: name, partitionCount, onClose }),
     dialog === "grow" && h(AddPartitions, { topic: name, partitionCount, onClose }),
+    dialog === "replicate" && data && h(ChangeReplication, { topic: data, onClose }),
+    dialog === "empty" && h(EmptyTopic, { topic: name, onClose }),
     dialog === "delete" && h(DeleteTopic, { topic: name, onClose }),
   );
 }

@@ -1,0 +1,27 @@
+//! Configures and deletes a group of any type.
+
+use super::{configs, confirm, name};
+use crate::call::{Call, Failure};
+use crate::kafka::context::Context;
+use crate::kafka::groups::listing;
+use kafka_client::admin::configs::Resource;
+use serde_json::{Value, json};
+
+pub fn configure(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (id, configs) = (name(&call.body, "group")?, configs::parse(&call.body)?);
+    configs::alter(context, Resource::Group, id, &configs).map(|()| json!({}))
+}
+
+pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let id = name(&call.body, "group")?;
+    confirm(&call.body, "group's id", id)?;
+    let group = listing::find(&context.brokers()?, &*context.topics()?, id)?;
+    if !group.is_empty() {
+        let state = group.state;
+        return Err(Failure::conflict(format!(
+            "The group is {state}. Stop its members before you delete it."
+        )));
+    }
+    context.cluster().delete_group(id)?;
+    Ok(json!({}))
+}

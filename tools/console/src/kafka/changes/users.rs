@@ -1,0 +1,78 @@
+//! Creates and deletes SCRAM users, and sets their passwords. Each credential needs a request of its own,
+//! because the controller rejects one that names a user twice.
+//!
+//! Invariants:
+//! - a new password replaces all credentials of its user, so the old one works with no mechanism;
+//! - no message contains a password.
+
+use super::{confirm, integer, name, one_of, wait_until};
+use crate::call::{Call, Failure};
+use crate::kafka::context::Context;
+use crate::kafka::principals::scram_users;
+use kafka_client::admin::scram;
+use protocol::client::alter_user_scram_credentials::{
+    AlterUserScramCredentialsRequest, ScramCredentialDeletion,
+};
+use protocol::enums::ScramMechanism;
+use security::sasl::scram::ITERATIONS;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+pub fn set(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let body = &call.body;
+    let (user, password) = (name(body, "name")?, name(body, "password")?);
+    if user.is_empty() || password.is_empty() {
+        return Err(Failure::invalid("The name and the password must not be empty."));
+    }
+    let mechanism = one_of("mechanism", &body["mechanism"], ScramMechanism::ALL, ScramMechanism::name)?;
+    let iterations = integer(body, "iterations", *ITERATIONS.start(), *ITERATIONS.end())?;
+    let mut wanted = credentials(context, user)?;
+    if !wanted.is_empty() && confirm(body, "user's name", user).is_err() {
+        return Err(Failure::conflict(format!("The user {user:.300} exists. Change its password instead.")));
+    }
+    wanted.entry(mechanism.code()).or_insert(scram::ITERATIONS_MIN);
+    let mut requests = Vec::new();
+    for (&mechanism, count) in &mut wanted {
+        *count = iterations.unwrap_or(*count);
+        let upsertions = vec![scram::upsertion(user, mechanism, password, *count)?];
+        requests.push(AlterUserScramCredentialsRequest { deletions: Vec::new(), upsertions });
+    }
+    alter(context, requests)?;
+    wait_until(|| Ok(credentials(context, user)? == wanted));
+    Ok(json!({}))
+}
+
+pub fn delete(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let user = name(&call.body, "name")?;
+    confirm(&call.body, "user's name", user)?;
+    let stored = credentials(context, user)?;
+    if stored.is_empty() {
+        return Err(Failure::not_found(format!("The user {user:.300} does not exist.")));
+    }
+    let requests = stored.into_keys().map(|mechanism| AlterUserScramCredentialsRequest {
+        deletions: vec![ScramCredentialDeletion { name: user.into(), mechanism }],
+        upsertions: Vec::new(),
+    });
+    alter(context, requests.collect())?;
+    wait_until(|| Ok(credentials(context, user)?.is_empty()));
+    Ok(json!({}))
+}
+
+fn alter(
+    context: &mut Context<'_>,
+    requests: Vec<AlterUserScramCredentialsRequest<'_>>,
+) -> Result<(), Failure> {
+    for (index, request) in requests.iter().enumerate() {
+        scram::alter(context.cluster(), request).map_err(|exception| match index {
+            0 => Failure::from(exception),
+            _ => Failure::from(exception).noting("The old password may still work with one mechanism."),
+        })?;
+    }
+    Ok(())
+}
+
+/// The iterations of each of the user's mechanisms.
+fn credentials(context: &mut Context<'_>, name: &str) -> Result<BTreeMap<i8, i32>, Failure> {
+    let users = scram_users(context.cluster())?.into_iter().filter(|user| user.user == name);
+    Ok(users.flat_map(|user| user.credential_infos).map(|info| (info.mechanism, info.iterations)).collect())
+}

@@ -1,0 +1,137 @@
+//! The delivery counts of a share group's unfinished records, as its share coordinators store them (KIP-932).
+//! A delivery is stored when it ends, so one in flight is not counted. The requests need ClusterAction.
+//!
+//! Invariant: ReadShareGroupState carries the leader epoch that the coordinator has stored. With a newer one,
+//! the read would be a write that fences the partition's leader.
+
+use super::lag;
+use super::listing::{self, GroupType};
+use crate::call::{Call, Failure, Kind};
+use crate::kafka::context::Context;
+use crate::kafka::page::{Page, int64};
+use crate::kafka::warnings::{Warnings, checked};
+use client::{Connection, Error};
+use kafka_client::cluster::{self, Route, Topic};
+use protocol::ErrorCode;
+use protocol::client::find_coordinator::FindCoordinatorRequest;
+use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest, StateBatch};
+use protocol::client::read_share_group_state_summary::{self as summary, ReadShareGroupStateSummaryRequest};
+use protocol::enums::{CoordinatorType, ShareRecordState};
+use serde_json::{Value, json};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Each partition costs two requests.
+const PARTITIONS_COUNT_MAX: usize = 100;
+const MISSING: &str = "Some delivery counts are missing";
+
+type SharePartition<'a> = (&'a Topic, i32);
+
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let (page, brokers, topics) = (Page::of(call)?, context.brokers()?, context.topics()?);
+    let group = listing::find(&brokers, &topics, call.required("id")?)?;
+    if group.kind != GroupType::Share {
+        return Err(Failure::invalid("Only a share group has delivery counts."));
+    }
+    let mut positions = lag::committed_by(&brokers, &group)?;
+    positions.retain(|(_, position)| position.offset.is_some() && position.lag != Some(0));
+    positions.sort_by_key(|(_, position)| Reverse(position.lag));
+    let partitions = positions.iter().filter_map(|((topic, index), _)| Some((topics.get(topic)?, *index)));
+    let mut warnings = Warnings::default();
+    let work = by_coordinator(context, &group.id, partitions.take(PARTITIONS_COUNT_MAX), &mut warnings)?;
+    let results = brokers.each(&work, |connection, partitions| {
+        let mut rows = Vec::new();
+        for &partition in partitions {
+            rows.extend(
+                unfinished(connection, &group.id, partition)?.into_iter().map(|batch| (partition, batch)),
+            );
+        }
+        Ok(rows)
+    });
+    let mut rows: Vec<_> =
+        results.into_values().filter_map(|rows| warnings.ok(MISSING, rows)).flatten().collect();
+    rows.sort_by_key(|&((topic, index), ref batch)| (Reverse(batch.delivery_count), &topic.name, index));
+    let mut response = page.to_json(rows, |((topic, index), batch)| {
+        json!({
+            "topic": topic.name,
+            "partition": index,
+            "firstOffset": int64(batch.first_offset),
+            "lastOffset": int64(batch.last_offset),
+            "deliveryCount": batch.delivery_count,
+            "archiving": batch.delivery_state == ShareRecordState::Archiving.code(),
+        })
+    });
+    response["skippedPartitions"] = positions.len().saturating_sub(PARTITIONS_COUNT_MAX).into();
+    response["warnings"] = warnings.to_json();
+    Ok(response)
+}
+
+fn by_coordinator<'a>(
+    context: &mut Context<'_>,
+    group: &str,
+    partitions: impl Iterator<Item = SharePartition<'a>>,
+    warnings: &mut Warnings,
+) -> Result<BTreeMap<i32, Vec<SharePartition<'a>>>, Failure> {
+    let keys: BTreeMap<String, SharePartition<'a>> =
+        partitions.map(|(topic, index)| (format!("{group}:{}:{index}", topic.id), (topic, index))).collect();
+    let request = FindCoordinatorRequest {
+        key_type: CoordinatorType::Share.code(),
+        coordinator_keys: keys.keys().map(|key| key.as_str().into()).collect(),
+        ..Default::default()
+    };
+    let coordinators = context.cluster().call("findCoordinator", Route::Any, |connection| {
+        Ok(connection.call_highest(&request)?.into_owned().coordinators)
+    })?;
+    let mut work: BTreeMap<i32, Vec<_>> = BTreeMap::new();
+    for found in coordinators {
+        match checked(found.error_code, found.error_message.as_deref()) {
+            Ok(()) => work.entry(found.node_id).or_default().extend(keys.get(&*found.key).copied()),
+            Err(failure) if failure.kind == Kind::Denied => {
+                return Err(Failure::denied(
+                    "Delivery counts need the ClusterAction operation on the cluster.",
+                ));
+            }
+            Err(failure) => warnings.add(MISSING, &failure),
+        }
+    }
+    Ok(work)
+}
+
+/// The offset ranges that were delivered, and wait for another delivery or for their dead letters.
+fn unfinished(
+    connection: &mut Connection,
+    group: &str,
+    (topic, partition): SharePartition<'_>,
+) -> Result<Vec<StateBatch>, Error> {
+    let Some(leader_epoch) = stored_epoch(connection, group, (topic, partition))? else {
+        return Ok(Vec::new());
+    };
+    let partitions = vec![read::PartitionData { partition, leader_epoch }];
+    let topics = vec![read::ReadStateData { topic_id: topic.id, partitions }];
+    let response = connection.call_highest(&ReadShareGroupStateRequest { group_id: group.into(), topics })?;
+    let state = response.results.into_iter().flat_map(|topic| topic.partitions).next();
+    let mut state = state.ok_or(Error::Missing("partition"))?;
+    // A reset of the offsets clears the stored epoch together with the delivery counts.
+    if state.error_code != ErrorCode::FencedLeaderEpoch.code() || leader_epoch > 0 {
+        cluster::checked(state.error_code, state.error_message.as_deref())?;
+    }
+    let states = [ShareRecordState::Available.code(), ShareRecordState::Archiving.code()];
+    state.state_batches.retain(|batch| batch.delivery_count > 0 && states.contains(&batch.delivery_state));
+    Ok(state.state_batches)
+}
+
+/// `None` if no leader has loaded the state yet.
+fn stored_epoch(
+    connection: &mut Connection,
+    group: &str,
+    (topic, partition): SharePartition<'_>,
+) -> Result<Option<i32>, Error> {
+    let partitions = vec![summary::PartitionData { partition, leader_epoch: 0 }];
+    let topics = vec![summary::ReadStateSummaryData { topic_id: topic.id, partitions }];
+    let response =
+        connection.call_highest(&ReadShareGroupStateSummaryRequest { group_id: group.into(), topics })?;
+    let state = response.results.first().and_then(|topic| topic.partitions.first());
+    let state = state.ok_or(Error::Missing("partition"))?;
+    cluster::checked(state.error_code, state.error_message.as_deref())?;
+    Ok((state.start_offset >= 0 && state.leader_epoch >= 0).then_some(state.leader_epoch))
+}

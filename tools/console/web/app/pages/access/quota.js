@@ -1,0 +1,74 @@
+// The dialogs that set and delete the quotas of one entity.
+
+/** @import { Quota } from "../../../types/cluster.js" */
+import { Dialog } from "../../components/dialog.js";
+import { checkbox, choice, field, textInput, useFields } from "../../components/fields.js";
+import { badge, clipped, inline, muted } from "../../components/marks.js";
+import { post } from "../../lib/api.js";
+import { div, h, input, p, useState } from "../../lib/view.js";
+
+/** @type {Record<string, string>} */
+const TYPES = { user: "User", "client-id": "Client id", "user client-id": "User and client id", ip: "IP address" };
+/** @type {Record<string, string>} */
+const UNITS = {
+  producer_byte_rate: "Bytes a second, per broker",
+  consumer_byte_rate: "Bytes a second, per broker",
+  request_percentage: "Percent of one thread, per broker",
+  controller_mutation_rate: "Partitions created or deleted a second",
+  connection_creation_rate: "Connections a second, per broker",
+};
+const CLIENT_ROWS = [["producer_byte_rate", "consumer_byte_rate"], ["request_percentage", "controller_mutation_rate"]];
+const IP_ROWS = [["connection_creation_rate"]];
+
+/** @param {Quota} quota */
+export function entityName({ entity }) {
+  return inline(entity.map(({ type, name }) => [muted(type), name === null ? badge("Default") : clipped(name)]));
+}
+
+/** @param {{ quota?: Quota, onClose: () => void }} props */
+export function EditQuota({ quota, onClose }) {
+  const initial = Object.fromEntries(Object.keys(UNITS).map((key) => [key, String(quota?.values.find(({ name }) => name === key)?.value ?? "")]));
+  const [limits, bind] = useFields(initial);
+  const chosen = useEntity();
+  const { entity } = quota ?? chosen;
+  const rows = entity[0].type === "ip" ? IP_ROWS : CLIENT_ROWS;
+  const save = async () => {
+    const changed = rows.flat().filter((key) => limits[key] !== initial[key]);
+    const values = Object.fromEntries(changed.map((key) => [key, limits[key] === "" ? null : Number(limits[key])]));
+    if (!quota || changed.length > 0) await post("quotas/set", { entity, values });
+    onClose();
+  };
+  /** @param {string} key */
+  const limit = (key) => field(key, input({ type: "number", min: 0, step: "any", placeholder: "Not set", ...bind(key) }), UNITS[key]);
+  const body = [quota ? entityName(quota) : chosen.fields, rows.map((keys) => div({ class: "row" }, keys.map(limit)))];
+  return h(Dialog, { title: quota ? "Edit quota" : "Add quota", body, submit: "Save", onSubmit: save, onClose });
+}
+
+/** @param {{ quota: Quota, onClose: () => void }} props */
+export function DeleteQuota({ quota, onClose }) {
+  const values = Object.fromEntries(quota.values.map(({ name }) => [name, null]));
+  return h(Dialog, {
+    title: "Delete quota",
+    body: [entityName(quota), p("Removes all limits of this entity. Its clients fall back to the next quota that matches them.")],
+    submit: "Delete",
+    onSubmit: () => post("quotas/set", { entity: quota.entity, values }).then(onClose),
+    onClose,
+  });
+}
+
+/** The entity of a new quota, and the fields that choose it. */
+function useEntity() {
+  const [values, bind] = useFields(/** @type {Record<string, string>} */ ({ types: "user", user: "", "client-id": "", ip: "" }));
+  const [isDefault, setDefault] = useState(/** @type {Record<string, boolean>} */ ({}));
+  const types = values.types.split(" ");
+  /** @param {string} type */
+  const name = (type) =>
+    div(
+      !isDefault[type] && field(TYPES[type], textInput(bind(type), { required: true })),
+      checkbox(`Default for every ${type}`, isDefault[type] === true, (isOn) => setDefault({ ...isDefault, [type]: isOn })),
+    );
+  return {
+    entity: types.map((type) => ({ type, name: isDefault[type] ? null : values[type] })),
+    fields: [field("Applies to", choice(bind("types"), Object.entries(TYPES))), div({ class: "row" }, types.map(name))],
+  };
+}

@@ -1,0 +1,76 @@
+// A share group's retries: its delivery limit, its dead-letter topic, and the delivery counts of unfinished records.
+
+/** @import { DeliveredRange, Deliveries as DeliveriesData } from "../../../types/changes.js" */
+/** @import { Config, Topic } from "../../../types/cluster.js" */
+/** @import { Resource } from "../../lib/poll.js" */
+import { card, stats } from "../../components/layout.js";
+import { badge, muted, topicLink } from "../../components/marks.js";
+import { failure, loaded, notice, warnings } from "../../components/notice.js";
+import { dataTable, pageQuery } from "../../components/table.js";
+import { get } from "../../lib/api.js";
+import { UNKNOWN, count, duration, plural } from "../../lib/format.js";
+import { href } from "../../lib/location.js";
+import { useGet, usePoll } from "../../lib/poll.js";
+import { a, div, h } from "../../lib/view.js";
+
+const ACCEPTS_LETTERS = "errors.deadletterqueue.group.enable";
+
+/** @param {{ group: string }} props */
+export function Deliveries({ group }) {
+  const settings = useGet("group/configs", { id: group });
+  const deliveries = useGet("group/deliveries", { id: group, ...pageQuery() });
+  return div({ class: "stack" }, loaded(settings, ({ configs }) => h(Policy, { configs })), loaded(deliveries, counts));
+}
+
+/** @param {{ configs: Config[] }} props */
+function Policy({ configs }) {
+  const name = valueOf(configs, "errors.deadletterqueue.topic.name");
+  const topic = usePoll(name, async (signal) => (name ? get("topic", { name, limit: 0 }, signal) : undefined), 5000);
+  return [
+    stats([
+      ["Delivery limit", valueOf(configs, "share.delivery.count.limit") || UNKNOWN],
+      ["Lock duration", duration(Number(valueOf(configs, "share.record.lock.duration.ms")))],
+      ["Dead-letter topic", name ? topicLink(name) : muted("None")],
+      name !== "" && ["Dead letters", count(topic.data?.recordCount ?? null)],
+      name !== "" && ["Key and value", valueOf(configs, "errors.deadletterqueue.copy.record.enable") === "true" ? "Copied" : "Not copied"],
+    ]),
+    problem(topic),
+  ];
+}
+
+/** @param {Resource<Topic | undefined>} topic */
+function problem({ data, error }) {
+  if (error?.code === "not_found") return notice("warning", "The dead-letter topic does not exist. Unless the brokers create it, failed records get no letter.");
+  if (error) return error.code !== "denied" && failure(error);
+  const isClosed = valueOf(data?.configs ?? [], ACCEPTS_LETTERS) === "false";
+  return isClosed && notice("warning", `Failed records get no letter, because the dead-letter topic lacks ${ACCEPTS_LETTERS}=true.`);
+}
+
+/** @param {DeliveriesData} data */
+function counts(data) {
+  /** @param {DeliveredRange} row */
+  const offsets = ({ topic, partition, firstOffset: offset, lastOffset }) =>
+    a({ href: href(["topics", topic, "records"], { from: "offset", partition, offset }) }, count(offset), lastOffset !== offset && `–${count(lastOffset)}`);
+  return [
+    warnings(data.warnings),
+    data.skippedPartitions > 0 && notice("info", `This leaves out the ${plural(data.skippedPartitions, "partition")} with the least lag.`),
+    card(
+      { title: "Delivery counts", note: "Unfinished records that were delivered before" },
+      dataTable(data, { label: "Delivery counts", none: "No record waits for a retry." }, [
+        { title: "Topic", cell: (row) => topicLink(row.topic) },
+        { title: "State", cell: (row) => (row.archiving ? badge("Dead letter pending", "warning") : badge("Retrying")) },
+        { title: "Partition", isNumber: true, cell: (row) => row.partition },
+        { title: "Offsets", isNumber: true, cell: offsets },
+        { title: "Deliveries", isNumber: true, hint: "Without one that is in flight", cell: (row) => row.deliveryCount },
+      ]),
+    ),
+  ];
+}
+
+/**
+ * @param {Config[]} configs
+ * @param {string} key
+ */
+function valueOf(configs, key) {
+  return configs.find(({ name }) => name === key)?.value ?? "";
+}
