@@ -89,6 +89,8 @@ test("a share group shows its configs, delivery counts and dead-letter topic", a
   await tab.page.reload();
   await tab.seeFigure("Dead letters", "1");
   await tab.see("No record waits for a retry.");
+  await tab.page.setViewportSize({ width: 390, height: 800 });
+  await tab.page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
   await tab.click("link", "dlq.jobs");
   await tab.seeRecords(["Offset"], [["0"]]);
 });
