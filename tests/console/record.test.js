@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after } from "node:test";
 import kafkajs from "kafkajs";
 import { eventually } from "./support/browser.js";
+import { logged } from "./support/changes.js";
 import { Registry, order } from "./support/registry.js";
 import { suite } from "./support/suite.js";
 
@@ -65,13 +66,6 @@ async function confirmMove(tab, topic, outcome) {
   await tab.see(outcome);
 }
 
-function seeLogged(cluster, ...parts) {
-  return eventually(async () => {
-    const lines = (await readFile(join(cluster.dir, "node-1/server.log"), "utf8")).split("\n").filter((line) => line.includes("console change"));
-    assert.ok(lines.some((line) => ["user=ANONYMOUS", ...parts].every((part) => line.includes(part))), lines.join("\n"));
-  });
-}
-
 test("records of real serializers are decoded, found by a field and moved back from a share group's dead letters", async (tab, cluster) => {
   await Promise.all(["bare", "copied"].map((group) => cluster.tool(`console-share-consumer --topic orders --group ${group} --reject --max-messages 3`)));
   for (const topic of ["dlq.bare", "dlq.copied"]) await eventually(async () => assert.equal((await stored(cluster, topic)).length, 3));
@@ -94,7 +88,7 @@ test("records of real serializers are decoded, found by a field and moved back f
   await tab.click("button", "Move dead letters back");
   await confirmMove(tab, "orders", "Moved 3 records to orders");
   assert.deepEqual(await stored(cluster, "orders"), [...originals, originals[1], ...originals]);
-  await seeLogged(cluster, "records/move-back", "target=orders", "result=ok");
+  await logged(cluster, "records/move-back", "target=orders", "from=dlq.bare records=0:0,0:1,0:2 moved=0:0", "result=ok");
   await tab.submit("Close");
   await tab.click("button", "Move dead letters back");
   await tab.see("already sent these");
@@ -155,7 +149,7 @@ test("a record is downloaded and produced again whole, with its nulls and header
     copy.headers.map((header) => [header.name, Buffer.from(header.value.data, header.value.encoding)]),
     Object.entries(headers).flatMap(([name, values]) => [values].flat().map((one) => [name, Buffer.from(one)])),
   );
-  await seeLogged(cluster, "records/resend", "target=copies", "result=ok");
+  await logged(cluster, "records/resend", "target=copies", "from=large record=0:0", "result=ok");
 
   await tab.go("topics/nulls?open=0:0");
   await tab.see("Partition 0, offset 0");
@@ -209,7 +203,7 @@ test("a move of all matches stops at a failure or a lost response, and continues
   await tab.see("Produces 130 records");
   await confirmMove(tab, "small", "1 dead letter left out");
   await tab.see("Moved 3 records");
-  await seeLogged(cluster, "target=small", "records/move-back");
+  await logged(cluster, "target=small", "result=invalid");
   tab.expectFailureOf("records/move-back");
   await tab.page.route("**/records/move-back", (route) => route.abort(), { times: 1 });
   await confirmMove(tab, "small", "offset 4 and 99 more: The request for 100 letters got no response");

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { eventually } from "./support/browser.js";
+import { confirm, logged } from "./support/changes.js";
 import { suite } from "./support/suite.js";
 
 const test = suite({ isSecure: true, overrides: ["offsets.topic.num.partitions=3"] }, async (cluster) => {
@@ -121,4 +122,32 @@ test("a sign-in in another tab replaces the user and all that the page has loade
   await tab.call("session", { mechanism: "SCRAM-SHA-512", username: "alice", password: "alice-secret" });
   await tab.page.locator(".user").getByText("alice").waitFor();
   await tab.see("Not authorized.");
+});
+
+test("a record is read and produced again only within the user's ACLs, and the log names the user", async (tab, cluster) => {
+  tab.expectFailureOf("record", "topic", "permissions", "node/");
+  const headers = Object.entries({ topic: "public", partition: "0", offset: "0" })
+    .map(([name, data]) => ({ name: `__dlq.errors.${name}`, value: { encoding: "utf8", data } }));
+  const address = "topics/public?from=offset&offset=1&open=0:1";
+  await tab.go("topics");
+  await tab.signIn("admin", cluster.adminPassword);
+  await tab.see("private");
+  assert.equal(await tab.call("records/produce", { topic: "public", headers }), "ok");
+  await tab.go(address);
+  await tab.click("button", "Move back");
+  await confirm(tab, "public", "Move back");
+  await tab.see("Moved 1 record");
+  await logged(cluster, "user=admin", "records/move-back", "moved=0:1", "result=ok");
+  await tab.submit("Close");
+  await tab.click("button", "Sign out");
+  await tab.signIn("alice", "alice-secret");
+  await tab.page.locator(".user").getByText("alice").waitFor();
+  await tab.go(address);
+  await tab.click("button", "Move back");
+  await tab.see("You are not authorized to write to public.");
+  assert.ok(!(await tab.offers()).buttons.includes("Produce again"));
+  assert.equal(await tab.call("record?topic=listed&record=0:0"), "denied");
+  assert.equal(await tab.call("records/resend", { from: "public", record: "0:0", topic: "public" }), "denied");
+  await tab.call("records/move-back", { from: "public", records: "0:1", topic: "public", confirm: "public" });
+  await logged(cluster, "user=alice", "records/move-back", "result=denied");
 });

@@ -48,6 +48,12 @@ pub fn result(result: &Result<Reply, Failure>) -> &str {
     }
 }
 
+/// The end of `detail` for a move of dead letters, which may have written fewer than its request lists.
+pub fn moved(result: &Result<Reply, Failure>) -> String {
+    let Ok(Reply::Json(response)) = result else { return String::new() };
+    response.get("moved").map(|moved| format!(" moved={}", text("", moved))).unwrap_or_default()
+}
+
 fn text(key: &str, value: &Value) -> String {
     let parts: Vec<String> = match value {
         _ if key == "configs" => value.as_object().into_iter().flat_map(|map| map.keys().cloned()).collect(),

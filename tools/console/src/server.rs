@@ -204,7 +204,7 @@ impl Console {
         let verified = job.session.as_ref().map_or(Ok(()), |session| session.user.verify(job.call.method));
         let result = verified.and_then(|()| self.dispatch(job, access.as_mut()));
         if job.call.method != Method::Get {
-            self.log_change(job, change_log::result(&result));
+            self.log_change(job, &result);
         }
         match (&result, &job.session) {
             (Err(failure), Some(session)) if failure.kind == Kind::Unauthenticated => {
@@ -360,11 +360,12 @@ impl Console {
     }
 
     /// Logs a change request, since the broker's own log shows only this host as the client.
-    fn log_change(&self, job: &Job, result: &str) {
+    fn log_change(&self, job: &Job, result: &Result<Reply, Failure>) {
         let user = job.session.as_ref().and_then(|it| it.user.name.as_deref());
         let user = user.or(job.admin_user.as_deref()).unwrap_or("ANONYMOUS");
         let request = format!("{:?}", job.call.method).to_uppercase() + " " + &job.call.path.join("/");
         let (target, detail) = change_log::describe(&job.call);
+        let detail = detail + &change_log::moved(result);
         let [user, request, target] = [user, &request, &target].map(|text| format!("{text:.300}"));
         self.node.log(
             "console change",
@@ -373,7 +374,7 @@ impl Console {
                 ("client", &job.peer.address),
                 ("request", &request),
                 ("target", &target),
-                ("result", &result),
+                ("result", &change_log::result(result)),
                 ("detail", &detail),
             ],
         );
