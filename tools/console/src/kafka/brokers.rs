@@ -19,7 +19,8 @@ use std::time::{Duration, Instant};
 
 pub const TIMEOUT: Duration = Duration::from_secs(2);
 const CLIENT_ID: &str = "corelog-console";
-const IDLE_COUNT_MAX: usize = 2;
+/// One for each call that a node runs at a time. With fewer, concurrent searches reconnect between fetches.
+const IDLE_COUNT_MAX: usize = 8;
 /// A new connection authenticates again, so that a deleted user loses access.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 

@@ -82,7 +82,8 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let is_complete =
         page.stop == Stop::End && scans.len() == partitions.len() && scans.iter().all(PartitionScan::is_done);
-    let cursor = (query.start == Start::Live || !is_complete).then(|| context.state.cursors.write(positions));
+    let cursor = (query.start == Start::Live || !is_complete)
+        .then(|| context.state.cursors.write(positions, call.param("cursor")));
     Ok(json!({
         "entries": page.entries.iter().map(entry::Entry::to_json).collect::<Value>(),
         "cursor": cursor,

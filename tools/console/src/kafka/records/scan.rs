@@ -26,7 +26,11 @@ use std::time::{Duration, Instant};
 
 const SCAN_BYTES_MAX: usize = 128 << 20;
 const HELD_BYTES_MAX: usize = 32 << 20;
+/// No round starts after this time.
 const SCAN_TIME_MAX: Duration = Duration::from_millis(500);
+/// The time for scanning the responses of a round. It starts when they arrive, or a slow broker would leave
+/// none, and each page would fetch the same bytes again.
+const ROUND_TIME_MAX: Duration = Duration::from_millis(500);
 /// This limit ends even a scan that has made no progress.
 const STALL_TIME_MAX: Duration = Duration::from_secs(5);
 /// The time for decoding the entries of a page. It exceeds a call's wait for the schema registry.
@@ -71,6 +75,7 @@ pub struct Scan<'a> {
     query: &'a Query,
     warnings: &'a mut Warnings,
     decoder: Decoder<'a>,
+    began: Instant,
     /// The time spent on decoding the entries of the page. It extends the deadline of the scan.
     decode_time: Duration,
     has_moved: bool,
@@ -89,7 +94,8 @@ impl<'a> Scan<'a> {
             topic,
             query,
             warnings,
-            decoder: Decoder::new(query, detector, Instant::now() + SCAN_TIME_MAX),
+            decoder: Decoder::new(query, detector, Instant::now()),
+            began: Instant::now(),
             decode_time: Duration::ZERO,
             has_moved: false,
         }
@@ -141,9 +147,7 @@ impl<'a> Scan<'a> {
         let Ok(record) = &mut entry.content else { return };
         let began = Instant::now();
         record.decode(&mut self.decoder.detector, self.query.payload_bytes_max);
-        let spent = began.elapsed();
-        self.decode_time += spent;
-        self.decoder.deadline += spent;
+        self.decode_time += began.elapsed();
     }
 
     /// Takes the next entry by timestamp. An error has no timestamp, and comes first.
@@ -156,11 +160,12 @@ impl<'a> Scan<'a> {
     }
 
     fn is_over(&self) -> bool {
-        (self.has_moved && !has_budget(&self.decoder)) || Instant::now() > self.stall_deadline()
+        let is_late = self.began.elapsed() >= SCAN_TIME_MAX + self.decode_time;
+        (self.has_moved && (is_late || !has_room(&self.decoder))) || Instant::now() > self.stall_deadline()
     }
 
     fn stall_deadline(&self) -> Instant {
-        self.decoder.deadline + (STALL_TIME_MAX - SCAN_TIME_MAX)
+        self.began + STALL_TIME_MAX + self.decode_time
     }
 
     /// One fetch from each leader, for partitions that have no entry.
@@ -190,13 +195,14 @@ impl<'a> Scan<'a> {
             let parts = scans.iter().map(|scan| (scan.partition, scan.fetch_range().start, scan.fetch_bytes));
             fetch(connection, topic, parts, scans[0].is_stable())
         });
+        self.decoder.deadline = Instant::now() + ROUND_TIME_MAX;
         for (scans, response) in leaders.into_values().zip(responses.into_values()) {
             let Some(mut response) = self.warnings.ok(MISSING, response) else {
                 scans.into_iter().for_each(|scan| scan.has_failed = true);
                 continue;
             };
             for (at, scan) in scans.into_iter().enumerate() {
-                if self.is_over() {
+                if (self.has_moved && !has_budget(&self.decoder)) || Instant::now() > self.stall_deadline() {
                     return Ok(());
                 }
                 let data = response.remove(&scan.partition).unwrap_or_default();
@@ -275,9 +281,11 @@ impl<'a> Scan<'a> {
 }
 
 fn has_budget(decoder: &Decoder<'_>) -> bool {
-    decoder.scanned.bytes < SCAN_BYTES_MAX
-        && decoder.scanned.held_bytes < HELD_BYTES_MAX
-        && Instant::now() < decoder.deadline
+    has_room(decoder) && Instant::now() < decoder.deadline
+}
+
+fn has_room(decoder: &Decoder<'_>) -> bool {
+    decoder.scanned.bytes < SCAN_BYTES_MAX && decoder.scanned.held_bytes < HELD_BYTES_MAX
 }
 
 /// Whether two entries are the same error at adjacent offsets.
