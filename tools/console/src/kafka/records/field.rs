@@ -64,6 +64,13 @@ impl Walk<'_> {
             }
     }
 
+    /// `10.00` equals `10`. An integer that a float would round is compared by its digits.
+    fn accepts_integer(self, number: i128) -> bool {
+        let is_equal = number.abs() < 1 << f64::MANTISSA_DIGITS
+            && matches!(self.test, Test::Equals(_, wanted) if *wanted == Some(number as f64));
+        (self.path.is_empty() && is_equal) || self.accepts(&number.to_string())
+    }
+
     fn accepts_anything(self) -> bool {
         self.path.is_empty() && matches!(self.test, Test::Exists)
     }
@@ -109,11 +116,11 @@ impl<'de> Visitor<'de> for Walk<'_> {
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<bool, E> {
-        Ok(self.accepts(&number.to_string()))
+        Ok(self.accepts_integer(number.into()))
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<bool, E> {
-        Ok(self.accepts(&number.to_string()))
+        Ok(self.accepts_integer(number.into()))
     }
 
     fn visit_f64<E>(self, number: f64) -> Result<bool, E> {
@@ -145,12 +152,12 @@ mod tests {
         let json = r#" {"id": 9007199254740993, "price": 1.50, "to": {"city": "Malm\u00f6", "zip": ""},
             "items": [{"n": -1}, {"n": [2]}], "a.b": true, "note": null, "url": "x=y~z"}"#;
         let found = "id=9007199254740993|price=1.5|price=1.50|to.city = Malmö|to.city=\"Malmö\"|to.city~alm|to|\
-                     to.zip=|items.n=-1|items.n=2|a.b=true|note=null|url=x=y~z";
+                     to.zip=|items.n=-1|items.n=2|items.n=2.00|items.n=-1.0|a.b=true|note=null|url=x=y~z";
         for condition in found.split('|') {
             assert_eq!(check(condition, json), Some(true), "{condition}");
         }
         for condition in
-            "id=9007199254740992|id=9|city|to=Malmö|to.city=|to.city.x|price.x=1.5|i|a".split('|')
+            "id=9007199254740992|id=9|items.n=2.5|city|to=Malmö|to.city=|to.city.x|price.x=1.5|i|a".split('|')
         {
             assert_eq!(check(condition, json), Some(false), "{condition}");
         }
