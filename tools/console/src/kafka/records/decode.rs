@@ -208,14 +208,7 @@ impl<'a> Candidates<'a> {
         if batch.record_count() == 0 || ((is_aborted || batch.is_control()) && !self.query.with_uncommitted) {
             return Ok(());
         }
-        let codec =
-            batch.codec().map_err(|id| format!("The batch has the unknown compression type {id}."))?;
-        let mut payload = batch.payload();
-        if codec != Codec::None {
-            decompress(codec, 2, payload, DECOMPRESSED_BYTES_MAX, scratch, buffer)
-                .map_err(|error| describe(LegacyError::Decompress(error)))?;
-            payload = buffer;
-        }
+        let (codec, payload) = decompressed(batch, scratch, buffer)?;
         let (filter, base_offset) = (&self.query.filter, batch.base_offset());
         let may_have_text = filter.may_have_text(payload);
         for record in Records::new(payload, batch.record_count()) {
@@ -310,6 +303,21 @@ impl<'a> Candidates<'a> {
         }
         self.list.push_back(Candidate { offsets, record_count: self.record_count, content });
     }
+}
+
+/// The batch's compression and the bytes of its records.
+pub fn decompressed<'a>(
+    batch: &BatchView<'a>,
+    scratch: &mut Scratch,
+    buffer: &'a mut Vec<u8>,
+) -> Result<(Codec, &'a [u8]), String> {
+    let codec = batch.codec().map_err(|id| format!("The batch has the unknown compression type {id}."))?;
+    if codec == Codec::None {
+        return Ok((codec, batch.payload()));
+    }
+    decompress(codec, 2, batch.payload(), DECOMPRESSED_BYTES_MAX, scratch, buffer)
+        .map_err(|error| describe(LegacyError::Decompress(error)))?;
+    Ok((codec, buffer.as_slice()))
 }
 
 pub fn describe(error: LegacyError) -> String {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the result is the record at exactly that offset, or a failure. It is never truncated.
 
-use super::decode::{DECOMPRESSED_BYTES_MAX, describe};
+use super::decode::{DECOMPRESSED_BYTES_MAX, decompressed, describe};
 use super::entry::{decode_part, decoded_json};
 use super::scan::fetch;
 use crate::call::{Call, Failure, Kind};
@@ -13,7 +13,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use decode::{Decoded, Part};
 use protocol::ErrorCode;
-use protocol::compress::{Codec, Scratch, decompress};
+use protocol::compress::{Codec, Scratch};
 use protocol::records::{HEAD_SIZE, Header, LegacyError, MixedBatch, Records, peek_header};
 use serde_json::{Value, json};
 use std::fmt;
@@ -150,13 +150,7 @@ fn find(batch: &[u8], offset: i64) -> Result<Option<WholeRecord>, String> {
             }));
         }
     };
-    let codec = batch.codec().map_err(|id| format!("The batch has the unknown compression type {id}."))?;
-    let mut payload = batch.payload();
-    if codec != Codec::None {
-        decompress(codec, 2, payload, DECOMPRESSED_BYTES_MAX, &mut scratch, &mut buffer)
-            .map_err(|error| describe(LegacyError::Decompress(error)))?;
-        payload = &buffer;
-    }
+    let (codec, payload) = decompressed(&batch, &mut scratch, &mut buffer)?;
     for record in Records::new(payload, batch.record_count()) {
         let record = record.map_err(|error| format!("A record of the batch is malformed ({error:?})."))?;
         if batch.base_offset().plus(record.offset_delta.into()).0 != offset {
