@@ -19,7 +19,7 @@ after(() => registry.stop());
 
 const test = suite({ overrides: [registry.setting, ...INTERNAL_TOPICS, ...HEARTBEATS] }, async (cluster) => {
   await Promise.all([
-    ...["orders", "odd", "large", "nulls", "mixed", "many"].map((topic) => cluster.createTopic(topic)),
+    ...["orders", "odd", "large", "nulls", "mixed", "many", "doubt"].map((topic) => cluster.createTopic(topic)),
     ...["copies", "jobs"].map((topic) => cluster.createTopic(topic, 3)),
     cluster.createTopic("small", 1, "--config", "max.message.bytes=1000"),
     ...["dlq.bare", "dlq.copied"].map((topic) => cluster.createTopic(topic, 1, "--config", "errors.deadletterqueue.group.enable=true")),
@@ -47,11 +47,6 @@ function stored(cluster, topic, partition = 0) {
     assert.equal(cursor, null);
     return entries.map(({ key, value, headers }) => ({ key, value, headers }));
   });
-}
-
-async function downloaded(tab, button) {
-  const [download] = await Promise.all([tab.page.waitForEvent("download"), tab.click("button", button)]);
-  return readFile(await download.path());
 }
 
 async function seeCopied(tab, button, expected) {
@@ -116,9 +111,9 @@ test("decoded names, values and 64-bit numbers stay exact text, and a failure le
   ]);
   assert.match(await valueText(tab), /": 9223372036854775807\n}$/);
   assert.equal(await tab.page.locator("main img").count(), 0);
-  assert.deepEqual(await downloaded(tab, "Download value"), value);
-  assert.ok((await downloaded(tab, "Export CSV")).includes(`"${json.replaceAll('"', '""').replace(";=", ";'=")}","avro","${id}",""`));
-  const lines = String(await downloaded(tab, "Export JSON")).trimEnd().split("\n");
+  assert.deepEqual(await tab.downloaded("Download value"), value);
+  assert.ok((await tab.downloaded("Export CSV")).includes(`"${json.replaceAll('"', '""').replace(";=", ";'=")}","avro","${id}",""`));
+  const lines = String(await tab.downloaded("Export JSON")).trimEnd().split("\n");
   assert.ok(lines[0].includes(`"decoded":${json}`));
   assert.deepEqual(lines.map((line) => JSON.parse(line).value.schemaId), [id, id, 999]);
   await seeCopied(tab, "Copy record", `${lines[0]}\n`);
@@ -136,14 +131,14 @@ test("a record is downloaded and produced again whole, with its nulls and header
   const headers = { twice: ["a", Buffer.of(0xff)], ["n".repeat(300)]: "", ...Object.fromEntries(Array.from({ length: 120 }, (_, at) => [`h${at}`, "x"])) };
   await (await cluster.producer({ idempotent: true })).send({ topic: "large", compression: kafkajs.CompressionTypes.GZIP, messages: [{ value, headers }] });
   await tab.go("topics/large?from=oldest&open=0:0");
-  assert.ok(value.equals(await downloaded(tab, "Download value")));
+  assert.ok(value.equals(await tab.downloaded("Download value")));
   await seeCopied(tab, "Copy value", String(value));
   await tab.click("button", "Produce again");
   await tab.field("Topic").fill("copies");
   await tab.field("Partition").fill("2");
   await tab.submit("Produce");
   await tab.see("Partition 2, offset 0");
-  const copy = JSON.parse(await downloaded(tab, "Download record"));
+  const copy = JSON.parse(await tab.downloaded("Download record"));
   assert.deepEqual([copy.topic, copy.key, copy.value.data === value.toString("base64")], ["copies", null, true]);
   assert.deepEqual(
     copy.headers.map((header) => [header.name, Buffer.from(header.value.data, header.value.encoding)]),
@@ -209,4 +204,20 @@ test("a move of all matches stops at a failure or a lost response, and continues
   await confirmMove(tab, "small", "offset 4 and 99 more: The request for 100 letters got no response");
   await confirmMove(tab, "small", "Moved 29 records");
   assert.deepEqual((await stored(cluster, "small")).map(({ value }) => value.data), [...values.slice(0, 3), ...values.slice(104)]);
+});
+
+test("a move warns of letters that its filter cannot decode, and does not repeat one that may be written", async (tab, cluster) => {
+  const values = [...Array(60).fill('{"n":1}'), framed(999, "ff")];
+  await cluster.produce("doubt", values.map((value) => ({ value, headers: { "__connect.errors.topic": "jobs" } })));
+  await tab.go("topics/doubt?from=oldest&field=n%3D1.0");
+  await tab.see("50 shown");
+  await tab.click("button", "Move dead letters back");
+  await tab.field("Dead letters").selectOption("all");
+  await tab.see(/matches may be missing.*no schema 999/);
+  const json = { moved: [], failure: { code: "unavailable", message: "The record may have been written." }, inDoubt: true };
+  await tab.page.route("**/records/move-back", (route) => route.fulfill({ json }), { times: 1 });
+  await confirmMove(tab, "jobs", "may have been written");
+  await tab.field("Dead letters").selectOption("shown");
+  await tab.see("Produces 49 records");
+  await tab.submit("Cancel");
 });

@@ -79,6 +79,33 @@ test("records with their schema's GUID in a header are decoded and searched", as
   await tab.go("topics/guids?text=FAILED");
   await seeKeys(tab, ["key-200", "key-201", "key-202"]);
   for (const [value] of await tab.rows("Records", ["Value"])) assert.match(value, /"status":"FAILED"/);
+  for (const [offset, format] of [[1, "avro"], [3, "protobuf"], [5, "json-schema"]]) {
+    await seeInRecord(tab, "guids", offset, `Partition 0, offset ${offset}`);
+    const { value } = JSON.parse(await tab.downloaded("Download record"));
+    assert.deepEqual([value.format, value.decoded.status], [format, "FAILED"]);
+  }
+});
+
+test("more searches than the node has threads each find their own records", async (_tab, cluster) => {
+  const keys = ["100", "101", "102", "200", "201", "202"];
+  const search = async (query, cursor) => {
+    const page = await (await fetch(`${cluster.url()}api/records?topic=orders&${query}${cursor ? `&cursor=${cursor}` : ""}`)).json();
+    return [...page.entries.map(({ key }) => key.decoded.json), ...(page.cursor ? await search(query, page.cursor) : [])];
+  };
+  const found = ["oldest", "newest"].flatMap((from) => keys.map((key) => search(`from=${from}&key=${key}&field=status`)));
+  assert.deepEqual(await Promise.all(found), [...keys, ...keys].map((key) => [key]));
+});
+
+test("a search that has read everything drops the warning of a passing failure", async (tab) => {
+  await tab.page.route(/api\/records/, async (route) => {
+    const failed = { entries: [], cursor: "o..", stopped: "end", warnings: [{ kind: "unavailable", message: "No leader." }] };
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), ...failed } });
+  }, { times: 1 });
+  await tab.go("topics/orders?key=201");
+  await tab.see("No leader.");
+  await tab.click("button", "Keep searching");
+  await seeKeys(tab, ["201"]);
+  assert.equal(await tab.page.getByText("No leader.").count(), 0);
 });
 
 test("a commit is found by its group in __consumer_offsets", async (tab, cluster) => {

@@ -2,6 +2,7 @@
 // a dialog opened by script, or a request to another host.
 
 import assert from "node:assert/strict";
+import { buffer } from "node:stream/consumers";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -70,6 +71,12 @@ export class Tab {
   /** Chromium logs each response with an error status as a console error. Names the routes where a test provokes one. */
   expectFailureOf(...routes) {
     this.#expectedFailures.push(...routes.map((route) => `${this.url}api/${route}`));
+  }
+
+  /** Clicks a button, and returns the bytes of the file that it saves. */
+  async downloaded(button) {
+    const [download] = await Promise.all([this.page.waitForEvent("download"), this.click("button", button)]);
+    return buffer(await download.createReadStream());
   }
 
   async go(address) {

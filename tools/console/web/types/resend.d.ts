@@ -20,5 +20,5 @@ export interface MovePreview { letters: { topic: string | null; message: string 
 
 /** `POST records/move-back`. `confirm` repeats `topic`. */
 export interface MoveBack extends PreviewMove { topic: string; confirm: string }
-/** `moved` has the first records, and `failure` is about the one after them. The others were not attempted. */
-export interface Moved { moved: Position[]; failure: ApiError | null }
+/** `moved` has the first records, and `failure` is about the one after them, which may be written if `inDoubt`. The others were not attempted. */
+export interface Moved { moved: Position[]; failure: ApiError | null; inDoubt: boolean }

@@ -32,6 +32,8 @@ pub struct Producer {
     connections: BTreeMap<i32, Connection>,
     /// The partitions that their leaders are known to serve.
     ready: BTreeSet<i32>,
+    /// A record whose send has failed may have been written.
+    pub is_in_doubt: bool,
 }
 
 pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
@@ -54,7 +56,7 @@ impl Producer {
                 "{name} is an internal topic, which only the brokers write."
             )));
         }
-        Ok(Self { topic, connections: BTreeMap::new(), ready: BTreeSet::new() })
+        Ok(Self { topic, connections: BTreeMap::new(), ready: BTreeSet::new(), is_in_doubt: false })
     }
 
     pub fn has_partition(&self, index: i32) -> bool {
@@ -79,9 +81,14 @@ impl Producer {
             Entry::Vacant(entry) => entry.insert(context.cluster().fork(&[]).connect(Route::Broker(leader))?),
         };
         let options = ProduceOptions { timeout_ms: ACKS_TIMEOUT_MS, ..ProduceOptions::default() };
-        let produced = connection
-            .produce(name, index, &batch_of(record), &options)
-            .map_err(|error| failure_of(&error))?;
+        let produced = connection.produce(name, index, &batch_of(record), &options).map_err(|error| {
+            let mut failure = Failure::from(exception_of(&error));
+            if may_have_written(&error) {
+                self.is_in_doubt = true;
+                failure.message += " The record may have been written.";
+            }
+            failure
+        })?;
         Ok(json!({"partition": index, "offset": int64(produced.base_offset.0)}))
     }
 }
@@ -95,16 +102,11 @@ fn batch_of(record: &WholeRecord) -> Vec<u8> {
     batch.finish()
 }
 
-fn failure_of(error: &Error) -> Failure {
+fn may_have_written(error: &Error) -> bool {
     let in_doubt =
         [ErrorCode::RequestTimedOut, ErrorCode::NotEnoughReplicasAfterAppend, ErrorCode::NotLeaderOrFollower];
-    let mut failure = Failure::from(exception_of(error));
-    if matches!(error, Error::Timeout | Error::Closed | Error::Io(_))
+    matches!(error, Error::Timeout | Error::Closed | Error::Io(_))
         || in_doubt.iter().any(|code| error.code() == Some(code.code()))
-    {
-        failure.message += " The record may have been written.";
-    }
-    failure
 }
 
 fn choose(partitions: &[Partition], key: Option<&[u8]>) -> i32 {

@@ -58,7 +58,8 @@ pub fn move_back(call: &Call, context: &mut Context<'_>) -> Result<Value, Failur
         moved.push(format!("{}:{}", at.partition, at.offset));
         Ok(())
     });
-    Ok(json!({"moved": moved, "failure": result.err().map(|failure| failure.to_json())}))
+    let failure = result.err().map(|failure| failure.to_json());
+    Ok(json!({"moved": moved, "failure": failure, "inDoubt": producer.is_in_doubt}))
 }
 
 fn positions(topic: &str, list: &str) -> Result<Vec<Position>, Failure> {

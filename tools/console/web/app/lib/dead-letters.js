@@ -35,7 +35,7 @@ export function wasSent(from, letter) {
 }
 
 /**
- * The first `LETTERS_MAX` dead letters of a query that this tab has not sent.
+ * The first `LETTERS_MAX` dead letters of a query that this tab has not sent, and why its filters may have missed some.
  * @param {RecordsQuery} query
  * @param {AbortSignal} signal
  */
@@ -45,6 +45,8 @@ export async function findLetters(query, signal) {
   const from = query.from === "newest" ? "oldest" : query.from;
   /** @type {string | undefined} */
   let cursor;
+  /** @type {string | null} */
+  let decodeError = null;
   do {
     const page = await get("records", { ...query, from, cursor, limit: 500, maxBytes: 0 }, signal);
     if (page.warnings.length > 0) throw new Failure("unavailable", page.warnings[0].message);
@@ -54,9 +56,10 @@ export async function findLetters(query, signal) {
       if (entry.type === "error") letters.push({ partition, offset, timestamp: null });
       else if (isDeadLetter(entry) && !wasSent(query.topic, entry)) letters.push({ partition, offset, timestamp: entry.timestamp });
     }
+    decodeError ??= page.decodeError;
     cursor = page.cursor ?? undefined;
   } while (cursor && letters.length < LETTERS_MAX);
-  return letters.slice(0, LETTERS_MAX);
+  return { letters: letters.slice(0, LETTERS_MAX), decodeError };
 }
 
 /**
@@ -97,13 +100,14 @@ export async function moveNext(from, plan, topic) {
   /** @type {(letters: Planned[], outcome: Partial<Planned>) => void} */
   const settle = (letters, outcome) => letters.forEach((letter) => sent.add(keyOf(from, Object.assign(letter, outcome))));
   const request = { from, records: next.map(positionOf).join(","), topic, confirm: topic };
-  const { moved, failure } = await post("records/move-back", request).catch((thrown) => {
+  const { moved, failure, inDoubt } = await post("records/move-back", request).catch((thrown) => {
     const message = `The request for ${plural(next.length, "letter")} got no response. Look for them in ${topic}.`;
     if (thrown instanceof Failure && thrown.isInDoubt) settle(next, { topic: null, message });
     throw thrown;
   });
   settle(next.slice(0, moved.length), { isMoved: true });
   if (failure) Object.assign(next[moved.length], { topic: null, message: failure.message });
+  if (inDoubt) sent.add(keyOf(from, next[moved.length]));
   return failure === null;
 }
 

@@ -11,6 +11,7 @@ import { count, plural } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { usePermissions } from "../../lib/permissions.js";
 import { a, code, div, h, p, strong, useLayoutEffect, useRef, useState } from "../../lib/view.js";
+import { undecodedNotice } from "./payload-view.js";
 
 const MESSAGES_MAX = 5;
 
@@ -23,7 +24,7 @@ const MESSAGES_MAX = 5;
  */
 export function MoveBack({ from, letters, query, onClose }) {
   const [values, bind] = useFields({ scope: "shown", topic: "" });
-  const { plan, error } = usePlan(from, letters, values.scope === "all" ? query : undefined);
+  const { plan, decodeError, error } = usePlan(from, letters, values.scope === "all" ? query : undefined);
   const { isMoving, move, stop } = useMove(from, plan ?? []);
   const pending = grouped(plan ?? [], (letter) => (letter.isMoved ? null : letter.topic));
   const [topic, chosen = []] = pending.find(([name]) => name === values.topic) ?? pending.at(0) ?? [];
@@ -34,7 +35,8 @@ export function MoveBack({ from, letters, query, onClose }) {
   const body = [
     query && !isMoving && field("Dead letters", choice(bind("scope"), scopes)),
     error ? failure(error) : plan ? outcomes(plan) : loading(),
-    plan?.length === 0 && notice("info", "This tab has already sent these dead letters back."),
+    undecodedNotice(decodeError),
+    plan?.length === 0 && !decodeError && notice("info", "This tab has already sent these dead letters back."),
     pending.length > 1 && !isMoving &&
       field("Original topic", choice({ ...bind("topic"), value: topic ?? "" }, pending.map(([name, own]) => [name, `${name} (${count(own.length)})`]))),
     topic && [
@@ -55,15 +57,18 @@ export function MoveBack({ from, letters, query, onClose }) {
  * @param {RecordsQuery | undefined} query Replaces `letters` with its results.
  */
 function usePlan(from, letters, query) {
-  const [state, setState] = useState(/** @type {{ plan?: Planned[], error?: Failure }} */ ({}));
+  const [state, setState] = useState(/** @type {{ plan?: Planned[], decodeError?: string | null, error?: Failure }} */ ({}));
   useLayoutEffect(() => {
     const stop = new AbortController();
     const { signal } = stop;
     // A single letter can be sent again on purpose.
     const unsent = letters.filter((letter) => letters.length === 1 || !wasSent(from, letter));
-    const load = async () => planMove(from, query ? await findLetters(query, signal) : unsent, signal);
+    const load = async () => {
+      const found = query ? await findLetters(query, signal) : { letters: unsent, decodeError: null };
+      return { plan: await planMove(from, found.letters, signal), decodeError: found.decodeError };
+    };
     setState({});
-    load().then((plan) => signal.aborted || setState({ plan }), (thrown) => signal.aborted || setState({ error: Failure.from(thrown) }));
+    load().then((loaded) => signal.aborted || setState(loaded), (thrown) => signal.aborted || setState({ error: Failure.from(thrown) }));
     return () => stop.abort();
   }, [query]);
   return state;

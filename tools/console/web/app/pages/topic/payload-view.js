@@ -70,6 +70,11 @@ export function schemaMark(payload) {
   return format === "avro" || format === "protobuf" || format === "json-schema" ? badge(DECODED_NAMES[format] + id) : null;
 }
 
+/** @param {string | null | undefined} error Why a search could not decode a record. */
+export function undecodedNotice(error) {
+  return error && notice("warning", "Some records could not be decoded, so matches may be missing. ", error);
+}
+
 /** @param {{ title: string, payload: Payload | null, format: Format, actions?: (format: Format) => Child }} props */
 export function PayloadBlock({ title, payload, format: chosen, actions }) {
   const [showsBytes, setShowsBytes] = useState(false);

@@ -9,6 +9,7 @@ import { empty, failure, loading, notice, warnings } from "../../components/noti
 import { bytes, count, dateTime, plural } from "../../lib/format.js";
 import { choiceParam, hrefWith, numberParam, param } from "../../lib/location.js";
 import { button, div, form, h, span, useLayoutEffect, useState } from "../../lib/view.js";
+import { undecodedNotice } from "./payload-view.js";
 import { ListActions } from "./record-actions.js";
 import { recordTable } from "./record-table.js";
 import { useScan } from "./scan.js";
@@ -124,7 +125,7 @@ function Results({ query }) {
     { class: "stack", "aria-busy": !scan && !error },
     error && failure(error),
     scan && warnings(scan.warnings),
-    scan?.decodeError && notice("warning", "Some records could not be decoded, so matches may be missing. ", scan.decodeError),
+    undecodedNotice(scan?.decodeError),
     scan && lacksLinkedRecord(query, scan) &&
       notice("warning", `Partition ${query.partition} has no record to show at offset ${query.offset}. Retention or compaction may have deleted it.`),
     scan && scan.unstableRecords > 0 &&

@@ -70,8 +70,8 @@ function merge(scan, page, isLive) {
   const earlier = scan?.entries ?? [];
   const all = isLive ? [...page.entries.toReversed(), ...earlier] : [...earlier, ...page.entries];
   const entries = isLive ? all.slice(0, LIVE_ROWS_MAX) : all.slice(-ROWS_MAX);
-  // A partition that an earlier page could not read is still missing from the list.
-  const warnings = isLive ? page.warnings : [...(scan?.warnings ?? []), ...page.warnings];
+  // A partition that an earlier page could not read may be missing from the list until the scan is complete.
+  const warnings = isLive || page.cursor === null ? page.warnings : [...(scan?.warnings ?? []), ...page.warnings];
   return {
     ...page,
     entries,
