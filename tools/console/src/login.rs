@@ -1,7 +1,7 @@
 //! Turns a sign-in form into the properties of a Kafka client.
 //!
-//! Invariant: the client gets no key store file, no JAAS file and no config provider, so only the form decides
-//! its principal.
+//! Invariant: the client gets no key store file, no JAAS file and no config provider, so only the form
+//! decides its principal.
 
 use crate::call::Failure;
 use crate::config::Listener;

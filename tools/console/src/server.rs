@@ -38,8 +38,8 @@ pub trait Node: Send + Sync {
     fn release(&self);
     /// The certificates, in PEM, by which a client recognises the brokers on a listener with TLS.
     fn trusted_certificates(&self, listener: &str) -> Option<String>;
-    /// The user name that a listener gives a client with this private key and certificate chain in PEM, or the
-    /// reason why it rejects the client.
+    /// The user name that a listener gives a client with this private key and certificate chain in PEM,
+    /// or the reason why it rejects the client.
     fn certificate_user(&self, listener: &str, key: &str, chain: &str) -> Result<String, String>;
     fn log(&self, message: &str, fields: &[(&str, &dyn Display)]);
 }
@@ -273,7 +273,7 @@ impl Console {
         Ok(response)
     }
 
-    /// Connects with the credentials. Without a `name`, they are a key store, whose certificate names the user.
+    /// Connects with the credentials. Without a `name`, their certificate names the user.
     fn authenticate(
         &self,
         name: Option<String>,
