@@ -162,6 +162,10 @@ mod tests {
         assert!(!report.contains("MIIE") && !report.contains("hkiG"), "{report}");
         assert!(report.contains("line 8: [hidden: may be part of ssl.keystore.key;"), "{report}");
         assert!(report.contains("line 10: stray"), "{report}");
+        for key in ["bearer.auth.token", "basic.auth.user.info", "ssl.key.password"] {
+            let (report, _) = check(&format!("corelog.console.schema.registry.{key}=a:b\nhkiG9w0B\n"), &[]);
+            assert!(report.contains("[hidden") && !report.contains("hkiG"), "{report}");
+        }
     }
 
     #[test]

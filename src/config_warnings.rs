@@ -6,6 +6,7 @@
 //! Invariants: a warning never changes how a value is read, because Kafka must find the same directories and
 //! listeners. No warning quotes a value, which may be a secret.
 
+use crate::admin::console_view::{PEERS, SECRET};
 use crate::admin::listener::METRICS;
 use crate::services::cruise_control;
 use crate::settings::{OWN_KEYS, Settings};
@@ -80,7 +81,7 @@ fn misread(key: &str, value: &str) -> Option<&'static str> {
 /// listener protects the metrics.
 fn exposed(settings: &Settings, key: &str) -> Option<&'static str> {
     let admin = settings.admin.as_ref()?;
-    if key == crate::admin::console_view::PEERS && settings.console_view.exposes_secret() {
+    if key == PEERS && settings.console_view.exposes_secret() {
         return Some("the secret and the figures cross the network unencrypted; use https:// URLs");
     }
     if let Some(metrics) = settings.metrics.as_ref().filter(|it| key == it.keys.address) {
@@ -118,6 +119,10 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
         cruise_control::warning(&settings.config, key)
     } else if [METRICS.tls, METRICS.users].contains(&key) && settings.metrics.is_none() {
         Some("no effect unless corelog.metrics.listener is set")
+    } else if key == SECRET && settings.console.is_none() && settings.console_view.authorization.is_some() {
+        Some(
+            "no effect while the console or corelog.admin.listener is off; other consoles cannot show this node",
+        )
     } else if keys::STATIC_QUOTA.get(key).is_some() && settings.config.quotas.is_none() {
         Some("no effect unless client.quota.callback.class names Strimzi's StaticQuotaCallback")
     } else if (key == policy::POLICIES || key.starts_with(policy::PREFIX)) && !names_policy {
@@ -177,6 +182,11 @@ mod tests {
                 "corelog.metrics.listener=0.0.0.0:9405\ncorelog.metrics.users=a:b\ncorelog.admin.listener=[::]:9404",
                 "corelog.metrics.listener",
                 "without a password",
+            ),
+            (
+                "corelog.admin.listener=\ncorelog.console.peers.secret=0123456789abcdef",
+                "corelog.console.peers.secret",
+                "no effect",
             ),
             ("topic.policy.enable=true", "topic.policy.enable", "no effect"),
             ("listener.name.a.num.partitions=2", "listener.name.a.num.partitions", "one listener"),

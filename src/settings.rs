@@ -88,6 +88,16 @@ pub struct OwnKey {
     pub doc: [&'static str; 2],
 }
 
+/// Whether the value of a key, Kafka's or Corelog's, must not be printed.
+fn is_secret(key: &str) -> bool {
+    let key = key.strip_prefix(cruise_control::PRODUCER_PREFIX).unwrap_or(key);
+    keys::broker_key(key).is_some_and(|known| known.is_secret())
+        || [ADMIN.users, METRICS.users, console_view::SECRET].contains(&key)
+        || [".sasl.jaas.config", ".password", ".keystore.key", ".user.info", ".token"]
+            .iter()
+            .any(|end| key.ends_with(end))
+}
+
 pub const OWN_KEYS: [OwnKey; 44] = [
     OwnKey {
         name: RUNTIME,
@@ -313,17 +323,10 @@ impl Settings {
     /// An unknown key as it may be printed. A secret that is wrapped without `\` is parsed as further keys,
     /// which stay hidden.
     fn printable_key(&self, key: &str) -> String {
-        let is_secret = |entry: &Entry| {
-            let key = entry.key.strip_prefix(cruise_control::PRODUCER_PREFIX).unwrap_or(&entry.key);
-            let is_password = keys::broker_key(key).is_some_and(|known| known.is_secret());
-            is_password
-                || [ADMIN.users, METRICS.users, console_view::SECRET].contains(&&*entry.key)
-                || entry.key.ends_with(".sasl.jaas.config")
-        };
         let position = self.entries.iter().position(|entry| entry.key == key).unwrap_or_default();
         // Every real key has a dot; base64 and the options of a JAAS entry have none.
         let start = self.entries.iter().take(position + 1).rev().find(|entry| entry.key.contains('.'));
-        match start.filter(|start| start.key != key && is_secret(start)) {
+        match start.filter(|start| start.key != key && is_secret(&start.key)) {
             Some(start) => format!("[hidden: may be part of {}; continue a value with \\]", start.key),
             None => key.to_owned(),
         }
