@@ -23,3 +23,14 @@ test("a standby broker shows the active one's state, and each move with its reas
   await tab.page.getByRole("region", { name: "Balancer" }).getByText("Balanced").waitFor();
   await tab.see(`On broker ${active}`);
 });
+
+test("the overview lists a move in flight once", async (tab) => {
+  // Real moves of empty partitions end before a page can show them.
+  const move = (partition) => ({ kind: "brokers", topic: "skewed", partition, from: [1], to: [2], copiedBytes: 1, remainingBytes: 1, totalBytes: 2, stall: null });
+  const figures = { state: "moving", activeBroker: 1, moves: [move(0)], events: [], completedCount: 0, pendingCount: 0, remainingMs: null };
+  await tab.page.route("**/api/node/balancer?*", (route) => route.fulfill({ json: { ids: [1], unlisted: [], nodes: [{ id: 1, figures, error: null }] } }));
+  await tab.page.route("**/api/reassignments?*", (route) => route.fulfill({ json: { rows: [move(0), move(1)], total: 2, remainingBytes: 2, warnings: [] } }));
+  await tab.go("");
+  await tab.seeRows("Moves in flight", ["Partition"], [["0"]]);
+  await tab.seeRows("Reassignments", ["Partition"], [["1"]]);
+});

@@ -1,4 +1,4 @@
-// Sign-in on a cluster with only mutual TLS.
+// Sign-in and peers on a cluster with only mutual TLS.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -64,6 +64,17 @@ test("files that do not authenticate a user are rejected with the reason", async
   openssl(cluster, "pkcs12 -in alice.p12 -passin pass:secret -noenc -out converted.pem");
   await signIn(tab, cluster, "converted.pem", "converted.pem");
   await tab.seeRows("Topics", ["Name"], [["listed"], ["public"]]);
+});
+
+test("peers' plots and alerts arrive through metrics listeners with TLS and users", async (tab, cluster) => {
+  issue(cluster, "ops", "ca");
+  await cluster.tool("acls --add --allow-principal User:ops --operation Describe --cluster");
+  tab.url = cluster.url(3).replace("https", "http");
+  await tab.go("brokers/2");
+  await signIn(tab, cluster, "ops.pem");
+  await tab.see("Node 2 needs a new certificate");
+  await tab.go("overview");
+  await tab.page.getByRole("region", { name: "Busiest core" }).getByText(/Node 1 \d.*Node 2 \d.*Node 3 \d/).waitFor();
 });
 
 test("the session ends when the listener no longer accepts the certificate", async (tab, cluster) => {

@@ -3,7 +3,9 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
+import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { after } from "node:test";
 import { eventually } from "./support/browser.js";
@@ -56,6 +58,7 @@ test("the overview has each node's plots and problems, or says why not", async (
   await tab.page.getByRole("region", { name: "Produce latency" }).waitFor();
   await tab.see(/No plots from node 4.*timed out/);
   await tab.see(PROBLEM.title);
+  await tab.see(/The problems of node 5 are unknown.*another node/);
   await tab.go("brokers/2/load");
   await tab.page.getByRole("heading", { name: "Node 2" }).waitFor();
   await tab.page.getByRole("region", { name: "Core load" }).getByText(/Busiest \d/).waitFor();
@@ -81,6 +84,24 @@ test("a lag that no tab has seen is in the plot, for the topics that the viewer 
   await tab.seeFigure("Lag", "0");
   await tab.see(/^Peak 7$/);
   for (const route of ["lag", "rebalances"]) assert.equal((await get(tab, `${route}?group=payroll&nodes=all`)).status(), 403);
+});
+
+test("the lag history continues when the coordinator moves", async (tab, cluster) => {
+  const moveTo = async (...replicas) => {
+    const plan = join(cluster.dir, "plan.json");
+    await writeFile(plan, JSON.stringify({ version: 1, partitions: [{ topic: "__consumer_offsets", partition: 0, replicas }] }));
+    await cluster.tool("reassign-partitions --execute --reassignment-json-file", plan);
+    await cluster.tool("leader-election --election-type preferred --topic __consumer_offsets --partition 0");
+  };
+  const lagsOn = async (node) => (await firstNode(tab, `lag?group=billing&nodes=${node}`)).figures.points.map(([, lag]) => lag);
+  await moveTo(3, 2, 1);
+  await cluster.commit(["billing"], "private", 60);
+  await open(tab, "groups/billing", "admin", cluster.adminPassword);
+  await eventually(async () => assert.equal((await lagsOn(3)).at(-1), 40));
+  assert.ok(!(await eventually(() => lagsOn(2))).includes(40));
+  await tab.see(/^Peak 107$/);
+  await moveTo(2, 3, 1);
+  await eventually(async () => assert.equal((await lagsOn(2)).at(-1), 40));
 });
 
 test("a node serves its figures only with the secret and over TLS", async (tab, cluster) => {

@@ -11,6 +11,7 @@ use crate::admin::listener::{ADMIN, METRICS};
 use crate::admin::view::Facts;
 use crate::log;
 use crate::services::inter_broker::InterBroker;
+use console::NodeProblems;
 use console::call::{Call, Failure, Kind};
 use console::permissions::Permissions;
 use serde_json::{Value, json};
@@ -36,17 +37,20 @@ impl console::Node for Nodes {
         }
     }
 
-    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure> {
+    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<NodeProblems>, Failure> {
         let query = Query::authorize(&call_of("problems"), permissions, &self.observer)?;
-        let mut problems = self.own.problems()?;
+        let mut nodes = vec![(self.own_id, self.own.problems())];
         if let Some(peers) = &self.peers {
             let body = query.to_json().to_string().into();
-            for figures in peers.ids().filter_map(|id| peers.get(id, &body)?.ok()) {
-                let listed = figures["problems"].as_array().into_iter().flatten();
-                problems.extend(listed.filter(|it| it.is_object()).cloned());
+            for (id, outcome) in peers.ids().filter_map(|id| Some((id, peers.get(id, &body)?))) {
+                let problems = outcome.map_err(Failure::unavailable).map(|figures| {
+                    let listed = figures["problems"].as_array().into_iter().flatten();
+                    listed.filter(|it| it.is_object()).cloned().collect()
+                });
+                nodes.push((id, problems));
             }
         }
-        Ok(problems)
+        Ok(nodes)
     }
 
     fn release(&self) {

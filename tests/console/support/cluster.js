@@ -149,11 +149,11 @@ export class Cluster {
   }
 }
 
-/** The first of the nine ports of a cluster. They are below the range of ephemeral ports. */
+/** The first of the twelve ports of a cluster. They are below the range of ephemeral ports. */
 async function freePort() {
   for (;;) {
     const first = 10_000 + 30 * Math.floor(Math.random() * 300);
-    const ports = [0, 10, 20].flatMap((node) => [0, 1, 2].map((use) => first + node + use));
+    const ports = [0, 10, 20].flatMap((node) => [0, 1, 2, 3].map((use) => first + node + use));
     if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first;
   }
 }

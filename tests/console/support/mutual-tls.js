@@ -1,9 +1,10 @@
 // The files of a three-node cluster whose listeners all require a client certificate. The nodes are super users.
+// Their consoles are peers through the metrics listeners. The admin listener of node 3 has no TLS.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BINARY } from "./cluster.js";
+import { BINARY, PEERS_SECRET } from "./cluster.js";
 
 const NODES = [1, 2, 3];
 
@@ -12,11 +13,11 @@ export function openssl({ dir }, words) {
   execFileSync("openssl", words.split(" "), { cwd: dir, stdio: "pipe" });
 }
 
-/** Writes NAME.key, NAME.crt, and NAME.pem with both. Without an issuer, the certificate is a CA. */
+/** Writes NAME.key, NAME.crt, and NAME.pem with both. Without an issuer, the certificate is a CA. It expires soon enough for an alert. */
 export function issue(cluster, name, issuer) {
   const signing = issuer ? `FALSE -addext subjectAltName=IP:127.0.0.1 -CA ${issuer}.crt -CAkey ${issuer}.key` : "TRUE";
   const key = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout ${name}.key`;
-  openssl(cluster, `req -x509 ${key} -subj /O=tests/CN=${name} -out ${name}.crt -addext basicConstraints=CA:${signing}`);
+  openssl(cluster, `req -x509 -days 10 ${key} -subj /O=tests/CN=${name} -out ${name}.crt -addext basicConstraints=CA:${signing}`);
   concatenate(cluster, `${name}.pem`, [`${name}.key`, `${name}.crt`]);
 }
 
@@ -52,7 +53,12 @@ export function formatWithMutualTls(cluster) {
       authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
       super.users=User:node
       corelog.admin.listener=${address(node, 2)}
-      corelog.admin.tls=SSL
+      corelog.admin.tls=${node === 3 ? "" : "SSL"}
+      corelog.metrics.listener=${address(node, 3)}
+      corelog.metrics.tls=SSL
+      corelog.metrics.users=prometheus:scrape-secret
+      corelog.console.peers=${NODES.map((id) => `${id}@https://${address(id, 3)}`)}
+      corelog.console.peers.secret=${PEERS_SECRET}
       corelog.console.changes=true
       corelog.shards=1`);
     execFileSync(BINARY, ["storage", "format", "--cluster-id", "bXV0dWFsLXRscy10ZXN0cw", "--config", join(folder, "server.properties")]);

@@ -24,4 +24,4 @@ mod sessions;
 
 pub use guard::Peer;
 pub use response::{Response, failure, json};
-pub use server::{Console, Job, Node, Route};
+pub use server::{Console, Job, Node, NodeProblems, Route};

@@ -28,12 +28,15 @@ use std::time::Instant;
 const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
+/// A node's id, and the problems that its own metrics show.
+pub type NodeProblems = (i32, Result<Vec<Value>, Failure>);
+
 /// The console's interface to the node that serves it.
 pub trait Node: Send + Sync {
     /// Serves a GET under `node/`. It may block.
     fn figures(&self, call: &Call, permissions: &mut Permissions<'_>) -> Result<Value, Failure>;
-    /// The problems that the node's own metrics show. It may block.
-    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<Value>, Failure>;
+    /// The problems of this node and its peers. It may block.
+    fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<NodeProblems>, Failure>;
     /// Frees the data kept for `figures`.
     fn release(&self);
     /// The certificates, in PEM, by which a client recognises the brokers on a listener with TLS.

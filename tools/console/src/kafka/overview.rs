@@ -4,6 +4,7 @@ use super::brokers::TIMEOUT;
 use super::context::Context;
 use super::log_dirs::LogDirs;
 use super::warnings::{Warnings, warning};
+use crate::NodeProblems;
 use crate::call::{Call, Failure, Kind};
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::health::brokers::{self, Broker, State};
@@ -44,20 +45,27 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }))
 }
 
-/// Adds the problems that this node's metrics show to a response of [`get`].
-pub fn add_node_problems(overview: &mut Value, problems: Result<Vec<Value>, Failure>) {
-    let (key, rows) = match problems {
-        Ok(problems) => ("problems", problems),
-        // The warning about the quorum already names the missing permission.
-        Err(failure) if failure.kind == Kind::Denied => return,
-        Err(mut failure) => {
-            failure.message.insert_str(0, "The problems of this node are unknown. ");
-            ("warnings", vec![warning(&failure)])
+/// Adds the problems that the nodes' metrics show to a response of [`get`].
+pub fn add_node_problems(overview: &mut Value, nodes: Result<Vec<NodeProblems>, Failure>) {
+    // The warning about the quorum already names the missing permission.
+    if nodes.as_ref().is_err_and(|failure| failure.kind == Kind::Denied) {
+        return;
+    }
+    let (mut problems, mut warnings) = (Vec::new(), Warnings::default());
+    for (id, result) in warnings.ok("The problems of this node are unknown", nodes).unwrap_or_default() {
+        let mut brokers = overview["brokers"].as_array().into_iter().flatten();
+        let is_reported_down = brokers.any(|broker| broker["id"] == id && broker["state"] != "up");
+        match result {
+            Ok(rows) => problems.extend(rows),
+            Err(_) if is_reported_down => {}
+            Err(failure) => warnings.add(&format!("The problems of node {id} are unknown"), &failure),
         }
-    };
-    if let Some(list) = overview[key].as_array_mut() {
-        list.extend(rows);
-        list.sort_by_key(|row| row["severity"] != "critical");
+    }
+    for (key, rows) in [("problems", problems.into()), ("warnings", warnings.to_json())] {
+        if let (Some(list), Value::Array(rows)) = (overview[key].as_array_mut(), rows) {
+            list.extend(rows);
+            list.sort_by_key(|row| row["severity"] != "critical");
+        }
     }
 }
 

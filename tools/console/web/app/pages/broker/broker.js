@@ -9,6 +9,7 @@ import { failure, loaded, noneVisible, notice } from "../../components/notice.js
 import { dataTable, pageQuery, sortQuery } from "../../components/table.js";
 import { UNKNOWN, bytes, count, sentence } from "../../lib/format.js";
 import { href, param } from "../../lib/location.js";
+import { figuresOf, useNodes } from "../../lib/nodes.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
@@ -34,6 +35,7 @@ export function Broker({ id, tab: requested }) {
     },
     loaded(broker, (shown) => [
       shown.problems.map(problemNotice),
+      mayOnCluster("DESCRIBE") && h(Alerts, { id: shown.id, key: shown.id }),
       figures(shown),
       mayOnCluster("DESCRIBE") && disks(shown),
       switcher("tabs", "Broker", tabs.map((to) => [sentence(to), href(["brokers", id, to]), to === tab])),
@@ -43,6 +45,14 @@ export function Broker({ id, tab: requested }) {
       tab === "configs" && configs(shown),
     ]),
   );
+}
+
+/**
+ * The problems that only the node's own metrics show.
+ * @param {{ id: number }} props
+ */
+function Alerts({ id }) {
+  return figuresOf(useNodes("node/problems", {}, id).data).flatMap(({ problems }) => problems.map(problemNotice));
 }
 
 /** @param {BrokerDetails} broker */

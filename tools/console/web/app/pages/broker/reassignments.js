@@ -4,7 +4,7 @@
 import { card } from "../../components/layout.js";
 import { badge, bar, inline, topicLink } from "../../components/marks.js";
 import { loaded, warnings } from "../../components/notice.js";
-import { dataTable, pageQuery } from "../../components/table.js";
+import { PAGE_ROWS, dataTable, pageQuery } from "../../components/table.js";
 import { UNKNOWN, bytes, count, percent } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { useGet } from "../../lib/poll.js";
@@ -20,12 +20,18 @@ export function Reassignments({ broker }) {
   ]);
 }
 
-/** The first few, and nothing if none is running. */
-export function ReassignmentSummary() {
-  const { data } = useGet("reassignments", { limit: SUMMARY_ROWS });
-  if (!data?.total) return null;
-  const actions = data.total > data.rows.length && a({ href: href(["brokers"]) }, "Show all");
-  return card({ title: "Reassignments", note: totals(data), actions }, moves({ rows: data.rows }));
+/**
+ * The first few, and nothing if none is running.
+ * @param {{ except: { topic: string, partition: number }[] }} props The moves that the page lists elsewhere.
+ */
+export function ReassignmentSummary({ except }) {
+  const { data } = useGet("reassignments", { limit: PAGE_ROWS });
+  if (!data) return null;
+  const others = data.rows.filter((row) => !except.some(({ topic, partition }) => topic === row.topic && partition === row.partition));
+  const rows = others.slice(0, SUMMARY_ROWS);
+  if (rows.length === 0) return null;
+  const actions = data.total > rows.length && a({ href: href(["brokers"]) }, "Show all");
+  return card({ title: "Reassignments", note: totals(data), actions }, moves({ rows }));
 }
 
 /** @param {Running} running */

@@ -1,6 +1,7 @@
-// The automatic balancer's state and moves.
+// The automatic balancer's state and moves, and the other reassignments.
 
 /** @import { Balancer as Report, BalancerMove } from "../../../types/node.js" */
+/** @import { Nodes } from "../../../types/nodes.js" */
 /** @import { Column } from "../../components/table.js" */
 import { card } from "../../components/layout.js";
 import { badge, topicLink } from "../../components/marks.js";
@@ -9,7 +10,8 @@ import { empty, notice } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
 import { bytes, clock, count, duration, sentence } from "../../lib/format.js";
 import { figuresOf, useNodes } from "../../lib/nodes.js";
-import { div } from "../../lib/view.js";
+import { div, h } from "../../lib/view.js";
+import { ReassignmentSummary } from "../broker/reassignments.js";
 
 const TONES = /** @type {const} */ ({ off: "neutral", standby: "neutral", balanced: "good", moving: "info", waiting: "warning", stalled: "critical" });
 
@@ -21,15 +23,22 @@ const MOVE_COLUMNS = [
   { title: "Reason", wraps: true, cell: (row) => row.reasonText },
 ];
 
-/** Shows nothing if no broker runs the balancer, or the user may not describe the cluster. */
-export function Balancer() {
+/** @param {{ hasQuorum: boolean }} props */
+export function Moves({ hasQuorum }) {
   const response = useNodes("node/balancer", {}).data;
   const reports = figuresOf(response);
   const data =
     reports.find(({ state }) => state !== "off" && state !== "standby") ??
     reports.find(({ activeBroker }) => activeBroker !== null) ??
     reports.find(({ state }) => state === "standby");
-  if (!response || !data) return null;
+  return [hasQuorum && h(ReassignmentSummary, { except: data?.moves ?? [] }), response && data && balancer(response, data)];
+}
+
+/**
+ * @param {Nodes<Report>} response
+ * @param {Report} data The active broker's report, if this console has it.
+ */
+function balancer(response, data) {
   if (data.state === "off" || data.state === "standby") {
     const text = data.activeBroker === null ? "No broker runs it yet." : `Broker ${data.activeBroker} runs it.`;
     return card({ title: "Balancer" }, empty(text), missingNodes(response, "moves", data.activeBroker));
@@ -41,7 +50,7 @@ export function Balancer() {
       ...MOVE_COLUMNS,
       { title: "Progress", wraps: true, cell: (row) => row.stall ?? `${bytes(row.copiedBytes)} of ${bytes(row.copiedBytes + row.remainingBytes)}` },
     ]),
-    recentMoves(reports),
+    recentMoves(figuresOf(response)),
   );
 }
 

@@ -10,9 +10,8 @@ import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js"
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h, strong } from "../../lib/view.js";
-import { ReassignmentSummary } from "../broker/reassignments.js";
 import { manualLink } from "../manual.js";
-import { Balancer } from "./balancer.js";
+import { Moves } from "./balancer.js";
 import { Brokers, disks } from "./brokers.js";
 import { Traffic } from "./traffic.js";
 
@@ -41,8 +40,7 @@ function ClusterOverview() {
     data && [
       h(Brokers, { brokers: data.brokers }),
       unhealthyPartitions(data),
-      data.quorum && h(ReassignmentSummary, {}),
-      mayDescribe && h(Balancer, {}),
+      mayDescribe && h(Moves, { hasQuorum: data.quorum !== null }),
       mayDescribe && div({ class: "columns" }, data.quorum && quorum(data.quorum), disks(data.brokers)),
     ],
   );
