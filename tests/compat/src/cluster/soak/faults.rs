@@ -52,7 +52,7 @@ fn pause(soak: &mut Soak) {
 
 /// Removes one broker's replicas of a tiered topic, adds them back as preferred leaders, and moves them to
 /// one log dir.
-fn reassign(soak: &mut Soak) {
+pub(super) fn reassign(soak: &mut Soak) {
     let topic = TIERED_TOPICS[soak.rng.below(TIERED_TOPICS.len() as u64) as usize];
     let mut brokers = [1, 2, 3];
     brokers.rotate_left(soak.rng.below(3) as usize);
@@ -75,13 +75,14 @@ fn reassign(soak: &mut Soak) {
 }
 
 /// Creates a tiered topic under a name that was used before, and deletes it once it has remote segments.
-fn churn(soak: &mut Soak) {
+pub(super) fn churn(soak: &mut Soak) {
     let configs = "--config remote.storage.enable=true --config local.retention.ms=1000";
     soak.admin("topics", &format!("--create --if-not-exists --topic churn --partitions 12 {configs}"));
     soak.cluster.wait_for("churn", "it has leaders", |partition| partition.leader > 0);
     let node = &soak.cluster[1];
     let mut command = Command::new(it::binary());
     command.args(["console-producer", "--topic", "churn", "--reader-property", "parse.key=true"]);
+    command.args(["--request-timeout-ms", "30000"]);
     command.args(["--bootstrap-server", &node.address().to_string(), "--command-config"]);
     let mut producer =
         Process::start(command.arg(node.folder().join("admin.properties")).stdin(Stdio::piped()));
