@@ -24,6 +24,7 @@ pub mod probe;
 pub mod process;
 pub mod prometheus;
 pub mod proxy;
+pub mod release;
 pub mod requests;
 pub mod scrape;
 pub mod script;
