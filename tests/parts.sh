@@ -27,7 +27,7 @@ long_parts() {
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
-    cluster:{resize,resize-kafka,resize-mixed} \
+    cluster:{resize,resize-kafka,resize-mixed,upgrade} \
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
@@ -84,6 +84,8 @@ browser() {
   need node npm python3 openssl "${CHROMIUM:-chromium}"
   tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
 }
+need_release() { git cat-file -e '7404ebe6^{commit}' 2> /dev/null || skip needs release 7404ebe6, which a shallow clone lacks; }
+need_mounts() { unshare --mount true 2> /dev/null || skip needs root to mount small disks; }
 # count VARIABLE DEFAULT NIGHTLY_VALUE: exports how much a long part runs, unless the caller has, and notes it for its row.
 count() {
   local value=$2
@@ -185,6 +187,9 @@ long_part() {
     it:glommio) CORELOG_RUNTIME=glommio it -- --skip falls_back_to_epoll;;
     smoke:scram | smoke:mtls) compat smoke "$2";;
     cases:* | smoke:* | transactions:*) compat "$1" --full;;
+    cluster:upgrade)
+      [ -n "${RELEASED_CORELOG_BIN:-}" ] || need_release
+      need_mounts; compat cluster upgrade;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     # The number of kills is also the seed.
@@ -219,7 +224,7 @@ long_part() {
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
       [ "$2" != management ] || need nc
-      [ "$2" != rolling ] || git cat-file -e '7404ebe6^{commit}' 2> /dev/null || skip needs release 7404ebe6, which a shallow clone lacks
+      [ "$2" != rolling ] || need_release
       # A part is a module of the test, and qemu is its top level.
       if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi
       cargo build -q --release -p corelog -p benches -p appliance --bin appliance || return
@@ -230,7 +235,7 @@ long_part() {
     bench:agreement) compat bench --full;;
     soak:healthy) count SOAK_SECONDS 300 1500; compat soak healthy;;
     soak:*)
-      unshare --mount true 2> /dev/null || skip needs root to mount small disks
+      need_mounts
       count SOAK_SECONDS 600 1500; compat soak;;
     quotas:*) compat quotas;;
     kafka-tests:*) compat kafka-tests "@$2";;

@@ -29,7 +29,7 @@
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries
 //!                   them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
-//!                   Kafka's, and taken over from them
+//!                   Kafka's, and taken over from them; `cluster upgrade` from the previous release and back
 //!   compat soak     25 minutes of real clients on three nodes, through every kind of fault; `soak healthy`
 //!                   at saturation without faults
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
@@ -110,6 +110,7 @@ fn main() -> ExitCode {
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
         ["cluster", "failover"] => cluster::failover::run(),
+        ["cluster", "upgrade"] => cluster::soak::upgrade::run(),
         ["cluster", only @ ..] => cluster::run(only, is_full),
         ["soak"] => cluster::soak::run(),
         ["soak", "healthy"] => cluster::soak::healthy::run(),

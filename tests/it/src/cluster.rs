@@ -8,7 +8,7 @@ use client::{Connection, Security};
 use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use std::net::SocketAddr;
 use std::ops::{Index, IndexMut, RangeInclusive};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -216,7 +216,12 @@ impl Drop for Cluster {
 
 /// Runs the binary with these arguments. Returns stdout, with stderr on failure.
 pub fn corelog(line: &str) -> Result<String, String> {
-    let done = Command::new(binary()).args(line.split_whitespace()).output().expect("the binary runs");
+    run_binary(&binary(), line)
+}
+
+/// Like `corelog`, with another build.
+pub fn run_binary(binary: &Path, line: &str) -> Result<String, String> {
+    let done = Command::new(binary).args(line.split_whitespace()).output().expect("the binary runs");
     let out = String::from_utf8_lossy(&done.stdout).into_owned();
     if done.status.success() { Ok(out) } else { Err(out + &String::from_utf8_lossy(&done.stderr)) }
 }

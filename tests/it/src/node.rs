@@ -17,6 +17,8 @@ pub struct Node {
     child: Option<Process>,
     folder: Folder,
     file: PathBuf,
+    /// `None` means the binary under test.
+    binary: Option<PathBuf>,
     ports: [u16; 3],
 }
 
@@ -98,7 +100,7 @@ impl Node {
             text += &format!("{key}={value}\n");
         }
         let file = folder.file("server.properties", &text);
-        let node = Node { folder, file, child: None, ports };
+        let node = Node { folder, file, binary: None, child: None, ports };
         let done = Command::new(binary())
             .args(["storage", "format", "--ignore-formatted", "-t", CLUSTER_ID, "-c"])
             .arg(&node.file)
@@ -114,7 +116,7 @@ impl Node {
     pub fn existing(folder: Folder, properties: impl FnOnce(&Folder, [u16; 3]) -> String) -> Node {
         let ports = free_ports::<3>();
         let file = folder.file("server.properties", &properties(&folder, ports));
-        Node { folder, file, child: None, ports }
+        Node { folder, file, binary: None, child: None, ports }
     }
 
     /// Formats and starts a node, and waits until it serves clients.
@@ -144,9 +146,14 @@ impl Node {
 
     /// Like `start`, but `prepare` can change the command.
     pub fn start_with(&mut self, prepare: impl FnOnce(&mut Command)) {
-        let mut command = Command::new(binary());
+        let mut command = Command::new(self.binary.clone().unwrap_or_else(binary));
         command.arg("start").arg(&self.file);
         self.start_program(command, prepare);
+    }
+
+    /// Chooses the build that the node runs from its next start on.
+    pub fn set_binary(&mut self, binary: &Path) {
+        self.binary = Some(binary.to_owned());
     }
 
     /// Starts any program as this node, such as Apache Kafka.

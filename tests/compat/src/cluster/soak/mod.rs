@@ -8,8 +8,10 @@
 mod alarms;
 mod faults;
 pub mod healthy;
+pub mod upgrade;
 mod usage;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -77,30 +79,35 @@ pub fn run() -> u32 {
     let (seconds, seed) = (number("SOAK_SECONDS", 1500), number("SOAK_SEED", 1));
     let mut report = Report::new("soak");
     report.check("nothing is lost or stuck, and memory, descriptors and files level off", || {
-        std::panic::catch_unwind(|| Soak::start(seed)?.run(Duration::from_secs(seconds)))
-            .unwrap_or(Err("see above".into()))
+        std::panic::catch_unwind(|| {
+            Soak::start("soak", &it::binary(), "", seed)?.run(Duration::from_secs(seconds))
+        })
+        .unwrap_or(Err("see above".into()))
     });
     report.close()
 }
 
 impl Soak {
-    fn start(seed: u64) -> Result<Self, String> {
+    /// Formats and starts the nodes with `binary`. `settings` override the soak's own.
+    fn start(name: &str, binary: &Path, settings: &str, seed: u64) -> Result<Self, String> {
         let store = Folder::new("soak-store");
-        let mut cluster = Cluster::format("soak", &[BOTH; 3], Voters::Static, &deployment::SETTINGS);
+        let mut cluster = Cluster::format(name, &[BOTH; 3], Voters::Static, &deployment::SETTINGS);
         security::configure(&mut cluster);
+        cluster.ids().for_each(|id| cluster[id].set_binary(binary));
         let mut disks = Vec::new();
         for node in cluster.ids().map(|id| &cluster[id]) {
             let mount = || Mount::new("soak-disk", DISK_MIB).ok_or("cannot mount a tmpfs");
             let pair = [mount()?, mount()?];
             let dirs = pair.each_ref().map(|disk| disk.at.join("data").display().to_string()).join(",");
             append(node, &format!("{SETTINGS}log.dirs={dirs}\nrsm.config.dir={}\n", store.path().display()));
+            append(node, settings);
             let (id, file) = (it::node::CLUSTER_ID, node.properties().display());
-            it::cluster::corelog(&format!("storage format -t {id} -c {file}"))?;
+            it::cluster::run_binary(binary, &format!("storage format -t {id} -c {file}"))?;
             disks.push(pair);
         }
         let files =
             cluster.ids().zip(&disks).map(|(id, pair)| (cluster[id].log_file(), pair[0].at.join("data")));
-        let evidence = Evidence::new("soak", files);
+        let evidence = Evidence::new(name, files);
         let mut soak = Self { clients: Vec::new(), evidence, cluster, disks, store, rng: Rng::new(seed) };
         soak.cluster.start(1..=3);
         soak.await_recovery();
@@ -134,6 +141,18 @@ impl Soak {
         }
 
         let mut remarks = vec![format!("{} faults", samples.len())];
+        remarks.extend(self.finish_clients()?);
+        for node in 0..3 {
+            usage::check_level(&Vec::from_iter(samples.iter().map(|sample| sample[node])))
+                .map_err(|error| format!("node {}: {error}", node + 1))?;
+        }
+        self.evidence.discard();
+        Ok(remarks.join("; "))
+    }
+
+    /// Stops the clients and checks their histories. Returns a remark for each.
+    fn finish_clients(&mut self) -> Result<Vec<String>, String> {
+        let mut remarks = Vec::new();
         for topic in TIERED_TOPICS {
             let local_starts = self.admin("get-offsets", &format!("--topic {topic} --time earliest-local"));
             assert!(!local_starts.contains(":0\n"), "a partition was never offloaded: {local_starts}");
@@ -142,12 +161,7 @@ impl Soak {
         for client in std::mem::take(&mut self.clients) {
             remarks.push(client_history::check_history(&client.finish(|| Ok(()))?)?);
         }
-        for node in 0..3 {
-            usage::check_level(&Vec::from_iter(samples.iter().map(|sample| sample[node])))
-                .map_err(|error| format!("node {}: {error}", node + 1))?;
-        }
-        self.evidence.discard();
-        Ok(remarks.join("; "))
+        Ok(remarks)
     }
 
     /// Retries a tool until it succeeds.
