@@ -211,7 +211,7 @@ mod tests {
             (["PLAINTEXT", "SSL"], "ssl.client.auth=required", "[] outer:19092"),
             (
                 ["SASL_SSL", "SSL"],
-                "sasl.enabled.mechanisms=PLAIN ssl.client.auth=required",
+                "sasl.enabled.mechanisms=GSSAPI,PLAIN ssl.client.auth=required",
                 "[Plain] inner:9091",
             ),
             (
