@@ -63,6 +63,8 @@ test("a restricted user lands on their topics, and no page offers more than the 
   await seeOffers(tab, "groups/watched", [], ["Partitions", "Members", "Rebalances"]);
   await seeOffers(tab, "overview", [], []);
   await tab.seeFigure("Topics", "2");
+  const onAnyTopic = await tab.page.evaluate(async () => (await fetch("api/permissions?topic=*")).json());
+  assert.deepEqual(onAnyTopic, { operations: ["READ", "DESCRIBE"] });
 });
 
 test("a link to a page that the ACLs deny shows a message, and the brokers reject a change that was not offered", async (tab) => {
@@ -93,6 +95,8 @@ test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => 
   await tab.see("Quorum");
   await seeOffers(tab, "overview", []);
   await seeOffers(tab, "topics/public/configs", ["Produce record"], ["Records", "Partitions", "Groups", "Configs"]);
+  await seeOffers(tab, "access", []);
+  assert.equal(await tab.page.getByRole("link", { name: "Quotas" }).count(), 0);
   await seeOffers(tab, "groups/own", ["Reset offsets"]);
   await seeOffers(tab, "topics?search=other", []);
   await seeOffers(tab, "topics?search=team-a", ["Create topic"]);
@@ -143,6 +147,9 @@ test("a record is read and produced again only within the user's ACLs, and the l
   await tab.signIn("alice", "alice-secret");
   await tab.page.locator(".user").getByText("alice").waitFor();
   await tab.go(address);
+  await tab.see("Download record");
+  assert.equal(await tab.page.getByRole("button", { name: /^Move/ }).count(), 0);
+  await allow(cluster, "alice", "Write", "--topic listed");
   await tab.click("button", "Move back");
   await tab.see("You are not authorized to write to public.");
   assert.ok(!(await tab.offers()).buttons.includes("Produce again"));

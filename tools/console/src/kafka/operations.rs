@@ -27,6 +27,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     call.query.iter().try_for_each(|(_, name)| check_name("name", name))?;
     let bits = match ["topic", "group", "newTopic"].map(|key| call.param(key)) {
         [None, None, None] => of_cluster(context)?,
+        [Some("*"), None, None] => of_topics(context, None)?,
         [Some(topic), None, None] => of_topics(context, Some(topic))?,
         [None, Some(group), None] => of_group(context, group)?,
         [None, None, Some(name)] if may_create(context, name)? => bit(AclOperation::Create),

@@ -5,6 +5,7 @@ export type Operation = "READ" | "WRITE" | "CREATE" | "DELETE" | "ALTER" | "DESC
 
 /** At most one field. Without any: the cluster, where Kafka reports no operation to a user who lacks Describe. */
 export interface PermissionsQuery {
+  /** `*` returns the operations that are allowed on at least one topic. */
   topic?: string;
   group?: string;
   /** Returns `CREATE` if the user is known to be allowed to create some topic, or one of this name. It may be empty. */

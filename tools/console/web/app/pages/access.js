@@ -41,9 +41,10 @@ export function Access() {
     const list = access.data?.[name];
     return inline(TITLES[name], list && !list.error && badge(count(list.total)));
   };
+  const tabs = TABS.filter((name) => name === tab || mayOnCluster(name === "quotas" ? "DESCRIBE_CONFIGS" : "DESCRIBE"));
   return page(
     { title: "Access", actions: mayChange && access.data?.[tab].error === null && opener(...ADD[tab], "primary") },
-    switcher("tabs", "Access", TABS.map((to) => [title(to), hrefWith({ tab: to, skip: null }), to === tab])),
+    switcher("tabs", "Access", tabs.map((to) => [title(to), hrefWith({ tab: to, skip: null }), to === tab])),
     toolbar(h(Search, { label: "Search" })),
     loaded(access, (data) => {
       const { error } = data[tab];

@@ -32,7 +32,7 @@ export function ListActions({ query, records, hasMore }) {
     null,
     actionButton("Export CSV", () => download(`${topic}.csv`, recordsCsv(records), "text/csv"), "small"),
     actionButton("Export JSON", () => download(`${topic}.jsonl`, lines(), "application/jsonl"), "small"),
-    letters.length > 0 && changeButton("Move dead letters back", () => setMoving({ letters, query: hasMore ? query : undefined }), "small"),
+    letters.length > 0 && h(MoveButton, { label: "Move dead letters back", onClick: () => setMoving({ letters, query: hasMore ? query : undefined }) }),
     moving && h(MoveBack, { from: topic, ...moving, onClose: () => setMoving(null) }),
   );
 }
@@ -47,10 +47,19 @@ export function RecordActions({ topic, record }) {
   return toolbar(
     h(SaveButtons, { what: "record", text, save }),
     may("WRITE") && changeButton("Produce again", () => setDialog("again"), "small"),
-    isDeadLetter(record) && changeButton("Move back", () => setDialog("back"), "small"),
+    isDeadLetter(record) && h(MoveButton, { label: "Move back", onClick: () => setDialog("back") }),
     dialog === "again" && h(ProduceAgain, { from: topic, record, onClose }),
     dialog === "back" && h(MoveBack, { from: topic, letters: [record], onClose }),
   );
+}
+
+/**
+ * Needs Write on some topic. The dialog finds the original topic, and checks that one.
+ * @param {{ label: string, onClick: () => void }} props
+ */
+function MoveButton({ label, onClick }) {
+  const may = usePermissions({ topic: "*" });
+  return may("WRITE") && changeButton(label, onClick, "small");
 }
 
 /**

@@ -49,7 +49,7 @@ export function Topic({ name, tab: requested }) {
     data && [
       switcher("tabs", "Topic", tabs.map((to) => [sentence(to), href(["topics", name, to]), to === tab])),
       tab === "records" && h(Records, { topic: name, partitionCount }),
-      tab === "partitions" && partitions(data),
+      tab === "partitions" && partitions(data, may("READ")),
       tab === "groups" && h(GroupList, { topic: name }),
       tab === "configs" && h(Configs, { topic: name, configs: data.configs, mayEdit: may("ALTER_CONFIGS") }),
     ],
@@ -78,13 +78,16 @@ function figures(topic, load) {
   ]);
 }
 
-/** @param {TopicData} topic */
-function partitions({ name, partitions: rows, sampledMs }) {
+/**
+ * @param {TopicData} topic
+ * @param {boolean} mayRead
+ */
+function partitions({ name, partitions: rows, sampledMs }, mayRead) {
   const isTiered = rows.rows.some(({ startOffset, localStartOffset }) => localStartOffset !== null && localStartOffset !== startOffset);
   return div(
     { class: "card" },
     dataTable(rows, { label: "Partitions", none: "No partitions.", key: (row) => row.partition }, [
-      { title: "Partition", cell: ({ partition }) => a({ href: href(["topics", name, "records"], { partition }) }, partition) },
+      { title: "Partition", cell: ({ partition }) => (mayRead ? a({ href: href(["topics", name, "records"], { partition }) }, partition) : partition) },
       { title: "Leader", cell: (row) => row.leader ?? badge("Offline", "critical") },
       { title: "Replicas", cell: replicaList },
       { title: "Leader epoch", isMinor: true, isNumber: true, cell: (row) => row.leaderEpoch },
