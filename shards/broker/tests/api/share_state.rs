@@ -3,7 +3,7 @@
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Requester, RequesterKind, Token};
 use broker::messages::mesh::Mesh;
-use coordinator::share_state::{Operation, Record, Request, SharePartitionKey};
+use coordinator::share_state::{Operation, READ_ONLY_EPOCH, Record, Request, SharePartitionKey};
 use metadata::records::Resource;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::delete_share_group_state::{self as delete, DeleteShareGroupStateRequest};
@@ -209,6 +209,18 @@ fn stale_epochs_and_unknown_share_partitions_get_kafkas_error_codes() {
     assert_eq!((delete(&mut rig, 0), read(&mut rig, 5)), (0, "error 42".to_owned()));
     assert_eq!(log(&rig), "S0 U0 U0 S1 T");
     assert!(rig.request(0, &ReadShareGroupStateRequest::default()).results.is_empty());
+}
+
+#[test]
+fn a_read_only_read_stores_no_epoch_and_leaves_a_deleted_group_fenced() {
+    let mut rig = rig(&[]);
+    assert_eq!((initialize(&mut rig, 0, 2, 0), read(&mut rig, 5)), (0, "0".to_owned()));
+    assert_eq!(write(&mut rig, (2, 5), (0, 0), &[(0, 4, 0, 2)]), 0);
+    assert_eq!(read(&mut rig, READ_ONLY_EPOCH), "0 0-4:0x2");
+    assert_eq!((delete(&mut rig, 0), read(&mut rig, READ_ONLY_EPOCH)), (0, "-1".to_owned()));
+    assert_eq!((initialize(&mut rig, 0, 1, 3), read(&mut rig, READ_ONLY_EPOCH)), (0, "3".to_owned()));
+    assert_eq!(write(&mut rig, (2, 5), (9, 0), &[]), 124);
+    assert_eq!((summary(&mut rig, 0), log(&rig)), ((0, 1, 0, 3, 0), "S0 U0 U0 T S0".to_owned()));
 }
 
 #[test]

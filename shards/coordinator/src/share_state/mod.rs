@@ -32,6 +32,10 @@ pub type Output = crate::messages::Output<Record, Response>;
 /// many fits in the default `max.message.bytes`, and a partition leader has fewer offsets in flight.
 pub const BATCHES_COUNT_MAX: usize = 32_768;
 
+/// The leader epoch of a `Read` that changes nothing: it stores no epoch, and leaves a deleted group fenced.
+/// Kafka has no such read, and rejects every negative epoch.
+pub const READ_ONLY_EPOCH: i32 = -2;
+
 /// The `share.coordinator.*` settings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Settings {
@@ -167,6 +171,9 @@ impl ShareStates {
         let Request { key, operation } = request;
         let (leader_epoch, state_epoch) = match &operation {
             Operation::Initialize { state_epoch, .. } => (None, Some(*state_epoch)),
+            Operation::Read { leader_epoch: READ_ONLY_EPOCH } => {
+                return Ok(self.get(&key).cloned().unwrap_or_default());
+            }
             Operation::Read { leader_epoch } => (Some(*leader_epoch), None),
             Operation::Write(change) => (Some(change.leader_epoch), Some(change.state_epoch)),
             Operation::Delete | Operation::ReadSummary => (None, None),

@@ -1,8 +1,8 @@
 //! The delivery counts of a share group's unfinished records, as its share coordinators store them (KIP-932).
 //! A delivery is stored when it ends, so one in flight is not counted. The requests need ClusterAction.
 //!
-//! Invariant: ReadShareGroupState carries the leader epoch that the coordinator has stored. With a newer one,
-//! the read would be a write that fences the partition's leader.
+//! Invariant: ReadShareGroupState carries `READ_ONLY_EPOCH`. With a real leader epoch, even the stored one,
+//! the coordinator would take the console for the partition's leader.
 
 use super::lag;
 use super::listing::{self, GroupType};
@@ -11,18 +11,19 @@ use crate::kafka::context::Context;
 use crate::kafka::page::{Page, int64};
 use crate::kafka::warnings::{Warnings, checked};
 use client::{Connection, Error};
-use kafka_client::cluster::{self, Route, Topic};
+use kafka_client::cluster::{Route, Topic};
 use protocol::ErrorCode;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest, StateBatch};
-use protocol::client::read_share_group_state_summary::{self as summary, ReadShareGroupStateSummaryRequest};
 use protocol::enums::{CoordinatorType, ShareRecordState};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Each partition costs two requests.
+/// Each partition costs a request.
 const PARTITIONS_COUNT_MAX: usize = 100;
+/// As in `coordinator::share_state`.
+const READ_ONLY_EPOCH: i32 = -2;
 const MISSING: &str = "Some delivery counts are missing";
 
 type SharePartition<'a> = (&'a Topic, i32);
@@ -40,16 +41,25 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let mut warnings = Warnings::default();
     let work = by_coordinator(context, &group.id, partitions.take(PARTITIONS_COUNT_MAX), &mut warnings)?;
     let results = brokers.each(&work, |connection, partitions| {
-        let mut rows = Vec::new();
+        let mut states = Vec::new();
         for &partition in partitions {
-            rows.extend(
-                unfinished(connection, &group.id, partition)?.into_iter().map(|batch| (partition, batch)),
-            );
+            let state = state_of(connection, &group.id, partition)?;
+            let code = state.error_code;
+            states.push((partition, state));
+            // Kafka would reject the others too, and log an error for each.
+            if code == ErrorCode::InvalidRequest.code() {
+                break;
+            }
         }
-        Ok(rows)
+        Ok(states)
     });
-    let mut rows: Vec<_> =
-        results.into_values().filter_map(|rows| warnings.ok(MISSING, rows)).flatten().collect();
+    let mut rows = Vec::new();
+    for states in results.into_values() {
+        for (partition, state) in warnings.ok(MISSING, states).unwrap_or_default() {
+            let batches = warnings.ok(MISSING, unfinished(state)).unwrap_or_default();
+            rows.extend(batches.into_iter().map(|batch| (partition, batch)));
+        }
+    }
     rows.sort_by_key(|&((topic, index), ref batch)| (Reverse(batch.delivery_count), &topic.name, index));
     let mut response = page.to_json(rows, |((topic, index), batch)| {
         json!({
@@ -97,41 +107,25 @@ fn by_coordinator<'a>(
     Ok(work)
 }
 
-/// The offset ranges that were delivered, and wait for another delivery or for their dead letters.
-fn unfinished(
+fn state_of(
     connection: &mut Connection,
     group: &str,
     (topic, partition): SharePartition<'_>,
-) -> Result<Vec<StateBatch>, Error> {
-    let Some(leader_epoch) = stored_epoch(connection, group, (topic, partition))? else {
-        return Ok(Vec::new());
-    };
-    let partitions = vec![read::PartitionData { partition, leader_epoch }];
+) -> Result<read::PartitionResult<'static>, Error> {
+    let partitions = vec![read::PartitionData { partition, leader_epoch: READ_ONLY_EPOCH }];
     let topics = vec![read::ReadStateData { topic_id: topic.id, partitions }];
     let response = connection.call_highest(&ReadShareGroupStateRequest { group_id: group.into(), topics })?;
-    let state = response.results.into_iter().flat_map(|topic| topic.partitions).next();
-    let mut state = state.ok_or(Error::Missing("partition"))?;
-    // A reset of the offsets clears the stored epoch together with the delivery counts.
-    if state.error_code != ErrorCode::FencedLeaderEpoch.code() || leader_epoch > 0 {
-        cluster::checked(state.error_code, state.error_message.as_deref())?;
+    let state = response.into_owned().results.into_iter().flat_map(|topic| topic.partitions).next();
+    state.ok_or(Error::Missing("partition"))
+}
+
+/// The offset ranges that were delivered, and wait for another delivery or for their dead letters.
+fn unfinished(mut state: read::PartitionResult<'_>) -> Result<Vec<StateBatch>, Failure> {
+    if state.error_code == ErrorCode::InvalidRequest.code() {
+        return Err(Failure::unavailable("Their share coordinator runs Kafka or an older Corelog."));
     }
+    checked(state.error_code, state.error_message.as_deref())?;
     let states = [ShareRecordState::Available.code(), ShareRecordState::Archiving.code()];
     state.state_batches.retain(|batch| batch.delivery_count > 0 && states.contains(&batch.delivery_state));
     Ok(state.state_batches)
-}
-
-/// `None` if no leader has loaded the state yet.
-fn stored_epoch(
-    connection: &mut Connection,
-    group: &str,
-    (topic, partition): SharePartition<'_>,
-) -> Result<Option<i32>, Error> {
-    let partitions = vec![summary::PartitionData { partition, leader_epoch: 0 }];
-    let topics = vec![summary::ReadStateSummaryData { topic_id: topic.id, partitions }];
-    let response =
-        connection.call_highest(&ReadShareGroupStateSummaryRequest { group_id: group.into(), topics })?;
-    let state = response.results.first().and_then(|topic| topic.partitions.first());
-    let state = state.ok_or(Error::Missing("partition"))?;
-    cluster::checked(state.error_code, state.error_message.as_deref())?;
-    Ok((state.start_offset >= 0 && state.leader_epoch >= 0).then_some(state.leader_epoch))
 }
