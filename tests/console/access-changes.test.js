@@ -24,7 +24,7 @@ test("ACLs are added, edited and deleted one at a time", async (tab, cluster) =>
   for (const operation of ["Read", "Write"]) await tab.field(operation).check();
   await tab.submit("Save");
   await tab.see("as in User:alice");
-  await tab.field("Principal").fill("User:bob");
+  await tab.field("Principal").fill("User:bob ");
   await tab.submit("Save");
   await tab.seeRows("ACLs", ["Operation", "Resource"], [["Read", "<b>Prefixed"], ["Write", "<b>Prefixed"]]);
   await logged(cluster, "user=admin", "acls/create", "target=User:bob", "result=ok", "permission=ALLOW operations=READ,WRITE");

@@ -36,6 +36,10 @@ export function EditAcl({ acl, onClose }) {
   const isCluster = values.resourceType === "CLUSTER";
   /** @param {string} name */
   const box = (name) => checkbox(word(name), checked.includes(name), (isOn) => setChecked(isOn ? [...checked, name] : checked.filter((other) => other !== name)));
+  // A pasted space would make the ACL match nothing. A stored name stays as it is.
+  /** @param {"principal" | "host" | "resourceName"} key */
+  const typed = (key) => (values[key] === initial[key] ? values[key] : values[key].trim());
+  const names = { principal: typed("principal"), host: typed("host"), resourceName: typed("resourceName") };
   const body = [
     field("Principal", textInput(bind("principal"), { required: true, placeholder: "User:alice" }), "User:* matches every user."),
     div(
@@ -57,7 +61,7 @@ export function EditAcl({ acl, onClose }) {
     body,
     submit: "Save",
     confirm: acl?.principal,
-    onSubmit: (confirm) => post("acls/create", { ...values, ...(isCluster && CLUSTER), operations, replaces: acl, confirm }).then(onClose),
+    onSubmit: (confirm) => post("acls/create", { ...values, ...names, ...(isCluster && CLUSTER), operations, replaces: acl, confirm }).then(onClose),
     onClose,
   });
 }
