@@ -21,7 +21,7 @@ const ACL_FIELDS: &[&str] = &[
 const FIELDS: &[(&str, &str, &[&str])] = &[
     ("topics", "name", &["partitions", "replicationFactor", "configs"]),
     ("records", "topic", &["partition", "from", "record", "records"]),
-    ("groups", "group", &["configs"]),
+    ("groups", "group", &["configs", "rows"]),
     ("brokers", "broker", &[]),
     ("acls", "principal", ACL_FIELDS),
     ("users", "name", &["mechanism", "iterations"]),
@@ -61,12 +61,19 @@ fn text(key: &str, value: &Value) -> String {
             let name = |part: &Value| part["name"].as_str().unwrap_or("<default>").to_owned();
             parts.iter().map(|part| format!("{}:{}", text("", &part["type"]), name(part))).collect()
         }
+        Value::Array(rows) if key == "rows" => rows.iter().map(offset_reset).collect(),
         Value::Array(items) => items.iter().map(|item| text("", item)).collect(),
         Value::Object(map) => map.iter().map(|(name, value)| format!("{name}:{}", text("", value))).collect(),
         Value::String(text) => return text.clone(),
         _ => return value.to_string(),
     };
     parts.join(",")
+}
+
+fn offset_reset(row: &Value) -> String {
+    let [topic, partition, current, target] =
+        ["topic", "partition", "current", "target"].map(|key| text("", &row[key]));
+    format!("{topic}-{partition}:{current}->{target}")
 }
 
 #[cfg(test)]
