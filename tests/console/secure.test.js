@@ -5,7 +5,7 @@ import { eventually } from "./support/browser.js";
 import { confirm, logged } from "./support/changes.js";
 import { suite } from "./support/suite.js";
 
-const test = suite({ isSecure: true, overrides: ["offsets.topic.num.partitions=3"] }, async (cluster) => {
+const test = suite({ isSecure: true, overrides: ["offsets.topic.num.partitions=3", "share.coordinator.state.topic.num.partitions=1"] }, async (cluster) => {
   for (const topic of ["public", "listed", "private"]) await cluster.createTopic(topic);
   for (const topic of ["public", "listed"]) await cluster.tool(`producer-perf-test --topic ${topic} --num-records 1 --throughput -1 --payload-monotonic`);
   await cluster.tool("acls --add --allow-principal User:alice --operation Read --topic public");
@@ -87,6 +87,8 @@ test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => 
   await allow(cluster, "bob", "Read Write DescribeConfigs", "--topic public");
   await allow(cluster, "bob", "Read", "--group own");
   await allow(cluster, "bob", "Describe", "--cluster");
+  await allow(cluster, "bob", "Describe DescribeConfigs", "--group queue");
+  await cluster.tool("share-groups --reset-offsets --group queue --topic public --to-earliest --execute");
   await cluster.commit(["own"], "public", 0);
   await cluster.tool("configs --alter --user bob --add-config SCRAM-SHA-512=[password=bob-secret]");
   await eventually(async () => assert.match(await cluster.tool("configs --describe --user bob"), /SCRAM-SHA-512/));
@@ -98,6 +100,14 @@ test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => 
   await seeOffers(tab, "access", []);
   assert.equal(await tab.page.getByRole("link", { name: "Quotas" }).count(), 0);
   await seeOffers(tab, "groups/own", ["Reset offsets"]);
+  const rows = [{ topic: "public", partition: 0, current: "0", target: "1" }];
+  assert.equal(await tab.call("groups/reset", { group: "own", confirm: "own", rows }), "ok");
+  await logged(cluster, "user=bob", "groups/reset", "target=own", "rows=public-0:0->1");
+  await seeOffers(tab, "groups/queue/deliveries", []);
+  await tab.seeFigure("Delivery limit", "5");
+  await tab.see("Delivery counts need");
+  await seeOffers(tab, "access", []);
+  assert.doesNotMatch((await tab.offers()).tabs.join(), /Quotas/);
   await seeOffers(tab, "topics?search=other", []);
   await seeOffers(tab, "topics?search=team-a", ["Create topic"]);
   await tab.click("button", "Create topic");

@@ -10,16 +10,29 @@ import { dataTable, pageQuery } from "../../components/table.js";
 import { get } from "../../lib/api.js";
 import { UNKNOWN, count, duration, plural } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
+import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet, usePoll } from "../../lib/poll.js";
 import { a, div, h } from "../../lib/view.js";
 
 const ACCEPTS_LETTERS = "errors.deadletterqueue.group.enable";
 
+/** @param {{ group: string, hasConfigs: boolean }} props */
+export function Deliveries({ group, hasConfigs }) {
+  return div(
+    { class: "stack" },
+    hasConfigs && h(Settings, { group }),
+    mayOnCluster("CLUSTER_ACTION") ? h(Counts, { group }) : muted("Delivery counts need Describe and ClusterAction on the cluster."),
+  );
+}
+
 /** @param {{ group: string }} props */
-export function Deliveries({ group }) {
-  const settings = useGet("group/configs", { id: group });
-  const deliveries = useGet("group/deliveries", { id: group, ...pageQuery() });
-  return div({ class: "stack" }, loaded(settings, ({ configs }) => h(Policy, { configs })), loaded(deliveries, counts));
+function Settings({ group }) {
+  return loaded(useGet("group/configs", { id: group }), ({ configs }) => h(Policy, { configs }));
+}
+
+/** @param {{ group: string }} props */
+function Counts({ group }) {
+  return loaded(useGet("group/deliveries", { id: group, ...pageQuery() }), counts);
 }
 
 /** @param {{ configs: Config[] }} props */

@@ -56,7 +56,7 @@ export function Group({ id, tab: requested }) {
       tab === "partitions" && [toolbar(h(Search, { label: "Search topics" })), div({ class: "card" }, partitions(shown, sorted))],
       tab === "members" && div({ class: "card" }, members(shown)),
       tab === "rebalances" && h(Rebalances, { group: id }),
-      tab === "deliveries" && h(Deliveries, { group: id }),
+      tab === "deliveries" && h(Deliveries, { group: id, hasConfigs }),
       tab === "configs" && h(Configs, { group: id, type: shown.type, mayEdit: may("ALTER_CONFIGS") }),
     ]),
     isDeleting && data && h(DeleteGroup, { group: data, onClose: () => setDeleting(false) }),
