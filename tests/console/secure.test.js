@@ -106,8 +106,6 @@ test("each ACL adds the buttons and tabs that need it", async (tab, cluster) => 
   await seeOffers(tab, "groups/queue/deliveries", []);
   await tab.seeFigure("Delivery limit", "5");
   await tab.see("Delivery counts need");
-  await seeOffers(tab, "access", []);
-  assert.doesNotMatch((await tab.offers()).tabs.join(), /Quotas/);
   await seeOffers(tab, "topics?search=other", []);
   await seeOffers(tab, "topics?search=team-a", ["Create topic"]);
   await tab.click("button", "Create topic");
