@@ -8,12 +8,14 @@ import { Cluster } from "./support/cluster.js";
 
 const PAGES = [
   "overview", "cores", "topics", "topics?sort=size", "topics/wide", "topics/wide/partitions", "topics/wide/configs", "topics/topic-0/groups",
-  "groups", "groups?sort=lag", "groups/wide-reader", "transactions", "access",
+  "groups", "groups?sort=lag", "groups/wide-reader", "groups/wide-reader/rebalances", "groups/wide-queue", "groups/wide-queue/deliveries",
+  "groups/wide-queue/configs", "transactions", "access", "brokers", "brokers/2", "brokers/2?sort=size", "brokers/2/load", "brokers/2/reassignments",
+  "brokers/2/configs", "overview?node=2", "cores?node=2", "topics/__consumer_offsets",
 ];
 /** The node's cache has expired after this, so each page is loaded from the cluster. */
 const CACHE_MS = 5000;
 
-const cluster = await Cluster.start();
+const cluster = await Cluster.start({ overrides: (own) => own.peerSettings() });
 const browser = await launch();
 try {
   await fill();
@@ -23,7 +25,7 @@ try {
   console.log("From opening the address until the page is complete, and the slowest response in that:");
   for (const address of PAGES) {
     const times = await measure(tab, address);
-    console.log(address.padEnd(26), ...times.map((ms) => `${ms.toFixed(0)} ms`.padStart(9)));
+    console.log(address.padEnd(30), ...times.map((ms) => `${ms.toFixed(0)} ms`.padStart(9)));
   }
   await tab.finish();
 } finally {
@@ -43,7 +45,7 @@ async function measure(tab, address) {
   return times;
 }
 
-/** 900 topics of 10 partitions and one of 1,000; 999 groups that read one small topic each, and one that reads the wide one. */
+/** 900 topics of 10 partitions and one of 1,000; 999 groups on one small topic each; a group and a share group on the wide one. */
 async function fill() {
   const admin = cluster.kafka.admin();
   const topics = Array.from({ length: 900 }, (_, index) => ({ topic: `topic-${index}`, numPartitions: 10, replicationFactor: 1 }));
@@ -56,4 +58,6 @@ async function fill() {
   }
   await cluster.commit(["wide-reader"], "wide", 0);
   await eventually(async () => assert.equal((await cluster.tool("consumer-groups --list")).trim().split("\n").length, 1000));
+  await cluster.tool("configs --alter --group wide-queue --add-config share.auto.offset.reset=earliest");
+  await cluster.tool("console-share-consumer --topic wide --group wide-queue --max-messages 1 --release");
 }
