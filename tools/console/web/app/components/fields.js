@@ -56,7 +56,7 @@ export function field(name, control, hint) {
 
 /**
  * @param {Binding} binding
- * @param {{ required?: boolean, placeholder?: string, pattern?: string, title?: string, autofocus?: boolean }} [attributes]
+ * @param {{ class?: string, required?: boolean, placeholder?: string, pattern?: string, title?: string, autofocus?: boolean }} [attributes]
  */
 export function textInput(binding, attributes) {
   return input({ type: "text", autocomplete: "off", autocapitalize: "off", spellcheck: false, ...binding, ...attributes });

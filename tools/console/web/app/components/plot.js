@@ -15,6 +15,8 @@ const DASH_PERIOD = 10;
 const GRID_COLOR = "#7c859426";
 const HEIGHT = 150;
 const WINDOW_MS_MIN = 30_000;
+/** A step of 2.5 would get rounded labels. */
+const VALUE_STEPS = Array.from({ length: 24 }, (_, index) => [1, 2, 5].map((digit) => Number(`${digit}e${index - 4}`))).flat();
 const TICKS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 10_800, 43_200, 172_800, 864_000].map((seconds) => seconds * 1000);
 
 /**
@@ -96,7 +98,7 @@ function options(seriesCount, label, top, width, onPoint) {
     },
     axes: [
       { ...axis, size: 26, space: 72, incrs: TICKS_MS, grid: { show: false }, values: (_, ticks) => ticks.map(clock) },
-      { ...axis, size: 72, space: 34, grid: { stroke: GRID_COLOR, width: 1 }, values: (_, ticks) => ticks.map(label) },
+      { ...axis, size: 72, space: 28, incrs: VALUE_STEPS, grid: { stroke: GRID_COLOR, width: 1 }, values: (_, ticks) => ticks.map(label) },
     ],
     series: [
       {},

@@ -47,11 +47,12 @@ function block(text, link) {
  * @returns {Child}
  */
 function spans(text, link) {
-  const parts = text.replace(/\s*\n\s*/g, " ").split(/(``.+?``|`[^`]+`|\*\*.+?\*\*|\[[^\]]+\]\([^)]+\))/);
+  const parts = text.replace(/\s*\n\s*/g, " ").split(/(``.+?``|`[^`]+`|\*\*.+?\*\*|\[[^\]]+\]\([^)]+\)|<https?:[^>]+>)/);
   return parts.map((part, index) => {
     if (index % 2 === 0) return part;
     if (part.startsWith("`")) return code(part.replace(/^``? ?| ?``?$/g, ""));
     if (part.startsWith("**")) return strong(spans(part.slice(2, -2), link));
+    if (part.startsWith("<")) return code(part.slice(1, -1));
     const [label, target] = part.slice(1, -1).split("](");
     return link(target, label.replaceAll("`", ""));
   });

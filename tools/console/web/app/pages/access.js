@@ -45,7 +45,7 @@ export function Access() {
   return page(
     { title: "Access", actions: mayChange && access.data?.[tab].error === null && opener(...ADD[tab], "primary") },
     switcher("tabs", "Access", tabs.map((to) => [title(to), hrefWith({ tab: to, skip: null }), to === tab])),
-    toolbar(h(Search, { label: "Search" })),
+    !access.data?.[tab].error && toolbar(h(Search, { label: "Search" })),
     loaded(access, (data) => {
       const { error } = data[tab];
       return error ? failure(error) : div({ class: "card" }, TABLES[tab](data, mayChange && opener));

@@ -7,7 +7,7 @@ import { Plot } from "../../components/plot.js";
 import { short } from "../../lib/format.js";
 import { observe } from "../../lib/history.js";
 import { withGaps } from "../../lib/lines.js";
-import { figuresOf, useNodes } from "../../lib/nodes.js";
+import { figuresOf, isPending, useNodes } from "../../lib/nodes.js";
 import { div, h } from "../../lib/view.js";
 
 const INTERVAL_MS = 10_000;
@@ -21,7 +21,7 @@ export function LagPlot({ group: { id, sampledMs, lag, coordinator } }) {
   const points = withGaps([...recorded, ...observe(["lag", id], sampledMs, lag)], spacingMax);
   const known = points.flatMap(([, value]) => value ?? []);
   return div(
-    { class: "stack tight" },
+    { class: "stack tight", "aria-busy": !error && (data?.nodes.some((node) => node.id === coordinator && isPending(node)) ?? true) },
     h(Plot, {
       title: "Lag over time",
       note: known.length > 0 ? `Peak ${short(Math.max(...known))}` : undefined,

@@ -4,7 +4,7 @@
 /** @import { Nodes } from "../../../types/nodes.js" */
 import { badge, muted } from "../../components/marks.js";
 import { missingNodes } from "../../components/nodes.js";
-import { loaded, notice } from "../../components/notice.js";
+import { loaded, loading, notice } from "../../components/notice.js";
 import { dataTable, pageOf } from "../../components/table.js";
 import { UNKNOWN, dateTime, sentence } from "../../lib/format.js";
 import { figuresOf, isPending, useNodes } from "../../lib/nodes.js";
@@ -21,7 +21,8 @@ function events(response) {
   const reports = figuresOf(response);
   const coordinator = reports.at(0)?.coordinator;
   const rows = reports.flatMap((report) => report.events.map((row) => ({ ...row, node: report.nodeId }))).sort((a, b) => b.time - a.time);
-  const none = response.nodes.some(isPending) ? "Loading…" : "No rebalance is known. A broker keeps them until it restarts.";
+  if (rows.length === 0 && response.nodes.some(isPending)) return loading();
+  const none = "No rebalance is known. A broker keeps them until it restarts.";
   return [
     coordinator === null && notice("info", "This group has no coordinator at the moment."),
     missingNodes(response, "rebalances", coordinator),

@@ -3,12 +3,13 @@
 /** @import { NodeOverview, Sample } from "../../../types/node.js" */
 /** @import { Nodes } from "../../../types/nodes.js" */
 /** @typedef {Nodes<NodeOverview> & { recentUntil: number }} Collected Until then, the recent samples are enough to continue it. */
-import { Failure } from "../../lib/api.js";
+import { Failure, session } from "../../lib/api.js";
 import { getNodes, isPending } from "../../lib/nodes.js";
 import { poll, usePoll } from "../../lib/poll.js";
 
 export const INTERVAL_MS = 1000;
 const BACKGROUND_INTERVAL_MS = 5000;
+const REFRESH_MS = 200;
 const WINDOW_MS = 10 * 60_000;
 /** Longer than a peer's response is cached. */
 const RECENT_SECONDS = 25;
@@ -32,23 +33,31 @@ export function keepSampling() {
  * @param {number | "all"} wanted
  */
 export function useSamples(wanted) {
+  let isComplete = true;
   /**
    * @param {AbortSignal} signal
    * @param {Collected | undefined} previous
    * @returns {Promise<Collected>}
    */
   const load = async (signal, previous) => {
+    isComplete = true;
     const isContinued = performance.now() < (previous?.recentUntil ?? 0);
-    const next = await getNodes("node/overview", { seconds: isContinued ? RECENT_SECONDS : undefined }, wanted, signal);
+    const request = () => getNodes("node/overview", { seconds: isContinued ? RECENT_SECONDS : undefined }, wanted, signal);
+    let next = await request();
+    // A peer's cached samples can end seconds ago, which looks like an outage. The first request has started their refresh.
+    if (!previous && next.nodes.some(({ id }) => id !== session?.nodeId)) {
+      await new Promise((resolve) => setTimeout(resolve, REFRESH_MS));
+      next = await request();
+    }
     const nodes = next.nodes.map((node) => {
       const before = previous?.nodes.find(({ id }) => id === node.id);
       if (!node.figures) return { ...node, figures: before?.figures ?? null, error: node.error ?? before?.error ?? null };
       return { ...node, figures: { ...node.figures, samples: appended(before?.figures?.samples ?? [], node.figures.samples) } };
     });
-    const isComplete = isContinued || !next.nodes.some(isPending);
+    isComplete = isContinued || !next.nodes.some(isPending);
     return { ...next, nodes, recentUntil: isComplete ? performance.now() + BACKGROUND_INTERVAL_MS : 0 };
   };
-  return usePoll(`samples ${wanted}`, load, INTERVAL_MS);
+  return usePoll(`samples ${wanted}`, load, () => (isComplete ? INTERVAL_MS : REFRESH_MS));
 }
 
 /**
@@ -78,6 +87,8 @@ export function aligned(byNode) {
  * @param {Sample[]} newer
  */
 function appended(older, newer) {
+  // A cached response can end before the previous one.
+  if (older.length >= newer.length && older.some(({ time }) => time === newer.at(-1)?.time)) return older;
   const samples = [...older.filter(({ time }) => time < (newer[0]?.time ?? Infinity)), ...newer];
   const start = (samples.at(-1)?.time ?? 0) - WINDOW_MS;
   return samples.filter(({ time }) => time >= start);

@@ -76,7 +76,7 @@ function comparison(nodes) {
     return h(Plot, { title, format, times, series });
   };
   return div(
-    { class: "columns" },
+    { class: "columns comparison", "aria-busy": nodes.some(isPending) },
     plot("Bytes in", byteRate, (sample) => sample.bytesIn),
     plot("Bytes out", byteRate, (sample) => sample.bytesOut),
     plot("Produce p99", duration, (sample) => sample.produce.p99),

@@ -10,6 +10,7 @@ import { notice } from "../../components/notice.js";
 import { bytes } from "../../lib/format.js";
 import { bytesOf, hex, hexDump, jsonTokens } from "../../lib/payload.js";
 import { code, div, h3, multiline, pre, span, useState } from "../../lib/view.js";
+import { manualLink } from "../manual.js";
 
 /** @typedef {"json" | "text" | "hex"} Format Only `json` decodes. Bytes that are not text are shown as hex, and text that is not JSON as text. */
 
@@ -94,7 +95,7 @@ export function PayloadBlock({ title, payload, format: chosen, actions }) {
   return div(
     { class: "stack tight" },
     toolbar(h3(title, " ", muted(notes.filter(Boolean).join(" · "))), div({ class: "actions" }, toggle, actions?.(format))),
-    decoded?.error && notice("warning", decoded.error),
+    decoded?.error && notice("warning", span(decoded.error), " ", manualLink("schemas.md", "About decoding")),
     pre(
       { class: text === null ? "hex" : undefined, role: "group", "aria-label": title },
       text !== null && format === "json" ? indented(text) : multiline(text ?? hexDump(bytesOf(payload))),

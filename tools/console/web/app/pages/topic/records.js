@@ -98,10 +98,9 @@ function QueryForm({ query, partitionCount, onRepeat }) {
     field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "All" })),
     field("Key contains", textInput(bind("key"))),
     field("Header", textInput(bind("header"), { placeholder: "name=text", title: "name=text or name" })),
-    field("Field", textInput(bind("field"), { placeholder: "user.id=7", title: "path=value, path~text or path" })),
+    field("Field", textInput(bind("field"), { class: "wide", placeholder: "user.id=7", title: "path=value, path~text or path" })),
     field("Anything contains", textInput(bind("text"))),
-    checkbox("Ignore case", ignoresCase, setIgnoresCase),
-    checkbox("Uncommitted", isUncommitted, setUncommitted),
+    div({ class: "lines" }, checkbox("Ignore case", ignoresCase, setIgnoresCase), checkbox("Uncommitted", isUncommitted, setUncommitted)),
     button({ class: "button" }, "Find"),
   );
 }
@@ -119,8 +118,8 @@ function Results({ query }) {
     switcher("segments", "Format", FORMATS.map((to) => [FORMAT_NAMES[to], hrefWith({ format: to }), to === format])),
     records.length > 0 && h(ListActions, { query, records, hasMore: !isLive && Boolean(scan?.cursor ?? scan?.isTrimmed) }),
   ];
-  const note = isLive ? badge(isRunning ? "Live" : "Paused", isRunning ? "good" : "neutral") : scan?.cursor && isSearch(query) && progress(scan);
-  const none = isLive ? "Waiting for new records…" : scan?.cursor ? "No match so far." : "No records found.";
+  const note = isLive ? badge(isRunning ? "Live" : "Paused", isRunning ? "good" : "neutral") : scan?.cursor && isSearch(query) && progress(scan, isRunning);
+  const none = isLive ? "Waiting for new records…" : scan?.cursor ? `No ${isSearch(query) ? "match" : "record"} so far.` : "No records found.";
   return div(
     { class: "stack", "aria-busy": !scan && !error },
     error && failure(error),
@@ -155,10 +154,14 @@ function isSearch(query) {
   return Boolean(query.key || query.header || query.field || query.text);
 }
 
-/** @param {Scan} scan */
-function progress({ passedOffsets, remainingOffsets }) {
+/**
+ * @param {Scan} scan
+ * @param {boolean} isRunning
+ */
+function progress({ passedOffsets, remainingOffsets }, isRunning) {
   const done = Math.floor((100 * passedOffsets) / Math.max(1, passedOffsets + remainingOffsets));
-  return span({ role: "progressbar", "aria-label": "Search", "aria-valuenow": done }, inline(bar(done / 100, "info"), `${done}% searched`));
+  const state = inline(bar(done / 100, isRunning ? "info" : "neutral"), span(`${done}% searched`), !isRunning && badge("Paused"));
+  return span({ role: "progressbar", "aria-label": "Search", "aria-valuenow": done }, state);
 }
 
 /**
