@@ -15,7 +15,7 @@ const LISTS = ["overview", "brokers", "cores", "topics", "groups", "transactions
 const RECORD = "topics/orders?from=oldest&partition=0&field=customer.city%3DOslo&open=0:3";
 const DETAILS = [
   RECORD, "topics/orders/partitions", "topics/orders/groups", "topics/orders/configs", "topics/__consumer_offsets?from=oldest&open=0:0",
-  "topics/dlq.orders?open=0:1", "groups/billing", "groups/billing/members", "groups/billing/rebalances", "groups/workers/deliveries",
+  "topics/dlq.orders?from=time&time=0&open=0:1", "groups/billing", "groups/billing/members", "groups/billing/rebalances", "groups/workers/deliveries",
   "groups/workers/configs", "brokers/1", "brokers/1/configs", "brokers/2/load", "overview?node=2", "cores?node=3", "access?tab=quotas",
   "manual/console.md",
 ];
@@ -24,6 +24,7 @@ const DIALOGS = [
   ["topics", "Create topic"], [RECORD, "Produce record", "Produce again", "Change replication", "Empty"],
   ["topics/dlq.orders", "Move dead letters back"], ["groups/archive", "Delete", "Reset offsets"],
 ];
+const BALANCER = ["enable=true", "interval.ms=1000", "disk.percent.max=100"].map((setting) => `corelog.balancer.${setting}`);
 const PLOT_MS = 35_000;
 
 const reviewFolder = process.argv[2];
@@ -37,6 +38,7 @@ let isBusy = true;
 try {
   await withCluster({ overrides: (cluster) => [...cluster.peerSettings(), ...settings] }, reviewFolder ? review : manual);
   if (reviewFolder) {
+    await withCluster({ overrides: (cluster) => [...cluster.peerSettings(), ...BALANCER] }, reviewBalancer);
     await withCluster({ isSecure: true }, reviewAccess);
     await withCluster({ isSecure: true, format: formatWithMutualTls }, reviewCertificate);
   }
@@ -106,6 +108,13 @@ async function reviewFailures(tab, cluster) {
   cluster.kill(1);
   await tab.see("does not respond");
   await save(tab, "broken node");
+}
+
+async function reviewBalancer(tab, cluster) {
+  await cluster.tool("topics --create --topic skewed --replica-assignment 1,1,1");
+  await show(tab, "overview");
+  await tab.page.getByRole("table", { name: "Recent moves" }).waitFor();
+  await save(tab, "busy balancer");
 }
 
 async function reviewAccess(tab, cluster) {
