@@ -1,7 +1,7 @@
 // Decoded records in the page and in exports, and what can be done with a record.
 
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after } from "node:test";
 import kafkajs from "kafkajs";
