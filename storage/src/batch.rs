@@ -35,6 +35,7 @@ const CRC_AT: usize = 17;
 
 const TRANSACTIONAL: i16 = 1 << 4;
 const CONTROL: i16 = 1 << 5;
+const DELETE_HORIZON: i16 = 1 << 6;
 const APPEND_TIME: i16 = 1 << 3;
 
 /// The outcome of a transaction, as recorded in its marker.
@@ -263,6 +264,13 @@ impl Header {
     #[must_use]
     pub fn control(&self) -> bool {
         self.magic == 2 && self.attributes & CONTROL != 0
+    }
+
+    /// Whether a cleaner has removed records from this batch, or has set the time at which it will.
+    #[must_use]
+    pub fn is_compacted(&self) -> bool {
+        self.magic == 2
+            && (self.attributes & DELETE_HORIZON != 0 || i64::from(self.count) <= self.last.0 - self.base.0)
     }
 
     /// The fields needed for an append. `batch` is the whole batch, and is read only for a transaction

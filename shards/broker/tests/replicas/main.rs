@@ -1,6 +1,7 @@
 //! Replication tests: a leader with scripted followers, and two brokers whose requests the test relays.
 
 mod catch_up;
+mod compacted_repair;
 mod events;
 mod follower;
 mod leader;

@@ -54,6 +54,8 @@ pub(in crate::partitions) struct Following {
     /// Holes before this offset are not repaired: the leader lacks their records too, or lacks later records
     /// that this replica has.
     pub holes_from: Offset,
+    /// The first offset of a hole whose repair also replaces the records before it.
+    pub widened_hole: Option<Offset>,
     /// The follower has fetched from its log end while out of sync, so the controller may have it in the ISR
     /// before the local metadata does.
     pub may_have_joined: bool,
@@ -195,6 +197,13 @@ impl Partitions {
         }
         if entry.diverging_epoch.epoch >= 0 {
             let theirs = Offset(entry.diverging_epoch.end_offset);
+            // A leader that was built from a compacted log lacks the epochs that have no record left.
+            if theirs >= requested.offset
+                && let Some(hole) = partition.hole_to_fill(node).filter(|hole| partition.may_widen(*hole))
+            {
+                partition.following.widened_hole = Some(hole.from);
+                return Err(ReplicationFailure::Retry);
+            }
             let own = partition.log.end_offset_for_epoch(LeaderEpoch(entry.diverging_epoch.epoch));
             let to = own.map_or(theirs, |(_, own)| own.min(theirs));
             if !(Offset::ZERO..requested.offset).contains(&to) {

@@ -5,6 +5,9 @@
 //! fetching without writing until the leader has returned every record that a truncation at the hole would
 //! discard. Only then does it truncate and fetch again, so those records cross the network twice.
 //!
+//! If the leader has compacted those records, it may have removed the tombstones and transaction markers of
+//! records that the follower has before its hole. The follower then widens the hole to its log start offset.
+//!
 //! A leader always keeps its holes: if it truncated there, its followers would discard their intact copies.
 //!
 //! Invariants:
@@ -43,6 +46,8 @@ enum Comparison {
     All,
     /// The leader cannot return the record at this offset.
     Lacks(Offset),
+    /// The leader has compacted its batches.
+    Compacted,
 }
 
 impl Partitions {
@@ -74,8 +79,10 @@ impl Partitions {
         let leaders_end =
             Offset(entry.high_watermark).max(partition.following.epoch_start.unwrap_or_default());
         let (from, committed_end) = (partition.verified_end(hole), partition.log.end().min(leaders_end));
+        // A fetch from a later hole may have joined the ISR, which then depends on the earlier records.
+        let may_widen = hole.from < leaders_end && partition.may_widen(hole);
         let comparison = match partition.skip_holes(from) {
-            _ if entry.error_code == 0 => partition.compare(hole, records),
+            _ if entry.error_code == 0 => partition.compare(hole, records, may_widen),
             // Both replicas have lost these records, and the hole would stop compaction for good.
             end if end > from && entry.error_code == ErrorCode::CorruptMessage.code() => {
                 Comparison::Upto(end)
@@ -83,7 +90,13 @@ impl Partitions {
             _ => Comparison::Lacks(from),
         };
         match comparison {
+            Comparison::Compacted => partition.following.widened_hole = Some(hole.from),
+            // This replica keeps its records before the hole, so that the leader can be repaired from them.
+            Comparison::Lacks(offset) if Some(offset) < partition.following.widened_hole => {
+                partition.following.holes_from = partition.following.widened_hole.take().unwrap_or(offset);
+            }
             Comparison::Lacks(offset) => {
+                partition.following.widened_hole = None;
                 (partition.following.holes_from, partition.following.verified_end) =
                     (hole.end.max(offset), None);
                 let mut fields = hole_fields(partition, &hole);
@@ -249,11 +262,17 @@ impl Partition {
             return None;
         }
         let own = &node.identity.id;
-        let hole = Hole { from: hole.from.max(from), ..*hole };
+        let is_widened = self.following.widened_hole == Some(hole.from);
+        let hole = Hole { from: if is_widened { from } else { hole.from.max(from) }, ..*hole };
         let is_needed =
             image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
         (self.following.spare_from == Some(hole.from) || !(is_needed || self.following.may_have_joined))
             .then_some(hole)
+    }
+
+    /// Whether this is a compacted log with records before `hole` that a repair can replace.
+    pub(super) fn may_widen(&self, hole: Hole) -> bool {
+        self.config.is_compacted() && hole.from > self.following.holes_from.max(self.log.log_start())
     }
 
     /// Whether the ISR needs a replica that has been serving with its holes, as Kafka's would still be. That
@@ -279,7 +298,7 @@ impl Partition {
     }
 
     /// Compares the leader's next batches with this log.
-    fn compare(&self, hole: Hole, mut records: &[u8]) -> Comparison {
+    fn compare(&self, hole: Hole, mut records: &[u8], may_widen: bool) -> Comparison {
         let mut next = self.verified_end(hole);
         while next < self.log.end() {
             let header = match Header::parse(records) {
@@ -294,6 +313,9 @@ impl Partition {
             let has_gap = fills_nothing || header.base > self.skip_holes(next);
             if !header.crc_matches(batch) || (is_v2 && has_gap && !self.log.config().has_gaps) {
                 return Comparison::Lacks(next);
+            }
+            if may_widen && (header.base > next || header.is_compacted()) {
+                return Comparison::Compacted;
             }
             if is_v2
                 && self.skip_holes(header.last) == header.last

@@ -77,6 +77,9 @@ impl Partitions {
                 (Level::Info, "truncated log fully; restarting after a remote segment")
             }
             Some(_) => (Level::Info, "truncated log fully; restarting at the leader's log start offset"),
+            None if partition.following.widened_hole.is_some() => {
+                (Level::Warn, "truncating log before a corrupt batch; fetching the leader's compacted log")
+            }
             None if partition
                 .log
                 .holes()

@@ -38,6 +38,7 @@ struct Replica {
     /// The start of the latest epoch. It decreases if a new leader fails to write fetched records.
     epoch_start: i64,
     holes_count: usize,
+    is_compacted: bool,
     /// The ISR and the proposed ISR, with one bit per node.
     isr: u8,
     proposed: u8,
@@ -85,8 +86,9 @@ impl Known {
         };
         let Some(leaders) = leaders else { panic!("P9 a log without a leader is truncated: {at}") };
         let own = self.epochs[number].epoch_for(Offset(end));
-        let is_damaged =
-            before.holes_count > 0 && self.holes.iter().any(|hole| (hole.0..hole.1).contains(&end));
+        // The repair of a compacted log may also replace the records before the hole.
+        let is_repair = |hole: &(i64, i64)| end < hole.1 && (hole.0 <= end || before.is_compacted);
+        let is_damaged = before.holes_count > 0 && self.holes.iter().any(is_repair);
         let agrees = end >= before.start && own.is_some() && own == leaders.epoch_for(Offset(end));
         assert!(is_damaged || !agrees, "P9 a follower gives up what its leader has: {at}");
     }
@@ -138,6 +140,7 @@ impl Replica {
             leo: leo.0,
             epoch_start: log.epochs().latest().map_or(-1, |latest| latest.start.0),
             holes_count: log.holes().len(),
+            is_compacted: log.config().has_gaps,
             isr: bits(&isr.members),
             proposed,
             partition_epoch: isr.partition_epoch,

@@ -1,0 +1,112 @@
+//! Repairs of a follower whose leader has compacted its log further.
+
+use protocol::records::BatchBuilder;
+use protocol::{Offset, ProducerEpoch, ProducerId};
+use sim::assemble::Shape;
+use sim::disk::Crash;
+use sim::rig::Rig;
+use sim::rig::records::partition_in;
+
+use crate::script::{Pair, abort, batches, fetch, isr, log, proposed, row, send, set, write};
+
+/// Each batch gets its own segment. Only broker 1 compacts, and only broker 2 scrubs.
+fn pair(fetch_bytes: &str) -> Pair {
+    let one = Shape::with(&[
+        ("log.cleaner.backoff.ms", "100"),
+        ("transaction.partition.verification.enable", "false"),
+    ]);
+    let two = Shape::with(&[("corelog.scrub.interval.ms", "100"), ("replica.fetch.max.bytes", fetch_bytes)]);
+    let mut pair = Pair::of([one, two], 1);
+    pair.apply(&[set("internal.segment.bytes", "100"), set("cleanup.policy", "compact")]);
+    pair.one.apply(&[set("min.cleanable.dirty.ratio", "0"), set("delete.retention.ms", "100")]);
+    pair.two.apply(&[set("min.cleanable.dirty.ratio", "1")]);
+    pair
+}
+
+/// Three compactions: for records, for delete horizons, and for tombstones and markers.
+fn compact(pair: &mut Pair) {
+    for key in ["x", "y", "z"] {
+        write(&mut pair.one, key);
+        pair.pass(500);
+    }
+}
+
+fn rot(rig: &Rig, segment: i64) {
+    rig.disk().rot(&rig.path(&format!("t-0/{segment:020}.log")), |bytes| bytes[65] ^= 1);
+}
+
+/// Corrupts a batch of broker 2, and then takes that broker out of the ISR.
+fn repair(pair: &mut Pair, offset: i64) {
+    rot(&pair.two, offset);
+    pair.pass(2_000);
+    assert_eq!(pair.two.lines("found corrupt batches"), 1);
+    assert_eq!(pair.two.lines("truncating log"), 0, "it may still be elected");
+    pair.apply(&[isr(&[1])]);
+    pair.pass(2_000);
+}
+
+#[test]
+fn a_repair_does_not_restore_a_key_whose_tombstone_the_leader_has_removed() {
+    for fetch_bytes in ["1", "1000"] {
+        let mut pair = pair(fetch_bytes);
+        write(&mut pair.one, "k a");
+        let mut tombstone = BatchBuilder::new(Offset(0));
+        tombstone.append(pair.one.now().wall, Some(b"k"), None, []);
+        send(&mut pair.one, 0, 1, tombstone, &[]);
+        write(&mut pair.one, "a");
+        compact(&mut pair);
+        repair(&mut pair, 1);
+        pair.agree_on("3@5 4@5 5@5 6@5");
+    }
+}
+
+#[test]
+fn a_repair_does_not_keep_an_aborted_record_whose_marker_the_leader_has_removed() {
+    let mut pair = pair("1000");
+    for (key, sequence) in [("k", 0), ("l", 1)] {
+        let batch = BatchBuilder::new(Offset(0)).producer(ProducerId(7), ProducerEpoch(0), sequence);
+        send(&mut pair.one, 0, 1, batch.transactional(true), &[key]);
+        write(&mut pair.one, "a");
+        abort(&mut pair.one, 7);
+    }
+    compact(&mut pair);
+    repair(&mut pair, 1);
+    pair.agree_on("3@5 4@5 5@5 6@5 7@5 8@5");
+}
+
+#[test]
+fn a_repair_truncates_at_the_hole_if_the_leader_has_an_earlier_one() {
+    let mut pair = pair("1000");
+    write(&mut pair.one, "j k a a");
+    compact(&mut pair);
+    pair.elect(1, 6);
+    rot(&pair.one, 1);
+    pair.one.restart_after(Crash::Process);
+    pair.one.join();
+    assert_eq!(row(&mut pair.one, &fetch(1)).error_code, 56);
+    rot(&pair.two, 2);
+    pair.restart_two(Crash::Process);
+    pair.pass(6_000);
+    assert_eq!(batches(&log(&pair.two)), "0@5 1@5 3@5 4@5 5@5 6@5");
+    assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
+}
+
+#[test]
+fn a_leader_epoch_that_compaction_has_removed_does_not_truncate_an_in_sync_follower() {
+    let mut pair = pair("1000");
+    for (epoch, keys) in [(6, "k"), (7, "a a"), (8, "a")] {
+        pair.apply(&[partition_in(epoch, 1, 0, &[1, 2], &[1, 2], 1)]);
+        write(&mut pair.one, keys);
+    }
+    pair.pass(1_500);
+    compact(&mut pair);
+    // As on a replica that was built from a compacted log.
+    pair.disconnect();
+    pair.one.close();
+    pair.one.write("t-0/leader-epoch-checkpoint", b"0\n2\n6 0\n8 3\n");
+    pair.one.restart_after(Crash::Process);
+    pair.one.join();
+    pair.pass(1_500);
+    repair(&mut pair, 2);
+    pair.agree_on("0@6 3@8 4@8 5@8 6@8");
+}
