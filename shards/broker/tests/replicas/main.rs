@@ -9,4 +9,5 @@ mod repair;
 mod resigning;
 mod script;
 mod slow;
+mod tail;
 mod truncation;
