@@ -1,7 +1,10 @@
 //! Turns `corelog.failover=fast` on and off node by node, beside a Kafka node that is broker and voter. All
-//! session and fetch timeouts have their defaults.
+//! session and fetch timeouts have their defaults. While it is on, Kafka succeeds a frozen leader and a
+//! corrupt one.
 
 use super::deployment::await_preferred_leaders;
+use super::keyed::KeyedTopic;
+use super::repair;
 use crate::host::Broker;
 use crate::report::Report;
 use it::cluster::{BOTH, Cluster, Voters, wait_until};
@@ -9,8 +12,11 @@ use it::ledger::Ledger;
 use std::time::Duration;
 
 const KAFKA_ID: i32 = 1;
-const SETTINGS: [(&str, &str); 2] =
-    [("min.insync.replicas", "2"), ("log.cleaner.dedupe.buffer.size", "16777216")];
+const SETTINGS: [(&str, &str); 3] = [
+    ("min.insync.replicas", "2"),
+    ("log.cleaner.dedupe.buffer.size", "16777216"),
+    ("log.cleaner.backoff.ms", "200"),
+];
 
 /// Returns how many checks failed.
 pub fn run() -> u32 {
@@ -54,11 +60,10 @@ fn switch_on_and_off() -> String {
 
     // The other node does have a short session.
     let standby = if active == 2 { 3 } else { 2 };
-    cluster[standby].signal("STOP");
-    wait_until("it is fenced early", || {
-        cluster[active].times_logged("timed out (corelog.failover=fast)") > 0
-    });
-    cluster[standby].signal("CONT");
+    replace_frozen_leader(&cluster, standby, active);
+    observe(&cluster);
+
+    repair::repair_from_kafka(&cluster, [standby, KAFKA_ID, active]);
     observe(&cluster);
 
     for id in [standby, active] {
@@ -70,10 +75,38 @@ fn switch_on_and_off() -> String {
     format!("active controllers {controllers:?}, of which {KAFKA_ID} is Kafka")
 }
 
+/// Both Corelog nodes have records in their tails that Kafka, the next leader, lacks.
+fn replace_frozen_leader(cluster: &Cluster, leader: i32, active: i32) {
+    // At this minimum, Kafka stays in the ISR however slow it is.
+    let mut topic =
+        KeyedTopic::create(cluster, "tail", [leader, KAFKA_ID, active], &["min.insync.replicas=3"]);
+    topic.write(leader, -1, "a=1");
+    wait_until("a consumer is at the follower's end", || topic.keys(active).is_some_and(|keys| keys == "a"));
+    cluster[KAFKA_ID].signal("STOP");
+    topic.write(leader, 1, "x=1 x=2 x=3 y=1");
+    cluster[leader].signal("STOP");
+    cluster[KAFKA_ID].signal("CONT");
+    wait_until("it is fenced early", || {
+        cluster[active].times_logged("timed out (corelog.failover=fast)") > 0
+    });
+    topic.await_leader(KAFKA_ID);
+    topic.write(KAFKA_ID, 1, "b=1 c=1 d=1 e=1");
+    cluster[leader].signal("CONT");
+    for id in cluster.ids() {
+        wait_until("it serves Kafka's records", || {
+            // Kafka's pending fetch may have taken an x.
+            let keys = topic.keys(id).unwrap_or_default().replace('x', "");
+            assert!("abcde".starts_with(&keys), "node {id} serves {keys}");
+            keys == "abcde"
+        });
+    }
+}
+
 fn restart(cluster: &mut Cluster, id: i32, failover: &str) {
     assert!(cluster[id].stop().success());
     let text = std::fs::read_to_string(cluster[id].properties()).expect("it was written");
-    cluster[id].folder().file("server.properties", &format!("{text}corelog.failover={failover}\n"));
+    let text = format!("{text}{}corelog.failover={failover}\n", repair::PROPERTIES);
+    cluster[id].folder().file("server.properties", &text);
     cluster.start([id]);
 }
 

@@ -9,6 +9,8 @@ mod denied;
 mod deployment;
 mod evidence;
 pub mod failover;
+mod keyed;
+mod repair;
 mod resize;
 mod security;
 pub mod soak;
