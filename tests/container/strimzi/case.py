@@ -12,6 +12,7 @@ from .resource import CLUSTER_ID, COMBINED
 
 THREE_COMBINED = dict.fromkeys(range(3), COMBINED)
 REPLICATED = {"default.replication.factor": 3, "min.insync.replicas": 2}
+FAST_FAILOVER = REPLICATED | {"corelog.failover": "fast"}
 SCRAM = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512",
          "sasl.jaas.config": 'org.apache.kafka.common.security.scram.ScramLoginModule required username="reader" password="secret";'}
 

@@ -74,14 +74,17 @@ class Pod:
     def warnings(self):
         return [line for line in self.container.lines if re.search(r"\b(WARN|ERROR|level=(warn|error))\b|^warning", line)]
 
+    def signal(self, name):
+        sh(*self.container.runc, "kill", self.container.name, name)
+
     def kill(self):
-        sh(*self.container.runc, "kill", self.container.name, "KILL")
+        self.signal("KILL")
         self.container.wait()
 
     def terminate(self):
         """Returns the exit code, which is 137 if the grace period ran out."""
         if self.container.process.poll() is None:
-            sh(*self.container.runc, "kill", self.container.name, "TERM")
+            self.signal("TERM")
         try:
             self.container.process.wait(GRACE_PERIOD_S)
         except subprocess.TimeoutExpired:

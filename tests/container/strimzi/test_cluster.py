@@ -3,7 +3,7 @@
 import re
 
 from .authority import Certificate
-from .case import REPLICATED, THREE_COMBINED, StrimziCase
+from .case import FAST_FAILOVER, REPLICATED, THREE_COMBINED, StrimziCase
 from .kubernetes import Namespace
 from .operator import eventually
 from .resource import AUDIENCE, BROKER, CONTROLLER, Spec
@@ -37,6 +37,22 @@ class Cluster(StrimziCase):
             self.operator.delete_pod(node)
         self.operator.reconcile()
         self.assert_has_every_record()
+
+    def test_fast_failover_is_turned_on_and_off_by_rolling_restarts(self):
+        self.deploy(Spec(THREE_COMBINED, config=REPLICATED))
+        with self.load():
+            for config in [FAST_FAILOVER, FAST_FAILOVER | {"auto.create.topics.enable": "false"}]:
+                self.spec.config = config
+                self.assert_rolls()
+            # The active controller was restarted last, so its successor has seen the heartbeats of the third pod.
+            leader = self.operator.controllers("quorum")["leader"]
+            standby = next(pod for pod in self.pods.values() if pod.node.id != leader)
+            self.wait_for_records()
+            standby.signal("STOP")
+            eventually("it is fenced early", lambda: any("timed out (corelog.failover=fast)" in it.container.log() for it in self.pods.values()))
+            standby.signal("CONT")
+            self.spec.config = REPLICATED
+            self.assert_rolls()
 
     def test_the_cluster_ca_is_replaced_in_three_rolling_restarts(self):
         self.deploy(Spec(THREE_COMBINED, config=REPLICATED))
