@@ -122,7 +122,7 @@ fn compaction_resumes_after_the_batch_that_stopped_it_is_repaired() {
 
 #[test]
 fn a_hole_is_repaired_while_its_log_moves_to_another_log_dir() {
-    for head_start_ms in [0, 1_000] {
+    for (head_start_ms, is_leader_reachable) in [(0, true), (1_000, true), (1_000, false)] {
         let two = Shape { dirs: vec![0, 1], ..Shape::with(&[SCRUB]) };
         let mut pair = with_hole(Pair::of([Shape::with(&[]), two], 1));
         // At this metadata version a move needs no acknowledgement from the controller.
@@ -135,13 +135,19 @@ fn a_hole_is_repaired_while_its_log_moves_to_another_log_dir() {
         pair.two.send(2, &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }] });
         // The move's jobs overtake those of the repair.
         for _ in 0..40 {
-            pair.pass(20);
+            match is_leader_reachable {
+                true => pair.pass(20),
+                false => pair.two.pass(20),
+            }
             if let Some(last) = pair.two.running().held_jobs().checked_sub(1) {
                 pair.two.run_job(last);
             }
         }
         pair.two.run_jobs();
+        pair.two.pass(3_000);
         pair.two.shape.dirs.reverse();
+        let is_corrupt = pair.two.read(FIRST).expect("it has moved").get(135..145) == Some(&[0xff; 10]);
+        assert_eq!(pair.two.read(MARK).is_some(), is_corrupt, "a restart must find the hole");
         pair.agree_on(ALL);
         assert_eq!(pair.two.lines("found corrupt batches"), 1);
     }

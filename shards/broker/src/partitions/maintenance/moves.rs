@@ -101,7 +101,8 @@ pub(super) struct Situation {
     pub assigned: Option<u16>,
     pub is_offline: bool,
     pub is_stopping: bool,
-    pub is_truncation_pending: bool,
+    /// A truncation or the patch of a hole is about to change bytes of the log.
+    pub is_rewrite_pending: bool,
 }
 
 pub(super) enum Step {
@@ -220,9 +221,10 @@ impl Moves {
         let Some(one) = self.moves.get_mut(&key).filter(|one| one.stage != Stage::Working) else {
             return Step::Wait;
         };
-        let &Situation { dir, assigned, is_offline, is_stopping, is_truncation_pending } = situation;
-        if one.stage == Stage::Copying && is_truncation_pending && !is_stopping {
-            // Copying pauses, because the pending truncation can start only while no copy job is in flight.
+        let &Situation { dir, assigned, is_offline, is_stopping, is_rewrite_pending } = situation;
+        if one.stage == Stage::Copying && is_rewrite_pending && !is_stopping {
+            // A truncation can start only while no copy job is in flight. A copy that overtook a patch would
+            // have the corrupt bytes without their hole mark.
             node.timers.insert(now.after_ms(RETRY_MS), Timer::Move(key));
             return Step::Wait;
         }

@@ -131,18 +131,16 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some((key, _)) = self.end(token) else { return };
-        // A move to another log dir may have copied the corrupt bytes meanwhile.
-        let is_filled = result.is_ok() && !self.moves.is_moving(key);
         if let Some(partition) = self.get(key) {
-            partition.log.end_patch(hole, is_filled);
-            if is_filled {
+            partition.log.end_patch(hole, result.is_ok());
+            if let Err(failure) = result {
+                let dir = partition.dir;
+                self.on_io_failure(node, dir, failure, effects);
+            } else {
                 (partition.following.spare_from, partition.following.verified_end) = (None, None);
                 partition.cleaner.on_repaired();
                 let message = "repaired corrupt batches with the leader's copy";
                 effects.log(Level::Info, message, hole_fields(partition, &hole));
-            } else if let Err(failure) = result {
-                let dir = partition.dir;
-                self.on_io_failure(node, dir, failure, effects);
             }
         }
         self.replication.dirty.push(key);
