@@ -3,14 +3,15 @@
 use broker::messages::ids::PartitionKey;
 use protocol::records::Batches;
 use protocol::{PartitionIndex, Rng};
+use sim::disk::Crash;
 use sim::seeds;
 use storage::names;
 
 use crate::audit::replica_on;
 use crate::clients::KEPT;
 use crate::cluster::Cluster;
-use crate::plan::Plan;
-use crate::simulation::Simulation;
+use crate::plan::{FaultKind, Plan, pick};
+use crate::simulation::{Report, Simulation};
 use crate::tiered::THREE_NODES;
 use crate::{outages, sum_up};
 
@@ -30,11 +31,13 @@ impl Cluster {
     }
 
     /// Flips a bit in a batch of a closed segment, unless that batch is in `rotten` already.
-    fn rot(&self, number: usize, rng: &mut Rng, rotten: &mut Vec<i64>) {
+    fn rot(&mut self, number: usize, rng: &mut Rng, rotten: &mut Vec<i64>) {
         let host = &self.hosts[number];
         let log = &replica_on(host, self.first_partition()).expect("it is open").log;
         let index = rng.below(log.segments_count() as u64 - 1) as usize;
         let (base, ..) = log.segments().nth(index).expect("it has rolled");
+        let (end, ..) = log.segments().nth(index + 1).expect("it is closed");
+        self.audit.allow_rot(self.first_partition(), number, end);
         host.disk.rot(&names::segment_path(log.dir(), base, names::LOG), |bytes| {
             let batches = Batches::new(bytes).map_while(Result::ok);
             let batches = Vec::from_iter(batches.map(|it| (it.base_offset().0, it.total_len())));
@@ -56,39 +59,57 @@ impl Cluster {
 }
 
 /// The final audit compares the files of every replica with all committed batches.
+fn run(seed: u64, restarts_count: u64) -> Report {
+    let (rng, mut rotten) = (&mut Rng::new(seed), Vec::new());
+    let is_tiered = seed % 2 == 1;
+    let plan = match is_tiered {
+        true => Plan::offloading(seed, THREE_NODES),
+        false => Plan { seed, ..outages::plan(1, 4, false) },
+    };
+    let mut simulation = Simulation::with_topics(&plan.clone().with_scrubbing());
+    simulation.add(|client| client.set_config(KEPT, "internal.segment.bytes", "1000"));
+    simulation.add(|client| client.set_config(KEPT, "local.retention.ms", "-2"));
+    simulation.settle();
+    simulation.produce(25);
+    for id in &plan.brokers {
+        if rotten.is_empty() || !rng.one_in(4) {
+            simulation.on(|cluster| cluster.rot(*id as usize, rng, &mut rotten));
+        }
+    }
+    simulation.pass(rng.below(6_000));
+    for _ in 0..restarts_count {
+        let crash = FaultKind::Crash(pick(rng, &[Crash::Process, Crash::Machine]), rng.below(8));
+        let kind = pick(rng, &[crash, crash, FaultKind::Stop]);
+        simulation.inflict(pick(rng, &plan.brokers) as usize, kind, rng.below(3_000));
+        simulation.pass(rng.below(4_000));
+    }
+    if restarts_count > 0 {
+        simulation.settle();
+    }
+    for round in 0.. {
+        simulation.produce(2);
+        if round > 0 && !simulation.on(|cluster| cluster.has_holes()) {
+            break;
+        }
+        assert!(round < 25, "the batches at {rotten:?} are not repaired");
+    }
+    simulation.add(async |mut client| client.drain().await);
+    simulation.settle();
+    let report = simulation.end();
+    // The marks lack the log messages of a node that crashed in a disk operation.
+    let is_logged = report.marks.contains_key("found corrupt batches; fetches of these offsets fail");
+    assert!(is_logged || restarts_count > 0);
+    report
+}
+
 #[test]
 fn seeded_bit_rot_at_different_offsets_is_repaired_on_every_replica() {
-    sum_up(seeds::run("ROT", 3, |seed| {
-        let (rng, mut rotten) = (&mut Rng::new(seed), Vec::new());
-        let is_tiered = seed % 2 == 1;
-        let plan = match is_tiered {
-            true => Plan::offloading(seed, THREE_NODES),
-            false => Plan { seed, ..outages::plan(1, 4, false) },
-        };
-        let mut simulation = Simulation::with_topics(&plan.clone().with_scrubbing());
-        simulation.add(|client| client.set_config(KEPT, "internal.segment.bytes", "1000"));
-        simulation.add(|client| client.set_config(KEPT, "local.retention.ms", "-2"));
-        simulation.settle();
-        simulation.produce(25);
-        for id in &plan.brokers {
-            if rotten.is_empty() || !rng.one_in(4) {
-                simulation.on(|cluster| cluster.rot(*id as usize, rng, &mut rotten));
-            }
-        }
-        simulation.pass(rng.below(6_000));
-        for round in 0.. {
-            simulation.produce(2);
-            if round > 0 && !simulation.on(|cluster| cluster.has_holes()) {
-                break;
-            }
-            assert!(round < 25, "the batches at {rotten:?} are not repaired");
-        }
-        simulation.add(async |mut client| client.drain().await);
-        simulation.settle();
-        let report = simulation.end();
-        assert!(report.marks.contains_key("found corrupt batches; fetches of these offsets fail"));
-        report
-    }));
+    sum_up(seeds::run("ROT", 3, |seed| run(seed, 0)));
+}
+
+#[test]
+fn seeded_bit_rot_is_repaired_despite_crashes() {
+    sum_up(seeds::run("ROT", 1, |seed| run(seed, 1 + seed % 3)));
 }
 
 /// The controller prefers the first two replicas, which both lack the batch.
@@ -102,7 +123,7 @@ fn replicas_with_the_same_corrupt_batch_return_to_the_isr_and_are_repaired_if_on
         simulation.on(|cluster| {
             let key = cluster.first_partition();
             let state = cluster.audit.image.partition(key.topic, key.partition).expect("it exists");
-            for id in &state.replicas[..count] {
+            for id in state.replicas.clone().iter().take(count) {
                 cluster.rot(id.0 as usize, &mut Rng::new(1), &mut Vec::new());
             }
         });

@@ -52,6 +52,9 @@ pub struct Known {
     replicas: [Option<Replica>; NODES_MAX],
     /// The offset up to which each replica was checked in its current incarnation.
     compared: [i64; NODES_MAX],
+    /// The end offset of each replica's segment with injected bit rot, of which the replica may not know yet.
+    /// Only the final check reads below it again.
+    rotten_end: [i64; NODES_MAX],
     /// The highest log end offset of each replica.
     reached: [i64; NODES_MAX],
     /// The leader of each leader epoch.
@@ -189,6 +192,11 @@ impl Audit {
         let known = self.partitions.entry(key).or_default();
         known.deleted = known.deleted.max(end);
         known.deleted
+    }
+
+    /// Allows corrupt batches below `end` in a replica's files, until the final check.
+    pub fn allow_rot(&mut self, key: PartitionKey, number: usize, end: Offset) {
+        self.partitions.entry(key).or_default().rotten_end[number] = end.0;
     }
 
     /// Records this turn's commits of leaders that the next image removes, which cannot be seen later. Only a
@@ -329,7 +337,8 @@ impl Audit {
             *self.marks.entry("share state is pruned").or_default() += 1;
         }
         assert!(now.start <= known.deleted || is_compacted, "S9 records are deleted unasked: {at}");
-        let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(now.local_start), false);
+        let start = now.local_start.max(known.rotten_end[number]);
+        let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(start), false);
         // A follower refetches a known hole. The batches after it are compared once it is repaired.
         let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
         for entry in files.read(partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
