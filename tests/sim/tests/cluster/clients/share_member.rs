@@ -16,7 +16,7 @@ use sim::queue::MS;
 
 use super::{Client, KEPT, partitions_of};
 use crate::audit::{Entry, replica_on};
-use crate::plan::pick;
+use crate::plan::{FaultKind, pick};
 use crate::share::GROUP;
 
 const GAP: i8 = 0;
@@ -231,7 +231,7 @@ impl Client {
             for row in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 client.on_acknowledged(session, acknowledgements, row.partition_index, code(row.error_code));
             }
-            is_session_open(code(response.error_code))
+            client.is_session_open(code(response.error_code))
         });
         is_open.await.unwrap_or(false)
     }
@@ -292,7 +292,7 @@ impl Client {
                     .filter(|epoch| client.leads_in(session.broker, index) == Some(*epoch));
                 client.on_acquired(session, row, epoch);
             }
-            is_session_open(code(response.error_code))
+            client.is_session_open(code(response.error_code))
         });
         if let Some(is_open) = is_open.await {
             return is_open;
@@ -389,15 +389,23 @@ impl Client {
             Role::Follower(..) | Role::Offline => None,
         }
     }
-}
 
-fn is_session_open(error: ErrorCode) -> bool {
-    let is_expected = matches!(
-        error,
-        ErrorCode::None | ErrorCode::ShareSessionNotFound | ErrorCode::InvalidShareSessionEpoch
-    );
-    assert!(is_expected, "Q2 a share request fails as a whole: {error:?}");
-    error.is_none()
+    fn is_session_open(&self, error: ErrorCode) -> bool {
+        let is_expected = match error {
+            ErrorCode::None | ErrorCode::ShareSessionNotFound | ErrorCode::InvalidShareSessionEpoch => true,
+            // The shard that holds the sessions is stuck.
+            ErrorCode::ShareSessionLimitReached => self
+                .world()
+                .cluster
+                .plan
+                .faults
+                .iter()
+                .any(|it| matches!(it.kind, FaultKind::Freeze(Some(_)))),
+            _ => false,
+        };
+        assert!(is_expected, "Q2 a share request fails as a whole: {error:?}");
+        error.is_none()
+    }
 }
 
 /// Groups adjacent offsets into ranges: first offset, last offset, and one acknowledgement type for the range
