@@ -77,7 +77,8 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
         let shown = |of: &storage::producers::ProducerEntry| (of.epoch, of.last_sequence(), of.txn_first);
         assert_eq!(shown(known), shown(entry), "{name}: producer {id:?}");
     }
-    for epoch in made.epochs.entries() {
+    // If all records are deleted, only the rebuild still finds their last epoch.
+    for epoch in made.epochs.entries().iter().filter(|epoch| epoch.start < made.end) {
         let end = |of: &Loaded| of.epochs.end_offset_for(epoch.epoch, of.end);
         assert_eq!(end(&kept), end(&made), "{name}: {epoch:?}");
     }
