@@ -272,7 +272,10 @@ impl Model {
                     "{name}-{part}: the log starts at {start}, the record at {offset} is {} ms old",
                     wall - sent.at
                 );
-                entry.by_size = Some(start);
+                // Timestamps are not ordered, so a later segment may have expired in the same check.
+                if limits.retention_ms.is_none() || offset + 1 == start {
+                    entry.by_size = Some(start);
+                }
             }
         }
         entry.start = start;
