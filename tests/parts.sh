@@ -159,23 +159,25 @@ long_part() {
     *) need python3 java javac mvn; build || return;;
   esac
   case $1:$2 in
-    sim:node) SIM_SEEDS=${SIM_SEEDS:-5000} lives --test seeds --test coordinators --test settings;;
-    sim:groups) GROUPS_SEEDS=${GROUPS_SEEDS:-10000} lives --test group_lives;;
-    sim:transactions) TRANSACTIONS_SEEDS=${TRANSACTIONS_SEEDS:-1000} lives --test transaction_lives;;
-    sim:crashes) CRASHES_SEEDS=${CRASHES_SEEDS:-50} DAMAGES_SEEDS=${DAMAGES_SEEDS:-50} lives --test crashes;;
+    sim:node) count SIM_SEEDS 1500 5000; lives --test seeds --test coordinators --test settings;;
+    sim:groups) count GROUPS_SEEDS 3000 10000; lives --test group_lives;;
+    sim:transactions) count TRANSACTIONS_SEEDS 1000 1000; lives --test transaction_lives;;
+    sim:crashes) count CRASHES_SEEDS 50 50; count DAMAGES_SEEDS 50 50; lives --test crashes;;
     sim:directories) DIRECTORIES=all lives --test directories;;
     sim:cluster)
-      ROUGH_SEEDS=${ROUGH_SEEDS:-1000} CALM_SEEDS=${CALM_SEEDS:-100} TWICE_SEEDS=${TWICE_SEEDS:-200} \
-        ROT_SEEDS=${ROT_SEEDS:-100} HUNG_SEEDS=${HUNG_SEEDS:-100} STUCK_SEEDS=${STUCK_SEEDS:-5} lives --test cluster -- --skip bugs::;;
-    sim:failover) FAILOVER_SEEDS=${FAILOVER_SEEDS:-12} lives --test cluster failover::;;
-    sim:share) SHARE_SEEDS=${SHARE_SEEDS:-1000} lives --test cluster share::;;
+      # With fewer than 500 rough seeds, the rarest events need not occur.
+      count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
+      count ROT_SEEDS 100 100; count HUNG_SEEDS 100 100; count STUCK_SEEDS 5 5
+      lives --test cluster -- --skip={failover,share,tiered,full_days,balancing,bugs}::;;
+    sim:failover) count FAILOVER_SEEDS 12 12; lives --test cluster failover::;;
+    sim:share) count SHARE_SEEDS 600 1000; lives --test cluster share::;;
     sim:tiered)
-      TIERED_SEEDS=${TIERED_SEEDS:-1000} POWER_SEEDS=${POWER_SEEDS:-200} DAYS_SEEDS=${DAYS_SEEDS:-60} \
-        lives --test cluster -- tiered:: full_days::;;
-    sim:days) DAYS_FROM=${DAYS_FROM:-0} DAYS_UNABRIDGED=1 lives --test cluster full_days::;;
+      count TIERED_SEEDS 400 1000; count POWER_SEEDS 100 200; count DAYS_SEEDS 30 60
+      lives --test cluster -- tiered:: full_days::;;
+    sim:days) count DAYS_SEEDS 3 3; DAYS_FROM=${DAYS_FROM:-0} DAYS_UNABRIDGED=1 lives --test cluster full_days::;;
     sim:balance)
-      PLANNER_SEEDS=${PLANNER_SEEDS:-100} cargo_test --profile lives -p planner &&
-        BALANCE_SEEDS=${BALANCE_SEEDS:-300} lives --test cluster balancing::;;
+      count PLANNER_SEEDS 100 100; count BALANCE_SEEDS 200 300
+      cargo_test --profile lives -p planner && lives --test cluster balancing::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test group_crash;;
