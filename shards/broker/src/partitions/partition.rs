@@ -115,6 +115,7 @@ pub struct Partition {
     pub(super) deletions: Vec<Deletion>,
     /// The number of assigned replicas.
     pub replica_count: i32,
+    pub(super) min_isr_max: i32,
     pub(super) retention: RetentionState,
     pub(super) tiered_retention: TieredRetentionState,
     pub(super) cleaner: CleanerState,
@@ -172,6 +173,7 @@ impl Partition {
             following: Following::default(),
             deletions: Vec::new(),
             replica_count: 1,
+            min_isr_max: 1,
             retention: RetentionState::default(),
             tiered_retention: TieredRetentionState::default(),
             cleaner: CleanerState::default(),
@@ -353,9 +355,9 @@ impl Partition {
         deadline
     }
 
-    /// `min.insync.replicas`, capped at the replica count.
+    /// The effective `min.insync.replicas`.
     pub(super) fn min_isr(&self) -> usize {
-        self.config.min_insync_replicas.min(self.replica_count) as usize
+        self.config.min_insync_replicas.min(self.min_isr_max) as usize
     }
 
     pub(super) fn is_under_min_isr(&self) -> bool {

@@ -58,7 +58,6 @@ fn of_entry(key: PartitionKey, entry: &Entry) -> Option<PartitionReport> {
 
 fn of(partition: &Partition) -> PartitionReport {
     let log = &partition.log;
-    let replicas = partition.replica_count;
     PartitionReport {
         topic: Arc::clone(&partition.topic),
         partition: partition.key.partition.0,
@@ -73,13 +72,13 @@ fn of(partition: &Partition) -> PartitionReport {
         retention_bytes: log.config().retention_bytes,
         is_led: matches!(partition.role, Role::Leader(_)),
         is_offline: partition.role == Role::Offline,
-        replicas: replicas - partition.adding_count,
+        replicas: partition.replica_count - partition.adding_count,
         isr: partition.isr.members.len() as i32,
         is_reassigned: partition.is_reassigned,
         lag: partition.followed().map(|(leader, _)| {
             (leader.0, partition.following.leader_hw.0.saturating_sub(log.end().0).max(0))
         }),
-        min_isr: partition.config.min_insync_replicas.min(replicas),
+        min_isr: partition.min_isr() as i32,
         producers: log.producers().count() as u64,
         producers_dropped: log.producers().dropped_count(),
         holes: log.holes().len() as u64,

@@ -410,18 +410,40 @@ fn a_follower_does_not_adopt_a_directory_without_a_topic_id() {
     assert!(rig.names("").iter().any(|name| name.ends_with("-stray")));
 }
 
-/// The only replica moves from broker 1 to broker 2, after two records.
-fn moving(min_isr: &str) -> Rig {
+/// The only in-sync replica moves from broker 1 to broker 2, after two records.
+fn moving(change: fn(&mut Partition)) -> Rig {
     let mut rig = broker_of(1, Shape::with(&[]), &[1], 1);
     write(&mut rig, "a b");
-    let reassigned = state(5, &[1], 1, |it| (it.adding, it.removing) = (ids(&[2]), ids(&[1])));
-    rig.apply(&[set("min.insync.replicas", min_isr), reassigned]);
+    let reassigned = state(5, &[1], 1, |it| {
+        (it.adding, it.removing) = (ids(&[2]), ids(&[1]));
+        change(it);
+    });
+    rig.apply(&[set("min.insync.replicas", "2"), reassigned]);
     rig
+}
+
+fn add_lagging_replica(partition: &mut Partition) {
+    partition.replicas = ids(&[1, 2, 3]);
+    partition.directories.resize(3, directory::MIGRATING);
+}
+
+#[test]
+fn the_move_of_a_sole_replica_keeps_acks_all_working_unless_an_elr_is_possible() {
+    let acks_all = |change: fn(&mut Partition)| {
+        let mut rig = moving(change);
+        let sent = send(&mut rig, 0, -1, BatchBuilder::new(Offset(0)), &["v"]);
+        code(&mut rig, sent)
+    };
+    let rejected = Some(ErrorCode::NotEnoughReplicas.code());
+    assert_eq!(acks_all(|_| {}), Some(0));
+    assert_eq!(acks_all(add_lagging_replica), rejected);
+    assert_eq!(acks_all(|it| it.elr = ids(&[2])), rejected);
+    assert_eq!(acks_all(|it| it.removing = ids(&[2])), rejected);
 }
 
 #[test]
 fn a_reassignment_removes_the_leader_only_when_the_new_one_has_every_acks_1_record() {
-    let mut rig = moving("2");
+    let mut rig = moving(add_lagging_replica);
     write(&mut rig, "c d");
     reach(&mut rig, 2, 2);
     assert!(proposed(&mut rig).is_none(), "the high watermark says nothing below min.insync.replicas");
@@ -436,7 +458,7 @@ fn a_reassignment_removes_the_leader_only_when_the_new_one_has_every_acks_1_reco
 
 #[test]
 fn acks_1_produce_resumes_when_the_new_replica_stalls_during_a_leader_handover() {
-    let mut rig = moving("2");
+    let mut rig = moving(add_lagging_replica);
     reach(&mut rig, 2, 0);
     write(&mut rig, "c");
     reach(&mut rig, 2, 2);

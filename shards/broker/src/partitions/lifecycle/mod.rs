@@ -45,6 +45,7 @@ use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::{Partition, Role};
+use crate::partitions::replication::isr::min_isr_max;
 use deleted::Deleted;
 
 /// The state of opening, closing and deleting a shard's logs.
@@ -281,6 +282,7 @@ impl Partitions {
         };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
         partition.replica_count = image.replicas.len() as i32;
+        partition.min_isr_max = min_isr_max(&image) as i32;
         partition.adding_count = image.adding.len() as i32;
         partition.is_reassigned = !image.adding.is_empty() || !image.removing.is_empty();
         let role = if node.dirs.is_failed(partition.dir) {

@@ -479,6 +479,19 @@ impl Follower {
     }
 }
 
+/// The cap on `min.insync.replicas`: the replica count, without the target of a sole replica's move. Counting
+/// that would stop `acks=all` and the high watermark for the whole copy.
+///
+/// The controller does count it, and relies on the high watermark standing still while there is an ELR
+/// (KIP-966). This target cannot enter the ELR, because its joining the ISR ends the reassignment. With more
+/// replicas that does not hold.
+pub(crate) fn min_isr_max(partition: &topics::Partition) -> usize {
+    match (partition.replicas.len(), &partition.adding[..]) {
+        (2, [target]) if partition.elr.is_empty() && !partition.removing.contains(target) => 1,
+        (count, _) => count,
+    }
+}
+
 /// Slowness alone never leaves a partition with a single copy of its new records.
 fn is_enough(members_count: usize, min_isr: usize) -> bool {
     members_count >= min_isr.max(2)
