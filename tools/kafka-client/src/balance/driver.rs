@@ -4,6 +4,7 @@ use super::admin::Admin;
 use super::decommission::{self, Action};
 use super::deletions::Deletions;
 use super::lease::{Claim, Lease};
+use super::min_isr::MinIsrCheck;
 use super::moves::{self, Phase};
 use super::progress::Progress;
 use super::queue::Queue;
@@ -61,6 +62,7 @@ struct Run {
     queue: Queue,
     progress: Progress,
     brokers: decommission::Brokers,
+    min_isr: MinIsrCheck,
     /// When a move was last in flight or something was last sent.
     active_ms: Option<u64>,
 }
@@ -320,6 +322,9 @@ impl Driver {
         batch: Vec<Move>,
         now_ms: u64,
     ) -> Result<(), Exception> {
+        for planned in &batch {
+            self.events.extend(self.run.min_isr.warning(admin, planned)?.map(Event::Notice));
+        }
         let mut rejected = moves::start(admin, snapshot, &batch)?;
         self.run.queue.on_started(&batch);
         for planned in batch {

@@ -15,6 +15,7 @@ mod decommission;
 mod deletions;
 mod driver;
 mod lease;
+mod min_isr;
 mod moves;
 mod progress;
 mod queue;
@@ -28,6 +29,7 @@ mod throttle;
 
 pub use admin::{Admin, Change, Registration, is_transient};
 pub use driver::{Driver, Settings, Task};
+pub use min_isr::MinIsrCheck;
 pub use record::{Record, RecordedMove};
 pub use replication_factor::with_replication_factor;
 pub use snapshot::{Snapshot, hidden_topics};

@@ -99,6 +99,18 @@ fn a_balance_survives_a_crash_after_every_request() {
 }
 
 #[test]
+fn moving_a_topic_with_fewer_replicas_than_its_min_isr_warns_once() {
+    for (min_isr, count) in [("2", 0), ("3", 1)] {
+        let mut fake = Fake::new(3);
+        fake.set(Resource::Topic, "a.b", "min.insync.replicas", min_isr);
+        let Status { state, events, .. } = run(&mut fake, Task::Balance);
+        let warnings =
+            events.iter().filter(|event| event.to_string().contains("its leader rejects acks=all"));
+        assert_eq!((state, warnings.count()), (State::Done, count));
+    }
+}
+
+#[test]
 fn a_decommission_survives_a_crash_after_every_request() {
     after_every_request(
         || Fake::new(4),

@@ -7,7 +7,7 @@ use super::{MILLISECONDS, tool, within};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Streams, Tool};
-use kafka_client::balance::{Driver, Settings, Snapshot, Task};
+use kafka_client::balance::{Driver, MinIsrCheck, Settings, Snapshot, Task};
 use kafka_client::calendar;
 use kafka_client::failure::Exception;
 use std::time::Duration;
@@ -111,11 +111,20 @@ fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
 fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
     let driver = driver(&task, options)?;
-    let snapshot = Snapshot::read(&mut options.cluster()?)?;
+    let mut cluster = options.cluster()?;
+    let snapshot = Snapshot::read(&mut cluster)?;
     check_brokers(&task, &snapshot)?;
     let plan = driver.plan(&snapshot);
     output::moves(&plan, streams)?;
     output::load(&plan, &snapshot, streams)?;
+    let mut min_isr = MinIsrCheck::default();
+    for planned in plan.moves.iter().chain(&plan.later) {
+        match min_isr.warning(&mut cluster, planned) {
+            Ok(Some(warning)) => streams.note(&format!("{warning}.\n")),
+            Err(error) if !error.is("UnknownTopicOrPartition") => return Err(error.into()),
+            _ => {}
+        }
+    }
     let problems = output::problems_of(&plan, &snapshot);
     output::problems(&problems, streams);
     if task == Task::Balance && !(plan.moves.is_empty() && snapshot.record.moves.is_empty()) {
