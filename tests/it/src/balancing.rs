@@ -1,13 +1,14 @@
 //! Data for a balance to move, the commands that move it, and what they leave behind.
 
 use crate::binary;
-use crate::cluster::{Cluster, eventually, wait_until};
+use crate::cluster::{Cluster, eventually, poll, wait_until};
 use crate::process::Process;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 pub const BALLAST: &str = "ballast.v1";
 /// Options under which all moves start, and none of the ballast ends for half a minute.
@@ -44,8 +45,8 @@ impl Tool {
 
     /// Waits for this exit code, and returns both output streams.
     pub fn finish(mut self, code: i32) -> String {
-        let status = eventually("the tool exits", || self.process.try_wait().expect("it is a child"));
-        assert_eq!(status.code(), Some(code));
+        let status = poll(Duration::from_secs(240), || self.process.try_wait().expect("it is a child"));
+        assert_eq!(status.expect("the tool exits").code(), Some(code));
         self.printed()
     }
 

@@ -1,8 +1,8 @@
 //! Automatic balancing on real nodes.
 
-use crate::load::Load;
 use crate::set;
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, eventually, wait_until};
+use it::load::Load;
 use it::node::Node;
 use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;

@@ -1,10 +1,10 @@
 //! Balancing and decommissioning on real nodes. All tests but the last run only with `CLUSTER_FULL`.
 
 use crate::balancer::report;
-use crate::load::Load;
 use crate::{SHORT_SESSIONS, is_full};
 use it::balancing::{BALLAST, CRAWL, Tool, add_ballast, await_even, await_no_throttle};
 use it::cluster::{BOTH, BROKER, Cluster, Voters, corelog, wait_until};
+use it::load::Load;
 use it::node::{CLUSTER_ID, Node};
 use it::tmpfs::Tmpfs;
 use std::process::Command;

@@ -4,9 +4,9 @@
 //! of kills, and `CLUSTER_SEED` their order.
 
 use crate::SHORT_SESSIONS;
-use crate::load::Load;
 use it::cluster::{BOTH, Cluster};
 use it::lacks;
+use it::load::Load;
 use protocol::Rng;
 use std::time::{Duration, Instant};
 

@@ -9,7 +9,7 @@ use it::node::free_ports;
 use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
 
-use crate::load::Load;
+use it::load::Load;
 
 #[test]
 fn node_with_a_hung_disk_gives_up_its_partitions_and_rejoins_after_the_thaw() {

@@ -5,7 +5,6 @@ mod balancing;
 mod configs;
 mod faults;
 mod hung_disk;
-mod load;
 mod metrics;
 mod network;
 mod operator;

@@ -1,9 +1,9 @@
 //! Network partitions under load, in which the isolated node still acts as leader.
 
 use crate::SHORT_SESSIONS;
-use crate::load::Load;
 use client::ProduceOptions;
 use it::cluster::{BOTH, Cluster, Voters, connect, eventually, partitions};
+use it::load::Load;
 use it::proxy::{Fault, Proxy};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};

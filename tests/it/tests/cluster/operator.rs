@@ -1,10 +1,10 @@
 //! The commands of `corelog cluster`.
 
 use crate::SHORT_SESSIONS;
-use crate::load::Load;
 use it::binary;
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, corelog, eventually, partitions};
 use it::folder::Folder;
+use it::load::Load;
 use it::process::Process;
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;

@@ -1,9 +1,9 @@
 //! An idempotent producer with `acks=all` for each partition of the topic `t`, which follows its leader as
 //! Kafka's clients do.
 
+use crate::cluster::{Cluster, connect, eventually, partitions};
+use crate::ledger::Ledger;
 use client::Connection;
-use it::cluster::{Cluster, connect, eventually, partitions};
-use it::ledger::Ledger;
 use protocol::ErrorCode;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -27,12 +27,17 @@ pub struct Load(Vec<(Arc<AtomicU64>, JoinHandle<Ledger>)>);
 impl Load {
     /// Creates the topic, with three replicas.
     pub fn start(cluster: &Cluster, count: i32) -> Self {
+        Self::paced(cluster, count, Duration::from_millis(10))
+    }
+
+    /// As `start`, with this pause after each round of about 50 records.
+    pub fn paced(cluster: &Cluster, count: i32, pause: Duration) -> Self {
         cluster.create("t", count, 3);
         let producer = |partition| {
             let ledger = Ledger::open(cluster.brokers()[0], "t", partition, -1, true, 11);
             let nodes: Vec<SocketAddr> = cluster.ids().map(|id| cluster[id].address()).collect();
             let rounds = Arc::new(AtomicU64::new(0));
-            (Arc::clone(&rounds), std::thread::spawn(move || produce(ledger, &nodes, &rounds)))
+            (Arc::clone(&rounds), std::thread::spawn(move || produce(ledger, &nodes, &rounds, pause)))
         };
         let load = Self((0..count).map(producer).collect());
         load.wait_for_progress();
@@ -49,16 +54,22 @@ impl Load {
         });
     }
 
-    /// Stops the load. Checks that every record is stored once, in order and at its acknowledged offset, and
-    /// that all replicas are identical.
-    pub fn check(self, cluster: &Cluster) {
+    /// Stops the load. Checks that every record is stored once, in order and at its acknowledged offset.
+    pub fn check_records(self, cluster: &Cluster) {
         let threads: Vec<_> = self.0.into_iter().map(|(_, thread)| thread).collect();
         for thread in threads {
             let mut ledger = thread.join().expect("no producer has failed");
             let all = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
-            let partition = &all[ledger.partition as usize];
-            ledger.check(cluster[partition.leader].address(), true);
-            let log = |id: i32| segments(&cluster[id].data().join(format!("t-{}", ledger.partition)));
+            ledger.check(cluster[all[ledger.partition as usize].leader].address(), true);
+        }
+    }
+
+    /// As `check_records`, and checks that all replicas are identical.
+    pub fn check(self, cluster: &Cluster) {
+        self.check_records(cluster);
+        let all = cluster.wait_for("t", "all are in sync", |partition| partition.isr.len() == 3);
+        for (index, partition) in all.iter().enumerate() {
+            let log = |id: i32| segments(&cluster[id].data().join(format!("t-{index}")));
             eventually("all replicas are the same", || {
                 partition.replicas.iter().all(|id| log(*id) == log(partition.leader)).then_some(())
             });
@@ -75,7 +86,7 @@ fn segments(dir: &Path) -> Vec<u8> {
     files.iter().map(|file| std::fs::read(file).expect("it is there")).collect::<Vec<_>>().concat()
 }
 
-fn produce(mut ledger: Ledger, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) -> Ledger {
+fn produce(mut ledger: Ledger, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>, pause: Duration) -> Ledger {
     let (mut kept, mut requested): (Option<Connection>, usize) = (None, 0);
     while Arc::strong_count(rounds) > 1 {
         eventually("a round is acknowledged", || {
@@ -95,7 +106,7 @@ fn produce(mut ledger: Ledger, nodes: &[SocketAddr], rounds: &Arc<AtomicU64>) ->
             Some(())
         });
         rounds.fetch_add(1, Ordering::Relaxed);
-        std::thread::sleep(Duration::from_millis(10));
+        std::thread::sleep(pause);
     }
     ledger
 }
