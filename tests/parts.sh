@@ -27,7 +27,7 @@ long_parts() {
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
-    cluster:{resize,resize-kafka,resize-mixed,upgrade} \
+    cluster:{resize,resize-kafka,resize-mixed,moves,moves-mixed,upgrade} \
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
     tools:{kafka,ours,cluster} \
     container:all \
@@ -194,6 +194,7 @@ long_part() {
       need_mounts; compat cluster upgrade;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
+    cluster:moves*) compat tiered "$2";;
     # The number of kills is also the seed.
     cluster:kills-*) count CLUSTER_KILLS $((23 + ${2#kills-})) $((248 + ${2#kills-})); compat cluster kills --full;;
     clients:rejections) compat rejections;;

@@ -20,7 +20,8 @@
 //!                   `exchange --full`
 //!   compat share-streams live share and streams groups: `handover` from Kafka and back, `mixed` in a cluster
 //!                   of both
-//!   compat tiered   a tiered topic: `handover` from Kafka and back, `mixed` in a cluster of both
+//!   compat tiered   a tiered topic: `handover` from Kafka and back, `mixed` in a cluster of both,
+//!                   `moves` and `moves-mixed` under the balancer
 //!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md. With `own`,
 //!                   `kafka-controllers` or `kafka-brokers` on clusters
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0

@@ -3,8 +3,9 @@
 //! `handover` passes one directory and its store from Kafka to the binary and back. `mixed` runs one broker
 //! of each, and moves the topic and `__remote_log_metadata` between them, so that each is a new follower of
 //! the other and reads and writes its metadata. After every change of leader, the new one must respond as the
-//! old one did.
+//! old one did. `moves` and `moves-mixed` balance tiered topics under a share group.
 
+mod moves;
 mod responses;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,24 +24,40 @@ use responses::Responses;
 const KAFKA: i32 = 1;
 const CORELOG: i32 = 2;
 
-/// Runs the named scenarios, or both. Returns how many failed.
+/// Runs the named scenarios, or all. Returns how many failed.
 pub fn run(only: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("tiered");
-    let mut check = |name: &str, title: &str, roles: &[&'static str], scenario: &dyn Fn(&mut Tiered)| {
+    let mut check = |name: &str,
+                     title: &str,
+                     roles: &[&'static str],
+                     settings: &[(&str, &str)],
+                     scenario: &dyn Fn(&mut Tiered)| {
         if !only.is_empty() && !only.contains(&name) {
             return;
         }
         report.check(title, || {
             let jar = plugin_jar()?;
-            let settings = [("remote.log.storage.manager.class.path", jar.as_str())];
+            let settings = [settings, &[("remote.log.storage.manager.class.path", jar.as_str())]].concat();
             let run = || scenario(&mut Tiered::format(&format!("tiered-{name}"), roles, &settings));
             catch_unwind(AssertUnwindSafe(run)).map(|()| String::new()).map_err(|_| "see above".to_owned())
         });
     };
-    check("handover", "a tiered topic goes from Kafka to Corelog and back", &[BOTH], &|it| {
+    check("handover", "a tiered topic goes from Kafka to Corelog and back", &[BOTH], &[], &|it| {
         handover(it, is_full)
     });
-    check("mixed", "leaders and new followers of either kind share the remote tier", &[BOTH, BROKER], &mixed);
+    check(
+        "mixed",
+        "leaders and new followers of either kind share the remote tier",
+        &[BOTH, BROKER],
+        &[],
+        &mixed,
+    );
+    for (name, title, first) in [
+        ("moves", "tiered topics and share groups lose nothing while they move", Corelog),
+        ("moves-mixed", "tiered topics and share groups move off and onto Kafka", Broker::KAFKA),
+    ] {
+        check(name, title, &[BOTH, BROKER, BROKER, BROKER], &moves::settings(), &|it| moves::run(it, first));
+    }
     report.close()
 }
 
