@@ -541,7 +541,7 @@ fn search(options: &Options<'_>) -> io::Result<()> {
     let scale = search::Scale {
         rounds: options.number("--rounds")?.unwrap_or(4),
         seconds: options.number("--seconds")?.unwrap_or(2.0),
-        topic_mib: options.number("--mib")?.unwrap_or(1024),
+        topic_mib: options.number("--mib")?.unwrap_or(256),
         rate: options.number("--rate")?.unwrap_or(5000.0),
     };
     options.conclude(&setup, search::measure(&setup, scale))

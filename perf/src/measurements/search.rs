@@ -7,8 +7,10 @@
 //! Invariant: a search that reaches the end of the topic has found exactly the one record with its text.
 
 use std::fmt::Write as _;
+use std::fs::File;
 use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -102,15 +104,15 @@ pub fn measure(setup: &Setup, scale: Scale) -> io::Result<Report> {
         stuck_count: 0,
         time: (SECOND / 10, (scale.seconds * SECOND as f64) as u64),
     };
-    sys::sync_filesystem(&std::fs::File::open(&plan.dir)?)?;
-    // This read fills the page cache.
-    topics.iter().try_for_each(|topic| consume(setup, running.at, topic).map(drop))?;
+    sys::sync_filesystem(&File::open(&plan.dir)?)?;
     let mut memory_kib = [machine::resident_kib(running.pid), 0];
     for _ in 0..scale.rounds {
         for topic in &mut topics {
+            read_into_page_cache(&running.data(), &topic.name)?;
             topic.consumer_rates.push(consume(setup, running.at, topic)?);
             machine::reset_peak(running.pid)?;
             for ((_, query), measured) in SEARCHES.iter().zip(&mut topic.searches) {
+                read_into_page_cache(&running.data(), &topic.name)?;
                 measured.add_round(
                     &load,
                     admin,
@@ -144,6 +146,16 @@ fn fill(connection: &mut Connection, value_size: usize, size_mib: usize) -> io::
     }
     let record_count = batch_count * (BATCH_VALUES_SIZE / value_size);
     Ok(Searched { name, value_size, record_count, ..Searched::default() })
+}
+
+/// A fetch does not bring evicted pages back, because the broker reads them with direct I/O.
+fn read_into_page_cache(data: &Path, topic: &str) -> io::Result<()> {
+    for partition in 0..PARTITIONS_COUNT {
+        for file in data.join(format!("{topic}-{partition}")).read_dir()? {
+            io::copy(&mut File::open(file?.path())?, &mut io::sink())?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the records per second of `consumer-perf-test`, without the time to join its group.
