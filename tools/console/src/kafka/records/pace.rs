@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// What a search fetches from a broker at a time. A produce may have to wait while a shard sends this much.
-pub const SEARCH_FETCH_BYTES: usize = 256 << 10;
-const WORK_PER_PAUSE: u32 = 8;
+pub const SEARCH_FETCH_BYTES: usize = 192 << 10;
+/// The pause is short, because the brokers already rest while the search scans their responses.
+const WORK_PER_PAUSE: u32 = 64;
 /// Shorter pauses are added up, because a timer would prolong each of them.
 const PAUSE_MIN: Duration = Duration::from_micros(500);
 /// A long wait for a broker or the schema registry is not work.
@@ -52,6 +53,6 @@ mod tests {
     #[test]
     fn concurrent_searches_share_the_time_of_one() {
         let pause_ms = |worked_ms, count| pause(Duration::from_millis(worked_ms), count).as_millis();
-        assert_eq!([pause_ms(8, 1), pause_ms(8, 2), pause_ms(8, 4), pause_ms(3_000, 1)], [1, 10, 28, 100]);
+        assert_eq!([pause_ms(64, 1), pause_ms(8, 2), pause_ms(8, 4), pause_ms(9_000, 1)], [1, 8, 24, 100]);
     }
 }
