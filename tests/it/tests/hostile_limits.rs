@@ -206,7 +206,7 @@ impl StressTest<'_> {
             ("group.min.session.timeout.ms", "50"),
             BACKLOG,
         ];
-        let node = Node::up("limits", &settings);
+        let node = Node::up("limits", &[&settings[..], &it::node::SHARE_STATE_ON_ONE_NODE].concat());
         let mut neighbour = Neighbour::of(&node);
         make_coordinators(&mut neighbour.connection);
         neighbour.is_served("at first");
