@@ -17,7 +17,8 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
-WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE"
+WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
+  FAILOVER HUNG STUCK"
 
 long_parts() {
   printf '%s\n' \
