@@ -304,7 +304,7 @@ impl SharePartition {
                 if NO_OP_PERSISTERS
                     .contains(&&*turn.node.identity.config.fixed.group_share_persister_class_name)
                 {
-                    self.stored.never_verify();
+                    self.stored.set_memory_only();
                 }
                 if state.start_offset < 0 {
                     return self.find_start(turn, self.settings.reset);
@@ -393,12 +393,12 @@ impl SharePartition {
 
     /// Whether it is unused, and unloading it loses nothing.
     pub fn may_unload(&self, now: Mono) -> bool {
-        (self.is_abandoned || self.used_at.after_ms(IDLE_MS) <= now) && self.is_at_rest()
+        (self.is_abandoned || self.has_expired(now, IDLE_MS)) && self.is_at_rest()
     }
 
     /// Whether the next fetch has to load the state again.
     pub fn is_stale(&self, now: Mono) -> bool {
-        self.used_at.after_ms(STALE_MS) <= now && self.is_at_rest()
+        self.has_expired(now, STALE_MS) && self.is_at_rest()
     }
 
     /// Fails the acknowledgements that wait, and leaves no timer or watch behind.
@@ -432,6 +432,11 @@ impl SharePartition {
             fields.extend_from_slice(more);
             fields
         });
+    }
+
+    /// Whether it has been unused for `idle_ms`. A state that cannot be loaded again never expires.
+    fn has_expired(&self, now: Mono, idle_ms: i64) -> bool {
+        !self.stored.is_memory_only && self.used_at.after_ms(idle_ms) <= now
     }
 
     /// No request is pending, and the stored state is complete.

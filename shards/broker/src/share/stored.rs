@@ -15,6 +15,8 @@ const VISIT_INTERVAL_MS_MIN: i64 = 500;
 /// What the leader knows of the state in the share coordinator.
 pub struct StoredState {
     pub epoch: i32,
+    /// The persister stores nothing, so the leader has the only copy.
+    pub is_memory_only: bool,
     /// The start offset and the last offset of any state batch, as far as writes have succeeded.
     committed: (i64, Option<i64>),
     /// Like `committed`, for the newest write. A write that has failed may have been stored.
@@ -34,6 +36,7 @@ impl StoredState {
     pub fn new() -> Self {
         Self {
             epoch: 0,
+            is_memory_only: false,
             committed: (-1, None),
             sent: (-1, None),
             generation_seen: 0,
@@ -96,8 +99,9 @@ impl StoredState {
         (self.generation_seen, self.is_wanted) = (self.generation_verified, false);
     }
 
-    /// For a persister that stores nothing.
-    pub fn never_verify(&mut self) {
+    /// For a persister that stores nothing. The state is never verified.
+    pub fn set_memory_only(&mut self) {
+        self.is_memory_only = true;
         (self.generation_verified, self.expires_at) = (u64::MAX, Mono::NEVER);
     }
 

@@ -141,6 +141,22 @@ fn an_unused_share_partition_is_unloaded_and_loses_nothing() {
     assert_eq!(rig.lines("loaded share-partition group=g partition=t-0"), 2);
 }
 
+#[test]
+fn an_idle_share_partition_keeps_its_state_with_the_no_op_persister() {
+    for idle_ms in [15_000, 1_300_000] {
+        let mut rig =
+            started(&[("group.share.persister.class.name", ""), ("connections.max.idle.ms", "3600000")]);
+        let mut member = Member::new(&mut rig, "a");
+        assert_eq!(member.fetch(&mut rig), "");
+        produce(&mut rig, 0, 10);
+        rig.pass(idle_ms);
+        assert_eq!(member.fetch(&mut rig), "0-9", "after {idle_ms} ms");
+        assert_eq!(member.acknowledge(&mut rig, &[(0, 7, &[ACCEPT]), (8, 9, &[RELEASE])]), 0);
+        rig.pass(idle_ms);
+        assert_eq!(member.fetch(&mut rig), "8-9x2", "after {idle_ms} ms");
+    }
+}
+
 /// A recreated group begins with a low state epoch, so the share coordinator would not fence a write of the
 /// deleted group's state.
 #[test]
