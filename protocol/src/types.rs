@@ -6,6 +6,10 @@
 use std::fmt;
 use std::time::Duration;
 
+/// The leader epoch of a ReadShareGroupState request that changes nothing: the coordinator stores no epoch,
+/// and leaves a deleted group fenced. Kafka has no such read, and rejects every negative epoch.
+pub const READ_ONLY_EPOCH: i32 = -2;
+
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($int:ty)) => {
         $(#[$doc])*

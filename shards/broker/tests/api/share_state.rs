@@ -3,7 +3,7 @@
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Requester, RequesterKind, Token};
 use broker::messages::mesh::Mesh;
-use coordinator::share_state::{Operation, READ_ONLY_EPOCH, Record, Request, SharePartitionKey};
+use coordinator::share_state::{Operation, Record, Request, SharePartitionKey};
 use metadata::records::Resource;
 use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::delete_share_group_state::{self as delete, DeleteShareGroupStateRequest};
@@ -14,6 +14,7 @@ use protocol::client::read_share_group_state::{self as read, ReadShareGroupState
 use protocol::client::read_share_group_state_summary::{self as summary, ReadShareGroupStateSummaryRequest};
 use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use protocol::records::Batches;
+use protocol::types::READ_ONLY_EPOCH;
 use protocol::{ApiKey, Reader};
 use sim::assemble::Shape;
 use sim::faults::Kind;

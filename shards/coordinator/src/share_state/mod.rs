@@ -17,6 +17,7 @@ mod request;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use protocol::types::READ_ONLY_EPOCH;
 use protocol::{ErrorCode, Mono, Now, Offset, Uuid};
 
 use crate::log::LogEvent;
@@ -31,10 +32,6 @@ pub type Output = crate::messages::Output<Record, Response>;
 /// The maximum number of state batches in one write, and in one share-partition's state. A snapshot with this
 /// many fits in the default `max.message.bytes`, and a partition leader has fewer offsets in flight.
 pub const BATCHES_COUNT_MAX: usize = 32_768;
-
-/// The leader epoch of a `Read` that changes nothing: it stores no epoch, and leaves a deleted group fenced.
-/// Kafka has no such read, and rejects every negative epoch.
-pub const READ_ONLY_EPOCH: i32 = -2;
 
 /// The `share.coordinator.*` settings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

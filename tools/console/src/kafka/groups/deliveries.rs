@@ -16,14 +16,13 @@ use protocol::ErrorCode;
 use protocol::client::find_coordinator::FindCoordinatorRequest;
 use protocol::client::read_share_group_state::{self as read, ReadShareGroupStateRequest, StateBatch};
 use protocol::enums::{CoordinatorType, ShareRecordState};
+use protocol::types::READ_ONLY_EPOCH;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// Each partition costs a request.
 const PARTITIONS_COUNT_MAX: usize = 100;
-/// As in `coordinator::share_state`.
-const READ_ONLY_EPOCH: i32 = -2;
 const MISSING: &str = "Some delivery counts are missing";
 
 type SharePartition<'a> = (&'a Topic, i32);
