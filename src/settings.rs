@@ -264,7 +264,7 @@ pub const OWN_KEYS: [OwnKey; 44] = [
     },
     OwnKey {
         name: balancer::THROTTLE,
-        doc: ["`52428800`", "The rate of the balancer's copies, per broker and direction"],
+        doc: ["`31457280`", "The rate of the balancer's copies, per broker and direction"],
     },
     OwnKey { name: balancer::MOVES, doc: ["`2`", "How many copies one broker sends or receives at a time"] },
     OwnKey {

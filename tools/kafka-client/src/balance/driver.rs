@@ -85,7 +85,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             goals: Goals::default(),
-            throttle_bytes_per_second: 50 << 20,
+            throttle_bytes_per_second: 30 << 20,
             moves_per_broker_max: 2,
             stall_after_ms: 60_000,
             cancel_after_ms: 300_000,

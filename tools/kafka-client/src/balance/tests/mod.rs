@@ -334,7 +334,7 @@ fn a_move_between_log_dirs_is_throttled_and_can_be_cancelled() {
     let mut fake = Fake::new(4);
     (fake.full_brokers, fake.spare_brokers, fake.copied_per_tick) = ([1].into(), [1].into(), 0);
     in_mid_move(&mut fake, Task::Balance);
-    assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["", "", "52428800"]);
+    assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["", "", "31457280"]);
     run(&mut fake, Task::Cancel(vec![]));
     assert!(fake.spare.is_empty());
     fake.copied_per_tick = MIB;
@@ -351,7 +351,7 @@ fn a_move_between_log_dirs_stays_throttled_during_a_short_outage_of_its_broker()
         fake.set_running(1, false);
         for _ in 0..5 {
             assert_eq!(step(&mut fake, &mut driver).unwrap().state, State::Stalled);
-            assert_eq!(fake.get(Resource::Broker, "", RATES[2]), "52428800");
+            assert_eq!(fake.get(Resource::Broker, "", RATES[2]), "31457280");
         }
         fake.set_running(1, is_back);
         fake.copied_per_tick = MIB;

@@ -16,7 +16,7 @@ const THROTTLE: Opt = Opt::number(
     &["throttle"],
     "Long",
     "bytes/s",
-    "Replication rate of each broker for the moves. A rate that is already set is kept. Defaults to 52428800.",
+    "Replication rate of each broker for the moves. A rate that is already set is kept. Defaults to 31457280.",
 );
 const MOVES: Opt = Opt::number(
     &["moves-per-broker"],
