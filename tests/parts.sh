@@ -15,34 +15,50 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
   packages browser"
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
+# These judge rates or pauses, so they run last and alone.
+NEEDS_QUIET="quotas:all bench:agreement soak:healthy"
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
   FAILOVER HUNG STUCK"
 
+has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
+
+# In the order in which they start, the longest lanes first.
 long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,balance,bugs} \
-    it:{limits,group-crash,faults,kills-1,kills-2,queue,balancing,glommio} \
-    cases:slow smoke:{all,scram,mtls} transactions:all \
-    clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
-    programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
+    appliance:{qemu,network,management,rolling,disks,board} \
+    packages:{debian,cargo-install,targets} \
+    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
+    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
+    cluster:{upgrade,moves,moves-mixed,resize,resize-kafka,resize-mixed} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
-    cluster:{resize,resize-kafka,resize-mixed,moves,moves-mixed,upgrade} \
+    soak:{cluster,healthy} \
+    it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits} \
+    year:{test,sim,it} \
+    clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
+    suites:{kgo,librdkafka,librdkafka-consumer} \
+    programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
+    cases:slow smoke:{all,scram,mtls} transactions:all \
     tools:{kafka,ours,cluster} \
     container:all \
     strimzi:{pod,cluster,switch} \
     browser:scale \
-    prometheus:all quotas:all suites:{kgo,librdkafka,librdkafka-consumer} \
-    kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
-    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
-    packages:{debian,cargo-install,targets} \
-    appliance:{qemu,network,management,rolling,disks,board} \
+    prometheus:all quotas:all \
     bench:{kafka,agreement} \
-    memory:remote-index \
-    soak:{cluster,healthy} \
-    year:{test,sim,it}
+    memory:remote-index
+}
+
+# lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
+lane() {
+  case $1 in
+    sim:* | packages:*) echo cpu;;
+    year:*) echo it;;
+    strimzi:*) echo container;;
+    *) if has "$CPU_BOUND" "$1"; then echo cpu; else echo "${1%%:*}"; fi;;
+  esac
 }
 
 # Every cargo command of the default tier selects corelog too. Cargo then chooses the same features as for the whole
