@@ -30,16 +30,27 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     }
     snapshot.check_target(broker)?;
     let described = snapshot.describe(|_| 0);
-    if described.brokers.iter().any(|it| it.id == broker && it.state == BrokerState::Drained) {
-        streams.note(&format!("Problem: broker {broker} is drained. Run `corelog cluster restore` first.\n"));
+    for problem in [state_problem(&described, broker), snapshot.hidden_topics_problem()].iter().flatten() {
+        streams.note(&format!("Problem: {problem}.\n"));
     }
     let leaving = snapshot.record.leaving.iter().copied().collect();
     let Plan { moves, problems, .. } = fill(&described, broker, leaving);
     let count = moves.iter().filter(|one| one.to.contains(&broker) && !one.from.contains(&broker)).count();
-    writeln!(streams.out, "{}", plan::write(&assignment(moves), &Dirs::new()))?;
+    let dirs = log_dirs(&moves);
+    writeln!(streams.out, "{}", plan::write(&assignment(moves), &dirs))?;
     problems.iter().for_each(|problem| streams.note(&format!("Problem: {problem}.\n")));
     streams.note(&format!("The plan moves {count} replicas to broker {broker}.\n"));
     Ok(0)
+}
+
+/// Why the broker gets no replicas.
+fn state_problem(cluster: &planner::Cluster, broker: i32) -> Option<String> {
+    let why = match cluster.brokers.iter().find(|it| it.id == broker)?.state {
+        BrokerState::Active => return None,
+        BrokerState::Drained => "is drained. Run `corelog cluster restore` first",
+        BrokerState::Fenced { .. } => "is down or unreachable",
+    };
+    Some(format!("broker {broker} {why}"))
 }
 
 /// The command has no option for a disk limit, so the replicas only have to fit.
@@ -58,10 +69,21 @@ fn assignment(moves: Vec<Move>) -> Assignment {
     moves.into_iter().map(|planned| ((planned.topic, planned.partition), planned.to)).collect()
 }
 
+/// Left to itself, a broker chooses the log dir with the fewest replicas, whether or not it has the space.
+fn log_dirs(moves: &[Move]) -> Dirs {
+    let mut dirs = Dirs::new();
+    for planned in moves {
+        for (broker, path) in &planned.dirs {
+            dirs.insert((*broker, planned.topic.clone(), planned.partition), path.clone());
+        }
+    }
+    dirs
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use planner::{Broker, Cluster, Partition, Replica, Topic};
+    use planner::{Broker, Cluster, LogDir, Partition, Replica, Topic};
 
     fn cluster(all: &Assignment, racks: [&str; 4]) -> Cluster {
         let brokers =
@@ -101,6 +123,31 @@ mod tests {
     fn a_new_broker_gets_its_share_of_replicas_and_leaders() {
         assert_eq!(filled(2, 12, 3, ["a"; 4]), [(18, 6); 4]);
         assert_eq!(filled(24, 1, 1, ["a"; 4]), [(6, 6); 4]);
+    }
+
+    #[test]
+    fn the_plan_names_the_log_dir_that_has_the_space() {
+        let all = (0..12).map(|index| (("t".to_owned(), index), vec![index % 3 + 1])).collect();
+        let mut cluster = cluster(&all, ["a"; 4]);
+        cluster.topics[0].partitions.iter_mut().for_each(|it| it.replicas[0].size_bytes = 50);
+        let dir = |path: &str, total_bytes| LogDir {
+            path: path.into(),
+            total_bytes,
+            usable_bytes: total_bytes,
+            cordoned: false,
+        };
+        cluster.brokers[3].dirs = vec![dir("/small", 10), dir("/large", 1000)];
+        let dirs = log_dirs(&fill(&cluster, 4, vec![]).moves);
+        let named: Vec<_> = dirs.iter().map(|((broker, ..), path)| (*broker, path.as_str())).collect();
+        assert_eq!(named, [(4, "/large"); 3]);
+    }
+
+    #[test]
+    fn an_unreachable_broker_is_reported() {
+        let mut cluster = cluster(&Assignment::new(), ["a"; 4]);
+        cluster.brokers[3].state = BrokerState::Fenced { for_ms: 0 };
+        assert_eq!(state_problem(&cluster, 3), None);
+        assert_eq!(state_problem(&cluster, 4).unwrap(), "broker 4 is down or unreachable");
     }
 
     #[test]
