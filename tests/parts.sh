@@ -28,11 +28,11 @@ has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,balance,bugs} \
-    appliance:{qemu,network,management,rolling,disks,board} \
-    packages:{debian,cargo-install,targets} \
+    appliance:{qemu,network,management,disks,board,rolling} \
+    cluster:upgrade packages:{debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
-    cluster:{upgrade,moves,moves-mixed,resize,resize-kafka,resize-mixed} \
+    cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
     soak:{cluster,healthy} \
     it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits} \
@@ -54,7 +54,7 @@ long_parts() {
 # lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
 lane() {
   case $1 in
-    sim:* | packages:*) echo cpu;;
+    sim:* | packages:* | cluster:upgrade) echo cpu;;
     year:*) echo it;;
     strimzi:*) echo container;;
     *) if has "$CPU_BOUND" "$1"; then echo cpu; else echo "${1%%:*}"; fi;;

@@ -17,10 +17,11 @@ pub fn binary() -> PathBuf {
     path
 }
 
-/// Runs a shell script in the release's source tree, with `args` from `$1` on.
+/// Runs a shell script in the release's source tree, with `args` from `$1` on. Concurrent tests take turns.
 pub fn run_in_source(script: &str, args: &[&Path]) {
     let script = format!(
-        r#"mkdir -p "$0/source"; git archive {COMMIT} | tar -x -C "$0/source"; cd "$0/source"
+        r#"mkdir -p "$0/source"; exec 9> "$0/lock"; flock 9
+        git archive {COMMIT} | tar -x -C "$0/source"; cd "$0/source"
         export CARGO_TARGET_DIR="$0/target" CARGO_INCREMENTAL=0; unset CORELOG_COMMIT
         {script}"#
     );
