@@ -91,8 +91,8 @@ fn a_repair_truncates_at_the_hole_if_the_leader_has_an_earlier_one() {
     assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
 }
 
-#[test]
-fn a_leader_epoch_that_compaction_has_removed_does_not_truncate_an_in_sync_follower() {
+/// Broker 1 has stopped, and knows nothing of epoch 7, which had the offsets 1 and 2.
+fn pair_without_an_epoch() -> Pair {
     let mut pair = pair("1000");
     for (epoch, keys) in [(6, "k"), (7, "a a"), (8, "a")] {
         pair.apply(&[partition_in(epoch, 1, 0, &[1, 2], &[1, 2], 1)]);
@@ -104,9 +104,28 @@ fn a_leader_epoch_that_compaction_has_removed_does_not_truncate_an_in_sync_follo
     pair.disconnect();
     pair.one.close();
     pair.one.write("t-0/leader-epoch-checkpoint", b"0\n2\n6 0\n8 3\n");
+    pair
+}
+
+#[test]
+fn a_leader_epoch_that_compaction_has_removed_does_not_truncate_an_in_sync_follower() {
+    let mut pair = pair_without_an_epoch();
     pair.one.restart_after(Crash::Process);
     pair.one.join();
     pair.pass(1_500);
     repair(&mut pair, 2);
     pair.agree_on("0@6 3@8 4@8 5@8 6@8");
+}
+
+#[test]
+fn a_follower_keeps_its_records_if_the_leader_lacks_an_epoch_and_has_an_earlier_hole() {
+    let mut pair = pair_without_an_epoch();
+    rot(&pair.one, 0);
+    pair.one.restart_after(Crash::Process);
+    pair.one.join();
+    assert_ne!(row(&mut pair.one, &fetch(0)).error_code, 0);
+    rot(&pair.two, 2);
+    pair.pass(6_000);
+    assert_eq!(pair.two.lines("truncating log"), 0);
+    assert_eq!(pair.two.lines("cannot repair corrupt batches"), 1);
 }

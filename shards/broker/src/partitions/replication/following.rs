@@ -199,9 +199,16 @@ impl Partitions {
             let theirs = Offset(entry.diverging_epoch.end_offset);
             // A leader that was built from a compacted log lacks the epochs that have no record left.
             if theirs >= requested.offset
-                && let Some(hole) = partition.hole_to_fill(node).filter(|hole| partition.may_widen(*hole))
+                && partition.config.is_compacted()
+                && let Some(hole) = partition.hole_to_fill(node)
+                && hole.from > partition.log.log_start()
             {
-                partition.following.widened_hole = Some(hole.from);
+                if partition.may_widen(hole) {
+                    partition.following.widened_hole = Some(hole.from);
+                } else {
+                    // The leader has an earlier hole. The fetch from the log end finds a real divergence.
+                    partition.abandon_repair(hole, Offset(hole.from.0 - 1), effects);
+                }
                 return Err(ReplicationFailure::Retry);
             }
             let own = partition.log.end_offset_for_epoch(LeaderEpoch(entry.diverging_epoch.epoch));

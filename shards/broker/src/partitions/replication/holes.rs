@@ -95,18 +95,7 @@ impl Partitions {
             Comparison::Lacks(offset) if Some(offset) < partition.following.widened_hole => {
                 partition.following.holes_from = partition.following.widened_hole.take().unwrap_or(offset);
             }
-            Comparison::Lacks(offset) => {
-                partition.following.widened_hole = None;
-                (partition.following.holes_from, partition.following.verified_end) =
-                    (hole.end.max(offset), None);
-                let mut fields = hole_fields(partition, &hole);
-                fields.push(("leader_lacks", offset.0.to_string()));
-                effects.log(
-                    Level::Error,
-                    "cannot repair corrupt batches: the leader's log is corrupt too",
-                    fields,
-                );
-            }
+            Comparison::Lacks(offset) => partition.abandon_repair(hole, offset, effects),
             _ if partition.following.spare_from != Some(hole.from) => {}
             // The leader is throttled.
             Comparison::Upto(end) if end == from && end < committed_end => {}
@@ -266,6 +255,15 @@ impl Partition {
             image.elr.contains(own) || (image.isr.contains(own) && image.isr.len() <= self.min_isr());
         (self.following.spare_from == Some(hole.from) || !(is_needed || self.following.may_have_joined))
             .then_some(hole)
+    }
+
+    /// Keeps `hole`, because the leader cannot return the record at `lacks`.
+    pub(super) fn abandon_repair(&mut self, hole: Hole, lacks: Offset, effects: &mut Effects) {
+        (self.following.widened_hole, self.following.verified_end) = (None, None);
+        self.following.holes_from = hole.end.max(lacks);
+        let mut fields = hole_fields(self, &hole);
+        fields.push(("leader_lacks", lacks.0.to_string()));
+        effects.log(Level::Error, "cannot repair corrupt batches: the leader's log is corrupt too", fields);
     }
 
     /// Whether this is a compacted log with records before `hole` that a repair can replace.
