@@ -1,13 +1,17 @@
-//! Opens the files that the init process of release 7404ebe6 left on a boot disk and two data disks.
+//! Opens the files that the init process of each release left on a boot disk and two data disks.
 //!
 //! `tests/data/7404ebe6` has them from one boot under QEMU, with the first sector of each data disk. The
 //! broker's logs are left out: the archives of the `storage` crate cover those.
+//!
+//! `tests/data/0.2.0` has the files that this release added, written by its functions without a boot. Disk
+//! `one` is offline, a config is staged, and an update from the management port awaits its trial.
 
 use crate::config::Config;
 use crate::disks::{self, Action, Content, Disk, Known};
 use crate::last_run::LastRun;
 use crate::log_dirs::{self, Located};
-use crate::slots::State;
+use crate::slots::{Slot, State};
+use crate::store::{Paths, Store};
 use crate::usage::{self, Usage};
 use crate::{inventory, os};
 use it::folder::Folder;
@@ -16,6 +20,10 @@ use std::path::{Path, PathBuf};
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/7404ebe6").join(name)
+}
+
+fn fixture_of_0_2_0(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/0.2.0").join(name)
 }
 
 fn disk(id: &str) -> (Disk, Content) {
@@ -67,4 +75,31 @@ fn absent_metadata_disk_of_7404ebe6_is_noticed_with_either_boot_disk() {
     for list in [inventory::read(&fixture("loader")).unwrap(), Vec::new()] {
         assert!(boot(&["one"], list).unwrap_err().ends_with("no other disk has the metadata log"));
     }
+}
+
+#[test]
+fn data_disk_of_0_2_0_names_the_offline_disk_and_the_last_run() {
+    let (data, both) = (fixture_of_0_2_0("data"), inventory::read(&fixture("loader")).unwrap());
+    let (online, offline) = both.split_at(1);
+    assert_eq!(inventory::listed(&data, Ok(Vec::new()), online).unwrap(), both);
+    let root = data.join(&online[0].uuid);
+    assert_eq!(inventory::check_none_lost(&root, offline), Ok(()));
+    assert!(inventory::check_none_lost(&root, &both).unwrap_err().contains("[two]"));
+    assert_eq!(LastRun::read(&[root]), Some(LastRun { time: 1_700_000_000, held_seconds: 90 }));
+}
+
+#[test]
+fn boot_disk_of_0_2_0_keeps_its_remote_update_and_its_staged_and_fetched_configs() {
+    let paths = Paths {
+        state: fixture_of_0_2_0("loader/grub/grubenv"),
+        config_dir: fixture_of_0_2_0("config"),
+        slots: Default::default(),
+    };
+    // The writer drops all writes, so the fixture stays as it is.
+    let store = Store::open(paths, Slot::B, true, Box::new(|_, _| Ok(())));
+    let state = store.state();
+    assert_eq!((state.active, state.trial, state.is_trial_remote), (Slot::A, Some(Slot::B), true));
+    assert!(state.is_fetched_on_trial);
+    assert_eq!(store.fetched_config().unwrap(), b"num.partitions=2\n");
+    assert_eq!(store.config_for_boot().unwrap().unwrap(), b"num.partitions=3\n");
 }
