@@ -5,16 +5,22 @@
 //! was lost.
 
 use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
+use client::Connection;
 use it::archive::unpack;
-use it::binary;
-use it::cluster::{corelog, eventually, partitions};
+use it::cluster::{corelog, eventually, partitions, wait_until};
 use it::folder::Folder;
 use it::node::Node;
 use it::process::Process;
+use it::scrape::Scrape;
 use it::script::{self, Runner, Word};
+use it::{binary, http, lacks};
+use protocol::client::streams_group_heartbeat::StreamsGroupHeartbeatRequest;
 
 #[test]
 fn format_1_opens_with_its_topics_configs_and_records() {
@@ -57,24 +63,11 @@ fn format_3_bench_result_can_be_compared() {
 #[test]
 fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_file() {
     let folder = unpacked("format-2-cluster");
-    // An added node's ports follow from those of the first.
-    let first = it::ports::consecutive_ports::<33>();
-    let ports = [0, 10, 20].map(|node| [0, 2, 1].map(|offset| first + node + offset));
-    for id in 1..=3 {
-        let file = folder.join(&format!("cluster/node-{id}/server.properties"));
-        let text = std::fs::read_to_string(&file).expect("it is in the archive");
-        std::fs::write(file, relocated(&text, &folder, &ports)).expect("the folder is writable");
-    }
     let replica = |id: u32| folder.join(&format!("cluster/node-{id}/data/damaged-0"));
     assert_eq!(files(&replica(3), ".hole.deleted").len(), 1);
 
-    let mut command = Command::new(binary());
-    command.args(["cluster", "start", "--dir"]).arg(folder.join("cluster")).stdout(Stdio::piped());
-    let mut cluster = Process::start(&mut command);
-    let mut lines = BufReader::new(cluster.stdout.take().expect("it is piped")).lines();
-    assert_eq!(lines.next().and_then(Result::ok).as_deref(), Some("A cluster of 3 nodes is ready."));
-
-    let address = ([127, 0, 0, 1], ports[0][0]).into();
+    let cluster = LocalCluster::start(&folder, 3);
+    let address = cluster.address;
     let log = |id| -> Option<Vec<u8>> {
         let segments = files(&replica(id), ".log").into_iter().map(|file| std::fs::read(file).ok());
         Some(segments.collect::<Option<Vec<_>>>()?.concat())
@@ -98,9 +91,8 @@ fn format_2_cluster_folder_starts_repairs_its_hole_and_restores_from_its_drain_f
     check_script("format-2-cluster", &folder, &[("BOOT", address.to_string())]);
 
     let added = corelog(&format!("cluster start -n 4 --dir {}", folder.join("cluster").display()));
-    assert_eq!(added, Ok(format!("Node 4 has joined the cluster at 127.0.0.1:{}.\n", first + 30)));
-    assert!(Command::new("kill").arg(cluster.id().to_string()).status().is_ok_and(|it| it.success()));
-    cluster.wait().expect("it is a child process");
+    assert_eq!(added, Ok(format!("Node 4 has joined the cluster at 127.0.0.1:{}.\n", address.port() + 30)));
+    cluster.stop();
     node_4_is_kept_though_the_controllers_do_not_know_it(&folder);
 }
 
@@ -126,11 +118,194 @@ fn node_4_is_kept_though_the_controllers_do_not_know_it(folder: &Folder) {
     assert_kept("node 4 has another cluster id");
 }
 
-fn single_node_opens_whole(name: &str) -> Node {
-    let mut node = Node::existing(unpacked(name), |folder, ports| {
+#[test]
+fn format_4_opens_with_its_foreign_key_join_and_the_member_keeps_its_tasks() {
+    let mut node = single_node_opens_whole("format-4");
+    node.start();
+    node.wait_until_it_serves();
+    // Only a heartbeat checks the partition counts of the internal topics.
+    let request = StreamsGroupHeartbeatRequest {
+        group_id: "app".into(),
+        member_id: "first".into(),
+        member_epoch: 3,
+        ..Default::default()
+    };
+    eventually("the coordinator accepts the heartbeat", || {
+        // Another client id would change the member's metadata, and so its epoch.
+        let mut connection = Connection::connect(node.address(), "app", Duration::from_secs(30)).ok()?;
+        let response = connection.call_highest(&request).ok().filter(|it| it.error_code == 0)?;
+        assert_eq!(response.status.iter().flatten().count(), 0, "{response:?}");
+        assert_eq!(response.member_epoch, request.member_epoch);
+        Some(())
+    });
+}
+
+#[test]
+fn format_4_dynamic_configs_apply_and_the_cruise_control_reporter_continues() {
+    let mut node = single_node("format-4");
+    node.start();
+    node.wait_until_it_serves();
+    // The properties file has neither a balancer key nor an allow list.
+    node.wait_until("the balancer and the reporter run, and the allow list applies", |node| {
+        let Ok((200, text)) = http::call(node.external(), "GET", "/metrics", "") else { return false };
+        let scrape = Scrape::parse(&text);
+        scrape.sum("corelog_server_balancer_state", &[("state", "balanced")]) > 0.0
+            && scrape.sum("corelog_server_service_up", &[("service", "cruise-control")]) > 0.0
+            && !scrape.0.iter().any(|series| series.name.starts_with("kafka_"))
+    });
+}
+
+#[test]
+fn format_4_controller_registration_is_decoded_with_its_fast_heartbeats() {
+    let folder = unpacked("format-4");
+    let snapshot = files(&folder.join("data/__cluster_metadata-0"), ".checkpoint").pop().expect("it has one");
+    let dump = corelog(&format!("dump-log --cluster-metadata-decoder --files {}", snapshot.display()));
+    let dump = dump.expect("the snapshot is valid");
+    let registration = dump.lines().find(|line| line.contains("REGISTER_CONTROLLER_RECORD"));
+    assert!(registration.is_some_and(|line| line.contains("corelog.fast.heartbeats")), "{dump}");
+}
+
+#[test]
+fn format_4_scrub_resumes_within_its_segment_and_a_finished_pass_is_repeated() {
+    const BATCH_SIZE_ROUGHLY: u64 = 100_000;
+    const FOUND: &str = "found corrupt batches";
+    let mut node = single_node("format-4");
+    // The pass stopped before offset 11. One that starts again finds offset 3 first.
+    let segment = &files(&node.data().join("half-scrubbed-0"), ".log")[0];
+    let segment = std::fs::File::options().write(true).open(segment).expect("it is writable");
+    for offset in [3, 12] {
+        let middle = offset * BATCH_SIZE_ROUGHLY + BATCH_SIZE_ROUGHLY / 2;
+        segment.write_all_at(b"?", middle).expect("it is writable");
+    }
+    let checkpoint = node.data().join("scrubbed-0/scrub-checkpoint");
+    let read_checkpoint = || std::fs::read(&checkpoint).expect("it is in the archive");
+    let archived = read_checkpoint();
+
+    node.start();
+    node.wait_until("both logs are scrubbed", |node| {
+        node.times_logged(FOUND) > 0 && read_checkpoint() != archived
+    });
+    assert!(node.stop().success());
+    let log = node.log();
+    let first = log.lines().find(|line| line.contains(FOUND)).expect("it was logged");
+    assert!(first.contains(" from=12 "), "{first}");
+    assert!(lacks(&log, "failed to read scrub-checkpoint"), "{log}");
+}
+
+#[test]
+fn format_4_cluster_folder_continues_its_decommission_and_restores_its_drains() {
+    let folder = unpacked("format-4-cluster");
+    let cluster = LocalCluster::start(&folder, 4);
+    let configs = cluster.configs();
+    for key in ["corelog.moves.move/", "throttled.rate=1000", "throttled.replicas", "corelog.drained.2/"] {
+        assert!(configs.contains(key), "{key} is not in {configs}");
+    }
+
+    // Only the record distinguishes a removed broker from one that never existed.
+    let decommission = |id| {
+        cluster
+            .tool(&format!("cluster decommission --broker {id} --no-wait --disk-limit 100 --timeout 120000"))
+    };
+    decommission(6).expect_err("broker 6 is unknown");
+    decommission(4).expect("the decommission continues");
+    decommission(5).expect("broker 5 is recorded as removed");
+    for topic in ["moving.v1", "waiting"] {
+        cluster.wait_for_replicas(topic, &[&[1]]);
+    }
+    cluster.wait_until_no_config_has(&["throttled", "corelog.moves.move/", "corelog.moves.rate/"]);
+    cluster.tool("cluster decommission --broker 4 --cancel").expect("broker 4 is kept");
+    cluster.wait_until_no_config_has(&[
+        "cordoned.log.dirs",
+        "corelog.moves.cordon/4",
+        "corelog.moves.leaving/",
+    ]);
+
+    drains_are_restored_with_and_without_the_file(&cluster, &folder);
+    check_script("format-4-cluster", &folder, &[("BOOT", cluster.address.to_string())]);
+    cluster.stop();
+}
+
+fn drains_are_restored_with_and_without_the_file(cluster: &LocalCluster, folder: &Folder) {
+    let restore = |id, file: &str| {
+        cluster.tool(&format!("cluster restore --broker {id} --file {}", folder.join(file).display()))
+    };
+    let error = restore(2, "drained-3.json").expect_err("the file names its broker");
+    assert!(error.contains("the drain of another broker"), "{error}");
+    restore(3, "drained-3.json").expect("the drain file is accepted");
+    assert!(!folder.join("drained-3.json").exists());
+    cluster.wait_for_replicas("orders.v1", &[&[1, 3, 2], &[3, 1, 2], &[3, 1, 2]]);
+    std::fs::remove_file(folder.join("drained-2.json")).expect("it is in the archive");
+    restore(2, "drained-2.json").expect("the record is enough");
+    cluster.wait_for_replicas("orders.v1", &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]);
+    cluster.wait_until_no_config_has(&["corelog.drained."]);
+}
+
+/// `corelog cluster start` on an archived folder, with ports for up to four nodes.
+struct LocalCluster {
+    process: Process,
+    address: SocketAddr,
+}
+
+impl LocalCluster {
+    fn start(folder: &Folder, count: u32) -> Self {
+        // An added node's ports follow from those of the first.
+        let first = it::ports::consecutive_ports::<33>();
+        let ports = [0, 10, 20, 30].map(|node| [0, 2, 1].map(|offset| first + node + offset));
+        for id in 1..=count {
+            let file = folder.join(&format!("cluster/node-{id}/server.properties"));
+            let text = std::fs::read_to_string(&file).expect("it is in the archive");
+            std::fs::write(file, relocated(&text, folder, &ports)).expect("the folder is writable");
+        }
+        let mut command = Command::new(binary());
+        command.args(["cluster", "start", "--dir"]).arg(folder.join("cluster")).stdout(Stdio::piped());
+        let mut process = Process::start(&mut command);
+        let line = BufReader::new(process.stdout.as_mut().expect("it is piped")).lines().next();
+        assert_eq!(line.and_then(Result::ok), Some(format!("A cluster of {count} nodes is ready.")));
+        Self { process, address: ([127, 0, 0, 1], first).into() }
+    }
+
+    fn tool(&self, words: &str) -> Result<String, String> {
+        corelog(&format!("{words} --bootstrap-server {}", self.address))
+    }
+
+    /// The dynamic configs of the topics, the brokers and the cluster.
+    fn configs(&self) -> String {
+        let describe = |entities| self.tool(&format!("configs --describe --entity-type {entities}")).ok();
+        eventually("the configs are described", || {
+            ["topics", "brokers", "brokers --entity-default"].into_iter().map(describe).collect()
+        })
+    }
+
+    fn wait_until_no_config_has(&self, texts: &[&str]) {
+        wait_until(&format!("no config has {texts:?}"), || {
+            let configs = self.configs();
+            !texts.iter().any(|text| configs.contains(text))
+        });
+    }
+
+    fn wait_for_replicas(&self, topic: &str, replicas: &[&[i32]]) {
+        wait_until(&format!("{topic} has the replicas {replicas:?}"), || {
+            partitions(self.address, topic).is_some_and(|all| all.iter().map(|it| &it.replicas).eq(replicas))
+        });
+    }
+
+    fn stop(mut self) {
+        assert!(
+            Command::new("kill").arg(self.process.id().to_string()).status().is_ok_and(|it| it.success())
+        );
+        self.process.wait().expect("it is a child process");
+    }
+}
+
+fn single_node(name: &str) -> Node {
+    Node::existing(unpacked(name), |folder, ports| {
         let text = std::fs::read_to_string(folder.join("original.properties")).expect("it is in the archive");
         relocated(&text, folder, &[ports])
-    });
+    })
+}
+
+fn single_node_opens_whole(name: &str) -> Node {
+    let mut node = single_node(name);
     // The second start opens the data as this release left it.
     for _ in 0..2 {
         node.start();
