@@ -32,8 +32,12 @@ use std::time::{Duration, Instant};
 const MIB: usize = 1 << 20;
 /// Both `queued.max.request.bytes` and `socket.request.max.bytes`.
 const REQUESTS_SIZE_MAX: usize = 100 * MIB;
-/// The memory allowed above the request budget and the idle level.
+/// The memory allowed above the request budget, the fetch sessions and the idle level.
 const MORE_SIZE_MAX: usize = 128 * MIB;
+/// The fetch session cache of one shard. The Fetch cases fill it, and sessions outlive their connections.
+const SESSIONS_SIZE_MAX: usize = 24 * MIB;
+/// What one case may add: the request budget, 32 MiB of responses, and copies of the request being handled.
+const GROWTH_SIZE_MAX: usize = REQUESTS_SIZE_MAX + 32 * MIB + 4 * PLAIN_SIZE_MAX;
 /// The longest request that is not a Produce.
 const PLAIN_SIZE_MAX: usize = 8 * MIB;
 /// Allows for a debug build on a busy machine.
@@ -168,6 +172,7 @@ struct StressTest<'a> {
     node: Node,
     neighbour: Neighbour,
     idle: u64,
+    shards: usize,
 }
 
 /// An existing topic id and broker epoch for requests to use.
@@ -196,11 +201,11 @@ impl Attack {
 }
 
 impl StressTest<'_> {
-    fn begin<'a>(plan: &'a Plan, tables: &'a Tables, runtime: &str, shards: &str) -> StressTest<'a> {
-        let queued = REQUESTS_SIZE_MAX.to_string();
+    fn begin<'a>(plan: &'a Plan, tables: &'a Tables, runtime: &str, shards: usize) -> StressTest<'a> {
+        let (queued, shards_count) = (REQUESTS_SIZE_MAX.to_string(), shards.to_string());
         let settings = [
             ("corelog.runtime", runtime),
-            ("corelog.shards", shards),
+            ("corelog.shards", &shards_count),
             ("queued.max.request.bytes", &queued),
             ("socket.request.max.bytes", &queued),
             ("group.min.session.timeout.ms", "50"),
@@ -211,7 +216,7 @@ impl StressTest<'_> {
         make_coordinators(&mut neighbour.connection);
         neighbour.is_served("at first");
         let idle = node.resident_bytes();
-        StressTest { plan, tables, node, neighbour, idle }
+        StressTest { plan, tables, node, neighbour, idle, shards }
     }
 
     /// Covers every API version that the listener advertises.
@@ -393,6 +398,7 @@ impl StressTest<'_> {
 
     fn attack(&mut self, attack: &Attack) {
         let (what, before) = (&attack.what, self.node.processor_time());
+        let floor = self.node.resident_bytes().saturating_sub(self.idle) as usize;
         self.node.resident_bytes_peak();
         // Withholds the last byte, so that the first frame is in flight while the other client is served.
         let held_back = attack.frames[0].len() - 1;
@@ -433,7 +439,10 @@ impl StressTest<'_> {
             busy <= BUSY_MAX * if is_slow { 10 } else { 1 },
             "others have waited for {busy:?} of work; {what}"
         );
-        assert!(peak <= REQUESTS_SIZE_MAX + MORE_SIZE_MAX, "{} MiB above idle; {what}", peak / MIB);
+        let memory = format!("from {} to {} MiB above idle; {what}", floor / MIB, peak / MIB);
+        assert!(peak <= floor + GROWTH_SIZE_MAX, "one case takes too much memory: {memory}");
+        let peak_max = REQUESTS_SIZE_MAX + self.shards * SESSIONS_SIZE_MAX + MORE_SIZE_MAX;
+        assert!(peak <= peak_max, "the node holds too much memory: {memory}");
     }
 }
 
@@ -492,7 +501,7 @@ fn numbers(epoch: i64) -> [(&'static str, i64); 19] {
     ]
 }
 
-fn run_stress_test(runtime: &str, shards: &str) {
+fn run_stress_test(runtime: &str, shards: usize) {
     let (plan, tables) = (Plan::read(), Tables::read());
     eprintln!("LIMITS_SEED={} on {runtime}", plan.seed);
     let mut stress = StressTest::begin(&plan, &tables, runtime, shards);
@@ -509,10 +518,10 @@ fn run_stress_test(runtime: &str, shards: &str) {
 
 #[test]
 fn requests_at_the_limits_neither_stop_a_node_nor_exhaust_its_memory_on_io_uring() {
-    run_stress_test("ring", "2");
+    run_stress_test("ring", 2);
 }
 
 #[test]
 fn requests_at_the_limits_neither_stop_a_node_nor_exhaust_its_memory_on_epoll() {
-    run_stress_test("epoll", "1");
+    run_stress_test("epoll", 1);
 }
