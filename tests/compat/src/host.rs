@@ -29,6 +29,8 @@ impl Broker {
             (Self::Kafka(version), _) => {
                 command = kafka_tool(version);
                 command.args(["run-class", "kafka.Kafka"]).env("LEVEL", "INFO");
+                // Each of the ten remote log readers can keep a direct buffer of `fetch.max.bytes`.
+                command.env("JVM_OPTS", "-XX:MaxDirectMemorySize=1g");
             }
             (Self::Earlier, Some(binary)) => {
                 command = Command::new(binary);
