@@ -11,7 +11,7 @@ use storage::file::read_full;
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
-use storage::jobs::perform::run_lookup;
+use storage::jobs::perform::{roll_back, run_lookup};
 use storage::jobs::truncate::truncate_log;
 use storage::log::{Deleted, TimestampSearch};
 use storage::lookup::Outcome;
@@ -282,6 +282,35 @@ fn a_crash_after_deleting_all_segments_reuses_no_offset() {
     // Nothing was appended since, and no checkpoint was written.
     let log = reopen(&disk, &config, false, Offset(0));
     assert_eq!((log.log_start(), log.end()), (Offset(40), Offset(40)));
+}
+
+#[test]
+fn a_rollback_that_overlaps_the_deletion_of_all_segments_keeps_the_log_end() {
+    for (closes_early, runs_first) in [(true, true), (true, false), (false, true), (false, false)] {
+        let disk = MemDisk::default();
+        let config = LogConfig { segment_bytes: 1000, retention_ms: 10, ..LogConfig::default() };
+        let mut log = fresh(&disk, &config);
+        append(&mut log, &disk, 0, &mut batch(5, 100, 1000)).unwrap();
+        log.on_high_watermark(log.end());
+        if closes_early {
+            log.close_files(true);
+        }
+        let mut bytes = batch(5, 100, 1000);
+        let info = BatchInfo::parse(&bytes).unwrap();
+        let failed = log.plan_append(now(0), LeaderEpoch(3), Origin::Client, &mut bytes, &info).unwrap();
+        assert!(failed.rolled);
+        failed.file.get(&disk).unwrap().write_at(&bytes, 0).unwrap();
+        let back = log.roll_back();
+        log.close_files(true);
+        assert_eq!(log.delete_old_segments(now(2000)).by_time, 1);
+        if runs_first {
+            roll_back(&disk, &back).unwrap();
+        }
+        perform(&mut log, &disk).unwrap();
+        roll_back(&disk, &back).unwrap();
+        let log = reopen(&disk, &config, false, Offset(0));
+        assert_eq!((log.log_start(), log.end()), (Offset(5), Offset(5)), "{closes_early} {runs_first}");
+    }
 }
 
 /// Deleting the last segment creates an empty one, which must not need the space that the deletion frees.

@@ -173,12 +173,25 @@ pub fn work(disk: &dyn Disk, work: &Work) -> io::Result<()> {
     }
 }
 
-/// Truncates the bytes that a failed write left after the log end.
+/// Truncates the bytes that a failed write left after the log end. Retention may have deleted that segment
+/// since. The file at the log end offset is then the only record of that offset, so it is emptied and kept.
 pub fn roll_back(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
-    for file in &back.remove {
-        ignore_missing(disk.remove_file(file.path()))?;
+    // A handle that the log has closed is not marked when its file is deleted.
+    let is_deleted = || {
+        back.file.is_gone()
+            || matches!(missing_as_none(disk.open(back.file.path(), OpenMode::Read)), Ok(None))
+    };
+    for path in back.remove.iter().map(|file| file.path()) {
+        if path.ends_with(names::segment_file(back.end, names::LOG)) && is_deleted() {
+            ignore_missing(disk.open(path, OpenMode::Write).and_then(|file| file.set_len(0)))?;
+        } else {
+            ignore_missing(disk.remove_file(path))?;
+        }
     }
-    let file = back.file.get(disk)?;
+    let file = match back.file.get(disk) {
+        Err(_) if back.file.is_gone() => return Ok(()),
+        file => file?,
+    };
     file.set_len(back.truncate_to)?;
     if back.must_sync { file.sync_all().map_err(never_retried) } else { Ok(()) }
 }

@@ -63,6 +63,8 @@ impl From<ProducerError> for AppendError {
 /// fails all later planned writes.
 #[derive(Clone, Debug)]
 pub struct Rollback {
+    /// The log end offset.
+    pub end: Offset,
     /// The file that holds the written end.
     pub file: FileRef,
     /// The file's length after the rollback.
@@ -192,7 +194,7 @@ impl Log {
         let (file, truncate_to) = (segment.log.clone(), u64::from(segment.written.size));
         // Truncation frees the preallocated space.
         segment.allocated = truncate_to;
-        Rollback { file, truncate_to, remove, must_sync: false }
+        Rollback { end, file, truncate_to, remove, must_sync: false }
     }
 
     /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all

@@ -5,9 +5,9 @@ use sim::{seeds, world};
 /// Seeds of the default run.
 const COUNT: u64 = 200;
 /// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
-/// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, and errors in the model.
-/// Their meaning changes with the simulator, but they are cheap to keep.
-const FOUND: [u64; 8] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761];
+/// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, and a
+/// rollback beside retention. Their meaning changes with the simulator, but they are cheap to keep.
+const FOUND: [u64; 9] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761, 222_443_936_007_740];
 
 #[test]
 fn seeded_nodes_keep_their_invariants() {
