@@ -18,7 +18,7 @@ pub mod soak;
 use crate::host::Broker::{self, Corelog, Earlier, Kafka};
 use crate::report::Report;
 use deployment::{Deployment, End};
-use it::cluster::{BOTH, BROKER, CONTROLLER, Voters};
+use it::cluster::{BOTH, BROKER, CONTROLLER, Voters, wait_until};
 use protocol::Rng;
 
 const KAFKA: Broker = Broker::KAFKA;
@@ -96,11 +96,18 @@ const SCENARIOS: [Scenario; 12] = [
         voters: Voters::Dynamic,
         is_secured: false,
         steps: |deployment, _| {
-            let leads = (0..30).any(|_| {
-                deployment.restart(deployment.controller(), End::Kill);
-                deployment.controller() == 3
-            });
-            assert!(leads, "it was never elected");
+            (0..2).for_each(|_| deployment.restart(deployment.controller(), End::Kill));
+            if let leader @ (1 | 2) = deployment.controller() {
+                // Kafka's follower misses a record, so only node 3 can succeed the leader.
+                let follower = 3 - leader;
+                deployment.end(follower, End::Kill);
+                deployment.cluster().create("missed", 1, 3);
+                deployment.end(leader, End::Kill);
+                deployment.start(follower);
+                wait_until("it is elected", || deployment.controller() == 3);
+                deployment.start(leader);
+                deployment.settle();
+            }
             deployment.restart(4, End::Stop);
             deployment.restart(3, End::Stop);
         },
