@@ -3,8 +3,11 @@
 //! coordinators (KIP-932).
 //!
 //! Each needs ClusterAction. Every partition goes to its own coordinator. As in Kafka, a request without a
-//! group id, or with a topic without partitions, gets a response without results. A partition that a request
-//! repeats gets INVALID_REQUEST, since each repetition would copy the whole stored state.
+//! group id, or with a topic without partitions, gets a response without results.
+//!
+//! A Kafka broker batches its pending operations, so a topic may list a partition several times. It takes the
+//! partition's first result for all of them. They run as one operation with one result, since each would copy
+//! the whole stored state. A partition that returns in a second entry of its topic gets INVALID_REQUEST.
 //!
 //! Versions: 1 the count of completed deliveries, for the lag (KIP-1226).
 
@@ -21,7 +24,7 @@ use protocol::client::read_share_group_state_summary::{self as summary, ReadShar
 use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ApiKey, ErrorCode, Set, Uuid};
+use protocol::{ApiKey, ErrorCode, Map, Set, Uuid};
 
 use super::gather::{Finish, Gather};
 use super::{Cx, Outcome};
@@ -128,7 +131,7 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
     let mut seen = Set::default();
     for (topic, partitions) in topics {
         gather.topic("", topic);
-        for (partition, operation) in partitions {
+        for (partition, operation) in merge_duplicates(partitions) {
             let row = gather.row(partition);
             let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
             let code = match coordinators::share_state_of(cx.node, &key) {
@@ -151,6 +154,44 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
         }
     }
     cx.wait_for(gather)
+}
+
+/// Leaves one operation for each partition, in the position of its last.
+fn merge_duplicates(partitions: Vec<(i32, Operation)>) -> Vec<(i32, Operation)> {
+    let (mut merged, mut positions) = (Vec::<(i32, Operation)>::new(), Map::default());
+    for (partition, operation) in partitions.into_iter().rev() {
+        let position = *positions.entry(partition).or_insert(merged.len());
+        match merged.get_mut(position) {
+            Some((_, last)) => merge(last, operation),
+            None => merged.push((partition, operation)),
+        }
+    }
+    merged.reverse();
+    merged
+}
+
+/// Of reads and initializations, the highest epoch counts. Writes get the result of the last, as in Kafka. A
+/// write with other epochs is left out: either it is fenced, or the last one is and all get that error.
+fn merge(last: &mut Operation, earlier: Operation) {
+    use Operation::{Initialize, Read, Write};
+    match (last, earlier) {
+        (Write(last), Write(earlier))
+            if (last.state_epoch, last.leader_epoch) == (earlier.state_epoch, earlier.leader_epoch) =>
+        {
+            (last.start_offset, last.delivery_complete_count) =
+                (last.start_offset, last.delivery_complete_count)
+                    .max((earlier.start_offset, earlier.delivery_complete_count));
+            last.batches.extend(earlier.batches);
+        }
+        (Read { leader_epoch }, Read { leader_epoch: epoch }) => *leader_epoch = epoch.max(*leader_epoch),
+        (
+            Initialize { state_epoch, start_offset },
+            Initialize { state_epoch: epoch, start_offset: offset },
+        ) if epoch > *state_epoch => {
+            (*state_epoch, *start_offset) = (epoch, offset);
+        }
+        _ => {}
+    }
 }
 
 /// The responses of a complete gather, by topic and partition.

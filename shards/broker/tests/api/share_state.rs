@@ -320,14 +320,64 @@ fn the_persister_splits_requests_with_a_long_group_id_to_fit_the_brokers_limit()
 }
 
 #[test]
-fn read_share_group_state_rejects_a_duplicate_partition() {
+fn write_share_group_state_stores_every_write_of_a_repeated_partition() {
+    let mut rig = rig(&[]);
+    assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
+    // A write is its state epoch, start offset, delivery complete count, and one offset with its state.
+    let write_all = |rig: &mut Rig, writes: &[(i32, i64, i32, i64, i8)]| {
+        let row = |&(state_epoch, start_offset, delivery_complete_count, offset, delivery_state): &_| {
+            let batch = write::StateBatch {
+                first_offset: offset,
+                last_offset: offset,
+                delivery_state,
+                delivery_count: 1,
+            };
+            write::PartitionData {
+                state_epoch,
+                start_offset,
+                delivery_complete_count,
+                state_batches: vec![batch],
+                ..Default::default()
+            }
+        };
+        let topics = vec![write::WriteStateData {
+            topic_id: uuid(TOPIC),
+            partitions: writes.iter().map(row).collect(),
+        }];
+        let response = rig.request(1, &WriteShareGroupStateRequest { group_id: "g".into(), topics });
+        Vec::from_iter(response.results[0].partitions.iter().map(|row| row.error_code))
+    };
+    let writes = [(1, 0, 1, 2, 2), (1, 0, 1, 4, 3), (0, 9, 1, 9, 2), (1, 1, 3, 4, 4), (1, 1, 2, 6, 2)];
+    assert_eq!(write_all(&mut rig, &writes), [0]);
+    assert_eq!(read(&mut rig, 0), "1 2-2:2x1 4-4:4x1 6-6:2x1");
+    assert_eq!(summary(&mut rig, 0), (0, 1, 0, 1, 3));
+    assert_eq!(write_all(&mut rig, &[(1, 1, 4, 8, 2), (0, 1, 5, 9, 2)]), [124]);
+}
+
+#[test]
+fn initializing_or_reading_a_repeated_partition_stores_the_highest_epoch() {
+    let mut rig = rig(&[]);
+    let partitions = [(1, 10), (3, 30), (2, 20)].map(|(state_epoch, start_offset)| {
+        initialize::PartitionData { partition: 0, state_epoch, start_offset }
+    });
+    let topics =
+        vec![initialize::InitializeStateData { topic_id: uuid(TOPIC), partitions: partitions.into() }];
+    rig.request(0, &InitializeShareGroupStateRequest { group_id: "g".into(), topics });
+    let partitions = [4, 6, 5].map(|leader_epoch| read::PartitionData { partition: 0, leader_epoch });
+    let topics = vec![read::ReadStateData { topic_id: uuid(TOPIC), partitions: partitions.into() }];
+    rig.request(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics });
+    assert_eq!(summary(&mut rig, 0), (0, 3, 6, 30, 0));
+}
+
+#[test]
+fn read_share_group_state_rejects_a_partition_of_a_duplicate_topic() {
     let mut rig = rig(&[]);
     assert_eq!(initialize(&mut rig, 0, 1, 0), 0);
     let topic = read::ReadStateData { topic_id: uuid(TOPIC), partitions: vec![Default::default(); 2] };
     let response =
         rig.request(0, &ReadShareGroupStateRequest { group_id: "g".into(), topics: vec![topic; 2] });
     let rows = response.results.iter().flat_map(|topic| &topic.partitions);
-    assert_eq!(Vec::from_iter(rows.map(|row| row.error_code)), [0, 42, 42, 42]);
+    assert_eq!(Vec::from_iter(rows.map(|row| row.error_code)), [0, 42]);
 }
 
 #[test]
