@@ -162,9 +162,8 @@ fn seeded_disks_that_all_hang_or_are_only_slow_change_no_leader_and_no_isr() {
     for_seeds(|seed| {
         const FAULT_MS: u64 = 13_000;
         let slow = Hang { latency_ms: 1_500, ..DATA };
-        let cases: [(&[_], _, _, _); 7] = [
+        let cases: [(&[_], _, _, _); 6] = [
             (&[], 0..3, DATA, FAULT_MS + RETRIES_MS),
-            (&[FAST], 0..3, DATA, FAULT_MS + RETRIES_MS),
             (&[], 0..3, Hang { dirs: Dirs::Metadata, ..DATA }, 1_000),
             (&[], 0..3, Hang { dirs: Dirs::All, ..DATA }, FAULT_MS + RETRIES_MS),
             (&[], 0..3, slow, FAULT_MS + RETRIES_MS),
@@ -180,6 +179,29 @@ fn seeded_disks_that_all_hang_or_are_only_slow_change_no_leader_and_no_isr() {
             let longest_ms = scenario.finish();
             assert!(longest_ms < limit_ms, "{longest_ms} ms, {case}");
         }
+    });
+}
+
+/// A follower that is caught in a write which its peer has completed leaves the ISR as a slow one.
+#[test]
+fn seeded_disks_that_all_hang_under_fast_failover_change_no_leader_and_keep_the_minimum_isr() {
+    for_seeds(|seed| {
+        const FAULT_MS: u64 = 13_000;
+        let mut scenario = Scenario::new(seed, &[FAST]);
+        let states = |scenario: &Scenario| -> Vec<_> {
+            scenario.simulation.on(|cluster| {
+                let partitions = cluster.audit.image.partitions();
+                partitions.map(|(.., it)| (it.leader_epoch, it.isr.len().min(2))).collect()
+            })
+        };
+        let before = states(&scenario);
+        scenario.hang(0..3, DATA, FAULT_MS);
+        for _ in 0..(FAULT_MS + 4_000) / 100 {
+            scenario.simulation.pass(100);
+            assert_eq!(states(&scenario), before);
+        }
+        let longest_ms = scenario.finish();
+        assert!(longest_ms < FAULT_MS + RETRIES_MS, "{longest_ms} ms");
     });
 }
 
