@@ -14,8 +14,7 @@ use super::{Audit, Entry, replica_on};
 use crate::clients::LOOSE;
 use crate::cluster::Host;
 
-/// The tolerance of the `retention.bytes` check. A leader's log size includes uncommitted batches, and only
-/// estimates the overlap of two segments.
+/// The tolerance of the `retention.bytes` check. A leader only estimates the overlap of two segments.
 const RETENTION_SLACK_BYTES: i64 = 3_000;
 
 impl Audit {
@@ -24,7 +23,12 @@ impl Audit {
         let (key, start, limit) =
             (partition.key, partition.log.log_start().0, partition.log.config().retention_bytes);
         if limit >= 0 && start > self.deletes(key, 0) {
-            let kept: i64 = self.entries_from(key, start).map(|entry| i64::from(entry.size)).sum();
+            let committed_from =
+                |from| self.entries_from(key, from).map(|entry| i64::from(entry.size)).sum::<i64>();
+            // As in Kafka, the size of a log includes its uncommitted batches.
+            let uncommitted =
+                partition.log.size_bytes() as i64 - committed_from(partition.log.local_start().0);
+            let kept = committed_from(start) + uncommitted.max(0);
             assert!(
                 kept + RETENTION_SLACK_BYTES >= limit,
                 "O3 records within retention are deleted: {kept} bytes stay, {at}"
