@@ -56,9 +56,11 @@ impl Lease {
         self.role == Role::Holder
     }
 
-    /// Whether a crashed driver's entries are left, which a claim would delete.
+    /// Whether a crashed driver's entries are left, also under this driver's name. Only a read that shows a
+    /// new claim is sure to show that driver's last writes.
     pub(super) fn must_evict(&self) -> bool {
-        !self.is_held() && !self.evictions.is_empty()
+        let has_predecessor = self.beat == CLAIM && !self.stored.is_empty();
+        !self.is_held() && (has_predecessor || !self.evictions.is_empty())
     }
 
     /// With `is_forced`, every other driver counts as expired.

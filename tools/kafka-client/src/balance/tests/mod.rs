@@ -253,6 +253,18 @@ fn a_cancellation_ends_a_decommission_that_awaits_the_stop() {
 }
 
 #[test]
+fn a_successor_of_the_same_name_cancels_moves_that_its_first_read_lacked() {
+    let mut fake = Fake::new(3);
+    fake.copied_per_tick = 0;
+    let (mut killed, mut successor) = (driver("one", Task::Balance), driver("one", Task::Cancel(vec![])));
+    step(&mut fake, &mut killed).unwrap();
+    assert!(!step(&mut fake, &mut successor).unwrap().state.is_final());
+    step(&mut fake, &mut killed).unwrap();
+    assert!(!fake.moving.is_empty());
+    assert_eq!((finish(&mut fake, &mut successor).state, keys(&fake)), (State::Done, vec![]));
+}
+
+#[test]
 fn a_reassignment_that_replaces_a_move_is_not_cancelled() {
     let mut fake = Fake::new(3);
     fake.copied_per_tick = 0;
