@@ -1,5 +1,6 @@
 package peer;
 
+import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicIdPartition;
@@ -103,6 +104,16 @@ public final class Tiers {
                     consumer.poll(Duration.ofMillis(100)).forEach(record -> onRecord(serde.deserialize(record.value())));
                 }
             }
+            consumer.close(CloseOptions.timeout(Duration.ZERO)); // no broker is left to end its fetch sessions
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Kafka's tests fail if a thread outlives their cluster. */
+    synchronized void awaitReader(Duration timeout) {
+        try {
+            if (reader != null) reader.join(timeout.toMillis());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
