@@ -584,7 +584,10 @@ impl Member {
                 return;
             }
         };
-        if error.is_none() {
+        // A KIP-848 group takes the JoinGroup of an expired member for that of a new one. Only the SyncGroup
+        // response then revokes its old partitions.
+        let may_have_expired = matches!(self.phase, Phase::Syncing(_)) && !self.is_in_touch(sent_at);
+        if error.is_none() && !may_have_expired {
             self.session_renewed_at = sent_at;
         }
         let is_busy = matches!(self.phase, Phase::Joining | Phase::Syncing(_)) || !error.is_none();
