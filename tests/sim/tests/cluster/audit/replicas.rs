@@ -5,6 +5,7 @@
 //! end, except for corruption that a leader has kept.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::Shard;
@@ -74,6 +75,9 @@ pub struct Known {
     open: BTreeMap<i64, i64>,
     /// The highest DeleteRecords offset requested.
     deleted: i64,
+    /// Offsets that a follower held above its high watermark when it learned of their deletion. The leader
+    /// had no epochs left to compare them with, and a crash may restore them.
+    unverified: Vec<Range<i64>>,
 }
 
 impl Known {
@@ -251,6 +255,8 @@ impl Audit {
             if let Some(before) = before.filter(|before| (1..before.leo).contains(&now.leo)) {
                 known.check_truncation(number, before, now.leo, at);
             }
+            let skipped = before.map(|before| before.hw..before.leo.min(now.start));
+            known.unverified.extend(skipped.filter(|offsets| !offsets.is_empty()));
             known.note_log(number, partition);
             if let Role::Leader(epoch) = now.role {
                 let first = *known.leaders.entry(epoch.0).or_insert(number);
@@ -353,6 +359,9 @@ impl Audit {
             );
             next = entry.end;
             let taken = known.ledger.take(entry, is_compacted);
+            if taken.is_err() && known.unverified.iter().any(|offsets| offsets.contains(&entry.base)) {
+                continue;
+            }
             let is_new =
                 taken.unwrap_or_else(|other| panic!("P2 replicas differ: {entry:?} against {other:?}, {at}"));
             let epoch = partition.log.epochs().epoch_for(Offset(entry.end - 1)).map(|epoch| epoch.0);
