@@ -104,6 +104,7 @@ impl Cluster {
             FaultKind::Wipe => {
                 host.doom = Some((Crash::Machine, ms));
                 self.crash(number);
+                self.audit.note_wipe(number, &self.hosts[number]);
                 self.hosts[number].disk = SimDisk::new(self.rng.next_u64());
                 self.audit.mark("a broker with empty disks");
             }

@@ -37,6 +37,9 @@ pub struct Audit {
     pub store: SimStore,
     /// The remote segments that any broker has seen in state COPY_SEGMENT_FINISHED.
     finished: Set<Uuid>,
+    stored_at_deletion: Set<Uuid>,
+    /// Tiered topics, each with a node that has lost its directory.
+    wiped: Set<(Uuid, usize)>,
     loses_remote_metadata: bool,
     quorum: quorum::Known,
     min_isr: usize,
@@ -59,6 +62,8 @@ impl Audit {
             transactions: transactions::Transactions::default(),
             store,
             finished: Set::default(),
+            stored_at_deletion: Set::default(),
+            wiped: Set::default(),
             loses_remote_metadata: plan.loses_remote_metadata(),
             quorum: quorum::Known::new(plan),
             min_isr: plan.min_isr(),

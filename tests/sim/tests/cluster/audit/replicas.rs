@@ -430,7 +430,10 @@ impl Audit {
         for (topic, change) in
             delta.topics.iter().flat_map(|of| of.partitions.iter().map(|it| (&of.topic, it)))
         {
-            let Some(after) = &change.after else { continue };
+            let Some(after) = &change.after else {
+                self.note_deleted_topic(topic.id);
+                continue;
+            };
             self.log(format_args!("{}-{} {}", topic.name, change.key, describe(after)));
             let Some(before) = &change.before else { continue };
             match after.leader {

@@ -147,27 +147,38 @@ impl Audit {
             }
         }
         let is_leaked = |id: &Uuid| self.finished.contains(id) && !listed.contains(id);
-        let leaked = bucket.objects.values().find(|object| {
-            is_leaked(&object.segment.id) && !self.is_stray_on_all_replicas(hosts, &object.segment)
-        })?;
+        let leaked = bucket
+            .objects
+            .values()
+            .find(|object| is_leaked(&object.segment.id) && !self.may_be_orphaned(hosts, &object.segment))?;
         Some(format!("O5 the object of a finished copy leaks: {:?}", leaked.segment))
     }
 
-    /// Whether every replica missed the deletion of the segment's topic. A stray directory is no decision to
-    /// delete, so the objects stay. Topics are created with three replicas at most.
-    fn is_stray_on_all_replicas(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
-        let (prefix, id) =
-            (format!("/{}-{}.", segment.topic, segment.partition), segment.topic_id.to_string());
-        let is_stray = |host: &&Host| {
-            host.disk.files().iter().any(|(path, bytes)| {
-                let path = path.to_string_lossy();
-                path.contains(&prefix)
-                    && path.ends_with("-stray/partition.metadata")
-                    && String::from_utf8_lossy(bytes).contains(&id)
-            })
+    /// Records the objects that exist when their topic is deleted.
+    pub(super) fn note_deleted_topic(&mut self, topic: Uuid) {
+        let bucket = self.store.bucket();
+        let segments = bucket.objects.values().map(|object| &object.segment);
+        self.stored_at_deletion.extend(segments.filter(|it| it.topic_id == topic).map(|it| it.id));
+    }
+
+    /// Records the tiered topics that lose a directory with this host's disks.
+    pub fn note_wipe(&mut self, number: usize, host: &Host) {
+        let bucket = self.store.bucket();
+        let segments = bucket.objects.values().map(|object| &object.segment);
+        self.wiped.extend(segments.filter(|it| has_dir(host, it, "")).map(|it| (it.topic_id, number)));
+    }
+
+    /// Whether no `-delete` directory is left to resume the deletion of a segment: every replica missed the
+    /// topic's deletion or lost its disks, or one that missed it made the copy afterwards. A stray directory
+    /// is no decision to delete. Topics are created with three replicas at most.
+    fn may_be_orphaned(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
+        let is_unaware = |(number, host): &(usize, &Host)| {
+            has_dir(host, segment, "-stray") || self.wiped.contains(&(segment.topic_id, *number))
         };
+        let is_late = !self.stored_at_deletion.contains(&segment.id);
+        let count_min = if is_late { 1 } else { self.image.brokers.len().min(3) };
         self.image.partition(segment.topic_id, segment.partition).is_none()
-            && hosts.iter().filter(is_stray).count() >= self.image.brokers.len().min(3)
+            && hosts.iter().enumerate().filter(is_unaware).count() >= count_min
     }
 
     pub fn finished_copies_count(&self) -> usize {
@@ -177,6 +188,16 @@ impl Audit {
     fn entries_from(&self, key: PartitionKey, from: i64) -> impl Iterator<Item = Entry> {
         std::iter::successors(self.committed(key, from), move |entry| self.committed(key, entry.end))
     }
+}
+
+/// Whether the host has a directory of the segment's partition whose name ends with `suffix`.
+fn has_dir(host: &Host, segment: &StoredSegment, suffix: &str) -> bool {
+    let (name, id) = (format!("/{}-{}", segment.topic, segment.partition), segment.topic_id.to_string());
+    let end = format!("{suffix}/partition.metadata");
+    host.disk.files().iter().any(|(path, bytes)| {
+        let path = path.to_string_lossy();
+        path.contains(&name) && path.ends_with(&end) && String::from_utf8_lossy(bytes).contains(&id)
+    })
 }
 
 fn remote_log_on(host: &Host, key: PartitionKey) -> Option<&RemoteLog> {
