@@ -104,6 +104,8 @@ fn notice_files(folder: &Path, licence: &str) -> Vec<PathBuf> {
 
 fn cargo(arguments: &str) -> String {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // rustc hangs under libfaketime, which the `year:` parts preload.
+    command.env_remove("LD_PRELOAD");
     let done = command.args(arguments.split(' ')).current_dir(root()).output().expect("cargo starts");
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     String::from_utf8(done.stdout).expect("cargo prints UTF-8")
