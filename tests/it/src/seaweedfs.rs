@@ -34,6 +34,11 @@ pub struct SeaweedFs {
 impl SeaweedFs {
     /// Returns `None` if SeaweedFS is not installed, which skips the test. In CI that panics instead.
     pub fn start(secret_key: &str) -> Option<Self> {
+        // A Go program keeps the real time under libfaketime, and rejects signatures of another day.
+        if std::env::var_os("FAKETIME").is_some() {
+            let _ = writeln!(std::io::stderr(), "skipped: SeaweedFS cannot run with a shifted clock");
+            return None;
+        }
         if Command::new("weed").arg("version").output().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
             assert!(std::env::var("CI").as_deref() != Ok("true"), "SeaweedFS (weed) is missing");
             // Cargo swallows `eprintln!` when a test passes.
