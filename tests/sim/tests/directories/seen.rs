@@ -344,7 +344,9 @@ fn transactions(peer: &mut impl Peer, seen: &mut Tables) {
 fn groups(peer: &mut impl Peer, seen: &mut Tables) {
     let all = call(peer, 5, &ListGroupsRequest::default());
     for group in &all.groups {
-        let (name, (initial, rest)) = (&*group.group_id, group.group_type.split_at(1));
+        // A Kafka without ListGroups v5 has only classic groups.
+        let group_type = if group.group_type.is_empty() { "classic" } else { &group.group_type };
+        let (name, (initial, rest)) = (&*group.group_id, group_type.split_at(1));
         let kind = initial.to_uppercase() + rest;
         let protocol_type = word(Some(&group.protocol_type));
         seen.add("group-list", format!("{name}\t{kind}\t{protocol_type}\t{}", group.group_state));
