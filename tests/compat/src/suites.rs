@@ -20,7 +20,9 @@ const NODE: [(&str, &str); 3] =
 pub fn run(only: &[&str]) -> u32 {
     let mut report = Report::new("suites");
     for (list, suite, protocol) in SUITES.iter().filter(|(list, ..)| only.is_empty() || only.contains(list)) {
-        let node = Node::up("suites", &NODE);
+        // librdkafka's 0118 fails if its second consumer forms the first generation alone.
+        let delay = (*list == "librdkafka").then_some(("group.initial.rebalance.delay.ms", "250"));
+        let node = Node::up("suites", &[&NODE, delay.as_slice()].concat());
         report.check(list, || tests(list, suite, *protocol, &node));
     }
     report.close()
