@@ -11,6 +11,15 @@ use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
 use it::tools::{DISPATCH, NODE, plain, words};
+use std::time::Duration;
+
+#[derive(Clone, Copy)]
+enum Mode {
+    Record,
+    OnCorelog,
+    /// Kafka's controller acknowledges a change before the broker applies it, so queries are retried.
+    OnKafka,
+}
 
 /// These scripts run only with `--full`, since each command starts a JVM.
 const LONG: [&str; 9] = [
@@ -40,16 +49,18 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     if let ["cluster"] | ["record", "cluster"] = words {
         tools_cluster::run(&mut report, &kafka, words.len() == 2);
     } else if let ["record", only @ ..] = words {
-        peer::with_kafka(&mut report, &NODE, |report, node| scripts(report, only, &kafkas, node, true));
+        peer::with_kafka(&mut report, &NODE, |report, node| {
+            scripts(report, only, &kafkas, node, Mode::Record)
+        });
     } else if words != ["ours"] {
         let node = Node::up("tools", &NODE);
         let usual = all_but(if is_full { &[] } else { &LONG });
-        scripts(&mut report, if words.is_empty() { &usual } else { words }, &kafkas, &node, false);
+        scripts(&mut report, if words.is_empty() { &usual } else { words }, &kafkas, &node, Mode::OnCorelog);
     }
     if words == ["ours"] || words.is_empty() && is_full {
         let ours = ["timeout", "60", "sh", "-c", DISPATCH, &it::binary().display().to_string()];
         peer::with_kafka(&mut report, &NODE, |report, node| {
-            scripts(report, &all_but(&[]), &ours, node, false)
+            scripts(report, &all_but(&[]), &ours, node, Mode::OnKafka)
         });
     }
     if is_full && words.is_empty() {
@@ -58,7 +69,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     report.close()
 }
 
-fn scripts(report: &mut Report, only: &[&str], program: &[&str], node: &Node, is_recording: bool) {
+fn scripts(report: &mut Report, only: &[&str], program: &[&str], node: &Node, mode: Mode) {
     let folder = Folder::new("tools");
     for file in it::tools::scripts() {
         let name = file.file_stem().and_then(|n| n.to_str()).unwrap_or_default().to_string();
@@ -68,10 +79,16 @@ fn scripts(report: &mut Report, only: &[&str], program: &[&str], node: &Node, is
         let _members = it::tools::members(&name, node);
         let words = words(node, &folder);
         let runner = Runner { program, folder: &folder, words: &words, plain };
-        if is_recording {
-            script::record(&file, &runner);
-            continue;
-        }
-        report.check(&name, || script::compare(&file, &runner).map_or(Ok(String::new()), Err));
+        let timeout = match mode {
+            Mode::Record => {
+                script::record(&file, &runner);
+                continue;
+            }
+            Mode::OnCorelog => Duration::ZERO,
+            Mode::OnKafka => Duration::from_secs(30),
+        };
+        report.check(&name, || {
+            script::compare_with_retries(&file, &runner, timeout).map_or(Ok(String::new()), Err)
+        });
     }
 }

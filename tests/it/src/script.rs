@@ -13,6 +13,7 @@ use crate::folder::Folder;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 /// A placeholder in the script, and its value.
 pub type Word = (&'static str, String);
@@ -40,24 +41,39 @@ pub fn check(file: &Path, runner: &Runner) {
 
 /// Runs a script and returns the difference from its expected output, if any.
 pub fn compare(file: &Path, runner: &Runner) -> Option<String> {
-    let (expected, actual) = perform(file, runner);
+    compare_with_retries(file, runner, Duration::ZERO)
+}
+
+/// Like `compare`, but retries a `--describe` or `--list` whose output differs, for up to `timeout`.
+pub fn compare_with_retries(file: &Path, runner: &Runner, timeout: Duration) -> Option<String> {
+    let (expected, actual) = perform(file, runner, timeout);
     (actual != expected).then(|| difference(&expected, &actual))
 }
 
 /// Runs a script and rewrites it with the actual output.
 pub fn record(file: &Path, runner: &Runner) {
-    let (_, actual) = perform(file, runner);
+    let (_, actual) = perform(file, runner, Duration::ZERO);
     std::fs::write(file, actual).expect("the repository is writable");
 }
 
 /// Returns the script with its expected output and with its actual output.
-fn perform(file: &Path, runner: &Runner) -> (String, String) {
+fn perform(file: &Path, runner: &Runner, timeout: Duration) -> (String, String) {
     let expected = std::fs::read_to_string(file).expect("the script is part of the repository");
     let mut input = String::new();
     let mut actual = String::new();
     for line in expected.lines() {
         if let Some(words) = line.strip_prefix("$ ") {
-            actual += &format!("{line}\n{}", run(words, &std::mem::take(&mut input), runner));
+            actual += &format!("{line}\n");
+            let (input, deadline) = (std::mem::take(&mut input), Instant::now() + timeout);
+            let is_query = words.split(' ').any(|word| matches!(word, "--describe" | "--list"));
+            // Nothing is retried after the script's first difference.
+            let wanted = expected.strip_prefix(&actual).filter(|_| is_query).map(leading_output);
+            let mut output = run(words, &input, runner);
+            while wanted.as_ref().is_some_and(|wanted| *wanted != output) && Instant::now() < deadline {
+                std::thread::sleep(Duration::from_millis(100));
+                output = run(words, &input, runner);
+            }
+            actual += &output;
         } else if let Some(text) = line.strip_prefix("< ") {
             input += &format!("{text}\n");
             actual += &format!("{line}\n");
@@ -74,6 +90,12 @@ fn perform(file: &Path, runner: &Runner) -> (String, String) {
         }
     }
     (expected, actual)
+}
+
+/// Returns the output lines that `script` begins with.
+fn leading_output(script: &str) -> String {
+    let is_output = |line: &&str| ["out:", "err:", "exit "].iter().any(|lead| line.starts_with(lead));
+    script.split_inclusive('\n').take_while(is_output).collect()
 }
 
 fn run(line: &str, input: &str, runner: &Runner) -> String {
