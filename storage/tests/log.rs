@@ -11,7 +11,7 @@ use storage::file::read_full;
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
-use storage::jobs::perform::{roll_back, run_lookup};
+use storage::jobs::perform::{roll_back, run_lookup, sync};
 use storage::jobs::truncate::truncate_log;
 use storage::log::{Deleted, TimestampSearch};
 use storage::lookup::Outcome;
@@ -310,6 +310,35 @@ fn a_rollback_that_overlaps_the_deletion_of_all_segments_keeps_the_log_end() {
         roll_back(&disk, &back).unwrap();
         let log = reopen(&disk, &config, false, Offset(0));
         assert_eq!((log.log_start(), log.end()), (Offset(5), Offset(5)), "{closes_early} {runs_first}");
+    }
+}
+
+/// The cleaner and local retention roll a log whose rollback is still being retried.
+#[test]
+fn a_late_rollback_keeps_the_file_of_a_segment_that_was_rolled_again() {
+    for closes_files in [false, true] {
+        let disk = MemDisk::default();
+        let config = LogConfig { segment_bytes: 1000, ..LogConfig::default() };
+        let mut log = fresh(&disk, &config);
+        append(&mut log, &disk, 0, &mut batch(5, 100, 1000)).unwrap();
+        let mut bytes = batch(5, 100, 1000);
+        let info = BatchInfo::parse(&bytes).unwrap();
+        let failed = log.plan_append(now(0), LeaderEpoch(0), Origin::Client, &mut bytes, &info).unwrap();
+        assert!(failed.rolled);
+        failed.file.get(&disk).unwrap().write_at(&bytes, 0).unwrap();
+        let back = log.roll_back();
+        assert!(log.roll(now(0)));
+        // This opens the new segment's file.
+        sync(&disk, &log.sync_plan().unwrap()).unwrap();
+        perform(&mut log, &disk).unwrap();
+        if closes_files {
+            log.close_files(false);
+        }
+        roll_back(&disk, &back).unwrap();
+        append(&mut log, &disk, 0, &mut batch(2, 100, 1000)).unwrap();
+        close(&mut log, &disk).unwrap();
+        let mut log = reopen(&disk, &config, false, Offset(0));
+        assert_eq!(read_all(&mut log, &disk, Offset(0), 4096), [(0, 4), (5, 6)], "{closes_files}");
     }
 }
 

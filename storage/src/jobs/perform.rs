@@ -5,6 +5,7 @@
 use std::cell::Cell;
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use protocol::Offset;
 
@@ -173,16 +174,14 @@ pub fn work(disk: &dyn Disk, work: &Work) -> io::Result<()> {
     }
 }
 
-/// Truncates the bytes that a failed write left after the log end. Retention may have deleted that segment
-/// since. The file at the log end offset is then the only record of that offset, so it is emptied and kept.
+/// Truncates the bytes that a failed write left after the log end. If the log has rolled since, the file at
+/// the log end offset belongs to the active segment and may be open, so it is emptied and kept. Retention may
+/// also have deleted the segment to truncate.
 pub fn roll_back(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
-    // A handle that the log has closed is not marked when its file is deleted.
-    let is_deleted = || {
-        back.file.is_gone()
-            || matches!(missing_as_none(disk.open(back.file.path(), OpenMode::Read)), Ok(None))
-    };
     for path in back.remove.iter().map(|file| file.path()) {
-        if path.ends_with(names::segment_file(back.end, names::LOG)) && is_deleted() {
+        if path.ends_with(names::segment_file(back.end, names::LOG))
+            && back.has_rolled.load(Ordering::Acquire)
+        {
             ignore_missing(disk.open(path, OpenMode::Write).and_then(|file| file.set_len(0)))?;
         } else {
             ignore_missing(disk.remove_file(path))?;

@@ -2,6 +2,9 @@
 //!
 //! The I/O layer guarantees that a log's writes complete in the order in which they were planned.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use protocol::records;
 use protocol::{LeaderEpoch, Now, Offset, Timestamp};
 
@@ -65,6 +68,8 @@ impl From<ProducerError> for AppendError {
 pub struct Rollback {
     /// The log end offset.
     pub end: Offset,
+    /// Set when the log rolls again, as retention and the cleaner may do while the rollback is pending.
+    pub has_rolled: Arc<AtomicBool>,
     /// The file that holds the written end.
     pub file: FileRef,
     /// The file's length after the rollback.
@@ -194,7 +199,8 @@ impl Log {
         let (file, truncate_to) = (segment.log.clone(), u64::from(segment.written.size));
         // Truncation frees the preallocated space.
         segment.allocated = truncate_to;
-        Rollback { end, file, truncate_to, remove, must_sync: false }
+        let has_rolled = Arc::clone(self.rolled_since_rollback.insert(Arc::default()));
+        Rollback { end, has_rolled, file, truncate_to, remove, must_sync: false }
     }
 
     /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all
@@ -202,6 +208,9 @@ impl Log {
     pub fn roll(&mut self, now: Now) -> bool {
         if self.is_held || self.active().tip.size == 0 || !self.roll_to(now, self.planned_end) {
             return false;
+        }
+        if let Some(has_rolled) = self.rolled_since_rollback.take() {
+            has_rolled.store(true, Ordering::Release);
         }
         self.written(self.end);
         true
