@@ -14,6 +14,8 @@ const EXPIRY_MS: u64 = 30_000;
 const RENEWAL_MS: u64 = 5_000;
 /// The beat that stands for the claim. A heartbeat does not set it, so it cannot undo an eviction.
 const CLAIM: u64 = 0;
+/// A claim skips the beats that a crashed driver of the same name may have written and a stale read lacks.
+const CLAIM_GAP: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Lease {
@@ -93,7 +95,7 @@ impl Lease {
 
     pub(super) fn claim(&mut self, admin: &mut dyn Admin, now_ms: u64) -> Result<(), Exception> {
         if self.role == Role::Observer {
-            self.beat = self.beat.max(self.stored.last().copied().unwrap_or(0)).saturating_add(1);
+            self.beat = self.beat.max(self.stored.last().copied().unwrap_or(0)).saturating_add(CLAIM_GAP);
         }
         (self.role, self.renewed_ms) = (Role::Claimant, now_ms);
         self.stored.extend([CLAIM, self.beat]);

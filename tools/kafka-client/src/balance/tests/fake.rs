@@ -26,7 +26,7 @@ pub struct Image {
 #[derive(Default)]
 pub struct Fake {
     pub image: Image,
-    applied: Image,
+    pub applied: Image,
     /// With the bytes copied.
     pub moving: BTreeMap<PartitionName, (Reassignment, i64)>,
     pub now_ms: u64,

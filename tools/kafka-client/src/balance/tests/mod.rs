@@ -265,6 +265,28 @@ fn a_successor_of_the_same_name_cancels_moves_that_its_first_read_lacked() {
 }
 
 #[test]
+fn a_successor_of_the_same_name_does_not_take_an_old_heartbeat_for_its_claim() {
+    let mut fake = Fake::new(4);
+    fake.copied_per_tick = 0;
+    fake.image.topics.get_mut("a.b").unwrap().partitions[0].leader = 2;
+    let (mut killed, mut successor) = (driver("one", Task::Balance), driver("one", Task::Cancel(vec![])));
+    // A claim, then an election and its heartbeat.
+    let stale_images = [(); 2].map(|()| {
+        step(&mut fake, &mut killed).unwrap();
+        fake.image.clone()
+    });
+    fake.create("late", vec![vec![1]; 4]);
+    step(&mut fake, &mut killed).unwrap();
+    assert!(!fake.moving.is_empty());
+    for image in stale_images {
+        fake.applied = image;
+        let state = successor.step(&mut fake, 0).unwrap().state;
+        assert!(!state.is_final(), "{state:?} with {:?}", keys(&fake));
+    }
+    assert_eq!((finish(&mut fake, &mut successor).state, keys(&fake)), (State::Done, vec![]));
+}
+
+#[test]
 fn a_reassignment_that_replaces_a_move_is_not_cancelled() {
     let mut fake = Fake::new(3);
     fake.copied_per_tick = 0;
