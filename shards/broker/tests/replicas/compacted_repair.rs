@@ -47,7 +47,7 @@ fn repair(pair: &mut Pair, offset: i64) {
 
 #[test]
 fn a_repair_does_not_restore_a_key_whose_tombstone_the_leader_has_removed() {
-    for fetch_bytes in ["1", "1000"] {
+    for (fetch_bytes, policy) in [("1", "compact"), ("1000", "compact"), ("1000", "delete")] {
         let mut pair = pair(fetch_bytes);
         write(&mut pair.one, "k a");
         let mut tombstone = BatchBuilder::new(Offset(0));
@@ -55,6 +55,7 @@ fn a_repair_does_not_restore_a_key_whose_tombstone_the_leader_has_removed() {
         send(&mut pair.one, 0, 1, tombstone, &[]);
         write(&mut pair.one, "a");
         compact(&mut pair);
+        pair.apply(&[set("cleanup.policy", policy)]);
         repair(&mut pair, 1);
         pair.agree_on("3@5 4@5 5@5 6@5");
     }
@@ -128,4 +129,15 @@ fn a_follower_keeps_its_records_if_the_leader_lacks_an_epoch_and_has_an_earlier_
     pair.pass(6_000);
     assert_eq!(pair.two.lines("truncating log"), 0);
     assert_eq!(pair.two.lines("cannot repair corrupt batches"), 1);
+}
+
+#[test]
+fn a_missing_epoch_does_not_truncate_an_in_sync_follower_of_a_topic_that_is_no_longer_compacted() {
+    let mut pair = pair_without_an_epoch();
+    pair.one.restart_after(Crash::Process);
+    pair.one.join();
+    pair.apply(&[set("cleanup.policy", "delete")]);
+    pair.pass(1_500);
+    repair(&mut pair, 2);
+    pair.agree_on("0@6 3@8 4@8 5@8 6@8");
 }

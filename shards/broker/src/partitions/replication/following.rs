@@ -199,14 +199,15 @@ impl Partitions {
             let theirs = Offset(entry.diverging_epoch.end_offset);
             // A leader that was built from a compacted log lacks the epochs that have no record left.
             if theirs >= requested.offset
-                && partition.config.is_compacted()
+                && partition.log.config().has_gaps
                 && let Some(hole) = partition.hole_to_fill(node)
                 && hole.from > partition.log.log_start()
             {
                 if partition.may_widen(hole) {
                     partition.following.widened_hole = Some(hole.from);
                 } else {
-                    // The leader has an earlier hole. The fetch from the log end finds a real divergence.
+                    // The leader has an earlier hole, or the log is tiered. The fetch from the log end finds
+                    // a real divergence.
                     partition.abandon_repair(hole, Offset(hole.from.0 - 1), effects);
                 }
                 return Err(ReplicationFailure::Retry);

@@ -266,9 +266,11 @@ impl Partition {
         effects.log(Level::Error, "cannot repair corrupt batches: the leader's log is corrupt too", fields);
     }
 
-    /// Whether this is a compacted log with records before `hole` that a repair can replace.
+    /// Whether this log is or was compacted, and has records before `hole` that a repair can replace.
     pub(super) fn may_widen(&self, hole: Hole) -> bool {
-        self.config.is_compacted() && hole.from > self.following.holes_from.max(self.log.log_start())
+        let was_compacted = self.log.config().has_gaps && !self.config.remote_storage_enable;
+        (self.config.is_compacted() || was_compacted)
+            && hole.from > self.following.holes_from.max(self.log.log_start())
     }
 
     /// Whether the ISR needs a replica that has been serving with its holes, as Kafka's would still be. That
