@@ -21,7 +21,7 @@ pub struct Snapshot {
     /// The topics that the user may not describe.
     pub hidden_topics: BTreeSet<String>,
     pub reassignments: BTreeMap<PartitionName, Reassignment>,
-    /// Of the brokers that are unfenced and have responded.
+    /// Of the brokers that are unfenced and have responded with an online log dir.
     disks: BTreeMap<i32, Disks>,
 }
 
@@ -57,7 +57,7 @@ impl Snapshot {
     pub(super) fn read_after(admin: &mut dyn Admin, record: Record) -> Result<Self, Exception> {
         let brokers: BTreeMap<_, _> =
             admin.brokers()?.into_iter().map(|broker| (broker.id, broker)).collect();
-        let mut disks = BTreeMap::new();
+        let mut disks: BTreeMap<i32, Disks> = BTreeMap::new();
         for broker in brokers.values().filter(|broker| !broker.is_fenced) {
             match admin.log_dirs(broker.id) {
                 Ok(response) => disks.extend([(broker.id, Disks::of(&response))]),
@@ -65,6 +65,8 @@ impl Snapshot {
                 Err(error) => return Err(error),
             }
         }
+        // An idle broker can outlive its last disk. Without log dirs, the planner would set it no limit.
+        disks.retain(|_, disks| !disks.dirs.is_empty());
         let listed = if_available(admin.topic_names())?;
         let (reassignments, topics) = (admin.list_reassignments()?, admin.metadata(None)?);
         let mut snapshot =

@@ -48,7 +48,7 @@ fn state_problem(cluster: &planner::Cluster, broker: i32) -> Option<String> {
     let why = match cluster.brokers.iter().find(|it| it.id == broker)?.state {
         BrokerState::Active => return None,
         BrokerState::Drained => "is drained. Run `corelog cluster restore` first",
-        BrokerState::Fenced { .. } => "is down or unreachable",
+        BrokerState::Fenced { .. } => "is down, unreachable or without an online log dir",
     };
     Some(format!("broker {broker} {why}"))
 }
@@ -147,7 +147,10 @@ mod tests {
         let mut cluster = cluster(&Assignment::new(), ["a"; 4]);
         cluster.brokers[3].state = BrokerState::Fenced { for_ms: 0 };
         assert_eq!(state_problem(&cluster, 3), None);
-        assert_eq!(state_problem(&cluster, 4).unwrap(), "broker 4 is down or unreachable");
+        assert_eq!(
+            state_problem(&cluster, 4).unwrap(),
+            "broker 4 is down, unreachable or without an online log dir"
+        );
     }
 
     #[test]

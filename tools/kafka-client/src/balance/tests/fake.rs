@@ -33,6 +33,8 @@ pub struct Fake {
     pub partition_bytes: i64,
     pub copied_per_tick: i64,
     pub full_brokers: BTreeSet<i32>,
+    /// By broker and path.
+    pub offline_dirs: BTreeSet<(i32, &'static str)>,
     /// These also have the empty log dir `/spare`.
     pub spare_brokers: BTreeSet<i32>,
     /// The replicas in `/spare`, and whether each is a future replica.
@@ -172,6 +174,10 @@ impl Fake {
     }
 
     fn log_dir(&self, broker: i32, path: &'static str) -> DescribeLogDirsResult<'static> {
+        if self.offline_dirs.contains(&(broker, path)) {
+            let error_code = ErrorCode::KafkaStorageError.code();
+            return DescribeLogDirsResult { error_code, log_dir: path.into(), ..Default::default() };
+        }
         let log = |name: PartitionName| {
             let is_future_key = match (path, self.spare.get(&(broker, name.clone()))) {
                 ("/spare", is_future) => *is_future?,

@@ -505,6 +505,19 @@ fn a_leaving_or_cordoned_broker_is_no_target_for_other_tools() {
 }
 
 #[test]
+fn a_broker_gets_no_replicas_while_all_its_log_dirs_are_offline() {
+    let mut fake = Fake::new(3);
+    fake.spare_brokers.insert(4);
+    fake.offline_dirs.extend([(4, "/data"), (4, "/spare")]);
+    let status = run(&mut fake, Task::Balance);
+    assert_eq!(fake.load(4), (0, 0));
+    assert!(reports(&status, "broker 4 is down"), "{status:?}");
+    fake.offline_dirs.remove(&(4, "/data"));
+    run(&mut fake, Task::Balance);
+    assert_even_and_clean(&fake);
+}
+
+#[test]
 fn a_new_replication_factor_keeps_the_leader_and_spreads_over_racks() {
     let mut fake = Fake::new(4);
     fake.create("t", [vec![1], vec![3], vec![1, 2, 3]]);
