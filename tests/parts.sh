@@ -17,6 +17,8 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy"
+# The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
+BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
@@ -65,11 +67,19 @@ lane() {
 # workspace, and compiles no crate twice. --examples adds those of the dev-dependencies; there are no examples.
 build_compat() { cargo build -q -p compat -p corelog --bin compat --examples; }
 # The driver of the clients, the binary, and the program whose instructions are counted.
-build() { build_compat && cargo build -q --release -p corelog -p benches --bin corelog --bin pattern; }
+build() {
+  build_compat || return
+  if [ -z "${TESTED_BINARY:-}" ]; then
+    cargo build -q --release -p corelog -p benches --bin corelog --bin pattern
+  else
+    local version
+    version=$("$BINARY" --version) && echo "TESTED_BINARY=${version##* }" >> "${COUNTS_FILE:-/dev/null}"
+  fi
+}
 compat() {
   # Cargo would wait for the lock that another part's build holds.
   [ -n "${IS_BUILT:-}" ] || build_compat || return
-  CORELOG_BIN=$PWD/target/release/corelog target/debug/compat "$@"
+  CORELOG_BIN=$BINARY target/debug/compat "$@"
 }
 # Fails if no test ran, as when a filter names a test that has been renamed.
 cargo_test() (
@@ -90,16 +100,16 @@ crate_test() {
   fi
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
 }
-it() { want weed "${KERBEROS[@]}"; CORELOG_BIN=$PWD/target/release/corelog crate_test it "$@"; }
+it() { want weed "${KERBEROS[@]}"; CORELOG_BIN=$BINARY crate_test it "$@"; }
 container() {
   need runc busybox nc.openbsd ip kcat openssl python3
   unshare --net --mount true 2> /dev/null || skip needs root and namespaces
-  tests/container/run "$@"
+  CORELOG_BIN=${CORELOG_BIN:-$BINARY} tests/container/run "$@"
 }
 # browser ARGUMENT...: runs Node with the packages of tests/console.
 browser() {
   need node npm python3 openssl "${CHROMIUM:-chromium}"
-  tests/console/install && CORELOG_BIN=$PWD/target/release/corelog node "$@"
+  tests/console/install && CORELOG_BIN=$BINARY node "$@"
 }
 need_release() { git cat-file -e '7404ebe6^{commit}' 2> /dev/null || skip needs release 7404ebe6, which a shallow clone lacks; }
 need_mounts() { unshare --mount true 2> /dev/null || skip needs root to mount small disks; }
@@ -144,6 +154,7 @@ short_part() {
     build) build;;
     budgets)
       need valgrind vgdb
+      [ -z "${TESTED_BINARY:-}" ] || unset IS_BUILT
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
         cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
     it) it;;
@@ -151,7 +162,7 @@ short_part() {
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
       [ -n "${IS_BUILT:-}" ] || build || return
-      CORELOG_BIN=$PWD/target/release/corelog tests/packages/builders && tests/packages/version;;
+      CORELOG_BIN=$BINARY tests/packages/builders && tests/packages/version;;
     browser)
       [ -n "${IS_BUILT:-}" ] || build || return
       browser --test --test-concurrency=1 --test-reporter=spec tests/console/*.test.js;;
@@ -239,7 +250,7 @@ long_part() {
     packages:debian)
       need debootstrap eatmydata dpkg-shlibdeps ip systemd-analyze man groff zsh fish
       [ "$(id -u)" = 0 ] || skip needs root
-      build && CORELOG_BIN=$PWD/target/release/corelog tests/packages/debian;;
+      build && CORELOG_BIN=$BINARY tests/packages/debian;;
     packages:cargo-install) need git python3; tests/packages/cargo-install;;
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
@@ -248,7 +259,7 @@ long_part() {
       # A part is a module of the test, and qemu is its top level.
       if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi
       cargo build -q --release -p corelog -p benches -p appliance --bin appliance || return
-      APPLIANCE_BIN=$PWD/target/release/appliance CORELOG_BIN=$PWD/target/release/corelog \
+      APPLIANCE_BIN=$PWD/target/release/appliance CORELOG_BIN=$BINARY \
         cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;

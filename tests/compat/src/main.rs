@@ -31,7 +31,7 @@
 //!                   them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
 //!                   Kafka's, and taken over from them; `cluster upgrade` from the previous release and back
-//!   compat soak     25 minutes of real clients on three nodes, through every kind of fault; `soak healthy`
+//!   compat soak     real clients on three nodes, through every kind of fault; `soak healthy`
 //!                   at saturation without faults
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
 //!                   librdkafka
