@@ -104,7 +104,7 @@ it() { want weed "${KERBEROS[@]}"; CORELOG_BIN=$BINARY crate_test it "$@"; }
 container() {
   need runc busybox nc.openbsd ip kcat openssl python3
   unshare --net --mount true 2> /dev/null || skip needs root and namespaces
-  CORELOG_BIN=${CORELOG_BIN:-$BINARY} tests/container/run "$@"
+  CORELOG_BIN=${TESTED_BINARY:-${CORELOG_BIN:-}} tests/container/run "$@"
 }
 # browser ARGUMENT...: runs Node with the packages of tests/console.
 browser() {
@@ -258,8 +258,8 @@ long_part() {
       [ "$2" != rolling ] || need_release
       # A part is a module of the test, and qemu is its top level.
       if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi
-      cargo build -q --release -p corelog -p benches -p appliance --bin appliance || return
-      APPLIANCE_BIN=$PWD/target/release/appliance CORELOG_BIN=$BINARY \
+      [ -n "${TESTED_BINARY:-}" ] || cargo build -q --release -p corelog -p benches -p appliance --bin appliance || return
+      APPLIANCE_BIN=${BINARY%/*}/appliance CORELOG_BIN=$BINARY \
         cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
     bench:kafka) compat bench;;
