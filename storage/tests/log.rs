@@ -16,7 +16,7 @@ use storage::jobs::truncate::truncate_log;
 use storage::log::{Deleted, TimestampSearch};
 use storage::lookup::Outcome;
 use storage::producers::Origin;
-use storage::{Disk, Located, Log, LogConfig, OpenMode, names};
+use storage::{Disk, Located, Log, LogConfig, OpenMode, Rollback, names};
 use support::mem::MemDisk;
 use support::{append, batch, close, list, log_of, now, options, perform, read, read_all};
 
@@ -284,6 +284,16 @@ fn a_crash_after_deleting_all_segments_reuses_no_offset() {
     assert_eq!((log.log_start(), log.end()), (Offset(40), Offset(40)));
 }
 
+/// Leaves the bytes of a failed write in a new segment.
+fn fail_write_after_roll(log: &mut Log, disk: &MemDisk, epoch: LeaderEpoch) -> Rollback {
+    let mut bytes = batch(5, 100, 1000);
+    let info = BatchInfo::parse(&bytes).unwrap();
+    let failed = log.plan_append(now(0), epoch, Origin::Client, &mut bytes, &info).unwrap();
+    assert!(failed.rolled);
+    failed.file.get(disk).unwrap().write_at(&bytes, 0).unwrap();
+    log.roll_back()
+}
+
 #[test]
 fn a_rollback_that_overlaps_the_deletion_of_all_segments_keeps_the_log_end() {
     for (closes_early, runs_first) in [(true, true), (true, false), (false, true), (false, false)] {
@@ -295,12 +305,7 @@ fn a_rollback_that_overlaps_the_deletion_of_all_segments_keeps_the_log_end() {
         if closes_early {
             log.close_files(true);
         }
-        let mut bytes = batch(5, 100, 1000);
-        let info = BatchInfo::parse(&bytes).unwrap();
-        let failed = log.plan_append(now(0), LeaderEpoch(3), Origin::Client, &mut bytes, &info).unwrap();
-        assert!(failed.rolled);
-        failed.file.get(&disk).unwrap().write_at(&bytes, 0).unwrap();
-        let back = log.roll_back();
+        let back = fail_write_after_roll(&mut log, &disk, LeaderEpoch(3));
         log.close_files(true);
         assert_eq!(log.delete_old_segments(now(2000)).by_time, 1);
         if runs_first {
@@ -321,12 +326,7 @@ fn a_late_rollback_keeps_the_file_of_a_segment_that_was_rolled_again() {
         let config = LogConfig { segment_bytes: 1000, ..LogConfig::default() };
         let mut log = fresh(&disk, &config);
         append(&mut log, &disk, 0, &mut batch(5, 100, 1000)).unwrap();
-        let mut bytes = batch(5, 100, 1000);
-        let info = BatchInfo::parse(&bytes).unwrap();
-        let failed = log.plan_append(now(0), LeaderEpoch(0), Origin::Client, &mut bytes, &info).unwrap();
-        assert!(failed.rolled);
-        failed.file.get(&disk).unwrap().write_at(&bytes, 0).unwrap();
-        let back = log.roll_back();
+        let back = fail_write_after_roll(&mut log, &disk, LeaderEpoch(0));
         assert!(log.roll(now(0)));
         // This opens the new segment's file.
         sync(&disk, &log.sync_plan().unwrap()).unwrap();
