@@ -156,6 +156,7 @@ impl World {
                 for file in back.remove {
                     perform_remove(&self.disk, file.path())?;
                 }
+                self.log.on_rolled_back();
                 return Ok(());
             }
             self.log.written(Offset(placement.last.0 + 1));

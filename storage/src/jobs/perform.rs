@@ -5,7 +5,6 @@
 use std::cell::Cell;
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::sync::atomic::Ordering;
 
 use protocol::Offset;
 
@@ -174,18 +173,24 @@ pub fn work(disk: &dyn Disk, work: &Work) -> io::Result<()> {
     }
 }
 
-/// Truncates the bytes that a failed write left after the log end. If the log has rolled since, the file at
-/// the log end offset belongs to the active segment and may be open, so it is emptied and kept. Retention may
-/// also have deleted the segment to truncate.
+/// Truncates the bytes that a failed write left after the log end. Retention may have deleted that segment
+/// since.
 pub fn roll_back(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
-    for path in back.remove.iter().map(|file| file.path()) {
-        if path.ends_with(names::segment_file(back.end, names::LOG))
-            && back.has_rolled.load(Ordering::Acquire)
-        {
-            ignore_missing(disk.open(path, OpenMode::Write).and_then(|file| file.set_len(0)))?;
-        } else {
-            ignore_missing(disk.remove_file(path))?;
+    match undo_writes(disk, back) {
+        // A copy-on-write file system needs space even for this, and retention waits for an undone roll.
+        // `Append` leaves a part of the reserve, however often the rollback is retried.
+        Err(error) if is_full(&error) && !back.remove.is_empty() => {
+            disk.use_reserve(back.file.path(), ReserveUse::Append(DIR_GROWTH_BYTES), &|| {
+                undo_writes(disk, back)
+            })
         }
+        undone => undone,
+    }
+}
+
+fn undo_writes(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
+    for file in &back.remove {
+        ignore_missing(disk.remove_file(file.path()))?;
     }
     let file = match back.file.get(disk) {
         Err(_) if back.file.is_gone() => return Ok(()),

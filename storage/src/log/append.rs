@@ -2,9 +2,6 @@
 //!
 //! The I/O layer guarantees that a log's writes complete in the order in which they were planned.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use protocol::records;
 use protocol::{LeaderEpoch, Now, Offset, Timestamp};
 
@@ -66,10 +63,6 @@ impl From<ProducerError> for AppendError {
 /// fails all later planned writes.
 #[derive(Clone, Debug)]
 pub struct Rollback {
-    /// The log end offset.
-    pub end: Offset,
-    /// Set when the log rolls again, as retention and the cleaner may do while the rollback is pending.
-    pub has_rolled: Arc<AtomicBool>,
     /// The file that holds the written end.
     pub file: FileRef,
     /// The file's length after the rollback.
@@ -179,7 +172,8 @@ impl Log {
         self.assert_order();
     }
 
-    /// Drops all unwritten batches after a failed or short write.
+    /// Drops all unwritten batches after a failed or short write. The caller performs the rollback, and then
+    /// calls [`Log::on_rolled_back`].
     pub fn roll_back(&mut self) -> Rollback {
         let mut remove = Vec::new();
         while self.active().base != self.written_segment {
@@ -199,18 +193,22 @@ impl Log {
         let (file, truncate_to) = (segment.log.clone(), u64::from(segment.written.size));
         // Truncation frees the preallocated space.
         segment.allocated = truncate_to;
-        let has_rolled = Arc::clone(self.rolled_since_rollback.insert(Arc::default()));
-        Rollback { end, has_rolled, file, truncate_to, remove, must_sync: false }
+        self.is_undoing_roll = !remove.is_empty();
+        Rollback { file, truncate_to, remove, must_sync: false }
+    }
+
+    /// Allows rolls again after a rollback was performed.
+    pub fn on_rolled_back(&mut self) {
+        // If a power loss brought a removed file back, recovery would truncate the log at its base offset.
+        self.files_new |= std::mem::take(&mut self.is_undoing_roll);
     }
 
     /// Rolls the active segment unless it is empty, as retention and a snapshot do. Takes effect once all
     /// planned batches are written.
     pub fn roll(&mut self, now: Now) -> bool {
-        if self.is_held || self.active().tip.size == 0 || !self.roll_to(now, self.planned_end) {
+        let is_deferred = self.is_held || self.is_undoing_roll;
+        if is_deferred || self.active().tip.size == 0 || !self.roll_to(now, self.planned_end) {
             return false;
-        }
-        if let Some(has_rolled) = self.rolled_since_rollback.take() {
-            has_rolled.store(true, Ordering::Release);
         }
         self.written(self.end);
         true

@@ -25,8 +25,6 @@ mod tiered;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use protocol::{LeaderEpoch, Now, Offset, Rng, Timestamp};
 
@@ -207,8 +205,8 @@ pub struct Log {
     high_watermark: Offset,
     /// Base of the segment that holds the written end.
     written_segment: Offset,
-    /// [`Rollback::has_rolled`] of the last rollback, until it is set.
-    rolled_since_rollback: Option<Arc<AtomicBool>>,
+    /// A pending rollback removes the file that a new segment would use, so the log must not roll.
+    is_undoing_roll: bool,
     last_sync: protocol::Mono,
     files_new: bool,
     sidecars_in_flight: bool,
@@ -253,7 +251,7 @@ impl Log {
             synced_end: recovery_point.min(end),
             high_watermark: log_start,
             written_segment: end,
-            rolled_since_rollback: None,
+            is_undoing_roll: false,
             last_sync: now.mono,
             files_new: loaded.names_new,
             sidecars_in_flight: false,

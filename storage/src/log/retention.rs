@@ -214,8 +214,8 @@ impl Log {
             // In-flight writes may still fail and roll back into this segment, or may not have created the
             // next segment's file yet.
             let quiet = (segment.base < self.written_segment && upper < self.end) || self.planned.is_empty();
-            let empty_last = next.is_none() && segment.tip.size == 0;
-            if !quiet || empty_last || self.high_watermark < upper || !due(segment, next) {
+            let cannot_roll = next.is_none() && (segment.tip.size == 0 || self.is_undoing_roll);
+            if !quiet || cannot_roll || self.high_watermark < upper || !due(segment, next) {
                 break;
             }
             if remote.is_some_and(|remote| !self.is_copied(remote, segment.base..upper)) {

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use protocol::{Rng, Timestamp};
-use storage::file::{DirEntry, Disk, DiskSpace, File, OpenMode};
+use storage::file::{DirEntry, Disk, DiskSpace, File, OpenMode, ReserveUse};
 
 #[derive(Clone, Default)]
 struct Inode {
@@ -34,6 +34,7 @@ struct State {
     read_pages: u64,
     stop_after: Option<u64>,
     fail_writes: bool,
+    removals_need_reserve: bool,
     loses_any_name: bool,
 }
 
@@ -64,6 +65,11 @@ impl MemDisk {
     /// Writes fail half-way from now on.
     pub fn fail_writes(&self, fail: bool) {
         self.0.lock().unwrap().fail_writes = fail;
+    }
+
+    /// Files can be removed only with the reserve from now on, as on a full copy-on-write file system.
+    pub fn require_reserve_for_removals(&self) {
+        self.0.lock().unwrap().removals_need_reserve = true;
     }
 
     /// Sets whether a power loss keeps a prefix of the directory changes, or any subset.
@@ -266,8 +272,20 @@ impl Disk for MemDisk {
         Ok(())
     }
 
+    fn use_reserve(&self, _: &Path, _: ReserveUse, write: &dyn Fn() -> io::Result<()>) -> io::Result<()> {
+        if !std::mem::take(&mut self.0.lock().unwrap().removals_need_reserve) {
+            return Err(ErrorKind::StorageFull.into());
+        }
+        let result = write();
+        self.require_reserve_for_removals();
+        result
+    }
+
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         let mut state = self.operation()?;
+        if state.removals_need_reserve {
+            return Err(ErrorKind::StorageFull.into());
+        }
         state.names.remove(path).ok_or(ErrorKind::NotFound)?;
         state.journal.push(Change::Remove(path.to_owned()));
         Ok(())

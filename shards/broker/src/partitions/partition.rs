@@ -584,6 +584,7 @@ impl Partition {
     /// Allows appends again after the file was truncated.
     pub fn on_rolled_back(&mut self) {
         self.is_rolling_back = false;
+        self.log.on_rolled_back();
     }
 
     /// Whether unsynced records will reach `flush.ms`, or exceed a lowered `flush.messages`.
