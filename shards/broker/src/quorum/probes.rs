@@ -89,8 +89,12 @@ impl Listener {
 
 impl Probe {
     fn suspect(&mut self, at: Mono) {
-        if !self.is_fenced {
-            self.listeners.iter_mut().for_each(|listener| listener.start_series(at));
+        if self.is_fenced {
+            return;
+        }
+        for listener in &mut self.listeners {
+            // A first dial is never postponed: a refusal counts only after one has succeeded.
+            listener.start_series(if listener.was_reached { at } else { at.min(listener.next) });
         }
     }
 

@@ -164,6 +164,19 @@ fn connection_refused_fences_a_dead_broker_but_not_a_live_broker_behind_a_proxy(
 }
 
 #[test]
+fn a_controller_that_has_just_restarted_fences_a_dead_broker_at_once() {
+    let mut plan = plan(1, 4, false);
+    plan.nodes[0].props.push(("controller.quorum.request.timeout.ms", "4000".to_owned()));
+    let mut simulation = Simulation::with_topics(&plan);
+    simulation.inflict(0, FaultKind::Crash(Crash::Process, 0), 100);
+    simulation.pass(3_000);
+    assert!(!simulation.is_fenced(3));
+    simulation.inflict(3, FaultKind::Crash(Crash::Process, 0), 1_000);
+    simulation.pass(500);
+    assert!(simulation.is_fenced(3));
+}
+
+#[test]
 fn a_start_that_is_killed_before_it_opens_a_log_keeps_the_clean_shutdown_marker() {
     let mut simulation = Simulation::with_topics(&plan(1, 4, false));
     let isolation = FaultKind::Partition(Reach {
