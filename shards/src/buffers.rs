@@ -137,7 +137,13 @@ impl Buffers {
 
     /// Like `take`, but never allocates.
     pub fn take_free(&mut self, size: usize) -> Option<Buffer> {
-        let fits = |buffer: &Buffer| buffer.size >= size && buffer.size <= (size * 4).max(64 << 10);
+        self.take_free_up_to(size, usize::MAX)
+    }
+
+    /// Like `take_free`, but returns no buffer above `size_max`.
+    pub fn take_free_up_to(&mut self, size: usize, size_max: usize) -> Option<Buffer> {
+        let sizes = size..=(size * 4).max(64 << 10).min(size_max);
+        let fits = |buffer: &Buffer| sizes.contains(&buffer.size);
         let buffer = self.free.swap_remove(self.free.iter().rposition(fits)?);
         self.free_bytes -= buffer.size;
         Some(Buffer { is_stale: false, ..buffer })

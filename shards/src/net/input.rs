@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - a frame's size prefix never sizes a buffer. A buffer grows by doubling, or by a step of at most 1 MiB
-//!   that depends on the frames received before. A large buffer that is allocated already goes only to a
-//!   connection whose last frame was large too;
+//!   that depends on the frames received before. A pooled buffer may have four times that size, and a larger
+//!   one goes only to a connection whose last frame was large too;
 //! - an idle connection holds no buffer.
 
 use std::io;
@@ -242,6 +242,10 @@ impl Input {
             let expected = if self.needed == 0 { self.last_frame_size } else { self.needed };
             let is_usual = expected > RECEIVE_SIZE_MAX && expected / 8 <= self.last_frame_size;
             let free = if is_usual { buffers.take_free(expected) } else { None };
+            // If every new connection grew a buffer of its own, the pool would fill with unused ones.
+            let size_max = reusable_size(self.needed).max(size);
+            let free =
+                free.or_else(|| self.buffer.as_ref().and_then(|_| buffers.take_free_up_to(size, size_max)));
             match &mut self.buffer {
                 Some(buffer) if self.is_unshared && free.is_none() => buffers.grow(buffer, size),
                 old => {

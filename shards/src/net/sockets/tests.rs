@@ -172,6 +172,27 @@ fn busy_connections_do_not_starve_others() {
 }
 
 #[test]
+fn new_connections_reuse_the_buffers_that_earlier_ones_have_grown() {
+    for frame_size in [70_000, 300_000, 1_000_000, 1 << 20] {
+        let (mut sockets, mut backend, ids, _others) = connected(20);
+        sockets.buffers = Buffers::expiring(Budget::new(u64::MAX));
+        backend.frame_size = frame_size;
+        let readable = Readiness { readable: true, ..Readiness::default() };
+        for (conn, _) in ids {
+            let mut events = Vec::new();
+            sockets.changed(WatchKey(conn.0), readable, &mut backend);
+            while events.is_empty() {
+                sockets.read(Mono(0), &mut backend, &mut events);
+            }
+            assert!(matches!(events.pop(), Some(Event::Frame { frame, .. }) if frame.len() == frame_size));
+            sockets.close(conn, &mut backend, &mut events);
+        }
+        let held = sockets.buffers.held_by_node();
+        assert!(held < 4 * frame_size as u64, "{held} bytes for frames of {frame_size}");
+    }
+}
+
+#[test]
 fn pending_requests_do_not_accumulate_beyond_the_memory_budget() {
     const BUDGET: u64 = 4 << 20;
     let (mut sockets, mut backend, ids, _others) = connected(8);
