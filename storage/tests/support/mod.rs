@@ -12,6 +12,7 @@ use protocol::records::BatchBuilder;
 use protocol::{LeaderEpoch, Mono, Now, Offset, Rng, Timestamp};
 use storage::batch::{BatchInfo, Header};
 use storage::file::read_full;
+use storage::jobs::dir::create_partition;
 use storage::jobs::{open, perform};
 use storage::log::{Loaded, Located, Log, ReadError};
 use storage::lookup::Outcome;
@@ -163,4 +164,17 @@ pub fn read_all(log: &mut Log, disk: &dyn Disk, from: Offset, max_bytes: u32) ->
 
 pub fn list(disk: &dyn Disk, dir: &Path) -> Vec<(String, u64)> {
     disk.list(dir).unwrap().into_iter().map(|entry| (entry.name, entry.len)).collect()
+}
+
+pub fn fresh(disk: &mem::MemDisk, config: &LogConfig) -> Log {
+    let dir = Path::new("/data/t-0");
+    create_partition(disk, dir, None, Offset(0)).unwrap();
+    let (loaded, _) = open::open_log(disk, dir, &options(config, false, Offset(0))).unwrap();
+    log_of(loaded, config)
+}
+
+pub fn reopen(disk: &mem::MemDisk, config: &LogConfig, clean: bool, recovery_point: Offset) -> Log {
+    let (loaded, _) =
+        open::open_log(disk, Path::new("/data/t-0"), &options(config, clean, recovery_point)).unwrap();
+    log_of(loaded, config)
 }
