@@ -183,7 +183,12 @@ impl Source {
             return Ok(Located::TooFew);
         }
         let (partition, _) = turn.partitions.leader(turn.node, origin.key)?;
-        if range.resident && !has_aborted && partition.log.recent_batches(&range).next().is_some() {
+        // A scan opens the file. Retention may delete it while the response waits for a state write, and
+        // acquired records that cannot be sent lose a delivery attempt.
+        if is_open_and_resident(&range)
+            && !has_aborted
+            && partition.log.recent_batches(&range).next().is_some()
+        {
             return Ok(Located::Recent(range));
         }
         self.start_scan(turn, origin, range, from);
@@ -258,7 +263,7 @@ impl Source {
     fn start_scan(&mut self, turn: &mut Turn<'_>, origin: Origin, mut range: ReadRange, from: Offset) {
         self.reading = Some(from);
         range.len = range.len.min(self.scan_bytes.max(range.first_len));
-        let queue = if range.resident { JobQueue::Compute } else { JobQueue::File };
+        let queue = if is_open_and_resident(&range) { JobQueue::Compute } else { JobQueue::File };
         turn.effects.job(queue, move |disk| {
             let batches = io_result(scan(disk, &range, from));
             JobResult::Share(origin.token, Box::new(ShareJobResult::Scanned(range, from, batches)))
@@ -326,6 +331,10 @@ pub fn recent_batches<'a>(log: &'a Log, range: &'a ReadRange) -> impl Iterator<I
         producer: None,
         is_aborted: false,
     })
+}
+
+fn is_open_and_resident(range: &ReadRange) -> bool {
+    range.resident && range.file.get_if_open().is_some()
 }
 
 fn mark_aborted(log: &Log, from: Offset, batches: &mut [BatchPosition]) {

@@ -124,7 +124,9 @@ fn await_remote_segments(cluster: &Cluster) {
         })
     };
     let before = Vec::from_iter((0..PARTITIONS).map(local_start));
-    let configs = "remote.storage.enable=true,segment.ms=100,local.retention.bytes=1";
+    // Kafka drops a pending ShareFetch response once its file is removed, and that costs a delivery attempt.
+    let configs =
+        "remote.storage.enable=true,segment.ms=100,local.retention.bytes=1,file.delete.delay.ms=60000";
     tool(cluster, "configs", &format!("--alter --topic t --add-config {configs}"));
     for (index, before) in before.into_iter().enumerate() {
         wait_until("a segment is only remote", || local_start(index) > before);

@@ -3,7 +3,7 @@
 use storage::store::StoreError;
 
 use super::*;
-use crate::remote_reads::{SETTINGS, end_transaction, produce_in_transaction, starts, tier};
+use crate::remote_reads::{SETTINGS, end_transaction, produce_in_transaction, set, starts, tier};
 
 /// Offsets 0 to 6, of which only the last is local. The transaction at 1 is aborted at 4, and the one at 2 is
 /// committed at 3.
@@ -31,6 +31,26 @@ fn share_fetch_delivers_remote_records_and_then_local_ones() {
         let mut member = Member::new(&mut rig, "a");
         assert_eq!([(); 4].map(|()| member.fetch(&mut rig)), expected, "{level}");
     }
+}
+
+#[test]
+fn acquired_records_are_sent_although_their_segment_is_deleted_while_the_response_is_pending() {
+    let mut rig = started(&[&SETTINGS[..], &[("corelog.tail.bytes", "0")]].concat());
+    tier(&mut rig);
+    set(&mut rig, &[("local.retention.bytes", "1000000")]);
+    (0..5).for_each(|_| produce(&mut rig, 0, 1));
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(member.fetch(&mut rig), "0-1");
+    // Retention closes the files of the rolled segments.
+    rig.pass(2_000);
+    rig.hold().appends = true;
+    let sent = member.send(&mut rig, &[(0, 1, &[ACCEPT])]);
+    assert_eq!(poll(&mut rig, sent), None);
+    set(&mut rig, &[("local.retention.bytes", "1")]);
+    rig.pass(500);
+    assert_eq!(starts(&mut rig), (0, 4));
+    rig.release();
+    assert_eq!(wait(&mut rig, sent), "2-3");
 }
 
 #[test]
