@@ -48,6 +48,8 @@ struct Batch {
     at: Timestamp,
     /// The encoded size in bytes.
     size: usize,
+    /// The producer id and epoch with which it was last sent.
+    pid: Option<(i64, i16)>,
     was_sent: bool,
     /// The batch was retried.
     again: bool,
@@ -159,6 +161,7 @@ impl Producer {
                 sizes,
                 at,
                 size: 0,
+                pid: None,
                 was_sent: false,
                 again: false,
             });
@@ -222,7 +225,7 @@ impl Producer {
                 Some((id, epoch)) => builder.producer(ProducerId(id), ProducerEpoch(epoch), sequence),
                 None => builder,
             });
-            batch.size = bytes.len();
+            (batch.size, batch.pid) = (bytes.len(), target.pid);
             batch.again = std::mem::replace(&mut batch.was_sent, true);
             tag.push((number, batch.ids[0]));
             target.sent += 1;
@@ -357,8 +360,11 @@ impl Producer {
                 let most = cx.model.topics[target.topic].limits.batch_bytes.1;
                 assert!(batch.size <= most, "a batch of {} bytes was taken, {most} are allowed", batch.size);
                 cx.model.acked(target.topic, target.part, row.base_offset, &batch.ids);
-                target.sequence += batch.ids.len() as i32;
-                target.confirmed = true;
+                // A batch that was in flight during `renew` uses no sequence of the new epoch.
+                if batch.pid == target.pid {
+                    target.sequence += batch.ids.len() as i32;
+                    target.confirmed = true;
+                }
                 continue;
             }
             let follows = std::mem::replace(&mut target.failed, true);
