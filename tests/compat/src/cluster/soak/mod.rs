@@ -138,7 +138,9 @@ impl Soak {
             inject(&mut self);
             self.await_recovery();
             let sample = [1, 2, 3].map(|id| Usage::of(&self.cluster[id], &self.disks[id as usize - 1]));
-            println!("{:>5} s  {name:<14} node 1: {}", start.elapsed().as_secs(), sample[0]);
+            for (id, usage) in (1..).zip(sample) {
+                println!("{:>5} s  {name:<14} node {id}: {usage}", start.elapsed().as_secs());
+            }
             samples.push(sample);
         }
 
