@@ -263,3 +263,8 @@ impl Segment {
         }
     }
 }
+
+/// The highest end offset of a segment that starts at `base`.
+pub(crate) fn end_max(base: Offset) -> Offset {
+    Offset(base.0.saturating_add(i64::from(i32::MAX) + 1))
+}

@@ -86,6 +86,17 @@ fn a_corrupt_header_does_not_affect_reads_of_later_offsets() {
 }
 
 #[test]
+fn a_last_batch_beyond_the_offsets_of_its_segment_is_truncated_after_any_shutdown() {
+    for (bit, is_clean) in (31..63).flat_map(|bit| [(bit, true), (bit, false)]) {
+        let (disk, log) = recovered(batches([0, 3]));
+        disk.put(Path::new(FILE), batches([0, 3 | 1 << bit]));
+        let rules = options(log.config(), is_clean, Offset(6));
+        let (loaded, report) = open_log(&disk, Path::new(DIR), &rules).unwrap();
+        assert_eq!((loaded.end, report.lost_below_recovery_point), (Offset(3), true), "{bit} {is_clean}");
+    }
+}
+
+#[test]
 fn an_offset_gap_is_not_corruption() {
     let (disk, mut log) = recovered(batches([4, 7, 50, 60]));
     assert_eq!(read_all(&mut log, &disk, Offset(0), 1), [(4, 6), (7, 9), (50, 52), (60, 62)]);

@@ -16,7 +16,7 @@ use crate::file::{Disk, File, OpenMode, read_full};
 use crate::index::{Entry, OffsetEntry, TimeEntry};
 use crate::log::LoadedSegment;
 use crate::names;
-use crate::segment::Tip;
+use crate::segment::{Tip, end_max};
 use crate::txn_index::{self, AbortedTxn};
 
 /// Indexes up to this size are read and checked whole.
@@ -36,7 +36,7 @@ pub(super) fn segment(
     let Some(log_entry) = files.entry(base, names::LOG) else { return Ok(None) };
     let (size, modified) = (log_entry.len, log_entry.modified);
     let Ok(tip_size) = u32::try_from(size) else { return Ok(None) };
-    let limit = next_base.unwrap_or(Offset(i64::MAX));
+    let limit = next_base.unwrap_or(end_max(base));
     let index = read_index::<OffsetEntry>(disk, files, base, names::INDEX)?;
     let times = read_index::<TimeEntry>(disk, files, base, names::TIMEINDEX)?;
     if size == 0 {

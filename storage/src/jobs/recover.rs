@@ -23,7 +23,7 @@ use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode};
 use crate::log::{Hole, LoadedSegment};
 use crate::names;
-use crate::segment::{Segment, Tip};
+use crate::segment::{Segment, Tip, end_max};
 
 /// One segment to recover.
 pub(super) struct Task<'a> {
@@ -78,8 +78,7 @@ pub(super) fn segment(
     let path = names::segment_path(&files.dir, base, names::LOG);
     let file = disk.open(&path, OpenMode::Create)?;
     let len = file.len()?;
-    let limit =
-        next_base.unwrap_or(Offset(i64::MAX)).min(Offset(base.0.saturating_add(i64::from(i32::MAX) + 1)));
+    let limit = next_base.unwrap_or(Offset(i64::MAX)).min(end_max(base));
     let modified = entry.map_or(options.now, |entry| entry.modified);
     let mut rebuilt = Segment::new(&files.dir, base, options.now, 0, 0);
     let mut walk = Walk::new(&*file, 0, len);
