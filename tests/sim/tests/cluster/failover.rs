@@ -165,22 +165,29 @@ fn seeded_brokers_leave_a_frozen_controller_without_being_fenced() {
     });
 }
 
+fn check_stuttering_broker(seed: u64) {
+    let mut scene = Scene::new(seed, [ONE_CONTROLLER, COMBINED][seed as usize / 2 % 2], 1, &[]);
+    // The preferred leader, or a follower.
+    let victim = scene.partition(0).replicas[seed as usize % 2];
+    scene.stutter(node(victim), 5_000);
+    let since = scene.now();
+    scene.stutter(node(victim), 2_000);
+    let before = scene.partition(0);
+    assert!(!before.isr.contains(&victim), "{before:?}");
+    scene.stutter(node(victim), 11_000);
+    scene.assert_writable(0, since, 300);
+    assert_eq!(scene.partition(0), before);
+    scene.finish();
+}
+
 #[test]
 fn seeded_stuttering_brokers_stay_out_of_the_isr_until_they_are_well() {
-    check(1, |seed| {
-        let mut scene = Scene::new(seed, [ONE_CONTROLLER, COMBINED][seed as usize / 2 % 2], 1, &[]);
-        // The preferred leader, or a follower.
-        let victim = scene.partition(0).replicas[seed as usize % 2];
-        scene.stutter(node(victim), 5_000);
-        let since = scene.now();
-        scene.stutter(node(victim), 2_000);
-        let before = scene.partition(0);
-        assert!(!before.isr.contains(&victim), "{before:?}");
-        scene.stutter(node(victim), 11_000);
-        scene.assert_writable(0, since, 300);
-        assert_eq!(scene.partition(0), before);
-        scene.finish();
-    });
+    check(1, check_stuttering_broker);
+}
+
+#[test]
+fn a_stuttering_follower_that_catches_up_only_after_some_pauses_stays_on_probation() {
+    check_stuttering_broker(78_115_280_673_055);
 }
 
 #[test]
