@@ -162,10 +162,10 @@ impl SlowReplicas {
         self.scores_ms.get(&id).is_some_and(|ms| *ms >= SCORE_MS_MAX)
     }
 
-    /// Half the score restarts a probation. Outside the ISR a follower is timed only while it is near the log
-    /// end, so some of its pauses do not count.
-    fn is_still_slow(&self, id: BrokerId) -> bool {
-        self.scores_ms.get(&id).is_some_and(|ms| *ms > SCORE_MS_MAX / 2)
+    /// Half the score restarts a follower's probation. Outside the ISR it is timed only while it is near the
+    /// log end, so some of its pauses do not count.
+    fn is_still_slow(&self, own: BrokerId, id: BrokerId) -> bool {
+        self.is_slow(id) || (id != own && self.scores_ms.get(&id).is_some_and(|ms| *ms > SCORE_MS_MAX / 2))
     }
 
     fn impose_probation(&mut self, now: Mono, node: &mut Node, id: BrokerId, effects: &mut Effects) {
@@ -222,7 +222,7 @@ impl Partitions {
             *slow.scores_ms.entry(id).or_default() += TICK_MS;
         }
         // A probation ends only after the broker has been well for all of it.
-        if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| slow.is_still_slow(*id)) {
+        if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| slow.is_still_slow(own, *id)) {
             slow.impose_probation(now.mono, node, id, effects);
         }
         slow.scores_ms.values_mut().for_each(|ms| *ms = (*ms).min(SCORE_MS_MAX + STALL_MS));
