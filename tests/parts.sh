@@ -20,6 +20,8 @@ NEEDS_QUIET="quotas:all bench:agreement soak:healthy"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
+# Gives rustc's allocator huge pages, which shortens builds on virtual machines. The broker's allocator ignores it.
+export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always}
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
   FAILOVER HUNG STUCK"
