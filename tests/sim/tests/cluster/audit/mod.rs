@@ -38,6 +38,8 @@ pub struct Audit {
     /// The remote segments that any broker has seen in state COPY_SEGMENT_FINISHED.
     finished: Set<Uuid>,
     stored_at_deletion: Set<Uuid>,
+    /// The hosts of each deleted partition's last replicas.
+    hosts_at_deletion: Map<PartitionKey, Vec<usize>>,
     /// Tiered topics, each with a node that has lost its directory.
     wiped: Set<(Uuid, usize)>,
     loses_remote_metadata: bool,
@@ -63,6 +65,7 @@ impl Audit {
             store,
             finished: Set::default(),
             stored_at_deletion: Set::default(),
+            hosts_at_deletion: Map::default(),
             wiped: Set::default(),
             loses_remote_metadata: plan.loses_remote_metadata(),
             quorum: quorum::Known::new(plan),

@@ -432,6 +432,11 @@ impl Audit {
         {
             let Some(after) = &change.after else {
                 self.note_deleted_topic(topic.id);
+                if let Some(before) = &change.before {
+                    let key = PartitionKey { topic: topic.id, partition: change.key };
+                    self.hosts_at_deletion
+                        .insert(key, before.replicas.iter().map(|id| id.0 as usize).collect());
+                }
                 continue;
             };
             self.log(format_args!("{}-{} {}", topic.name, change.key, describe(after)));

@@ -170,15 +170,19 @@ impl Audit {
 
     /// Whether no `-delete` directory is left to resume the deletion of a segment: every replica missed the
     /// topic's deletion or lost its disks, or one that missed it made the copy afterwards. A stray directory
-    /// is no decision to delete. Topics are created with three replicas at most.
+    /// is no decision to delete. Topics are created with three replicas at most, and a reassignment may
+    /// leave fewer.
     fn may_be_orphaned(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
         let is_unaware = |(number, host): &(usize, &Host)| {
             has_dir(host, segment, "-stray") || self.wiped.contains(&(segment.topic_id, *number))
         };
         let is_late = !self.stored_at_deletion.contains(&segment.id);
         let count_min = if is_late { 1 } else { self.image.brokers.len().min(3) };
-        self.image.partition(segment.topic_id, segment.partition).is_none()
-            && hosts.iter().enumerate().filter(is_unaware).count() >= count_min
+        let key = PartitionKey { topic: segment.topic_id, partition: segment.partition };
+        self.hosts_at_deletion.get(&key).is_some_and(|replicas| {
+            replicas.iter().all(|&number| is_unaware(&(number, &hosts[number])))
+                || hosts.iter().enumerate().filter(is_unaware).count() >= count_min
+        })
     }
 
     pub fn finished_copies_count(&self) -> usize {
