@@ -354,3 +354,34 @@ fn a_follower_whose_corrupt_batch_is_only_remote_restores_its_producer_state() {
     assert!(marks.contains_key("found corrupt batches; fetches of these offsets fail"));
     assert!(marks.contains_key("a follower begins in the remote tier"));
 }
+
+#[test]
+fn objects_of_a_deleted_topic_remain_only_if_every_replica_missed_the_deletion() {
+    assert_eq!(objects_left_by_deletion(&[1]), 0);
+    assert_eq!(objects_left_by_deletion(&[2]), 0);
+    assert_ne!(objects_left_by_deletion(&[1, 2]), 0);
+}
+
+/// Deletes a tiered topic with replicas on brokers 1 and 2 while the `stopped` brokers are down.
+fn objects_left_by_deletion(stopped: &[usize]) -> usize {
+    let objects_count = |it: &Simulation| it.on(|cluster| cluster.audit.store.bucket().objects.len());
+    let mut simulation = Simulation::with_topics(&Plan::offloading(0, (1, 1, 4)));
+    simulation.add(async |mut client| client.reassign_to(LOOSE, 0, Some(vec![1, 2])).await);
+    simulation.settle();
+    simulation.add(|client| client.produce_loosely(8));
+    simulation.settle();
+    simulation.settle_tiers();
+    assert_ne!(objects_count(&simulation), 0);
+    for &number in stopped {
+        simulation.inflict(number, FaultKind::Stop, 15_000);
+    }
+    simulation.pass(3_000);
+    while simulation.on(|cluster| cluster.audit.image.topic_named(LOOSE).is_some()) {
+        simulation.add(async |mut client| client.delete_loose_topic().await);
+        simulation.await_clients();
+    }
+    assert!(simulation.on(|cluster| stopped.iter().all(|&number| cluster.hosts[number].node.is_none())));
+    simulation.settle();
+    simulation.settle_tiers();
+    objects_count(&simulation)
+}

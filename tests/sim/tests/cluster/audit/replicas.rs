@@ -431,11 +431,8 @@ impl Audit {
             delta.topics.iter().flat_map(|of| of.partitions.iter().map(|it| (&of.topic, it)))
         {
             let Some(after) = &change.after else {
-                self.note_deleted_topic(topic.id);
                 if let Some(before) = &change.before {
-                    let key = PartitionKey { topic: topic.id, partition: change.key };
-                    self.hosts_at_deletion
-                        .insert(key, before.replicas.iter().map(|id| id.0 as usize).collect());
+                    self.note_deletion(PartitionKey { topic: topic.id, partition: change.key }, before);
                 }
                 continue;
             };

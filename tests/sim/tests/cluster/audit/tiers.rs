@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::Shard;
 use broker::messages::ids::PartitionKey;
 use broker::partitions::partition::Partition;
+use metadata::topics;
 use protocol::{Offset, Uuid};
 use storage::remote::RemoteLog;
 use storage::store::StoredSegment;
@@ -50,7 +51,7 @@ impl Audit {
         let bucket = self.store.bucket();
         let objects = bucket.objects.values().filter(|object| {
             let segment = &object.segment;
-            (segment.topic_id, segment.partition) == (key.topic, key.partition)
+            key_of(segment) == key
                 && (segment.last.0 >= from && segment.base.0 < end && object.indexes.is_some())
         });
         let batches =
@@ -154,11 +155,15 @@ impl Audit {
         Some(format!("O5 the object of a finished copy leaks: {:?}", leaked.segment))
     }
 
-    /// Records the objects that exist when their topic is deleted.
-    pub(super) fn note_deleted_topic(&mut self, topic: Uuid) {
+    /// Records the objects and the replicas that a partition has when its topic is deleted. A replica that a
+    /// reassignment is adding counts only once it is in sync, since it may have no directory before.
+    pub(super) fn note_deletion(&mut self, key: PartitionKey, state: &topics::Partition) {
         let bucket = self.store.bucket();
         let segments = bucket.objects.values().map(|object| &object.segment);
-        self.stored_at_deletion.extend(segments.filter(|it| it.topic_id == topic).map(|it| it.id));
+        self.stored_at_deletion.extend(segments.filter(|it| key_of(it) == key).map(|it| it.id));
+        let replicas =
+            state.replicas.iter().filter(|id| !state.adding.contains(id) || state.isr.contains(id));
+        self.hosts_at_deletion.insert(key, replicas.map(|id| id.0 as usize).collect());
     }
 
     /// Records the tiered topics that lose a directory with this host's disks.
@@ -170,19 +175,17 @@ impl Audit {
 
     /// Whether no `-delete` directory is left to resume the deletion of a segment: every replica missed the
     /// topic's deletion or lost its disks, or one that missed it made the copy afterwards. A stray directory
-    /// is no decision to delete. Topics are created with three replicas at most, and a reassignment may
-    /// leave fewer.
+    /// is no decision to delete.
     fn may_be_orphaned(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
-        let is_unaware = |(number, host): &(usize, &Host)| {
-            has_dir(host, segment, "-stray") || self.wiped.contains(&(segment.topic_id, *number))
+        let Some(replicas) = self.hosts_at_deletion.get(&key_of(segment)) else { return false };
+        let is_unaware = |number: usize| {
+            has_dir(&hosts[number], segment, "-stray") || self.wiped.contains(&(segment.topic_id, number))
         };
-        let is_late = !self.stored_at_deletion.contains(&segment.id);
-        let count_min = if is_late { 1 } else { self.image.brokers.len().min(3) };
-        let key = PartitionKey { topic: segment.topic_id, partition: segment.partition };
-        self.hosts_at_deletion.get(&key).is_some_and(|replicas| {
-            replicas.iter().all(|&number| is_unaware(&(number, &hosts[number])))
-                || hosts.iter().enumerate().filter(is_unaware).count() >= count_min
-        })
+        if self.stored_at_deletion.contains(&segment.id) {
+            replicas.iter().copied().all(is_unaware)
+        } else {
+            (0..hosts.len()).any(is_unaware)
+        }
     }
 
     pub fn finished_copies_count(&self) -> usize {
@@ -192,6 +195,10 @@ impl Audit {
     fn entries_from(&self, key: PartitionKey, from: i64) -> impl Iterator<Item = Entry> {
         std::iter::successors(self.committed(key, from), move |entry| self.committed(key, entry.end))
     }
+}
+
+fn key_of(segment: &StoredSegment) -> PartitionKey {
+    PartitionKey { topic: segment.topic_id, partition: segment.partition }
 }
 
 /// Whether the host has a directory of the segment's partition whose name ends with `suffix`.

@@ -140,10 +140,17 @@ impl Client {
         let mut brokers = self.world().cluster.plan.brokers.clone();
         brokers.sort_by_cached_key(|_| self.rng.next_u64());
         brokers.truncate(pick(&mut self.rng, &[2, 3, 3, 4]));
-        let partitions = vec![ReassignablePartition {
-            partition_index,
-            replicas: (!self.rng.one_in(6)).then_some(brokers),
-        }];
+        let replicas = (!self.rng.one_in(6)).then_some(brokers);
+        self.reassign_to(name, partition_index, replicas).await;
+    }
+
+    pub async fn reassign_to(
+        &mut self,
+        name: &'static str,
+        partition_index: i32,
+        replicas: Option<Vec<i32>>,
+    ) {
+        let partitions = vec![ReassignablePartition { partition_index, replicas }];
         let topics = vec![ReassignableTopic { name: name.into(), partitions }];
         self.send_to_any_broker(0, &AlterPartitionReassignmentsRequest { topics, ..Default::default() })
             .await;
