@@ -277,6 +277,11 @@ impl Cluster {
     /// Fetches the metadata of the named topics, or of all, sorted by name. Each topic has its own error
     /// code.
     pub fn topics(&mut self, names: Option<&[&str]>) -> Result<Vec<Topic>, Exception> {
+        self.topics_at(Route::Any, names)
+    }
+
+    /// Like `topics`, as a chosen broker sees them.
+    pub fn topics_at(&mut self, route: Route<'_>, names: Option<&[&str]>) -> Result<Vec<Topic>, Exception> {
         let named = |name: &&str| MetadataRequestTopic {
             topic_id: Uuid::ZERO,
             name: Some((*name).to_owned().into()),
@@ -287,7 +292,7 @@ impl Cluster {
             ..MetadataRequest::default()
         };
         let name = if names.is_some() { "describeTopics" } else { "listTopics" };
-        let response = self.call(name, Route::Any, |connection| {
+        let response = self.call(name, route, |connection| {
             let response = connection.call_highest(&request)?;
             checked(response.error_code, None).map(|()| response.into_owned())
         })?;

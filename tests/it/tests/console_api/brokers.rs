@@ -46,9 +46,9 @@ fn the_console_restores_its_own_drained_broker_after_a_restart_and_reports_a_los
     api.until("maintenance", &[], |it| table(&it["brokers"], "state restorable") == ["drained true"]);
     api.post("brokers/restore", json!({"broker": 2})).unwrap();
     api.until("maintenance", &[], |it| table(&it["brokers"], "state restorable") == ["restored false"]);
-    let after = cluster.wait_for("t", "preferred replicas lead and all are in sync", |partition| {
-        partition.leader == partition.replicas[0] && partition.isr.len() == 3
-    });
+    let after = cluster
+        .wait_for("t", "preferred replicas lead", |partition| partition.leader == partition.replicas[0]);
+    assert!(after.iter().all(|partition| partition.isr.len() == 3));
     assert!(before.iter().map(|it| &it.replicas).eq(after.iter().map(|it| &it.replicas)));
 
     cluster[1].kill();

@@ -2,7 +2,7 @@
 
 use crate::api::{Api, table};
 use crate::brokers::start;
-use it::cluster::{BOTH, BROKER, Cluster, eventually};
+use it::cluster::{BOTH, BROKER, Cluster, eventually, wait_until};
 use it::folder::Folder;
 use it::node::Node;
 use serde_json::json;
@@ -58,6 +58,45 @@ fn console_and_cli_restore_each_others_drains_but_not_those_of_another_cluster()
     api.post("brokers/restore", json!({"broker": 1})).unwrap();
     shows(&["restored"]);
     wait_for_order(&cluster, "a.b", [1, 2]);
+}
+
+#[test]
+fn restore_fails_until_a_follower_is_in_every_isr_and_keeps_no_order_that_it_has_restored() {
+    let mut cluster = Cluster::up("drain", &[BROKER, BOTH, BROKER], &[("corelog.shards", "1")]);
+    let (folder, address) = (Folder::new("drain"), cluster[2].address());
+    let file = folder.join("drained-1.json");
+    let has_order = || std::fs::read_to_string(&file).unwrap().contains("events");
+    cluster.tool("topics", "--create --topic events --replica-assignment 2:1:3,2:3:1").unwrap();
+    cluster.wait_for("events", "all are in sync", |it| it.isr.len() == 3);
+    assert!(run(&folder, address, "drain").0 && has_order());
+    assert!(cluster[1].stop().success());
+    cluster.wait_for("events", "broker 1 has left the ISR", |it| !it.isr.contains(&1));
+    wait_until("the order is restored", || {
+        let (is_done, output) = run(&folder, address, "restore --timeout 500");
+        assert!(!is_done && output.contains("has not caught up with events-0, events-1."), "{output}");
+        !has_order()
+    });
+    cluster.start([1]);
+    assert!(run(&folder, address, "restore").0 && !file.exists());
+    let after = cluster.wait_for("events", "the brokers agree", |_| true);
+    assert!(after[0].replicas == [2, 1, 3] && after.iter().all(|it| it.isr.contains(&1)), "{after:?}");
+}
+
+#[test]
+fn restore_fails_for_a_hung_broker_that_is_not_yet_fenced() {
+    let settings = [("corelog.shards", "1"), ("broker.session.timeout.ms", "60000")];
+    let cluster = Cluster::up("drain", &[BROKER, BOTH], &settings);
+    let (folder, address) = (Folder::new("drain"), cluster[2].address());
+    cluster.tool("topics", "--create --topic t --replica-assignment 2:1").unwrap();
+    wait_for_order(&cluster, "t", [2, 1]);
+    assert!(run(&folder, address, "drain").0);
+    cluster[1].signal("STOP");
+    // Requests for the controller go through any broker, also the hung one.
+    folder.file("admin.properties", "request.timeout.ms=1000");
+    let (is_done, output) = run(&folder, address, "restore --timeout 0 --command-config admin.properties");
+    cluster[1].signal("CONT");
+    assert!(!is_done && output.contains("Broker 1 has not caught up with t-0."), "{output}");
+    assert!(run(&folder, address, "restore").0);
 }
 
 #[test]

@@ -11,6 +11,7 @@
 //! - A partition that is being reassigned, or has other replicas by now, is left as it is.
 
 mod file;
+mod isr;
 mod record;
 
 pub use file::DrainFile;
@@ -107,7 +108,8 @@ pub fn drain(
     Ok(Report { remaining_count: led.len() + hidden_count, lines, warning: unrecorded })
 }
 
-/// Restores the replica order that `file` or the cluster's record holds, and deletes both when that is done.
+/// Restores the replica order that `file` or the cluster's record holds. Deletes both when that is done and
+/// the broker is in every ISR, since the operator stops the next broker then.
 pub fn restore(
     cluster: &mut Cluster,
     broker: i32,
@@ -124,7 +126,12 @@ pub fn restore(
             now.get(name)
                 .is_some_and(|now| !moving.contains_key(name) && needs_restore(now, replicas, broker))
         });
-        if wanted.is_empty() {
+        let mut pending = isr::lagging(&now, &moving, broker);
+        pending.extend(wanted.keys().cloned());
+        if pending.is_empty() {
+            pending = isr::unconfirmed(cluster, &now, &moving, broker);
+        }
+        if pending.is_empty() {
             let mut lines = Vec::new();
             for (name, replicas) in &before {
                 if now.get(name).is_some_and(|now| now.replicas != *replicas) {
@@ -147,11 +154,17 @@ pub fn restore(
             return Ok(Report { remaining_count: 0, lines, warning });
         }
         if Instant::now() > end {
-            let names = wanted.keys().map(shown).collect::<Vec<_>>().join(", ");
+            // A later run must not repeat what is done: another broker may be restored in between.
+            saved.orders.retain(|name, replicas| {
+                wanted.contains_key(name) || now.get(name).is_none_or(|now| now.replicas != *replicas)
+            });
+            let warning =
+                if saved.orders == before { None } else { save(cluster, broker, &mut saved, file)? };
+            let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
             let line = format!("Broker {broker} has not caught up with {names}. Run this again later.");
-            return Ok(Report { remaining_count: wanted.len(), lines: vec![line], warning: None });
+            return Ok(Report { remaining_count: pending.len(), lines: vec![line], warning });
         }
-        progress(wanted.len());
+        progress(pending.len());
         reorder(cluster, &wanted)?;
     }
 }
@@ -337,7 +350,7 @@ pub fn file_name(broker: i32) -> String {
 mod tests {
     use super::*;
 
-    fn partition(replicas: &[i32], isr: &[i32]) -> Partition {
+    pub(super) fn partition(replicas: &[i32], isr: &[i32]) -> Partition {
         Partition {
             index: 0,
             error_code: 0,
