@@ -379,9 +379,12 @@ fn objects_left_by_deletion(stopped: &[usize]) -> usize {
     while simulation.on(|cluster| cluster.audit.image.topic_named(LOOSE).is_some()) {
         simulation.add(async |mut client| client.delete_loose_topic().await);
         simulation.await_clients();
+        let is_down = |&number: &usize| simulation.on(|cluster| cluster.hosts[number].node.is_none());
+        assert!(stopped.iter().all(is_down), "a broker is back before the deletion");
     }
-    assert!(simulation.on(|cluster| stopped.iter().all(|&number| cluster.hosts[number].node.is_none())));
     simulation.settle();
     simulation.settle_tiers();
-    objects_count(&simulation)
+    let count = objects_count(&simulation);
+    simulation.end();
+    count
 }

@@ -38,10 +38,10 @@ pub struct Audit {
     /// The remote segments that any broker has seen in state COPY_SEGMENT_FINISHED.
     finished: Set<Uuid>,
     stored_at_deletion: Set<Uuid>,
-    /// The hosts of each deleted partition's last replicas.
+    /// The replicas of each deleted partition that had a directory at the deletion.
     hosts_at_deletion: Map<PartitionKey, Vec<usize>>,
-    /// Tiered topics, each with a node that has lost its directory.
-    wiped: Set<(Uuid, usize)>,
+    /// Tiered partitions, each with a node that has lost its directory.
+    wiped: Set<(PartitionKey, usize)>,
     loses_remote_metadata: bool,
     quorum: quorum::Known,
     min_isr: usize,

@@ -432,7 +432,11 @@ impl Audit {
         {
             let Some(after) = &change.after else {
                 if let Some(before) = &change.before {
-                    self.note_deletion(PartitionKey { topic: topic.id, partition: change.key }, before);
+                    self.note_deletion(
+                        hosts,
+                        PartitionKey { topic: topic.id, partition: change.key },
+                        before,
+                    );
                 }
                 continue;
             };

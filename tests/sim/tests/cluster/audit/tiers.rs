@@ -155,22 +155,24 @@ impl Audit {
         Some(format!("O5 the object of a finished copy leaks: {:?}", leaked.segment))
     }
 
-    /// Records the objects and the replicas that a partition has when its topic is deleted. A replica that a
-    /// reassignment is adding counts only once it is in sync, since it may have no directory before.
-    pub(super) fn note_deletion(&mut self, key: PartitionKey, state: &topics::Partition) {
+    /// Records a partition's objects when its topic is deleted, and the replicas that have a directory then.
+    pub(super) fn note_deletion(&mut self, hosts: &[Host], key: PartitionKey, state: &topics::Partition) {
         let bucket = self.store.bucket();
-        let segments = bucket.objects.values().map(|object| &object.segment);
-        self.stored_at_deletion.extend(segments.filter(|it| key_of(it) == key).map(|it| it.id));
-        let replicas =
-            state.replicas.iter().filter(|id| !state.adding.contains(id) || state.isr.contains(id));
-        self.hosts_at_deletion.insert(key, replicas.map(|id| id.0 as usize).collect());
+        let segments = bucket.objects.values().map(|object| &object.segment).filter(|it| key_of(it) == key);
+        let segments = Vec::from_iter(segments);
+        self.stored_at_deletion.extend(segments.iter().map(|it| it.id));
+        let mut replicas = Vec::from_iter(state.replicas.iter().map(|id| id.0 as usize));
+        replicas.retain(|&number| segments.first().is_some_and(|it| has_dir(&hosts[number], it, "")));
+        // These have recovered from any earlier loss of their disks.
+        self.wiped.retain(|(of, number)| *of != key || !replicas.contains(number));
+        self.hosts_at_deletion.insert(key, replicas);
     }
 
-    /// Records the tiered topics that lose a directory with this host's disks.
+    /// Records the tiered partitions that lose a directory with this host's disks.
     pub fn note_wipe(&mut self, number: usize, host: &Host) {
         let bucket = self.store.bucket();
         let segments = bucket.objects.values().map(|object| &object.segment);
-        self.wiped.extend(segments.filter(|it| has_dir(host, it, "")).map(|it| (it.topic_id, number)));
+        self.wiped.extend(segments.filter(|it| has_dir(host, it, "")).map(|it| (key_of(it), number)));
     }
 
     /// Whether no `-delete` directory is left to resume the deletion of a segment: every replica missed the
@@ -179,13 +181,12 @@ impl Audit {
     fn may_be_orphaned(&self, hosts: &[Host], segment: &StoredSegment) -> bool {
         let Some(replicas) = self.hosts_at_deletion.get(&key_of(segment)) else { return false };
         let is_unaware = |number: usize| {
-            has_dir(&hosts[number], segment, "-stray") || self.wiped.contains(&(segment.topic_id, number))
+            has_dir(&hosts[number], segment, "-stray") || self.wiped.contains(&(key_of(segment), number))
         };
-        if self.stored_at_deletion.contains(&segment.id) {
-            replicas.iter().copied().all(is_unaware)
-        } else {
-            (0..hosts.len()).any(is_unaware)
-        }
+        let is_late = !self.stored_at_deletion.contains(&segment.id);
+        (0..hosts.len()).any(is_unaware)
+            && (is_late || replicas.iter().copied().all(is_unaware))
+            && !hosts.iter().any(|host| has_dir(host, segment, "-delete"))
     }
 
     pub fn finished_copies_count(&self) -> usize {
