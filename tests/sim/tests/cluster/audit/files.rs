@@ -6,7 +6,8 @@ use std::path::Path;
 use broker::partitions::partition::Partition;
 use sim::assemble::Shape;
 use sim::disk::SimDisk;
-use storage::names::{DirKind, DirName};
+use storage::log::Hole;
+use storage::names::{self, DirKind, DirName};
 
 use super::ledger::{self, Entry};
 
@@ -36,8 +37,9 @@ impl Files<'_> {
         moved.map_or(known.into(), Cow::Owned)
     }
 
-    /// The batches of a replica between two offsets.
-    pub fn read(self, partition: &Partition, from: i64, end: i64) -> Vec<Entry> {
+    /// The batches of a replica between two offsets, and before `hole`.
+    pub fn read(self, partition: &Partition, from: i64, end: i64, hole: Option<&Hole>) -> Vec<Entry> {
+        let end = hole.map_or(end, |hole| hole.from.0.min(end));
         let mut entries = Vec::new();
         if from >= end {
             return entries;
@@ -48,7 +50,16 @@ impl Files<'_> {
             // Compaction leaves gaps at the end of a segment, and a truncation may not have reached its file
             // yet.
             let end = bases.peek().map_or(end, |next| end.min(*next));
-            entries.extend(ledger::read(self.disk, &dir, from.max(base), end, false));
+            let from = from.max(base);
+            let Some(hole) = hole.filter(|hole| hole.segment.0 == base && from < end) else {
+                entries.extend(ledger::read(self.disk, &dir, from, end, false));
+                continue;
+            };
+            // A torn batch may have a valid CRC and any base offset, so only its position excludes it.
+            self.disk.peek(&dir, &names::segment_file(hole.segment, names::LOG), false, |bytes| {
+                let intact = &bytes[..bytes.len().min(hole.position as usize)];
+                entries.extend(ledger::batches_between(intact, from, end).map(|batch| Entry::of(&batch)));
+            });
         }
         entries
     }

@@ -96,23 +96,7 @@ pub fn visit(
     while from < end {
         let mut next = from;
         disk.peek(dir, &names::segment_file(Offset(from), names::LOG), is_durable, |bytes| {
-            let begins_at = |at: &usize| {
-                let batch = BatchView::parse(&bytes[*at..]);
-                batch.is_ok_and(|it| {
-                    (it.base_offset().0..it.next_offset().0).contains(&from) && it.check_crc().is_ok()
-                })
-            };
-            let before =
-                Batches::new(bytes).map_while(Result::ok).take_while(|batch| batch.next_offset().0 <= from);
-            let mut at = before.map(|batch| batch.total_len()).sum();
-            // A power loss may have left corruption before the log start, which is never repaired.
-            if at < bytes.len() && !begins_at(&at) {
-                at = (0..bytes.len()).find(begins_at).unwrap_or(at);
-            }
-            let batches = Batches::new(&bytes[at..]).map_while(Result::ok);
-            let batches =
-                batches.take_while(|batch| batch.next_offset().0 <= end && batch.check_crc().is_ok());
-            for batch in batches {
+            for batch in batches_between(bytes, from, end) {
                 next = batch.next_offset().0;
                 look(&batch);
             }
@@ -122,4 +106,22 @@ pub fn visit(
         }
         from = next;
     }
+}
+
+/// The valid batches of one segment that end after `from` and by `end`.
+pub fn batches_between(bytes: &[u8], from: i64, end: i64) -> impl Iterator<Item = BatchView<'_>> {
+    let begins_at = |at: &usize| {
+        let batch = BatchView::parse(&bytes[*at..]);
+        batch.is_ok_and(|it| {
+            (it.base_offset().0..it.next_offset().0).contains(&from) && it.check_crc().is_ok()
+        })
+    };
+    let before = Batches::new(bytes).map_while(Result::ok).take_while(|batch| batch.next_offset().0 <= from);
+    let mut at = before.map(|batch| batch.total_len()).sum();
+    // A power loss may have left corruption before the log start, which is never repaired.
+    if at < bytes.len() && !begins_at(&at) {
+        at = (0..bytes.len()).find(begins_at).unwrap_or(at);
+    }
+    let batches = Batches::new(&bytes[at..]).map_while(Result::ok);
+    batches.take_while(move |batch| batch.next_offset().0 <= end && batch.check_crc().is_ok())
 }

@@ -347,11 +347,7 @@ impl Audit {
         let (mut next, mut has_grown) = (known.compared[number].min(now.hw).max(start), false);
         // A follower refetches a known hole. The batches after it are compared once it is repaired.
         let hole = partition.log.holes().first().filter(|_| matches!(now.role, Role::Follower(..)));
-        for entry in files.read(partition, next, hole.map_or(now.hw, |hole| hole.from.0.min(now.hw))) {
-            // A torn batch may have any base offset.
-            if hole.is_some_and(|hole| next >= hole.from.0) {
-                break;
-            }
+        for entry in files.read(partition, next, now.hw, hole) {
             assert!(
                 entry.base <= next || is_compacted,
                 "S1 a log has a gap: from {next} to {}, {at}",
@@ -510,7 +506,7 @@ impl Audit {
                     for &(from, end) in
                         known.holes.iter().filter(|_| known.has_led_with_hole).chain(&[(hw, hw)])
                     {
-                        entries.extend(host.files().read(replica, next, from.min(hw)));
+                        entries.extend(host.files().read(replica, next, from.min(hw), None));
                         next = next.max(end);
                     }
                     assert!(
@@ -522,7 +518,7 @@ impl Audit {
                     let next = |entry: &Entry| self.committed(key, entry.end);
                     let committed = std::iter::successors(self.committed(key, start), next);
                     assert!(
-                        committed.eq(host.files().read(replica, start, hw)),
+                        committed.eq(host.files().read(replica, start, hw, None)),
                         "P1 the files have not what is committed: {at}"
                     );
                 }
