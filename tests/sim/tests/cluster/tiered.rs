@@ -91,7 +91,7 @@ impl Simulation {
             assert!(waited_s < 300, "{why_unconverged}");
             self.pass(1_000);
         }
-        // The topic with unclean elections may keep local segments, so only its copies show a backlog.
+        // After an unclean election a leader may still be filling gaps below its highest copied offset.
         let has_drained = (0..100).any(|_| {
             let before = self.on(|cluster| cluster.audit.finished_copies_count());
             self.pass(3_000);
@@ -233,6 +233,14 @@ fn changed_broker_defaults_leave_every_offset_readable() {
 fn seeded_tiered_topics_lose_no_record_and_leak_no_object() {
     let marks = sum_up(seeds::run("TIERED", 2, |seed| run_plan(rough_plan(seed))));
     assert!(marks.contains_key("local segments are deleted"));
+}
+
+/// The store heals during a slow request in one seed, and during a long retry backoff in the other.
+#[test]
+fn a_backlog_is_copied_after_the_store_heals() {
+    for seed in [218_840_778_222_307, 218_840_778_222_621] {
+        assert!(run_plan(rough_plan(seed)).marks.contains_key("local segments are deleted"));
+    }
 }
 
 #[test]

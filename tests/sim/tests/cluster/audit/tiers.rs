@@ -136,6 +136,11 @@ impl Audit {
                         log.end()
                     ));
                 }
+                let copied_end =
+                    remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1));
+                if *id == state.leader && copied_end.max(log.local_start()) < log.active_base() {
+                    return Some(format!("O5 closed segments are not copied: from {copied_end}, {at}"));
+                }
                 for segment in remote.segments().filter(|_| *id == state.leader) {
                     if segment.last < log.log_start() {
                         return Some(format!("O5 a segment below the log start stays: {segment:?}, {at}"));
