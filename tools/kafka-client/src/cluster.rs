@@ -188,6 +188,14 @@ impl Cluster {
         self.api_timeout = timeout;
     }
 
+    /// Runs `request` with another time limit.
+    pub fn with_timeout<T>(&mut self, timeout: Duration, request: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.api_timeout, timeout);
+        let response = request(self);
+        self.api_timeout = before;
+        response
+    }
+
     /// Replaces the credentials of the config, for later connections.
     pub fn set_security(&mut self, security: Security) {
         self.security = security;

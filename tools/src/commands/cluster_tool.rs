@@ -142,10 +142,7 @@ fn replicas_warning(cluster: &mut Cluster, id: i32) -> Option<String> {
         return Some(unchecked("controllers do not list them"));
     }
     // An unreachable cluster must not double the time until the command fails.
-    let timeout = cluster.timeout();
-    cluster.set_timeout(timeout / 10);
-    let topics = cluster.topics(None);
-    cluster.set_timeout(timeout);
+    let topics = cluster.with_timeout(cluster.timeout() / 10, |cluster| cluster.topics(None));
     let Ok(topics) = topics else { return Some(unchecked("the topics could not be listed")) };
     let partitions = topics.iter().flat_map(|topic| &topic.partitions);
     if let count @ 1.. = partitions.filter(|partition| partition.replicas.contains(&id)).count() {

@@ -85,11 +85,7 @@ pub fn with_log_dirs(mut brokers: BTreeMap<i32, Broker>, dirs: &LogDirs) -> BTre
 
 /// For requests that the broker forwards, which time out while no controller leads.
 pub fn with_short_timeout<T>(cluster: &mut Cluster, request: impl FnOnce(&mut Cluster) -> T) -> T {
-    let timeout = cluster.timeout();
-    cluster.set_timeout(TIMEOUT);
-    let response = request(cluster);
-    cluster.set_timeout(timeout);
-    response
+    cluster.with_timeout(TIMEOUT, request)
 }
 
 fn broker_json(id: i32, broker: &Broker, dirs: &LogDirs) -> Value {

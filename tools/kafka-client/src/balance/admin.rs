@@ -104,11 +104,8 @@ impl Admin for Cluster {
     }
 
     fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception> {
-        let timeout = self.timeout();
-        self.set_timeout(timeout.min(LOG_DIRS_TIMEOUT));
-        let response = replicas::describe_log_dirs(self, broker);
-        self.set_timeout(timeout);
-        response
+        let timeout = self.timeout().min(LOG_DIRS_TIMEOUT);
+        self.with_timeout(timeout, |cluster| replicas::describe_log_dirs(cluster, broker))
     }
 
     fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception> {
