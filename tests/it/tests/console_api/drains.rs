@@ -95,7 +95,8 @@ fn restore_fails_for_a_hung_broker_that_is_not_yet_fenced() {
     folder.file("admin.properties", "request.timeout.ms=1000");
     let (is_done, output) = run(&folder, address, "restore --timeout 0 --command-config admin.properties");
     cluster[1].signal("CONT");
-    assert!(!is_done && output.contains("Broker 1 has not caught up with t-0."), "{output}");
+    assert!(!is_done && output.contains("Broker 1 has not confirmed that it is in sync: "), "{output}");
+    assert!(output.to_lowercase().contains("timed out"), "{output}");
     assert!(run(&folder, address, "restore").0);
 }
 

@@ -3,6 +3,7 @@
 use crate::admin::offsets::PartitionName;
 use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Partition, Route};
+use crate::failure::Exception;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -20,23 +21,24 @@ pub fn lagging(now: &Partitions, moving: &Reassignments, broker: i32) -> BTreeSe
 }
 
 /// The broker's partitions for which it does not itself report that it is in the ISR. The other brokers list
-/// a dead one there until it is fenced.
+/// a dead one there until it is fenced. If the request fails, returns all of them and the error.
 pub fn unconfirmed(
     cluster: &mut Cluster,
     now: &Partitions,
     moving: &Reassignments,
     broker: i32,
-) -> BTreeSet<PartitionName> {
-    let (mut names, timeout) = (hosted(now, moving, broker), cluster.timeout());
-    cluster.set_timeout(timeout.min(CONFIRM_TIMEOUT));
-    let topics = cluster.topics_at(Route::Live(broker), None).unwrap_or_default();
-    cluster.set_timeout(timeout);
+) -> (BTreeSet<PartitionName>, Option<Exception>) {
+    let (mut names, timeout) = (hosted(now, moving, broker), cluster.timeout().min(CONFIRM_TIMEOUT));
+    let topics = match cluster.with_timeout(timeout, |cluster| cluster.topics_at(Route::Live(broker), None)) {
+        Ok(topics) => topics,
+        Err(error) => return (names, Some(error)),
+    };
     for topic in topics {
         for partition in topic.partitions.iter().filter(|it| it.isr.contains(&broker)) {
             names.remove(&(topic.name.clone(), partition.index));
         }
     }
-    names
+    (names, None)
 }
 
 /// The partitions with a replica on the broker, except those that a reassignment is adding to it.

@@ -128,8 +128,9 @@ pub fn restore(
         });
         let mut pending = isr::lagging(&now, &moving, broker);
         pending.extend(wanted.keys().cloned());
+        let mut request_error = None;
         if pending.is_empty() {
-            pending = isr::unconfirmed(cluster, &now, &moving, broker);
+            (pending, request_error) = isr::unconfirmed(cluster, &now, &moving, broker);
         }
         if pending.is_empty() {
             let mut lines = Vec::new();
@@ -160,8 +161,12 @@ pub fn restore(
             });
             let warning =
                 if saved.orders == before { None } else { save(cluster, broker, &mut saved, file)? };
-            let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
-            let line = format!("Broker {broker} has not caught up with {names}. Run this again later.");
+            let line = if let Some(error) = request_error {
+                format!("Broker {broker} has not confirmed that it is in sync: {:.300}", error.message())
+            } else {
+                let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
+                format!("Broker {broker} has not caught up with {names}. Run this again later.")
+            };
             return Ok(Report { remaining_count: pending.len(), lines: vec![line], warning });
         }
         progress(pending.len());
