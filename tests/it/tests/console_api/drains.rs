@@ -91,11 +91,9 @@ fn restore_fails_for_a_hung_broker_that_is_not_yet_fenced() {
     wait_for_order(&cluster, "t", [2, 1]);
     assert!(run(&folder, address, "drain").0);
     cluster[1].signal("STOP");
-    // Requests for the controller go through any broker, also the hung one.
-    folder.file("admin.properties", "request.timeout.ms=1000");
-    let (is_done, output) = run(&folder, address, "restore --timeout 0 --command-config admin.properties");
+    let (is_done, output) = run(&folder, address, "restore --timeout 0");
     cluster[1].signal("CONT");
-    assert!(!is_done && output.contains("Broker 1 has not confirmed that it is in sync: "), "{output}");
+    assert!(!is_done && output.contains("Broker 1 has not confirmed that it is in sync ("), "{output}");
     assert!(output.to_lowercase().contains("timed out"), "{output}");
     assert!(run(&folder, address, "restore").0);
 }

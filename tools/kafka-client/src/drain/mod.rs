@@ -21,7 +21,7 @@ use crate::admin::offsets::{PartitionName, shown};
 use crate::admin::reassignment_plan::Assignment;
 use crate::admin::replicas::{describe_log_dirs, partitions};
 use crate::balance::{self, hidden_topics};
-use crate::cluster::{Cluster, Partition};
+use crate::cluster::{Cluster, Partition, Route};
 use crate::failure::Exception;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -55,7 +55,7 @@ pub fn drain(
     saved.brokers.insert(broker);
     let (mut is_saved, mut unrecorded) = (false, None);
     let led = loop {
-        let moving = cluster.reassignments(None)?;
+        let moving = cluster.reassignments_at(Route::Any, None)?;
         let mut led = partitions(cluster)?;
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
@@ -120,7 +120,7 @@ pub fn restore(
     let mut saved = load_for_restore(cluster, broker, file)?;
     let before = saved.orders.clone();
     loop {
-        let (moving, now) = (cluster.reassignments(None)?, partitions(cluster)?);
+        let (moving, now) = (cluster.reassignments_at(Route::Any, None)?, partitions(cluster)?);
         let mut wanted = before.clone();
         wanted.retain(|name, replicas| {
             now.get(name)
@@ -162,7 +162,10 @@ pub fn restore(
             let warning =
                 if saved.orders == before { None } else { save(cluster, broker, &mut saved, file)? };
             let line = if let Some(error) = request_error {
-                format!("Broker {broker} has not confirmed that it is in sync: {:.300}", error.message())
+                let cause = error.cause.as_deref().unwrap_or(&error).message();
+                format!(
+                    "Broker {broker} has not confirmed that it is in sync ({cause:.300}). Run this again later."
+                )
             } else {
                 let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
                 format!("Broker {broker} has not caught up with {names}. Run this again later.")
