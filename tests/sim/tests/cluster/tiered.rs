@@ -91,7 +91,7 @@ impl Simulation {
             assert!(waited_s < 300, "{why_unconverged}");
             self.pass(1_000);
         }
-        // After an unclean election a leader may still be filling gaps below its highest copied offset.
+        // Local retention may still roll the active segment of the topic with unclean elections.
         let has_drained = (0..100).any(|_| {
             let before = self.on(|cluster| cluster.audit.finished_copies_count());
             self.pass(3_000);

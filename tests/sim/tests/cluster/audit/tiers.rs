@@ -136,9 +136,9 @@ impl Audit {
                         log.end()
                     ));
                 }
-                let copied_end =
-                    remote.highest_copied(log.epochs()).map_or(Offset::ZERO, |last| last.plus(1));
-                if *id == state.leader && copied_end.max(log.local_start()) < log.active_base() {
+                let spans = log.remote_spans(remote, log.local_start());
+                let copied_end = spans.last().map_or(log.local_start(), |span| span.end);
+                if *id == state.leader && copied_end < log.active_base() {
                     return Some(format!("O5 closed segments are not copied: from {copied_end}, {at}"));
                 }
                 for segment in remote.segments().filter(|_| *id == state.leader) {
