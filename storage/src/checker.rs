@@ -20,6 +20,8 @@ pub struct Checker {
     end: Offset,
     /// The first batch may begin before the requested offset.
     is_first: bool,
+    /// A lower bound for the end offset of the batch before the first.
+    first_floor: Offset,
     /// The first bytes of the current batch, until its header is complete.
     head: [u8; HEADER_BYTES],
     filled: usize,
@@ -65,12 +67,20 @@ impl Checker {
             next: from,
             end,
             is_first: true,
+            first_floor: Offset::ZERO,
             head: [0; HEADER_BYTES],
             filled: 0,
             wanted: FORMAT_BYTES,
             body: None,
             jump: None,
         }
+    }
+
+    /// For a reader that continues where a batch ended. A first batch after an offset gap is then not blamed
+    /// for a lowered base offset of the second.
+    #[must_use]
+    pub fn continuing(self) -> Self {
+        Self { first_floor: self.next, ..self }
     }
 
     /// Validates the next bytes.
@@ -136,7 +146,7 @@ impl Checker {
             return Err(self.here());
         }
         if header.base > self.next {
-            let floor = if self.is_first { Offset::ZERO } else { self.next };
+            let floor = if self.is_first { self.first_floor } else { self.next };
             self.jump = Some(Jump { header, at: self.here(), floor });
         }
         self.position += u64::from(header.size);

@@ -10,6 +10,7 @@ use storage::checker::Checker;
 use storage::jobs::dir::create_partition;
 use storage::jobs::open::open_log;
 use storage::jobs::perform::{run_lookup, scan_corruption};
+use storage::jobs::read::valid_batches;
 use storage::jobs::truncate::truncate_log;
 use storage::log::Hole;
 use storage::{Located, Log, LogConfig};
@@ -62,6 +63,40 @@ fn a_corrupt_batch_header_loses_one_batch_in_recovery_and_does_not_shift_a_trunc
             assert_eq!(cut.end.0, end, "{what}");
         }
     }
+}
+
+#[test]
+fn an_internal_read_stops_before_a_corrupt_header() {
+    let valid = valid();
+    let size = valid.len() / 30;
+    for (what, bytes) in flips() {
+        let (disk, mut log) = recovered(valid.clone());
+        disk.put(Path::new(FILE), bytes);
+        log.close_files(true);
+        // The range ends inside the corrupt batch, at its end, inside the next header, and at the log end.
+        for len in [4 * size - 1, 4 * size, 4 * size + 20, valid.len()] {
+            let Ok(Located::Range(range)) = log.locate(Offset(0), len as u32, Offset(90), false) else {
+                panic!("the first batch needs no look-up");
+            };
+            assert_eq!(
+                valid_batches(&disk, &range, Offset(0)).unwrap().bytes,
+                valid[..3 * size],
+                "{what}, {len} bytes"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_internal_read_keeps_the_batch_between_a_gap_and_a_lowered_base_offset() {
+    let (disk, mut log) = recovered(batches([100, 103, 106]));
+    disk.put(Path::new(FILE), batches([100, 39, 106]));
+    log.close_files(true);
+    let Ok(Located::Range(range)) = log.locate(Offset(0), 1 << 20, Offset(109), false) else {
+        panic!("the first batch needs no look-up");
+    };
+    let valid = valid_batches(&disk, &range, Offset(90)).unwrap();
+    assert_eq!((valid.bytes, valid.ends_at_corruption), (batches([100]), true));
 }
 
 #[test]

@@ -18,6 +18,7 @@ pub mod log_start;
 mod meta_file;
 pub mod open;
 pub mod perform;
+pub mod read;
 mod recover;
 mod refill;
 pub mod replace;

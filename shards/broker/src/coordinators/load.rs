@@ -10,8 +10,7 @@ use coordinator::topics::Topic;
 use protocol::compress::{Codec, Scratch, decompress};
 use protocol::records::{BatchView, EndTxnMarker, MixedBatch, MixedBatches, Records};
 use protocol::{LeaderEpoch, Mono, Offset, ProducerId};
-use storage::batch::{HEADER_BYTES, Header};
-use storage::file::read_full;
+use storage::jobs::read::valid_batches;
 use storage::{Disk, ReadRange};
 
 use super::any::AnyCoordinator;
@@ -105,29 +104,17 @@ pub struct Chunk {
 impl Chunk {
     pub fn run(self, disk: &dyn Disk) -> io::Result<DecodedChunk> {
         let Self { range, from, decode } = self;
-        // The next batch header is read too, to validate the last batch's offsets.
-        let mut bytes = vec![0; range.len as usize + HEADER_BYTES];
-        let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
+        let valid = valid_batches(disk, &range, from)?;
         let mut read = DecodedChunk { entries: Vec::new(), next: from, unread: 0, corrupt_at: None, decode };
-        let mut position = range.position;
-        let header_at = |at: usize| Header::parse(bytes.get(at..len)?).ok();
-        for batch in MixedBatches::new(&bytes[..len.min(range.len as usize)]) {
-            let at = (position - range.position) as usize;
-            let is_raised = header_at(at).is_some_and(|header| {
-                header_at(at + header.size as usize).is_some_and(|next| header.is_raised(read.next, &next))
-            });
-            let Some(batch) = batch.ok().filter(|batch| !is_raised && batch.check_crc().is_ok()) else {
-                // A later batch may just be incomplete in this chunk; the next chunk starts with it.
-                read.corrupt_at =
-                    (position == range.position).then_some((range.segment, range.position as u32));
-                break;
-            };
-            position += batch.total_len() as u64;
-            if batch.last_offset() >= from {
-                read.batch(&batch);
-            }
+        let mut position = range.position as u32;
+        for batch in MixedBatches::new(&valid.bytes).map_while(Result::ok) {
+            read.batch(&batch);
             read.next = batch.last_offset().plus(1);
+            position += batch.total_len() as u32;
         }
+        // A range includes its first batch in full, unless that batch's length is corrupt.
+        read.corrupt_at =
+            (valid.ends_at_corruption || read.next == from).then_some((range.segment, position));
         Ok(read)
     }
 }

@@ -13,6 +13,7 @@ use protocol::client::fetch::AbortedTransaction;
 use protocol::{ErrorCode, LeaderEpoch, Mono, Offset, Set};
 use storage::batch::{HEADER_BYTES, Header};
 use storage::file::read_full;
+use storage::jobs::read::valid_batches;
 use storage::{Disk, Log, ReadRange, SegmentId};
 
 use super::Purpose;
@@ -389,10 +390,10 @@ fn place_of(header: &Header, position: u32, next: Offset) -> BatchPosition {
 /// Lists the whole batches of a range, up to the first corrupt one.
 fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<BatchPosition>> {
     let file = range.file.get(disk)?;
-    // The next batch's header is needed to validate a batch's base offset, which the CRC does not cover.
-    let block_size = if range.resident { BLOCK_BYTES } else { range.len as usize + HEADER_BYTES };
-    let mut block = vec![0; block_size];
-    let (mut block_at, mut block_len) = (0, read_full(file, &mut block, range.position)?);
+    // Only the headers of a resident range are read, a block at a time.
+    let mut block =
+        if range.resident { vec![0; BLOCK_BYTES] } else { valid_batches(disk, range, from)?.bytes };
+    let (mut block_at, mut block_len) = (0, if range.resident { 0 } else { block.len() });
     let (mut batches, mut at, mut next) = (Vec::new(), 0, from);
     while at < range.len as usize && batches.len() < SCAN_BATCHES_COUNT_MAX {
         if range.resident && at + HEADER_BYTES > block_at + block_len {
@@ -401,19 +402,12 @@ fn scan(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Result<Vec<Batc
         let bytes = block[..block_len].get(at - block_at..).unwrap_or_default();
         let Ok(header) = Header::parse(bytes) else { break };
         let size = header.size as usize;
-        let is_sound = range.resident
-            || bytes.split_at_checked(size).is_some_and(|(batch, behind)| {
-                header.crc_matches(batch)
-                    && !Header::parse(behind).is_ok_and(|it| header.is_raised(next, &it))
-            });
         let is_beyond = header.last.0 - range.segment.base.0 >= i64::from(range.segment_span);
-        if at + size > range.len as usize || !is_sound || is_beyond {
+        if at + size > range.len as usize || header.last < next || is_beyond {
             break;
         }
-        if header.last >= next {
-            batches.push(place_of(&header, range.position as u32 + at as u32, next));
-            next = header.last.plus(1);
-        }
+        batches.push(place_of(&header, range.position as u32 + at as u32, next));
+        next = header.last.plus(1);
         at += size;
     }
     Ok(batches)

@@ -15,7 +15,7 @@ use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Timestamp, Uuid};
 use storage::ReadRange;
-use storage::file::read_full;
+use storage::jobs::read::valid_batches;
 use storage::remote::records::METADATA_TOPIC;
 
 use super::cursor::{Activity, Cursor, Stage};
@@ -392,9 +392,7 @@ fn fetch_here(node: &mut Node, led: PartitionLeader, offset: Offset) -> Token {
 
 fn read_here(turn: &mut Turn<'_>, token: Token, partition: PartitionIndex, from: Offset, range: ReadRange) {
     turn.effects.job(JobQueue::Failover, move |disk| {
-        let mut bytes = vec![0; range.len as usize];
-        let len = range.file.get(disk).and_then(|file| read_full(file, &mut bytes, range.position));
-        let mut chunk = decode(partition, from, &bytes[..len.unwrap_or(0)]);
+        let mut chunk = decode(partition, from, &valid_batches(disk, &range, from).unwrap_or_default().bytes);
         chunk.is_stuck |= chunk.next == from;
         JobResult::Tiered(token, Box::new(TieredJobResult::Decoded(vec![chunk])))
     });

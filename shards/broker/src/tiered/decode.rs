@@ -25,7 +25,8 @@ pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> Metadata
     for batch in Batches::new(bytes) {
         match batch {
             Err(BatchError::Torn { .. }) => break,
-            Ok(batch) if batch.check_crc().is_ok() => {
+            // The CRC does not cover the base offset.
+            Ok(batch) if batch.check_crc().is_ok() && batch.next_offset() > chunk.next => {
                 if !batch.is_control() {
                     read_batch(&batch, &mut chunk);
                 }
@@ -33,7 +34,7 @@ pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> Metadata
                     chunk.next = last.plus(1);
                     break;
                 }
-                chunk.next = chunk.next.max(batch.next_offset());
+                chunk.next = batch.next_offset();
             }
             _ => {
                 chunk.is_stuck = true;
@@ -86,6 +87,17 @@ mod tests {
     use storage::remote::records::Change;
 
     use super::*;
+
+    #[test]
+    fn a_batch_with_a_lowered_base_offset_is_not_skipped() {
+        let batches = [7, 0, 9].map(|base| {
+            let mut batch = BatchBuilder::new(Offset(base));
+            batch.append(Timestamp(1), None, None, []);
+            batch.finish()
+        });
+        let chunk = decode(PartitionIndex(0), Offset(7), &batches.concat());
+        assert_eq!((chunk.next, chunk.is_stuck), (Offset(8), true));
+    }
 
     #[test]
     fn a_large_compressed_batch_is_read_in_chunks_that_have_each_record_once() {

@@ -230,8 +230,8 @@ fn a_group_coordinator_loads_from_a_compacted_log() {
 
 #[test]
 fn a_corrupt_batch_loses_no_other_offsets() {
-    // Corrupts a record, and then the base offset.
-    [70, 6].into_iter().for_each(load_with_damage_at);
+    // Corrupts a record, raises the base offset, and lowers it.
+    [70, 6, 7].into_iter().for_each(load_with_damage_at);
 }
 
 fn load_with_damage_at(byte: usize) {

@@ -414,6 +414,29 @@ fn lose_metadata(rig: &mut Rig, kept_count: usize) -> Vec<u8> {
 }
 
 #[test]
+fn a_metadata_batch_with_a_corrupt_base_offset_is_retried_and_not_skipped() {
+    [0, 1 << 20].into_iter().for_each(read_metadata_with_base_offset);
+}
+
+fn read_metadata_with_base_offset(base: i64) {
+    let mut rig = tiered(&[("local.retention.bytes", "1")]);
+    let unread_at = rig.read(METADATA_LOG).unwrap().len();
+    rig.fail_always(Kind::Read, &format!("{METADATA_TOPIC}-0"));
+    produce(&mut rig, "t", 1);
+    rig.produce_sized(METADATA_TOPIC, 0, 10);
+    rig.heal();
+    let mut bytes = rig.read(METADATA_LOG).unwrap();
+    let intact = bytes.clone();
+    bytes[unread_at..unread_at + 8].copy_from_slice(&base.to_be_bytes());
+    rig.write(METADATA_LOG, &bytes);
+    rig.pass(ROUNDS_MS);
+    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3], vec![4, 5]));
+    rig.write(METADATA_LOG, &intact);
+    rig.pass(2 * ROUNDS_MS);
+    assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4], vec![5]));
+}
+
+#[test]
 fn a_default_cleanup_policy_with_compaction_does_not_apply_to_a_tiered_topic() {
     let mut rig = tiered(&[("local.retention.bytes", "1")]);
     for policy in ["compact,delete", "compact", "delete"] {

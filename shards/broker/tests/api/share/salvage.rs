@@ -63,6 +63,18 @@ fn corrupt_batches_of_the_only_replica_are_skipped_logged_and_counted() {
 }
 
 #[test]
+fn a_batch_with_a_zeroed_base_offset_is_not_skipped_silently() {
+    let (mut rig, mut log) = corrupted(3);
+    // After the restart, so that the check at startup does not find it.
+    let second = log.len() / 3;
+    log[second..second + 8].fill(0);
+    rig.write(LOG, &log);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(deliveries(&mut rig, &mut member, |_| panic!("there is no other replica")), "0-9 20-29");
+    assert_eq!(rig.lines("skipping corrupt records that have no intact copy group=g partition=t-0"), 1);
+}
+
+#[test]
 fn corrupt_batches_are_skipped_only_where_the_other_replica_lacks_them_too() {
     let cases: [(&[usize], &str); 5] = [
         (&[], "10-19 20-29 30-39 40-49"),
