@@ -200,6 +200,7 @@ impl<'a> Target<'a> {
             && self.elr.is_empty()
             && self.isr.is_empty()
             && let [last] = self.partition.last_known_elr[..]
+            && self.replicas.contains(&last)
             && (self.acceptable)(last)
         {
             return (last, true);
@@ -238,10 +239,9 @@ impl<'a> Target<'a> {
             Some(leader) => leader != BrokerId::NONE,
             None => last != BrokerId::NONE,
         };
-        if change.isr.as_ref().is_some_and(Vec::is_empty) && self.partition.last_known_elr != [last] {
-            if last != BrokerId::NONE {
-                change.last_known_elr = Some(vec![last]);
-            }
+        // The ISR may outlast the leader, if the log dirs of its other members are offline.
+        if !leads && last != BrokerId::NONE && self.partition.last_known_elr != [last] {
+            change.last_known_elr = Some(vec![last]);
         } else if leads && !self.partition.last_known_elr.is_empty() {
             change.last_known_elr = Some(Vec::new());
         }
@@ -396,6 +396,19 @@ mod tests {
         check("-1||1|1", &Case { alive: &[1], min_isr: 1, ..CASE }, &[], "1@6|1||");
         check("1|1||", &Case { alive: &[], elr: false, ..CASE }, &[], "-1@6|1||");
         check("-1|1||", &Case { alive: &[1], elr: false, ..CASE }, &[1], "1@6|1||");
+    }
+
+    #[test]
+    fn the_last_known_leader_is_recorded_although_the_isr_outlasts_it() {
+        check("1|1 2||", &Case { alive: &[], ..CASE }, &[2], "-1@6|2|1|1");
+        check("-1|2|1|1", &Case { alive: &[], ..CASE }, &[], "-1@5||1 2|1");
+        check("-1|2||1", &Case { alive: &[1], ..CASE }, &[2], "nothing");
+        check("-1|2|1|1", &Case { alive: &[2], ..CASE }, &[2], "2@6|2|1|");
+    }
+
+    #[test]
+    fn a_last_known_leader_that_a_reassignment_has_removed_is_not_elected() {
+        check("-1|||4", &Case { alive: &[4], ..CASE }, &[], "nothing");
     }
 
     #[test]
