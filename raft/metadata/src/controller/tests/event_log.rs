@@ -147,6 +147,14 @@ fn reassignment_start_cancellation_and_completion_are_logged() {
 }
 
 #[test]
+fn the_election_that_completes_a_removal_is_logged_as_clean() {
+    let mut s = replicated();
+    let logged = s.propose_isr(vec![2]).reassign_to(Some(vec![3])).propose_isr(vec![2, 3]).logged();
+    assert!(logged.contains("completed partition reassignment: partition=t-0 leader=3"), "{logged}");
+    assert!(!logged.contains("election=unclean"), "{logged}");
+}
+
+#[test]
 fn fencing_a_broker_of_100_000_partitions_logs_a_bounded_number_of_messages() {
     let mut s = Script::with_brokers(2);
     for name in ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"] {
