@@ -235,6 +235,12 @@ fn seeded_tiered_topics_lose_no_record_and_leak_no_object() {
     assert!(marks.contains_key("local segments are deleted"));
 }
 
+/// All nodes lose power while the only in-sync follower's replica is reported as lost.
+#[test]
+fn the_last_known_leader_returns_after_a_power_loss() {
+    assert!(run_plan(rough_plan(70_654_085_222_237)).marks.contains_key("an election from neither"));
+}
+
 /// The store heals during a slow request in one seed, and during a long retry backoff in the other.
 #[test]
 fn a_backlog_is_copied_after_the_store_heals() {
@@ -380,6 +386,8 @@ fn objects_left_by_deletion(stopped: &[usize]) -> usize {
     simulation.settle();
     simulation.settle_tiers();
     assert_ne!(objects_count(&simulation), 0);
+    // The removed replica would delete the objects too, for as long as it has a `-delete` directory.
+    simulation.pass(70_000);
     for &number in stopped {
         simulation.inflict(number, FaultKind::Stop, 15_000);
     }
