@@ -195,6 +195,12 @@ impl SimDisk {
         self.state().faults.set_full(dir);
     }
 
+    /// Whether [`SimDisk::set_full`] is in effect.
+    #[must_use]
+    pub fn has_full_dir(&self) -> bool {
+        self.state().faults.has_full_dir()
+    }
+
     /// Resizes the disk so that this much is free. Unlike with [`SimDisk::set_full`], preallocated space
     /// stays writable, removing a file frees its space, and a restart changes nothing.
     pub fn set_free_bytes(&self, bytes: usize) {

@@ -64,6 +64,11 @@ impl Faults {
         self.full = dir;
     }
 
+    #[must_use]
+    pub fn has_full_dir(&self) -> bool {
+        self.full.is_some()
+    }
+
     /// Fails the `count`th operation of this kind under `dir`, counted from now.
     pub fn fail(&mut self, kind: Kind, dir: PathBuf, count: u64, reason: Reason) {
         self.due.retain(|due| due.kind != kind);

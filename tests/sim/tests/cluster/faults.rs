@@ -21,7 +21,8 @@ impl Cluster {
     pub fn fault(&mut self, fault: Fault) {
         for (number, host) in self.hosts.iter_mut().enumerate() {
             if host.doom.is_none() && self.audit.is_in_sync(number, host) {
-                host.health = Health::Whole;
+                // A shutdown on a full disk may be unclean.
+                host.health = if host.disk.has_full_dir() { Health::Killed } else { Health::Whole };
             }
         }
         let one = |number: Option<usize>| number.map_or(0..1, |number| number..number + 1);
