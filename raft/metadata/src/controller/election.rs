@@ -181,6 +181,11 @@ impl<'a> Target<'a> {
         eligible && (self.acceptable)(replica)
     }
 
+    /// Whether the broker has a replica both before and after this change.
+    fn keeps_replica(&self, id: BrokerId) -> bool {
+        self.partition.replicas.contains(&id) && self.replicas.contains(&id)
+    }
+
     /// Returns the new leader, and whether the election is unclean.
     fn leader(&self) -> (BrokerId, bool) {
         if self.election == Election::Preferred
@@ -200,7 +205,7 @@ impl<'a> Target<'a> {
             && self.elr.is_empty()
             && self.isr.is_empty()
             && let [last] = self.partition.last_known_elr[..]
-            && self.replicas.contains(&last)
+            && self.keeps_replica(last)
             && (self.acceptable)(last)
         {
             return (last, true);
@@ -240,10 +245,15 @@ impl<'a> Target<'a> {
             None => last != BrokerId::NONE,
         };
         // The ISR may outlast the leader, if the log dirs of its other members are offline.
-        if !leads && last != BrokerId::NONE && self.partition.last_known_elr != [last] {
-            change.last_known_elr = Some(vec![last]);
-        } else if leads && !self.partition.last_known_elr.is_empty() {
-            change.last_known_elr = Some(Vec::new());
+        let mut known = match last {
+            _ if leads => Vec::new(),
+            BrokerId::NONE => self.partition.last_known_elr.clone(),
+            _ => vec![last],
+        };
+        // A removed replica deletes its log, and would be elected empty if it were added again.
+        known.retain(|id| self.keeps_replica(*id));
+        if known != self.partition.last_known_elr {
+            change.last_known_elr = Some(known);
         }
     }
 
@@ -407,8 +417,8 @@ mod tests {
     }
 
     #[test]
-    fn a_last_known_leader_that_a_reassignment_has_removed_is_not_elected() {
-        check("-1|||4", &Case { alive: &[4], ..CASE }, &[], "nothing");
+    fn a_last_known_leader_that_a_reassignment_has_removed_is_forgotten() {
+        check("-1|||4", &Case { alive: &[4], ..CASE }, &[], "-1@5|||");
     }
 
     #[test]

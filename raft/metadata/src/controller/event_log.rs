@@ -364,7 +364,7 @@ fn election_fields(before: &Partition, after: &Partition) -> Fields {
         // the ISR.
         leader
             if before.has_leader()
-                && (before.adding.contains(&leader) || before.removing.contains(&before.leader))
+                && (before.adding.contains(&leader) || !after.replicas.contains(&before.leader))
                 && after.recovery == before.recovery =>
         {
             "clean"
