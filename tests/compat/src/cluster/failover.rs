@@ -9,6 +9,7 @@ use crate::host::Broker;
 use crate::report::Report;
 use it::cluster::{BOTH, Cluster, Voters, wait_until};
 use it::ledger::Ledger;
+use it::node::Node;
 use std::time::Duration;
 
 const KAFKA_ID: i32 = 1;
@@ -82,9 +83,12 @@ fn replace_frozen_leader(cluster: &Cluster, leader: i32, active: i32) {
         KeyedTopic::create(cluster, "tail", [leader, KAFKA_ID, active], &["min.insync.replicas=3"]);
     topic.write(leader, -1, "a=1");
     wait_until("a consumer is at the follower's end", || topic.keys(active).is_some_and(|keys| keys == "a"));
-    cluster[KAFKA_ID].signal("STOP");
-    topic.write(leader, 1, "x=1 x=2 x=3 y=1");
-    cluster[leader].signal("STOP");
+    freeze(&cluster[KAFKA_ID]);
+    topic.write(leader, 1, "x=1 x=2 x=3");
+    // Kafka's last fetch completes within `replica.fetch.wait.max.ms`.
+    std::thread::sleep(Duration::from_millis(500));
+    topic.write(leader, 1, "y=1");
+    freeze(&cluster[leader]);
     cluster[KAFKA_ID].signal("CONT");
     wait_until("it is fenced early", || {
         cluster[active].times_logged("timed out (corelog.failover=fast)") > 0
@@ -100,6 +104,13 @@ fn replace_frozen_leader(cluster: &Cluster, leader: i32, active: i32) {
             keys == "abcde"
         });
     }
+}
+
+/// After SIGSTOP, a process runs on until the thread that got the signal is scheduled.
+fn freeze(node: &Node) {
+    node.signal("STOP");
+    let path = format!("/proc/{}/status", node.pid().expect("it runs"));
+    wait_until("it is frozen", || std::fs::read_to_string(&path).is_ok_and(|it| it.contains("T (stopped)")));
 }
 
 fn restart(cluster: &mut Cluster, id: i32, failover: &str) {
