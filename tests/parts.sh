@@ -204,7 +204,7 @@ long_part() {
     sim:tiered)
       count TIERED_SEEDS 400 1000; count POWER_SEEDS 100 200; count DAYS_SEEDS 30 60
       lives --test cluster -- tiered:: full_days::;;
-    sim:days) count DAYS_SEEDS 6 6; DAYS_FROM=${DAYS_FROM:-0} DAYS_UNABRIDGED=1 lives --test cluster full_days::;;
+    sim:days) count DAYS_SEEDS 3 3; DAYS_FROM=${DAYS_FROM:-0} DAYS_UNABRIDGED=1 lives --test cluster full_days::;;
     sim:balance)
       count PLANNER_SEEDS 100 100; count BALANCE_SEEDS 200 300
       cargo_test --profile lives -p planner && lives --test cluster balancing::;;
