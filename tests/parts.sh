@@ -52,13 +52,14 @@ long_parts() {
     browser:scale \
     prometheus:all quotas:all \
     bench:{kafka,agreement} \
-    memory:remote-index
+    memory:remote-index \
+    fuzz:{jaas,sasl,jks,subject,path,rules}
 }
 
 # lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
 lane() {
   case $1 in
-    sim:* | packages:* | cluster:upgrade) echo cpu;;
+    sim:* | packages:* | fuzz:* | cluster:upgrade) echo cpu;;
     year:*) echo it;;
     strimzi:*) echo container;;
     *) if has "$CPU_BOUND" "$1"; then echo cpu; else echo "${1%%:*}"; fi;;
@@ -88,7 +89,10 @@ cargo_test() (
   set -o pipefail
   output=$(mktemp) || exit
   trap 'rm "$output"' EXIT
-  cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@" | tee "$output" || exit
+  cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@" 2>&1 | tee "$output" || {
+    grep -oE '\b[A-Z]+_SEED=[0-9]+' "$output" | sort -u | head -n 5 >> "${COUNTS_FILE:-/dev/null}"
+    exit 1
+  }
   grep -q '^running [1-9]' "$output" || { echo "no test ran"; exit 1; }
 )
 # crate_test CRATE [ARGUMENT...]: all tests of tests/CRATE, unless the arguments begin with --test.
@@ -102,7 +106,14 @@ crate_test() {
   fi
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
 }
-it() { want weed "${KERBEROS[@]}"; CORELOG_BIN=$BINARY crate_test it "$@"; }
+it() {
+  want weed "${KERBEROS[@]}"
+  if [ -z "${CLUSTER_FULL:-}" ]; then
+    has "$*" -- || set -- "$@" --
+    set -- "$@" --skip full::
+  fi
+  CORELOG_BIN=$BINARY crate_test it "$@"
+}
 container() {
   need runc busybox nc.openbsd ip kcat openssl python3
   unshare --net --mount true 2> /dev/null || skip needs root and namespaces
@@ -127,11 +138,29 @@ set_workloads() {
   local workload
   for workload in $WORKLOADS; do [ -v "${workload}_$1" ] || export "${workload}_$1=$2"; done
 }
-# choose_seeds DEFAULT: with SEEDS=commit every commit runs other seeds. One that fails is printed.
+# choose_seeds DEFAULT: with SEEDS=commit every commit runs other seeds, and a number is the first seed. A part that has
+# failed keeps its seeds until it passes.
 choose_seeds() {
-  [ "${SEEDS:-$1}" != commit ] || set_workloads FROM $((16#$(git rev-parse --short=12 HEAD || echo 0)))
+  local seeds=${SEEDS:-${FAILED_SEEDS:-$1}}
+  [ "$seeds" != fixed ] || return 0
+  [ "$seeds" != commit ] || seeds=$((16#$(git rev-parse --short=12 HEAD || echo 0)))
+  set_workloads FROM "$seeds"
+  echo "SEEDS=$seeds" >> "${COUNTS_FILE:-/dev/null}"
 }
 lives() { choose_seeds commit; cargo_test --profile lives -p sim --features bugs "$@"; }
+# fuzz TARGET: runs a target of protocol/fuzz under libFuzzer. Without a sanitizer, the stable compiler can instrument it.
+fuzz() (
+  set -o pipefail
+  local host folder=target/fuzz/$1 flags="--cfg fuzzing -Cdebug-assertions -Cpasses=sancov-module" option
+  for option in level=4 inline-8bit-counters pc-table trace-compares; do flags+=" -Cllvm-args=-sanitizer-coverage-$option"; done
+  host=$(rustc --print host-tuple)
+  # With --target, the flags do not apply to build scripts.
+  RUSTFLAGS=$flags cargo build -q --release --manifest-path protocol/fuzz/Cargo.toml --target-dir target/fuzz --target "$host" \
+    --bin "$1" && mkdir -p "$folder/corpus" || exit
+  "target/fuzz/$host/release/$1" "$folder/corpus" "protocol/fuzz/corpus/$1" -artifact_prefix="$folder/" -timeout=20 \
+    -max_total_time="$FUZZ_SECONDS" -verbosity=0 -print_final_stats=1 2>&1 | tee "$folder/log" || exit
+  sed -n 's/^stat::number_of_executed_units: */inputs=/p' "$folder/log" >> "${COUNTS_FILE:-/dev/null}"
+)
 
 short_part() {
   case $1 in
@@ -178,10 +207,13 @@ short_part() {
   esac
 }
 
+needs_binary() { ! has "sim packages memory fuzz" "${1%%:*}"; }
+
 # long_part GROUP NAME
 long_part() {
   case $1 in
     sim | packages | memory) ;;
+    fuzz) need c++;;
     it | year | container | browser) build || return;;
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make; build || return;;
@@ -264,6 +296,7 @@ long_part() {
       APPLIANCE_BIN=${BINARY%/*}/appliance CORELOG_BIN=$BINARY \
         cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
+    fuzz:*) count FUZZ_SECONDS 300 1200; fuzz "$2";;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;
     soak:healthy) count SOAK_SECONDS 300 1500; compat soak healthy;;

@@ -79,11 +79,12 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
+    ("skips", &[]),
     ("planner", &[]),
     ("schema-registry", &["tls", "decode"]),
     ("decode", &["protocol", "protocol-codegen"]),
-    ("it", &["protocol", "tls", "client", "bodies", "history"]),
-    ("compat", &["protocol", "client", "it", "history"]),
+    ("it", &["protocol", "tls", "client", "bodies", "history", "skips"]),
+    ("compat", &["protocol", "client", "it", "history", "skips"]),
     ("perf", &["protocol", "tls", "client", "storage", "metadata", "kafka-client", "planner", "bench"]),
     ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
@@ -92,7 +93,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that any crate's tests may use.
-const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "history"];
+const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "history", "skips"];
 
 /// For each module of `broker`, the modules that it may import. All may import `messages`, which has a rule
 /// of its own; `shard` connects the modules.

@@ -40,7 +40,10 @@ jobs:
       matrix:
         group: ${{ fromJSON(needs.groups.outputs.names) }}
     steps:
+      # The upgrade test builds the previous release from the history.
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: ./.github/run-tests
         with:
           arguments: --full --only ${{ matrix.group }}

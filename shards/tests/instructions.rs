@@ -20,9 +20,8 @@ fn a_turn_takes_as_many_instructions_on_128_shards_as_on_2() {
     if let Ok(shards) = std::env::var(SHARDS_VARIABLE) {
         return cross_shards(shards.parse().expect("a number"));
     }
-    if Command::new("valgrind").arg("--version").output().is_err() {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "valgrind is missing");
-        return println!("skipped: valgrind is missing");
+    if skips::is_missing("valgrind") {
+        return;
     }
     let [few, many] = [2, 128].map(|shards| instructions(shards) / REQUESTS);
     println!("a request that crosses shards: {few} instructions on 2 shards, {many} on 128");

@@ -159,7 +159,7 @@ fn partition_report_is_limited_to_one_slice() {
 
 #[test]
 fn a_request_keeps_to_its_budget_of_instructions() {
-    if is_missing("valgrind") {
+    if skips::is_missing("valgrind") {
         return;
     }
     let program = release_build();
@@ -178,7 +178,7 @@ fn a_request_keeps_to_its_budget_of_instructions() {
 
 #[test]
 fn a_hundred_thousand_acls_add_few_instructions_to_a_produce() {
-    if is_missing("valgrind") {
+    if skips::is_missing("valgrind") {
         return;
     }
     let program = release_build();
@@ -200,7 +200,7 @@ fn produce_with_acls_allocates_nothing() {
 
 #[test]
 fn metrics_take_a_small_part_of_the_instructions_of_a_request() {
-    if is_missing("valgrind") || is_missing("addr2line") {
+    if skips::is_missing("valgrind") || skips::is_missing("addr2line") {
         return;
     }
     let program = release_build();
@@ -223,15 +223,6 @@ fn counts_for_metrics(file: &str, number: usize) -> bool {
     let text = std::fs::read_to_string(path).expect("the program was built from it");
     let line = number.checked_sub(1).and_then(|index| text.lines().nth(index)).unwrap_or_default();
     name == "metrics.rs" || line.contains("metrics.") || line.contains("counts.")
-}
-
-fn is_missing(tool: &str) -> bool {
-    let is_missing = Command::new(tool).arg("--version").output().is_err();
-    if is_missing {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "{tool} is missing");
-        println!("skipped: {tool} is missing");
-    }
-    is_missing
 }
 
 /// The measured program: `PATTERN_BIN`, or else it is built here in the release profile.

@@ -467,7 +467,7 @@ mod tests {
     /// Creates a ring that watches one end of a socket pair and has returned its first event. `None` without
     /// io_uring.
     fn watching() -> Option<(Ring, UnixStream, UnixStream)> {
-        Ring::probe().ok()?;
+        Ring::probe().inspect_err(|error| skips::skipped(&format!("no io_uring: {error:?}"))).ok()?;
         let bell = Arc::new(Bell::new().expect("a descriptor"));
         let size = RingSize { submissions: 8, completions: 16 };
         let reserve = Reserve { pools: FilePools::new(&[], 1).expect("a thread"), on_use: Arc::new(|| ()) };

@@ -210,7 +210,7 @@ mod tests {
         let (listeners, port) = open(&["0.0.0.0"], 0);
         assert!(TcpStream::connect(("127.0.0.1", port)).is_ok());
         if !has_ipv6 {
-            return println!("skipped the IPv6 part: this host has no ::1");
+            return skips::not_applicable("this host has no ::1");
         }
         assert!(TcpStream::connect(("::1", port)).is_ok());
         drop(listeners);

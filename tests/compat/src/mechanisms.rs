@@ -19,7 +19,7 @@ const OAUTH: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearer";
 pub fn run() -> u32 {
     let mut report = Report::new("mechanisms");
     let Some(kdc) = Kdc::start(&[("node", &["kafka/localhost"]), ("app", &["app"])]) else {
-        report.skip("OAUTHBEARER and GSSAPI", "no KDC");
+        report.skip_or_fail_in_ci("OAUTHBEARER and GSSAPI", "no KDC");
         return report.close();
     };
     let mut cluster = Cluster::format("mechanisms", &[BOTH, BOTH], Voters::Static, &[]);

@@ -63,7 +63,7 @@ pub fn run(only: &[&str]) -> u32 {
             let settings = [("corelog.shards", "1"), ("log.segment.bytes", "1048576")];
             let mut cluster = Cluster::format("rejections", &roles, Voters::Static, &settings);
             let Some(disk) = Tmpfs::under(&cluster[1].data(), DISK_MIB) else {
-                report.skip(&title, "no file system can be mounted");
+                report.skip_or_fail_in_ci(&title, "no file system can be mounted");
                 continue;
             };
             cluster.start(cluster.ids());

@@ -35,6 +35,16 @@ impl Report {
     pub fn skip(&mut self, title: &str, reason: &str) {
         self.skipped += 1;
         println!("SKIP {title} ({reason})");
+        skips::record(title, reason);
+    }
+
+    /// For a check that lacks a tool or a privilege.
+    pub fn skip_or_fail_in_ci(&mut self, title: &str, reason: &str) {
+        if skips::is_ci() {
+            self.check(title, || Err(reason.to_owned()));
+        } else {
+            self.skip(title, reason);
+        }
     }
 
     /// Prints the summary and returns how many checks failed. Running no check, as after a misspelled name,

@@ -38,7 +38,8 @@ pub mod tools;
 pub mod transactions;
 pub mod wire;
 
-use std::io::Write;
+pub use skips::skipped;
+
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -60,9 +61,4 @@ pub fn lacks(log: &str, text: &str) -> bool {
     let known = Command::new("grep").args(["-qF", "--", text]).arg(binary()).status();
     assert!(known.expect("grep is installed").success(), "the binary has no message with {text:?}");
     !log.contains(text)
-}
-
-/// Prints why a test is skipped. Cargo would capture `eprintln!` in a passing test.
-pub fn skipped(why: &str) {
-    let _ = writeln!(std::io::stderr(), "skipped: {why}");
 }

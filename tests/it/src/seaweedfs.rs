@@ -1,7 +1,7 @@
 //! SeaweedFS as a real S3 server on loopback, with the bucket `bucket` and the access key `test`.
 
 use std::fs::{self, File};
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -36,13 +36,11 @@ impl SeaweedFs {
     pub fn start(secret_key: &str) -> Option<Self> {
         // A Go program keeps the real time under libfaketime, and rejects signatures of another day.
         if std::env::var_os("FAKETIME").is_some() {
-            let _ = writeln!(std::io::stderr(), "skipped: SeaweedFS cannot run with a shifted clock");
+            skips::not_applicable("SeaweedFS cannot run with a shifted clock");
             return None;
         }
         if Command::new("weed").arg("version").output().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
-            assert!(std::env::var("CI").as_deref() != Ok("true"), "SeaweedFS (weed) is missing");
-            // Cargo swallows `eprintln!` when a test passes.
-            let _ = writeln!(std::io::stderr(), "skipped: SeaweedFS (weed) is not installed");
+            crate::skipped("SeaweedFS (weed) is not installed");
             return None;
         }
         let (folder, ports) = (Folder::new("seaweedfs"), free_ports());

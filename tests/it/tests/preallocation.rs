@@ -82,7 +82,7 @@ fn keeps_space() -> bool {
     // SAFETY: the descriptor is open for as long as the call takes.
     let done = unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, 1_800_000, 1 << 20) };
     if by_itself > ROUNDING || done != 0 || kept(&path) <= ROUNDING {
-        it::skipped(&format!("what the file system of {} keeps cannot be told", folder.path().display()));
+        skips::not_applicable(&format!("the file system of {} hides preallocation", folder.path().display()));
         return false;
     }
     true

@@ -217,9 +217,8 @@ fn a_session_of_1000_partitions_takes_at_most_1_2_times_the_instructions_of_10()
         (0..2).for_each(|_| consumer.get_record(&mut rig, partition));
         return consumer.get_pipelined_record(&mut rig, partition);
     }
-    if Command::new("valgrind").arg("--version").output().is_err() {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "valgrind is missing");
-        return println!("skipped: valgrind is missing");
+    if skips::is_missing("valgrind") {
+        return;
     }
     let [few, many] = [10, 1_000].map(|count| {
         let path = std::env::temp_dir().join(format!("corelog-fetches-{}-{count}", std::process::id()));

@@ -23,7 +23,7 @@ fn format(roles: &[&'static str]) -> Cluster {
     cluster
 }
 
-fn configure(cluster: &Cluster, entry: &str) {
+pub fn configure(cluster: &Cluster, entry: &str) {
     cluster.tool("configs", &format!("--alter --broker-defaults --add-config {entry}")).unwrap();
 }
 
@@ -37,15 +37,15 @@ pub fn report(node: &Node) -> Value {
     serde_json::from_str(&it::http::get(node.external(), "/console/api/node/balancer")).unwrap()
 }
 
-fn wait_for_state(node: &Node, state: &str) -> Value {
+pub fn wait_for_state(node: &Node, state: &str) -> Value {
     eventually(&format!("the balancer is {state}"), || Some(report(node)).filter(|it| it["state"] == state))
 }
 
-fn replica_count(cluster: &Cluster, id: i32) -> usize {
+pub fn replica_count(cluster: &Cluster, id: i32) -> usize {
     cluster.wait_for("t", "the brokers agree", |_| true).iter().filter(|it| it.replicas.contains(&id)).count()
 }
 
-fn is_throttled(cluster: &Cluster) -> bool {
+pub fn is_throttled(cluster: &Cluster) -> bool {
     let describe = |kind| cluster.tool("configs", &format!("--describe --entity-type {kind}")).unwrap();
     ["topics", "brokers"].map(describe).concat().contains("replication.throttled")
 }
@@ -99,7 +99,7 @@ fn the_balancer_stalls_on_a_full_disk_until_another_broker_has_space() {
 }
 
 /// Broker 2 runs the balancer, which has begun a slow move from broker 3 to broker 4.
-fn with_slow_move() -> Cluster {
+pub fn with_slow_move() -> Cluster {
     let mut cluster = format(&[CONTROLLER, BROKER, BROKER, BROKER]);
     cluster.start(1..=2);
     cluster.start([3]);
@@ -113,25 +113,6 @@ fn with_slow_move() -> Cluster {
         report(&cluster[2])["moves"][0]["to"][0] == 4 && is_throttled(&cluster)
     });
     cluster
-}
-
-#[test]
-fn another_broker_finishes_the_move_of_a_balancer_that_died() {
-    if !crate::is_full() {
-        return it::skipped("it needs CLUSTER_FULL=1, as it waits for a lease to expire");
-    }
-    let mut cluster = with_slow_move();
-    cluster[2].kill();
-    wait_until("broker 3 follows the move", || report(&cluster[3])["moves"][0]["reason"] == "replicas");
-    configure(&cluster, "corelog.balancer.throttle.bytes.per.second=100000000");
-    cluster.wait_for("t", "the move is complete", |partition| partition.replicas.len() == 1);
-    assert_eq!(replica_count(&cluster, 4), 1);
-    wait_for_state(&cluster[3], "waiting");
-
-    cluster.start([2]);
-    wait_for_state(&cluster[3], "balanced");
-    assert_eq!(wait_for_state(&cluster[2], "standby")["activeBroker"], 3);
-    wait_until("the throttles are gone", || !is_throttled(&cluster));
 }
 
 #[test]

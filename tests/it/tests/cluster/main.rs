@@ -4,6 +4,7 @@ mod balancer;
 mod balancing;
 mod configs;
 mod faults;
+mod full;
 mod hung_disk;
 mod metrics;
 mod network;

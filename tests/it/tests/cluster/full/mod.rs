@@ -1,0 +1,5 @@
+//! The tests that take too long for the default tier, which filters this module out.
+
+mod balancer;
+mod balancing;
+mod network;
