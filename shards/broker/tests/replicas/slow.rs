@@ -1,11 +1,16 @@
 //! Which brokers `corelog.failover=fast` takes for slow, and what a probation may cost a partition.
 
+use std::sync::Arc;
+
+use metadata::records::Record;
+use metadata::topics::directory;
 use protocol::BrokerId;
 use protocol::client::fetch::{FetchRequest, ReplicaState};
 use sim::assemble::Shape;
 use sim::rig::Rig;
+use sim::rig::records::partition;
 
-use crate::script::{Pair, broker_of, code, fetch, isr, produce, proposed, row, write};
+use crate::script::{Pair, broker_of, code, fetch, isr, produce, proposed, row, set, write};
 
 const FAST: (&str, &str) = ("corelog.failover", "fast");
 
@@ -63,6 +68,47 @@ fn one_late_write_counts_only_if_the_peer_has_long_been_quick() {
         rig.pass(quick_ms);
         replicate(&mut rig, 2, [3, 3], 1_200);
         assert_eq!(on_probation(&rig), expected);
+    }
+}
+
+/// Broker 3 is on probation, and out of the ISR of partition 0. Records are written for 15 s, and broker 3
+/// fetches each after `delay_ms`, or never. Returns whether it is still on probation.
+fn stays_on_probation(records: &[Record], delay_ms: Option<u64>) -> bool {
+    let mut rig = leader();
+    impose(&rig, 3);
+    for record in [isr(&[1, 2])].iter().chain(records) {
+        rig.apply(std::slice::from_ref(record));
+    }
+    reach(&mut rig, 3, 0, 0);
+    for end in 1..=30 {
+        write(&mut rig, "a");
+        reach(&mut rig, 2, 0, end);
+        rig.pass(delay_ms.unwrap_or(500));
+        if delay_ms.is_some() {
+            reach(&mut rig, 3, 0, end);
+        }
+    }
+    on_probation(&rig).is_some()
+}
+
+#[test]
+fn probation_ends_although_the_follower_has_stopped_fetching_one_partition() {
+    assert!(stays_on_probation(&[], Some(500)), "it is still slow");
+    assert!(!stays_on_probation(&[], None));
+}
+
+#[test]
+fn probation_ends_although_a_replica_is_throttled_or_offline() {
+    let mut offline = partition(1, 0, &[1, 2, 3], &[1, 2], 1);
+    if let Record::Partition { partition, .. } = &mut offline {
+        Arc::make_mut(partition).directories[2] = directory::LOST;
+    }
+    for record in [
+        set("leader.replication.throttled.replicas", "0:1"),
+        set("follower.replication.throttled.replicas", "0:3"),
+        offline,
+    ] {
+        assert!(!stays_on_probation(std::slice::from_ref(&record), Some(500)), "{record:?}");
     }
 }
 

@@ -422,6 +422,15 @@ impl Isr {
         self.followers.iter().filter(counts).map(|it| it.id)
     }
 
+    /// Stops timing the followers outside the ISR that have long lacked records before `end`, until they
+    /// fetch again. They may have stopped fetching this partition for good.
+    pub(super) fn on_overdue(&mut self, end: Offset) {
+        for follower in self.followers.iter_mut().filter(|it| it.end < end && !self.members.contains(&it.id))
+        {
+            follower.is_near_end = false;
+        }
+    }
+
     /// Whether the ISR is large enough without a slow replica.
     pub(super) fn can_spare(&self, id: BrokerId, min_isr: usize) -> bool {
         is_enough(self.members.iter().filter(|member| **member != id).count(), min_isr)

@@ -9,12 +9,16 @@
 //! - A follower is compared with its peers' recent worst on any partition. Saturated followers serve
 //!   partitions in different orders, so each is the last for some.
 //! - A leader's own stalls are forgiven whenever its followers stall too.
+//! - Outside the ISR, a follower is timed only where it is free to fetch. One replica that is throttled,
+//!   offline or stopped does not keep its broker on probation.
 //! - A tick visits a bounded number of partitions.
 
 use std::collections::{BTreeMap, VecDeque};
 
+use metadata::config::topic::is_throttled;
 use protocol::{BrokerId, Mono, Now, Offset};
 
+use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
@@ -182,6 +186,16 @@ impl SlowReplicas {
     }
 }
 
+impl Partition {
+    /// Whether a follower outside the ISR has an online log dir, and is throttled on neither side.
+    fn may_fetch_freely(&self, node: &Node, id: BrokerId) -> bool {
+        let image = node.image.partition(self.key.topic, self.key.partition);
+        image.is_some_and(|image| is_online(node, image, id))
+            && !self.is_throttled
+            && !is_throttled(&self.config.follower_replication_throttled_replicas, self.key.partition.0, id.0)
+    }
+}
+
 impl Partitions {
     pub(in crate::partitions) fn check_slow_replicas(
         &mut self,
@@ -268,7 +282,8 @@ impl Partitions {
             && sample.fastest_ticks.max(recent_ticks).is_some_and(|ticks| sample.ticks > LATE_FACTOR * ticks);
         let mut suspect = slow.is_slow(own).then_some(own);
         let mut is_pending = false;
-        for id in isr.awaited(sample.end, &context) {
+        let is_timed = |id: &BrokerId| isr.members.contains(id) || partition.may_fetch_freely(node, *id);
+        for id in isr.awaited(sample.end, &context).filter(is_timed) {
             is_pending = true;
             slow.delays.entry(id).or_default().record(now.mono, sample.ticks);
             if is_late && !late.contains(&id) {
@@ -280,6 +295,9 @@ impl Partitions {
         }
         if let Some(id) = suspect.filter(|id| isr.can_spare(*id, context.min_isr)) {
             slow.impose_probation(now.mono, node, id, effects);
+        }
+        if is_pending && sample.ticks >= IDLE_TICKS {
+            partition.isr.on_overdue(sample.end);
         }
         // A leader rejects `acks=1` while it hands over, so it begins only if its followers keep up.
         if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| *id != own || !is_pending) {
