@@ -3,6 +3,10 @@
 //! Results are file ranges. A watch fires once: when more records are readable, the fetch offset
 //! is deleted, or the role changes. A follower's watch also fires on a new high watermark or log start
 //! offset. Clients at the end of a partition share the watch of their shard (`shard_watches`).
+//!
+//! Invariant: no consumer with a rack waits on a follower that may never get the next record. It would stay
+//! there for its `metadata.max.age.ms`, so it gets NOT_LEADER_OR_FOLLOWER and returns to the leader. A client
+//! without a rack, such as `replica-verification`, has chosen the follower itself and is served as by Kafka.
 
 use bytes::Bytes;
 use protocol::client::fetch::AbortedTransaction;
@@ -77,7 +81,13 @@ impl Partition {
     #[inline]
     pub(super) fn validate_fetch(&self, params: &FetchParams) -> Option<FetchResult> {
         if let Err(code) = self.check_leader(params.leader_epoch) {
-            let serves = matches!(params.by, FetchedBy::Consumer { .. }) && self.serves_as_follower();
+            let serves = match params.by {
+                FetchedBy::Consumer { neighbour: Some(_) } if !self.is_keeping_up() => {
+                    self.serves_as_follower() && params.offset < self.end_for(params.end())
+                }
+                FetchedBy::Consumer { .. } => self.serves_as_follower(),
+                FetchedBy::LeaderOnly | FetchedBy::Follower(_) => false,
+            };
             if code != ErrorCode::NotLeaderOrFollower || !serves {
                 return Some(FetchResult::error(code));
             }
@@ -105,6 +115,12 @@ impl Partition {
     /// Whether this replica is a follower that consumers may read from (KIP-392).
     pub(super) fn serves_as_follower(&self) -> bool {
         self.followed().is_some() && self.following.truncation.is_none()
+    }
+
+    /// Whether this follower can expect the next committed record. Whatever else stops its fetches also takes
+    /// it out of the ISR.
+    pub(super) fn is_keeping_up(&self) -> bool {
+        !self.is_unwritable && !self.isr.is_out_of_sync
     }
 
     /// The first offset from `from` on that is not in a hole.
@@ -268,11 +284,15 @@ impl Partition {
         self.shard_watches.iter_mut().flatten().for_each(|watch| watch.fire(fired));
     }
 
-    /// Fires the watches whose readable end has advanced or whose fetch offset was deleted.
+    /// Fires the watches whose readable end has advanced or whose fetch offset was deleted, and all those of
+    /// a follower that does not keep up.
     pub fn fire(&mut self, fired: &mut Vec<Fired>) {
         self.fire_shard_watches(fired);
         if self.watches.is_empty() {
             return;
+        }
+        if !self.is_keeping_up() && self.followed().is_some() {
+            return self.fire_all(fired);
         }
         let (hw, start, mut watches) = (self.hw(), self.log.log_start(), std::mem::take(&mut self.watches));
         watches.retain(|watch| {

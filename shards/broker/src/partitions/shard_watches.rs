@@ -157,11 +157,11 @@ impl Partition {
         !watch.shards.is_empty() && self.end_state(watch.snapshot.key) != Some(watch.snapshot.state)
     }
 
-    /// `None` if this replica serves no fetches.
+    /// `None` if this replica serves no fetches at its end.
     fn end_state(&self, key: IdleKey) -> Option<EndState> {
         let (leader_epoch, is_leader) = match self.role {
             Role::Leader(epoch) => (epoch, true),
-            Role::Follower(_, epoch) if self.serves_as_follower() => (epoch, false),
+            Role::Follower(_, epoch) if self.serves_as_follower() && self.is_keeping_up() => (epoch, false),
             Role::Follower(..) | Role::Offline => return None,
         };
         let (log_start, lso, hw) = (self.log.log_start(), self.end_for(ReadEnd::LastStable), self.hw());

@@ -2,6 +2,7 @@
 
 mod catch_up;
 mod compacted_repair;
+mod consumers;
 mod events;
 mod follower;
 mod leader;

@@ -304,12 +304,14 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
     if cx.head.version < 11 && id != super::list_offsets::DEBUGGING {
         return FetchedBy::LeaderOnly;
     }
-    if !cx.node.selects_by_rack || request.rack_id.is_empty() {
+    if request.rack_id.is_empty() {
         return FetchedBy::Consumer { neighbour: None };
     }
     let rack = request.rack_id.to_lossy();
-    let neighbour = cx.node.image.alive_brokers().find(|broker| broker.rack.as_deref() == Some(&*rack));
-    FetchedBy::Consumer { neighbour: neighbour.map(|broker| broker.id) }
+    let in_rack = || cx.node.image.alive_brokers().find(|broker| broker.rack.as_deref() == Some(&*rack));
+    let neighbour = cx.node.selects_by_rack.then(in_rack).flatten();
+    // This broker as the neighbour redirects nowhere, but shows a follower that the consumer has a rack.
+    FetchedBy::Consumer { neighbour: Some(neighbour.map_or(cx.node.identity.id, |broker| broker.id)) }
 }
 
 /// Builds the partition entries from the request, or from the session that it continues.

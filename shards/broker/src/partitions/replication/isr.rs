@@ -29,6 +29,8 @@ const DRAIN_MS_MAX: i64 = 2_000;
 pub struct Isr {
     /// The ISR that the controller has committed.
     pub members: Vec<BrokerId>,
+    /// This replica is not among `members`.
+    pub is_out_of_sync: bool,
     /// All other replicas.
     pub followers: Vec<Follower>,
     /// Where the log ended when this leader epoch began.
@@ -135,6 +137,7 @@ impl Isr {
         } else if image.partition_epoch > self.partition_epoch {
             self.commit(&image.isr, image.partition_epoch);
         }
+        self.is_out_of_sync = !self.members.contains(&own);
         if image.leader != own {
             return;
         }

@@ -54,7 +54,8 @@ impl Partition {
     }
 
     /// An in-sync follower in the rack of broker `neighbour`, for a consumer in that rack (KIP-392). `None`
-    /// if the leader is in that rack.
+    /// if the leader is in that rack. A member that cannot write or lacks committed records is about to leave
+    /// the ISR, and would send the consumer back.
     pub(in crate::partitions) fn preferred_read_replica(
         &self,
         node: &Node,
@@ -65,6 +66,7 @@ impl Partition {
         let rack = rack_of(neighbour).filter(|rack| Some(*rack) != rack_of(node.identity.id))?;
         let serves = |it: &&Follower| {
             self.isr.members.contains(&it.id)
+                && it.caught_up_at.is_some()
                 && (it.log_start..=it.end).contains(&offset)
                 && rack_of(it.id) == Some(rack)
         };

@@ -203,6 +203,7 @@ impl Partitions {
         let is_replaced = is_suspended && image.is_some_and(|image| has_successor(node, image, true));
         partition.is_unwritable = is_suspended || state.is_some();
         partition.isr.set_resigning(is_replaced || state.is_some_and(|state| state != State::Staying));
+        partition.fire(&mut self.fired);
         self.replication.dirty.push(key);
     }
 
