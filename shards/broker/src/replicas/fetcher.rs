@@ -228,8 +228,8 @@ impl Fetcher {
         self.writing.remove(&key);
         let state = self.partitions.get_mut(&key)?;
         let is_misplaced = match self.purpose {
-            Purpose::Tail => state.behind_hw.is_some() && turn.partitions.is_catching_up(key),
-            Purpose::CatchUp(_) => !turn.partitions.is_catching_up(key),
+            Purpose::Tail => state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key),
+            Purpose::CatchUp(_) => !turn.partitions.is_catching_up(now, key),
         };
         if is_misplaced {
             self.partitions.remove(&key);

@@ -8,7 +8,7 @@ use protocol::client::fetch::{FetchRequest, ReplicaState};
 use sim::assemble::Shape;
 use sim::rig::records::broker;
 
-use crate::script::{Pair, broker_of, code, fetch, isr, log, produce, proposed, row, set, write};
+use crate::script::{Pair, broker_of, code, fenced, fetch, isr, log, produce, proposed, row, set, write};
 
 /// Partition 1 is in sync. Partition 0 is not, and the response to its fetch from offset 2 is delayed.
 fn catching_up() -> Pair {
@@ -59,6 +59,24 @@ fn a_replica_that_its_partition_needs_for_min_isr_is_not_paced() {
     pair.apply(&[set("min.insync.replicas", "2")]);
     pair.delays = |request| request.max_bytes < 1 << 20;
     pair.agree_on("0@5 1@5 2@5 3@5 4@5");
+}
+
+/// The leader's high watermark waits for a follower that has caught up lately, also outside the ISR.
+#[test]
+fn a_replica_that_falls_behind_while_it_joins_the_isr_is_not_paced() {
+    let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70")]);
+    pair.apply(&[isr(&[1])]);
+    write(&mut pair.one, "a");
+    pair.delays = |request| request.topics.iter().flat_map(|it| &it.partitions).any(|it| it.fetch_offset > 0);
+    pair.one.apply(&[fenced(2, true)]);
+    pair.pass(100);
+    write(&mut pair.one, "b c d e");
+    pair.one.apply(&[fenced(2, false)]);
+    pair.delays = |request| request.max_bytes < 1 << 20;
+    pair.pass(20);
+    let sent = produce(&mut pair.one, 0);
+    pair.pass(100);
+    assert_eq!((code(&mut pair.one, sent), log(&pair.two).len()), (Some(0), log(&pair.one).len()));
 }
 
 #[test]

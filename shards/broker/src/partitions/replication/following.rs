@@ -16,7 +16,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use protocol::client::fetch::PartitionData;
-use protocol::{BrokerId, LeaderEpoch, Now, Offset};
+use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 use raft::bugs;
 use storage::Placement;
 use storage::batch::{Broken, Header};
@@ -59,6 +59,9 @@ pub(in crate::partitions) struct Following {
     /// The follower has fetched from its log end while out of sync, so the controller may have it in the ISR
     /// before the local metadata does.
     pub may_have_joined: bool,
+    /// Until then the leader's high watermark may wait for this follower, although it is out of sync: it has
+    /// caught up within `replica.lag.time.max.ms`.
+    joining_until: Mono,
     /// The follower returns to the ISR with its hole, and repairs it after this many rounds of the scrubber.
     pub repair_delay_rounds: u8,
     /// The hole from which the follower has fetched while out of sync. Even if that made it join the ISR, no
@@ -129,11 +132,11 @@ impl Partitions {
         self.lifecycle.queue.stage >= Stage::Closing
     }
 
-    /// Whether a replica is out of sync and lacks committed records, so that no produce waits for it. Below
-    /// `min.insync.replicas` all of them do.
-    pub fn is_catching_up(&mut self, key: PartitionKey) -> bool {
-        let own = self.identity.id;
-        let partition = self.get(key).filter(|it| !it.isr.members.contains(&own) && !it.is_unwritable);
+    /// Whether a replica is out of sync and lacks committed records, and no produce waits for it. Produces
+    /// wait for one that is joining the ISR, and for any below `min.insync.replicas`.
+    pub fn is_catching_up(&mut self, now: Mono, key: PartitionKey) -> bool {
+        let is_behind = |it: &&mut Partition| it.isr.is_out_of_sync && it.following.joining_until <= now;
+        let partition = self.get(key).filter(|it| is_behind(it) && !it.is_unwritable);
         partition.is_some_and(|it| it.log.planned_end() < it.following.leader_hw && !it.is_under_min_isr())
     }
 
@@ -187,6 +190,7 @@ impl Partitions {
     ) -> Result<(), ReplicationFailure> {
         let partition = self.still_at(node, key, requested)?;
         if partition.is_unwritable {
+            partition.following.joining_until = Mono(0);
             self.follow_log_start(node, key, Offset(entry.log_start_offset), effects);
             return Err(ReplicationFailure::Retry);
         }
@@ -353,6 +357,12 @@ impl Partitions {
         }
         let planned = partition.plan_replicated(now, records, &mut self.spare);
         partition.follow_leader();
+        if !partition.isr.is_out_of_sync {
+            partition.following.joining_until = Mono(0);
+        } else if (Offset(1)..=partition.log.planned_end()).contains(&partition.following.leader_hw) {
+            let lag_ms_max = node.identity.config.fixed.replica_lag_time_max_ms;
+            partition.following.joining_until = now.mono.after_ms(lag_ms_max);
+        }
         if !bugs::is_injected("KAFKA-14334") {
             partition.fire(&mut self.fired);
         }
