@@ -5,7 +5,9 @@
 //! offline log dir has only an error code.
 //!
 //! A request without topics from another node asks whether this broker can take over its partitions
-//! (`health/successors.rs`). The response then follows a write to each log dir.
+//! (`health/successors.rs`). The response then follows a write to each log dir. With topics it asks whether
+//! their replicas were emptied (`replicas/log_sizes.rs`). That response waits for no disk, since it shares a
+//! connection with replica fetches, and so lacks the space of the log dirs.
 //!
 //! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
@@ -36,13 +38,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
-    if request.topics.as_ref().is_some_and(Vec::is_empty)
+    let is_from_node = request.topics.is_some()
         && cx.client.id.strip_prefix(CLIENT_ID_PREFIX).is_some_and(|id| id.parse::<u32>().is_ok())
-        && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction)
-    {
+        && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    if is_from_node && request.topics.as_ref().is_some_and(Vec::is_empty) {
         return probe(cx);
     }
-    if !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
+    if !is_from_node && !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         return cx.respond(DescribeLogDirsResponse { error_code, ..Default::default() });
     }
@@ -55,7 +57,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         });
         keys.collect::<BTreeSet<_>>()
     });
-    let mut gather = cx.waiting.gather(cx.head, finish);
+    let mut gather = cx.waiting.gather(cx.head, if is_from_node { finish_for_node } else { finish });
     gather.topic("", Uuid::ZERO);
     for core in (0..cx.node.identity.shards).map(CoreId) {
         let row = gather.row(i32::from(core.0));
@@ -111,18 +113,38 @@ fn offline<'a>(dir: &Dir) -> DescribeLogDirsResult<'a> {
 
 /// Starts the job that encodes the response, once every shard has returned its log sizes.
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+    let (mut logs, dirs) = (take_logs(gather), dirs(cx));
+    let throttle_time_ms = cx.client.throttle_ms();
+    cx.respond_from_job(JobQueue::File, move |disk, out, version| {
+        let results = results(disk, &dirs, &mut logs);
+        DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)
+    })
+}
+
+fn finish_for_node(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
+    let logs = take_logs(gather);
+    let results = (0u16..).zip(dirs(cx)).map(|(dir_index, dir)| {
+        let topics = logs.iter().filter(|log| log.dir == dir_index).map(|log| DescribeLogDirsTopic {
+            name: Cow::Borrowed(&*log.topic),
+            partitions: vec![of_log(log)],
+        });
+        match dir.is_online {
+            true => DescribeLogDirsResult { error_code: 0, topics: topics.collect(), ..offline(&dir) },
+            false => offline(&dir),
+        }
+    });
+    let results = results.collect();
+    cx.respond(DescribeLogDirsResponse { results, ..Default::default() })
+}
+
+fn take_logs(gather: &mut Gather) -> Vec<LogSize> {
     let mut logs = Vec::new();
     for result in gather.take_results() {
         if let ShardResponse::LogSizes(sizes) = result {
             logs.extend(sizes);
         }
     }
-    let dirs = dirs(cx);
-    let throttle_time_ms = cx.client.throttle_ms();
-    cx.respond_from_job(JobQueue::File, move |disk, out, version| {
-        let results = results(disk, &dirs, &mut logs);
-        DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)
-    })
+    logs
 }
 
 fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<DescribeLogDirsResult<'a>> {

@@ -11,9 +11,14 @@ use crate::messages::partition::LogSize;
 
 impl Partitions {
     /// The sizes of the given partitions, or of all open ones. Listing 10,000 takes a third of a millisecond.
-    pub fn sizes(&mut self, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
+    #[must_use]
+    pub fn sizes(&self, wanted: Option<&[PartitionKey]>) -> Vec<LogSize> {
         let mut sizes: Vec<LogSize> = match wanted {
-            Some(keys) => keys.iter().filter_map(|key| self.get(*key).map(|open| of(open))).collect(),
+            Some(keys) => {
+                let size_of =
+                    |key: &PartitionKey| of_entry(self.entries.get(key)?).or_else(|| self.emptied_size(*key));
+                keys.iter().filter_map(size_of).collect()
+            }
             None => self.entries.values().filter_map(of_entry).collect(),
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));

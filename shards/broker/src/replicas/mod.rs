@@ -1,5 +1,5 @@
-//! A shard's replication requests: Fetch to leaders (`source`, `fetcher`, `session`) and AlterPartition to
-//! the controller (`alter`).
+//! A shard's replication requests: Fetch to leaders (`source`, `fetcher`, `session`), AlterPartition to
+//! the controller (`alter`), and the queries of emptied replicas (`log_sizes`).
 //!
 //! This module decides when to send and retry, and `partitions` applies the responses. Only dirty partitions
 //! are visited, at the end of a pass, so that the changes of one pass share a request.
@@ -11,6 +11,7 @@
 
 mod alter;
 mod fetcher;
+mod log_sizes;
 mod pace;
 mod session;
 mod source;
@@ -25,6 +26,7 @@ use crate::messages::peer::PeerError;
 use crate::turn::Turn;
 
 use alter::AlterPartitionSender;
+use log_sizes::LogSizes;
 use source::Source;
 
 #[derive(Default)]
@@ -32,6 +34,7 @@ pub struct Replicas {
     sources: BTreeMap<BrokerId, Source>,
     leaders: Map<PartitionKey, BrokerId>,
     alterations: AlterPartitionSender,
+    log_sizes: LogSizes,
     /// The fetchers and proposals must be checked at the end of the pass.
     is_dirty: bool,
     deadline: Option<Mono>,
@@ -51,7 +54,11 @@ impl Replicas {
         self.is_dirty = true;
         match self.sources.values_mut().find_map(|source| source.awaiting(token)) {
             Some(fetcher) => fetcher.on_response(turn, result.as_ref().ok()),
-            None => self.alterations.on_response(turn, token, result.as_deref().ok()),
+            None => {
+                if !self.log_sizes.on_response(turn, token, result.as_deref().ok()) {
+                    self.alterations.on_response(turn, token, result.as_deref().ok());
+                }
+            }
         }
     }
 
@@ -87,12 +94,14 @@ impl Replicas {
         self.alterations.unsent.extend(turn.partitions.replication.proposed.drain(..));
         self.sources.retain(|_, source| !source.is_over());
         self.deadline = None;
+        self.log_sizes.collect(turn);
         let own = turn.node.image.brokers.get(&turn.node.identity.id);
         if own.is_none_or(|own| own.epoch != turn.node.broker_epoch) || turn.partitions.are_closing() {
             self.is_dirty = !self.sources.is_empty() || !self.alterations.unsent.is_empty();
             return;
         }
         self.is_dirty = false;
+        self.log_sizes.maybe_send(turn);
         let altering = self.alterations.maybe_send(turn);
         self.deadline =
             self.sources.values_mut().filter_map(|source| source.maybe_send(turn)).chain(altering).min();

@@ -370,10 +370,52 @@ fn a_last_known_leader_with_an_empty_partition_directory_reports_its_replica_as_
     assert_eq!((reported(&mut rig, 100), rig.running().logs_open), (Some(directory::LOST), false));
 }
 
+/// Both replicas had a record and are `LOST`, and broker 1 is back without its log. Returns whether it
+/// creates one, in order to lead, after `fault` has restarted broker 2.
+fn leads_beside(fault: fn(&mut Rig)) -> bool {
+    let mut pair = Pair::new(&[]);
+    write(&mut pair.one, "a");
+    pair.agree_on("0@5");
+    pair.disconnect();
+    pair.apply(&[state(6, &[], -1, |it| {
+        (it.directories, it.elr) = (vec![directory::LOST; 2], ids(&[1, 2]))
+    })]);
+    restart_emptied(&mut pair.one);
+    fault(&mut pair.two);
+    pair.one.join();
+    pair.two.join();
+    pair.pass(5_000);
+    has_log(&pair.one)
+}
+
+fn restart_emptied(rig: &mut Rig) {
+    rig.close();
+    rig.disk().remove_dir_all(&rig.path("t-0")).expect("it is there");
+    rig.restart_after(Crash::Process);
+}
+
 #[test]
 fn a_replica_that_lost_its_log_comes_online_if_all_replicas_lost_theirs() {
+    assert!(leads_beside(restart_emptied));
+}
+
+#[test]
+fn a_replica_that_lost_its_log_stays_offline_beside_a_lost_one_that_has_records() {
+    assert!(!leads_beside(Rig::restart));
+}
+
+#[test]
+fn a_replica_that_lost_its_log_stays_offline_beside_one_whose_log_does_not_open() {
+    assert!(!leads_beside(|rig| {
+        rig.hold().jobs = true;
+        rig.restart_unready();
+    }));
+}
+
+#[test]
+fn a_replica_that_lost_its_log_stays_offline_beside_a_broker_that_does_not_respond() {
     let mut rig = emptied(true, |it| (it.directories, it.elr) = (vec![directory::LOST; 2], ids(&[1, 2])));
-    assert_eq!(reported(&mut rig, 100), Some(own_dir(&rig)));
+    assert_eq!((reported(&mut rig, 5_000), has_log(&rig)), (None, false));
 }
 
 #[test]

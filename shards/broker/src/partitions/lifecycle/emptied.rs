@@ -11,14 +11,19 @@
 //!   the only evidence of the loss.
 //! - An emptied replica becomes the leader only if every replica was emptied, or
 //!   `unclean.leader.election.enable` is set and no other replica is online.
+//! - `LOST` does not show that another replica was emptied: one whose disk hangs or is full is `LOST` too. Its
+//!   broker has to report an empty log (`replicas/log_sizes.rs`).
+
+use std::sync::Arc;
 
 use metadata::topics::{self, directory};
-use protocol::{Now, Offset};
+use protocol::{BrokerId, Map, Now, Offset};
 
 use super::{ReplicaState, Stage, is_electable};
 use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
+use crate::messages::partition::LogSize;
 use crate::node::{LogDir, Node, TopicEntry};
 use crate::partitions::Partitions;
 use crate::partitions::replication::unwritable::report_lost;
@@ -32,7 +37,66 @@ pub(super) struct Unreported {
     deferred: Vec<PartitionKey>,
 }
 
+/// The other replicas of the partitions whose replicas are all `LOST`.
+#[derive(Default)]
+pub(super) struct OtherReplicas {
+    /// The brokers that have reported an empty log, and the partition epoch in which they were queried.
+    empty: Map<PartitionKey, (i32, Vec<BrokerId>)>,
+    queries: Vec<SizeQuery>,
+}
+
+/// A query for the size of another broker's replica.
+#[derive(Clone, Copy)]
+pub struct SizeQuery {
+    pub broker: BrokerId,
+    pub key: PartitionKey,
+    partition_epoch: i32,
+}
+
+impl OtherReplicas {
+    pub(super) fn forget(&mut self, key: PartitionKey) {
+        self.empty.remove(&key);
+    }
+
+    /// Whether all have reported an empty log. Queries those that have not.
+    fn are_empty(&mut self, own: BrokerId, key: PartitionKey, image: &topics::Partition) -> bool {
+        let (partition_epoch, empty) = self.empty.entry(key).or_default();
+        if std::mem::replace(partition_epoch, image.partition_epoch) != image.partition_epoch {
+            empty.clear();
+        }
+        let (count, partition_epoch) = (self.queries.len(), image.partition_epoch);
+        let unknown = image.replicas.iter().filter(|id| **id != own && !empty.contains(id));
+        self.queries.extend(unknown.map(|&broker| SizeQuery { broker, key, partition_epoch }));
+        self.queries.len() == count
+    }
+}
+
 impl Partitions {
+    /// The queries to send. A query without a result is repeated within a second.
+    pub fn take_size_queries(&mut self) -> Vec<SizeQuery> {
+        std::mem::take(&mut self.lifecycle.other_replicas.queries)
+    }
+
+    /// The queried broker has reported a log size of 0.
+    pub fn on_empty_replica(&mut self, query: SizeQuery) {
+        if let Some((partition_epoch, empty)) = self.lifecycle.other_replicas.empty.get_mut(&query.key)
+            && *partition_epoch == query.partition_epoch
+        {
+            empty.push(query.broker);
+        }
+    }
+
+    /// An emptied replica that has no log yet is described as the empty log that Kafka would have created.
+    pub(in crate::partitions) fn emptied_size(&self, key: PartitionKey) -> Option<LogSize> {
+        let entry = self.entries.get(&key)?;
+        if !entry.is_emptied || !matches!(entry.state, ReplicaState::Waiting) {
+            return None;
+        }
+        let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost())? as u16;
+        let topic = Arc::clone(&entry.topic);
+        Some(LogSize { topic, partition: key.partition, dir, size_bytes: 0, lag: 0, is_future: false })
+    }
+
     /// Finds the unreported replicas in the first metadata image. Every shard sees the same images, so all
     /// resume creating logs at the same image.
     pub(super) fn find_unreported(&mut self, node: &Node) {
@@ -122,16 +186,21 @@ impl Partitions {
     ) -> bool {
         let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.is_emptied) else { return false };
         let Some(image) = node.image.partition(key.topic, key.partition) else { return false };
-        let own = self.identity.id;
+        let (own, others) = (self.identity.id, &mut self.lifecycle.other_replicas);
         let is_lost = image.directory_of(own) == Some(directory::LOST);
         if image.has_leader() && image.leader != own {
             entry.is_emptied = image.isr.contains(&own) || image.elr.contains(&own);
+            others.forget(key);
             if is_lost || !entry.is_emptied {
                 return false;
             }
-        } else if is_last_resort(node, image, topic) {
+        } else if is_last_resort(node, key, image, topic, others) {
             entry.is_emptied = false;
+            others.forget(key);
             return false;
+        }
+        if !others.queries.is_empty() {
+            self.replication.dirty.push(key);
         }
         entry.state = ReplicaState::Waiting;
         if is_lost {
@@ -156,11 +225,19 @@ impl Partitions {
 }
 
 /// Whether this broker's emptied replica is to lead a partition that has no other leader.
-fn is_last_resort(node: &Node, image: &topics::Partition, topic: &TopicEntry) -> bool {
+fn is_last_resort(
+    node: &Node,
+    key: PartitionKey,
+    image: &topics::Partition,
+    topic: &TopicEntry,
+    others: &mut OtherReplicas,
+) -> bool {
     let own = node.identity.id;
     if topic.config.unclean_leader_election_enable {
         return !image.replicas.iter().any(|id| *id != own && is_online(node, image, *id));
     }
     let mut by_rank = [&image.isr, &image.elr, &image.last_known_elr, &image.replicas].into_iter().flatten();
-    image.directories.iter().all(|dir| *dir == directory::LOST) && by_rank.next() == Some(&own)
+    image.directories.iter().all(|dir| *dir == directory::LOST)
+        && by_rank.next() == Some(&own)
+        && others.are_empty(own, key, image)
 }

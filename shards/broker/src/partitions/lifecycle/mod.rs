@@ -18,7 +18,7 @@ mod closing;
 mod creation;
 mod deleted;
 mod early;
-mod emptied;
+pub mod emptied;
 mod opening;
 mod removal;
 mod strays;
@@ -58,6 +58,7 @@ pub(super) struct Lifecycle {
     deleted: Map<PartitionKey, Deleted>,
     early: early::Early,
     unreported: emptied::Unreported,
+    other_replicas: emptied::OtherReplicas,
     /// Stray directories that are being renamed.
     strays_in_flight: u32,
 }
@@ -344,6 +345,7 @@ impl Partitions {
         self.scrubber.forget(key);
         self.replication.corrupt_leaders.forget(key);
         self.replication.unwritable.forget(key);
+        self.lifecycle.other_replicas.forget(key);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {
             ReplicaState::Open(partition) => {
