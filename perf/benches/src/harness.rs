@@ -375,6 +375,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         owners: broker::node::owners::Owners::new(1),
         loads: broker::node::moves::Loads::new(1),
         stale_counts: broker::messages::idle::StaleCounts::new(1),
+        replica_counts: broker::node::replica_counts::ReplicaCounts::new(1, &FoundPartitions::default()),
         id: ID,
         cluster: "bench".to_owned(),
         listeners: vec![

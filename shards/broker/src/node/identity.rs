@@ -190,6 +190,7 @@ pub fn read(
     Ok(Identity {
         id: BrokerId(node.id),
         listeners,
+        replica_counts: super::replica_counts::ReplicaCounts::new(dirs.len(), &found_partitions),
         dirs,
         shards: origin.shards,
         memory_bytes: origin.memory_bytes,

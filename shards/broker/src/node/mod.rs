@@ -20,6 +20,7 @@ pub mod probation;
 pub mod quotas;
 pub mod reconfigure;
 pub mod recovery_progress;
+pub mod replica_counts;
 pub mod retention_hold;
 pub mod scrub;
 pub mod token_credentials;
@@ -236,6 +237,7 @@ pub struct Identity {
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,
     pub loads: Loads,
     pub stale_counts: StaleCounts,
+    pub replica_counts: replica_counts::ReplicaCounts,
 }
 
 impl Identity {

@@ -1,4 +1,4 @@
-//! The assignment of partitions to shards.
+//! The assignment of partitions to shards and log dirs.
 
 use ::metadata::delta::Delta;
 use ::metadata::image::Image;
@@ -11,6 +11,7 @@ use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
 use protocol::{BrokerId, PartitionIndex, Rng, Uuid};
 use sim::assemble::Shape;
 use sim::rig::{Rig, records};
+use storage::Disk;
 
 const OWN: BrokerId = BrokerId(1);
 
@@ -202,4 +203,28 @@ fn partitions_are_spread_evenly_over_63_shards_before_and_after_a_restart() {
     rig.restart();
     rig.pass(100);
     assert_eq!(open(&rig), (200, Some(4)));
+}
+
+/// The partition directories of a topic in each log dir.
+fn replicas_by_dir(rig: &Rig, topic: &str) -> Vec<usize> {
+    let is_replica = |name: &str| name.strip_prefix(topic).is_some_and(|index| index.parse::<i32>().is_ok());
+    let entries =
+        rig.running().identity.dirs.iter().map(|dir| rig.disk().list(&dir.path).expect("it is there"));
+    entries.map(|entries| entries.iter().filter(|entry| is_replica(&entry.name)).count()).collect()
+}
+
+#[test]
+fn a_new_replica_goes_to_the_first_of_the_log_dirs_with_the_fewest_on_the_whole_broker() {
+    let mut rig = Rig::shards_of(Shape { shards: 3, dirs: (0..6).collect(), ..Shape::default() });
+    let create = |rig: &mut Rig, name, id, partitions| {
+        rig.topic(name, id, partitions);
+        replicas_by_dir(rig, name)
+    };
+    assert_eq!(create(&mut rig, "a", 1, 1), [1, 0, 0, 0, 0, 0]);
+    assert_eq!(create(&mut rig, "b", 2, 2), [0, 1, 1, 0, 0, 0]);
+    assert_eq!(create(&mut rig, "c", 3, 9), [1, 1, 1, 2, 2, 2]);
+    rig.apply(&[Record::RemoveTopic { id: records::uuid(2) }]);
+    assert_eq!(create(&mut rig, "d", 4, 3), [1, 1, 1, 0, 0, 0]);
+    rig.restart_with(4);
+    assert_eq!(create(&mut rig, "e", 5, 5), [0, 1, 1, 1, 1, 1]);
 }

@@ -5,7 +5,6 @@ use storage::jobs::create::{NewPartition, create_partitions, is_already_exists};
 use storage::names::DirName;
 use storage::{Loaded, LogConfig};
 
-use super::ReplicaState;
 use super::bundle::Bundle;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
@@ -19,8 +18,6 @@ use crate::partitions::{Operation, Partitions, log_config};
 #[derive(Default)]
 pub(super) struct Creations {
     bundles: Vec<Bundle<(NewPartition, LogConfig)>>,
-    /// The partitions in each log dir, counted on first use.
-    counts: Vec<usize>,
 }
 
 impl Partitions {
@@ -34,11 +31,7 @@ impl Partitions {
         new: &mut Creations,
         effects: &mut Effects,
     ) {
-        let wanted = self
-            .moves
-            .take_preferred(&topic.name, key)
-            .filter(|dir_index| !node.dirs.is_failed(*dir_index) && !node.is_cordoned(*dir_index));
-        let dir_index = wanted.unwrap_or_else(|| self.choose_dir(node, key, &mut new.counts));
+        let dir_index = self.choose_dir(node, key, topic);
         let leads = node.image.partition(key.topic, key.partition).filter(|it| it.leader == self.identity.id);
         let log_dir = &self.identity.dirs[usize::from(dir_index)].path;
         let partition = NewPartition {
@@ -84,46 +77,35 @@ impl Partitions {
         );
     }
 
-    /// Chooses the log dir that the metadata assigns, unless it has failed, and otherwise the dir with the
-    /// fewest of this shard's partitions. A cordoned or full dir is the last resort.
-    fn choose_dir(&self, node: &Node, key: PartitionKey, counts: &mut Vec<usize>) -> u16 {
-        let dirs = &self.identity.dirs;
+    /// Chooses the log dir that AlterReplicaLogDirs has requested, or that the metadata assigns, unless it has
+    /// failed. Otherwise chooses the one with the fewest of this broker's replicas. A cordoned or full dir is
+    /// the last resort.
+    fn choose_dir(&mut self, node: &Node, key: PartitionKey, topic: &TopicEntry) -> u16 {
+        let is_online = |dir_index: &u16| !node.dirs.is_failed(*dir_index);
+        let wanted = self.moves.take_preferred(&topic.name, key);
+        let wanted = wanted.filter(|dir_index| is_online(dir_index) && !node.is_cordoned(*dir_index));
         let named = self.named_dir(node, key);
-        let named = (0..).zip(dirs).find(|(_, dir)| Some(dir.id) == named).map(|(dir_index, _)| dir_index);
-        if let Some(dir_index) = named.filter(|dir_index| !node.dirs.is_failed(*dir_index)) {
-            return dir_index;
-        }
-        if dirs.len() == 1 {
-            return 0;
-        }
-        if counts.is_empty() {
-            counts.resize(dirs.len(), 0);
-            let open = self.entries.values().filter_map(|entry| match &entry.state {
-                ReplicaState::Open(partition) => Some(partition.dir),
-                _ => None,
-            });
-            let opening = self.operations.values().filter_map(|(_, operation)| match operation {
-                Operation::Open(dir_index) => Some(*dir_index),
-                _ => None,
-            });
-            open.chain(opening).for_each(|dir_index| counts[usize::from(dir_index)] += 1);
-        }
-        // Shards start at different dirs, so that their first partitions are spread out.
-        let first = usize::from(self.core.0) % dirs.len();
-        let best = (0..dirs.len())
-            .map(|at| (first + at) % dirs.len())
-            .min_by_key(|dir_index| {
-                let dir_index = *dir_index as u16;
+        let named = (0..).zip(&self.identity.dirs).find(|(_, dir)| Some(dir.id) == named);
+        let chosen = wanted.or(named.map(|(dir_index, _)| dir_index).filter(is_online));
+        self.count_in(key, chosen);
+        chosen.unwrap_or_else(|| {
+            let dir_index = self.identity.replica_counts.add_to_emptiest(|dir_index| {
                 let is_full = node.dirs.condition(dir_index) == Condition::Full;
-                (
-                    node.dirs.is_failed(dir_index),
-                    node.is_cordoned(dir_index),
-                    is_full,
-                    counts[usize::from(dir_index)],
-                )
-            })
-            .expect("a broker has a log dir");
-        counts[best] += 1;
-        best as u16
+                (node.dirs.is_failed(dir_index), node.is_cordoned(dir_index), is_full)
+            });
+            self.entries.entry(key).and_modify(|entry| entry.counted_dir = Some(dir_index));
+            dir_index
+        })
+    }
+
+    /// Moves a replica to another log dir, or to none, in the broker's `ReplicaCounts`.
+    pub(in crate::partitions) fn count_in(&mut self, key: PartitionKey, dir: Option<u16>) {
+        let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.counted_dir != dir) else { return };
+        if let Some(before) = std::mem::replace(&mut entry.counted_dir, dir) {
+            self.identity.replica_counts.remove(before);
+        }
+        if let Some(dir) = dir {
+            self.identity.replica_counts.add(dir);
+        }
     }
 }

@@ -74,6 +74,8 @@ pub struct Entry {
     pub is_awaited: bool,
     /// The directory with this partition's name that was found at startup.
     pub found: Option<FoundDir>,
+    /// The log dir in which the broker's `ReplicaCounts` has this replica.
+    counted_dir: Option<u16>,
     /// The quick open has failed, so the log needs a closer check.
     pub is_suspect: bool,
     /// Its log was gone at the start, and the controller may still elect it (`emptied`).
@@ -250,6 +252,7 @@ impl Partitions {
             in_flight: 0,
             is_awaited,
             found,
+            counted_dir: found.map(|copy| copy.dir),
             is_suspect: false,
             is_emptied: false,
             tries_count: 0,
@@ -346,6 +349,7 @@ impl Partitions {
         self.replication.corrupt_leaders.forget(key);
         self.replication.unwritable.forget(key);
         self.lifecycle.other_replicas.forget(key);
+        self.count_in(key, None);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {
             ReplicaState::Open(partition) => {

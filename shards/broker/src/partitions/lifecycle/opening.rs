@@ -353,6 +353,7 @@ impl Partitions {
                 }
                 entry.state = ReplicaState::Open(partition);
                 (entry.found, entry.tries_count) = (None, 0);
+                self.count_in(key, Some(dir_index));
                 Schedule::mark_changed(self, key);
                 self.apply_role(now, node, key, effects);
                 // The leader epoch for the log message is known only after `apply_role`.

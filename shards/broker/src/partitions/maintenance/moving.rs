@@ -495,6 +495,7 @@ impl Moves {
         effects.log(Level::Info, "moved replica to another log dir", fields);
         node.send(partitions.identity.dir_owner(from), Mesh::CheckpointRequest(Box::new(entries)));
         partitions.moves.on_promoted(key);
+        partitions.count_in(key, Some(to));
         if is_back {
             partitions.apply_role(now, node, key, effects);
         } else if node.dirs.is_failed(to) {
