@@ -370,6 +370,7 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         throttles: Default::default(),
         cleaner_throttle: Default::default(),
         cold_bytes: Default::default(),
+        fetch_sessions_count: Default::default(),
         recovery: Default::default(),
         retention_hold: Default::default(),
         owners: broker::node::owners::Owners::new(1),

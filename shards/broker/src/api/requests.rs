@@ -89,9 +89,9 @@ impl Shared {
 impl Requests {
     #[must_use]
     pub fn new(core: CoreId, identity: &Identity, rng: Rng) -> Self {
-        // The slots are divided among the shards. A setting of 0 disables sessions.
+        // A setting of 0 disables sessions.
         let wanted = identity.config.fixed.max_incremental_fetch_session_cache_slots;
-        let slots = usize::try_from(wanted).unwrap_or(0).div_ceil(usize::from(identity.shards.max(1)));
+        let slots = usize::try_from(wanted).unwrap_or(0);
         let shared =
             Shared {
                 waiting: Waiting::new(
@@ -101,7 +101,13 @@ impl Requests {
                     }),
                     identity.shards,
                 ),
-                fetch_sessions: SessionCache::new(slots, core.0, identity.shards, rng),
+                fetch_sessions: SessionCache::new(
+                    slots,
+                    identity.fetch_sessions_count.clone(),
+                    core.0,
+                    identity.shards,
+                    rng,
+                ),
                 auto_create: AutoCreate::default(),
                 telemetry: Instances::new(identity.memory_bytes, identity.shards),
                 scratch: Scratch::default(),

@@ -215,6 +215,7 @@ pub fn read(
         cleaner_throttle: Default::default(),
         scrub: super::scrub::ScrubLimits::new(&origin.config),
         cold_bytes: Default::default(),
+        fetch_sessions_count: Default::default(),
         probation: Default::default(),
         recovery: Default::default(),
         retention_hold: Default::default(),

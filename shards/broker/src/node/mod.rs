@@ -235,6 +235,7 @@ pub struct Identity {
     pub owners: Owners,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,
+    pub fetch_sessions_count: Arc<std::sync::atomic::AtomicUsize>,
     pub loads: Loads,
     pub stale_counts: StaleCounts,
     pub replica_counts: replica_counts::ReplicaCounts,

@@ -154,7 +154,7 @@ fn a_fetch_session_moves_with_its_connection_and_moves_back_on_disconnect() {
 
 #[test]
 fn a_fetch_session_stays_on_its_shard_if_the_new_one_has_no_free_slot() {
-    let (mut rig, conn) = node(&[("max.incremental.fetch.session.cache.slots", "4")]);
+    let (mut rig, conn) = node(&[("max.incremental.fetch.session.cache.slots", "1")]);
     let resident = rig.connect(owner(&rig, 0), PLAIN);
     fetch(&mut rig, resident, &FetchRequest { session_epoch: 0, ..fetch_from(0, 1) });
     move_with_session(&mut rig, conn, fetch_from(0, 1));

@@ -38,6 +38,22 @@ fn max_incremental_fetch_session_cache_slots_limits_fetch_sessions() {
 }
 
 #[test]
+fn one_shard_may_use_all_free_fetch_session_slots_and_the_others_keep_their_share() {
+    let shape = sim::assemble::Shape::with(&[("max.incremental.fetch.session.cache.slots", "8")]);
+    let mut rig = Rig::shards_of(sim::assemble::Shape { shards: 4, ..shape });
+    rig.topic("t", 1, 1);
+    let opened = [0, 1].map(|core| {
+        let opens = |_: &i32| {
+            let conn = rig.connect(core, sim::rig::clients::PLAIN);
+            let sent = rig.send_over(conn, 11, &first());
+            rig.take_response(sent).expect("it does not wait").session_id != 0
+        };
+        (0..10).filter(opens).count()
+    });
+    assert_eq!(opened, [8, 2]);
+}
+
+#[test]
 fn high_watermarks_are_checkpointed_at_the_shortest_configured_checkpoint_interval() {
     let checkpoint = |rig: &Rig| rig.text("replication-offset-checkpoint");
     for (settings, wait) in [

@@ -16,6 +16,14 @@
 //! Unlike Kafka, the cache also bounds the memory of a shard's sessions, since a request may name any number
 //! of partitions. A follower has one session per shard, so each follower session counts as one cache slot
 //! divided by the number of shards.
+//!
+//! Connections gather on the shards of busy partitions, so a shard may use the slots that others leave free.
+//! It always has its equal share, since it cannot evict their stale sessions. The node thus holds fewer than
+//! twice `max.incremental.fetch.session.cache.slots`, plus rounding.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::{ErrorCode, Map, Mono, Rng};
 
@@ -34,7 +42,11 @@ pub struct SessionCache {
     sessions: Map<i32, FetchSession>,
     /// Sessions of other cores, here for one request.
     borrowed: Map<i32, FetchSession>,
+    /// This shard's equal share of `node_capacity`.
     capacity: usize,
+    node_capacity: usize,
+    /// The `sessions` of all shards.
+    node_count: Arc<AtomicUsize>,
     core: u16,
     cores: u16,
     core_bits: u32,
@@ -62,14 +74,16 @@ pub enum Opening {
 }
 
 impl SessionCache {
-    /// A cache for `capacity` sessions on `core` out of `cores`.
+    /// The cache of `core` out of `cores`, which together have `node_capacity` slots and share `node_count`.
     #[must_use]
-    pub fn new(capacity: usize, core: u16, cores: u16, rng: Rng) -> Self {
+    pub fn new(node_capacity: usize, node_count: Arc<AtomicUsize>, core: u16, cores: u16, rng: Rng) -> Self {
         let core_bits = u32::from(cores.max(1)).next_power_of_two().trailing_zeros();
         Self {
             sessions: Map::default(),
             borrowed: Map::default(),
-            capacity,
+            capacity: node_capacity.div_ceil(usize::from(cores.max(1))),
+            node_capacity,
+            node_count,
             core,
             cores: cores.max(1),
             core_bits,
@@ -163,6 +177,7 @@ impl SessionCache {
         session.scope = None;
         session.activate_if(|_| true);
         self.remove_released(id);
+        self.node_count.fetch_sub(1, Relaxed);
         self.sessions.remove(&id)
     }
 
@@ -206,6 +221,7 @@ impl SessionCache {
         }
         // A new session may have drawn the same id meanwhile.
         self.detach(id);
+        self.node_count.fetch_add(1, Relaxed);
         self.sessions.insert(id, session);
     }
 
@@ -251,11 +267,15 @@ impl SessionCache {
                 break id;
             }
         };
+        self.node_count.fetch_add(1, Relaxed);
         Some((id, self.sessions.entry(id).or_insert_with(|| FetchSession::new(by_id, now))))
     }
 
     /// Whether all slots are taken.
     fn is_full(&self) -> bool {
+        if self.node_count.load(Relaxed) < self.node_capacity {
+            return false;
+        }
         let followers_count =
             self.sessions.values().filter(|session| session.follower_state.is_some()).count();
         self.sessions.len() - followers_count + followers_count / usize::from(self.cores) >= self.capacity
@@ -347,7 +367,7 @@ pub mod tests {
 
     #[test]
     fn incremental_fetch_omits_unchanged_partitions_and_rotates_the_others() {
-        let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
+        let mut cache = SessionCache::new(10, Arc::default(), 0, 1, Rng::new(1));
         let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         session.update_partitions(topic("b"), [(0, WANTED)].into_iter());
@@ -361,7 +381,7 @@ pub mod tests {
 
     #[test]
     fn incremental_fetch_includes_a_partition_after_its_error() {
-        let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
+        let mut cache = SessionCache::new(10, Arc::default(), 0, 1, Rng::new(1));
         let (_, session) = cache.create(false, 1, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         let failed = SentPartition { error: ErrorCode::NotLeaderOrFollower, ..row(-1, 0) };
@@ -373,7 +393,7 @@ pub mod tests {
 
     #[test]
     fn fetch_session_validates_its_id_and_epoch() {
-        let mut cache = SessionCache::new(10, 2, 3, Rng::new(1));
+        let mut cache = SessionCache::new(10, Arc::default(), 2, 3, Rng::new(1));
         let (id, _) = cache.create(true, 1, 0, Mono(0)).expect("the cache has capacity");
         assert_eq!(cache.core_of(id), 2);
         assert_eq!(cache.open(id, 1, true, Mono(1)), Opening::Incremental(id));
@@ -385,8 +405,10 @@ pub mod tests {
 
     #[test]
     fn borrowed_fetch_session_continues_on_its_home_shard() {
-        let (mut home, mut away) =
-            (SessionCache::new(10, 0, 2, Rng::new(1)), SessionCache::new(10, 1, 2, Rng::new(2)));
+        let (mut home, mut away) = (
+            SessionCache::new(10, Arc::default(), 0, 2, Rng::new(1)),
+            SessionCache::new(10, Arc::default(), 1, 2, Rng::new(2)),
+        );
         let (id, session) = home.create(true, 1, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         assert!(matches!(home.lend(id, 7, true, Mono(1)), Err(ErrorCode::InvalidFetchSessionEpoch)));
@@ -399,7 +421,7 @@ pub mod tests {
 
     #[test]
     fn full_fetch_session_cache_evicts_only_smaller_or_stale_sessions() {
-        let mut cache = SessionCache::new(1, 0, 1, Rng::new(1));
+        let mut cache = SessionCache::new(1, Arc::default(), 0, 1, Rng::new(1));
         let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         session.update_partitions(topic("a"), [(1, WANTED)].into_iter());
@@ -411,7 +433,7 @@ pub mod tests {
 
     #[test]
     fn follower_fetch_sessions_leave_slots_for_consumers_on_127_shards() {
-        let mut cache = SessionCache::new(1000_usize.div_ceil(127), 0, 127, Rng::new(1));
+        let mut cache = SessionCache::new(1000, Arc::new(1000.into()), 0, 127, Rng::new(1));
         for _ in 0..9 {
             let (_, session) = cache.create(true, usize::MAX, 0, Mono(0)).expect("the cache has capacity");
             session.follower_state = Some(Box::default());
@@ -422,7 +444,7 @@ pub mod tests {
 
     #[test]
     fn fetch_session_stores_a_topic_once_while_it_has_partitions() {
-        let mut cache = SessionCache::new(1, 0, 1, Rng::new(1));
+        let mut cache = SessionCache::new(1, Arc::default(), 0, 1, Rng::new(1));
         let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), (0..100).map(|partition| (partition, WANTED)));
         session.update_partitions(topic("a"), (50..200).map(|partition| (partition, WANTED)));
@@ -438,7 +460,7 @@ pub mod tests {
 
     #[test]
     fn fetch_session_cache_bounds_its_memory() {
-        let mut cache = SessionCache::new(10, 0, 1, Rng::new(1));
+        let mut cache = SessionCache::new(10, Arc::default(), 0, 1, Rng::new(1));
         assert!(cache.create(false, 1, SESSIONS_SIZE_MAX + 1, Mono(0)).is_none());
         let count = SESSIONS_SIZE_MAX / 2 / CACHED_PARTITION_SIZE - 1;
         let half = session_size(1, count);
@@ -466,7 +488,7 @@ pub mod tests {
 
     #[test]
     fn long_topic_names_count_against_fetch_session_memory() {
-        let mut cache = SessionCache::new(1000, 0, 1, Rng::new(1));
+        let mut cache = SessionCache::new(1000, Arc::default(), 0, 1, Rng::new(1));
         let long = |n: usize| topic(&format!("{n}{}", "x".repeat(32_000)));
         let open = |cache: &mut SessionCache, n: usize| {
             let (_, session) = cache.create(false, 1, session_size(32_000, 1), Mono(0))?;
