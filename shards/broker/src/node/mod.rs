@@ -16,13 +16,13 @@ mod logger_names;
 pub mod loggers;
 pub mod moves;
 pub mod owners;
-pub mod probation;
 pub mod quotas;
 pub mod reconfigure;
 pub mod recovery_progress;
 pub mod replica_counts;
 pub mod retention_hold;
 pub mod scrub;
+pub mod slow_broker;
 pub mod token_credentials;
 
 use std::collections::VecDeque;
@@ -231,7 +231,7 @@ pub struct Identity {
     pub scrub: scrub::ScrubLimits,
     pub retention_hold: retention_hold::RetentionHold,
     pub recovery: Arc<recovery_progress::RecoveryProgress>,
-    pub probation: probation::Probation,
+    pub probation: slow_broker::SlowBroker,
     pub owners: Owners,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,

@@ -16,7 +16,7 @@ use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
 use raft::bugs;
 
 use crate::messages::partition::FetchingReplica;
-use crate::node::probation::Probation;
+use crate::node::slow_broker::SlowBroker;
 
 /// The pause after a rejected proposal, during which the metadata that explains it can arrive.
 const REJECTION_BACKOFF_MS: i64 = 100;
@@ -116,7 +116,7 @@ pub struct IsrContext<'a> {
     pub planned_end: Offset,
     /// `min.insync.replicas`, capped at the replica count.
     pub min_isr: usize,
-    pub probation: &'a Probation,
+    pub probation: &'a SlowBroker,
 }
 
 impl Isr {

@@ -23,7 +23,7 @@ use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
 use crate::messages::timer::Timer;
-use crate::node::probation::{PROBATION_FETCH_WAIT_MS, STALLED_FETCH_WAIT_MS};
+use crate::node::slow_broker::{PROBATION_FETCH_WAIT_MS, STALLED_FETCH_WAIT_MS};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
@@ -63,7 +63,7 @@ pub struct SlowReplicas {
     stalled_at: Mono,
     /// Fetches report that stall until then.
     reports_until: Mono,
-    /// `Probation::stalled_fetches_count` at the last tick.
+    /// `SlowBroker::stalled_fetches_count` at the last tick.
     stalled_fetches_count: u32,
     /// No follower is late before then.
     excused_until: Mono,

@@ -24,14 +24,14 @@ const RELAPSE_MS: i64 = 600_000;
 const UNIT_NS: u64 = 250_000_000;
 
 #[derive(Default)]
-pub struct Probation {
+pub struct SlowBroker {
     /// The broker id in the high half, and the end time in the low half. 0 before the first probation.
     slot: AtomicU64,
     relapses_count: AtomicU32,
     stalled_fetches_count: AtomicU32,
 }
 
-impl Probation {
+impl SlowBroker {
     #[must_use]
     pub fn broker(&self, now: Mono) -> Option<BrokerId> {
         let (id, until) = unpack(self.slot.load(Relaxed));
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn one_broker_is_on_probation_at_a_time_and_longer_after_a_relapse() {
-        let probation = Probation::default();
+        let probation = SlowBroker::default();
         // The second, the slow broker, the new probation, and the broker that is on probation then.
         for (second, id, begun_ms, holder) in [
             (0, 0, Some(10_000), 0),
