@@ -139,7 +139,11 @@ impl Provider {
         };
         let read = &mut cache.files;
         match self {
-            Self::Kubernetes(kind, separator) => cache.kubernetes.get(*kind, path, key, separator),
+            Self::Kubernetes(kind, separator) => {
+                let retry_time =
+                    if cache.is_dynamic { kubernetes::DYNAMIC_RETRY_TIME } else { kubernetes::RETRY_TIME };
+                cache.kubernetes.get(*kind, path, key, separator, retry_time)
+            }
             Self::Env(_) if !path.is_empty() => {
                 Err(format!("A variable of the environment has no path, and this one has {path}"))
             }

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use ureq_proto::BodyMode;
 use ureq_proto::client::state::RecvResponse;
 use ureq_proto::client::{Call, RecvResponseResult, SendRequestResult};
+use ureq_proto::http::header::RETRY_AFTER;
 use ureq_proto::http::{Method, Request, Uri};
 
 use crate::{Context, Session, Settings};
@@ -38,6 +39,15 @@ pub struct Client {
 pub struct Response {
     pub status: u16,
     pub body: Vec<u8>,
+    /// `Retry-After`, if it is a number of seconds.
+    pub retry_after: Option<Duration>,
+}
+
+/// A request without a complete response.
+pub struct Failure {
+    pub message: String,
+    /// Whether the network failed, as opposed to a rejected certificate or a malformed message.
+    pub is_transient: bool,
 }
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
@@ -55,27 +65,38 @@ impl Client {
     }
 
     pub fn get(&self, url: &str, headers: &[(&str, &str)]) -> Result<Response, String> {
+        self.try_get(url, headers).map_err(|failure| failure.message)
+    }
+
+    /// [`Self::get`] for a caller that retries.
+    pub fn try_get(&self, url: &str, headers: &[(&str, &str)]) -> Result<Response, Failure> {
         self.request(url, headers, None)
     }
 
     pub fn post(&self, url: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Response, String> {
-        self.request(url, headers, Some(body))
+        self.request(url, headers, Some(body)).map_err(|failure| failure.message)
     }
 
-    fn request(&self, url: &str, headers: &[(&str, &str)], body: Option<&[u8]>) -> Result<Response, String> {
-        let uri: Uri = url.parse().map_err(|_| "the URL is malformed")?;
+    fn request(&self, url: &str, headers: &[(&str, &str)], body: Option<&[u8]>) -> Result<Response, Failure> {
+        let invalid = |message: &str| Failure { message: message.into(), is_transient: false };
+        let uri: Uri = url.parse().map_err(|_| invalid("the URL is malformed"))?;
         let (host, has_tls) = match (uri.host(), uri.scheme_str()) {
             (Some(host), Some(scheme @ ("http" | "https"))) => (host, scheme == "https"),
-            _ => return Err("the URL does not start with http:// or https://".into()),
+            _ => return Err(invalid("the URL does not start with http:// or https://")),
         };
-        let port = port(&uri, has_tls)?;
+        let port = port(&uri, has_tls).map_err(invalid)?;
         let exchange = || {
             let (request, call) = encode(&uri, headers, body)?;
             let mut stream = self.connect(host, port, has_tls)?;
             stream.send(&request)?;
             self.receive(call, &mut stream)
         };
-        exchange().map_err(|cause| format!("{host}:{port}: {cause}"))
+        exchange().map_err(|cause| Failure {
+            message: format!("{host}:{port}: {cause}"),
+            is_transient: cause
+                .downcast_ref::<io::Error>()
+                .is_some_and(|it| it.kind() != ErrorKind::InvalidData),
+        })
     }
 
     fn connect(&self, host: &str, port: u16, has_tls: bool) -> Outcome<Stream> {
@@ -92,12 +113,13 @@ impl Client {
     }
 
     fn receive(&self, mut call: Call<RecvResponse>, stream: &mut Stream) -> Outcome<Response> {
-        let status = loop {
+        let truncated = || io::Error::new(ErrorKind::UnexpectedEof, TRUNCATED);
+        let head = loop {
             let (used, head) = call.try_response(&stream.input, false)?;
             stream.input.drain(..used);
             match head {
-                Some(head) if call.can_proceed() => break head.status().as_u16(),
-                _ if used == 0 && !stream.fill()? => return Err(TRUNCATED.into()),
+                Some(head) if call.can_proceed() => break head,
+                _ if used == 0 && !stream.fill()? => return Err(truncated().into()),
                 _ => {}
             }
         };
@@ -116,11 +138,12 @@ impl Client {
                     if ends_at_close {
                         break;
                     }
-                    return Err(TRUNCATED.into());
+                    return Err(truncated().into());
                 }
             }
         }
-        Ok(Response { status, body })
+        let seconds = head.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+        Ok(Response { status: head.status().as_u16(), body, retry_after: seconds.map(Duration::from_secs) })
     }
 }
 

@@ -5,6 +5,9 @@
 //! the server, so a dynamic config cannot send the token elsewhere. There is no default address, and a
 //! kubeconfig is not read.
 //!
+//! HTTP 429 and 5xx and failures of the network are retried, since pods restart when the control plane is
+//! busiest.
+//!
 //! Invariant: an error never has the token or a value.
 
 use base64::Engine;
@@ -14,9 +17,16 @@ use regex::Regex;
 use serde_json::Value;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use tls::http::Client;
+use std::time::{Duration, Instant};
+use tls::http::{Client, Failure, Response};
 
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// For each object. Strimzi's provider retries for about 19 s.
+pub const RETRY_TIME: Duration = Duration::from_secs(24);
+/// For a dynamic config, whose AlterConfigs request is waiting.
+pub const DYNAMIC_RETRY_TIME: Duration = Duration::from_secs(5);
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_millis(3200);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Kind {
@@ -47,11 +57,12 @@ impl Objects {
         path: &str,
         key: &str,
         separator: &str,
+        retry_time: Duration,
     ) -> Result<Option<String>, String> {
         let data = match self.0.entry((kind, path.to_owned())) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
-                let data = fetch(kind, path)
+                let data = fetch(kind, path, retry_time)
                     .map_err(|cause| format!("Could not read the {kind:?} {path}: {cause}"))?;
                 entry.insert(data)
             }
@@ -64,7 +75,7 @@ impl Objects {
     }
 }
 
-fn fetch(kind: Kind, path: &str) -> Result<Props, String> {
+fn fetch(kind: Kind, path: &str, retry_time: Duration) -> Result<Props, String> {
     let server = server()?;
     let (namespace, name) = match path.split_once('/') {
         Some((namespace, name)) => (namespace.to_owned(), name),
@@ -84,7 +95,16 @@ fn fetch(kind: Kind, path: &str) -> Result<Props, String> {
     let resource = if kind == Kind::Secret { "secrets" } else { "configmaps" };
     let url = format!("{server}/api/v1/namespaces/{namespace}/{resource}/{name}");
     let headers = [("authorization", &*format!("Bearer {token}")), ("accept", "application/json")];
-    let response = Client::new(&settings)?.get(&url, &headers)?;
+    let (client, began) = (Client::new(&settings)?, Instant::now());
+    let mut backoff = BACKOFF_MIN;
+    let response = loop {
+        let result = client.try_get(&url, &headers);
+        match retry_delay(&result, backoff, retry_time.saturating_sub(began.elapsed())) {
+            Some(delay) => std::thread::sleep(delay),
+            None => break result.map_err(|failure| failure.message)?,
+        }
+        backoff = BACKOFF_MAX.min(backoff * 2);
+    };
     match response.status {
         200 => data(kind, &response.body).ok_or_else(|| "the API server's response is malformed".into()),
         401 => Err("the API server rejected the token (HTTP 401)".into()),
@@ -92,6 +112,16 @@ fn fetch(kind: Kind, path: &str) -> Result<Props, String> {
         404 => Err("it does not exist (HTTP 404)".into()),
         status => Err(format!("the API server responded with HTTP {status}")),
     }
+}
+
+/// `None` if the result is final. The last attempt starts when no time is `left`.
+fn retry_delay(result: &Result<Response, Failure>, backoff: Duration, left: Duration) -> Option<Duration> {
+    let requested = match result {
+        Ok(Response { status: 429 | 500.., retry_after, .. }) => retry_after.unwrap_or_default(),
+        Err(Failure { is_transient: true, .. }) => Duration::ZERO,
+        _ => return None,
+    };
+    (!left.is_zero()).then(|| backoff.max(requested).min(left))
 }
 
 fn server() -> Result<String, String> {
@@ -139,4 +169,32 @@ fn read(path: &str) -> Result<String, String> {
     std::fs::read_to_string(path)
         .map(|text| text.trim().to_owned())
         .map_err(|error| format!("{path}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_transient_failures_are_retried_and_only_while_time_is_left() {
+        let response = |status, seconds: Option<u64>| {
+            Ok(Response { status, body: Vec::new(), retry_after: seconds.map(Duration::from_secs) })
+        };
+        let failure = |is_transient| Err(Failure { message: String::new(), is_transient });
+        for (result, delay_ms) in [
+            (response(200, Some(1)), None),
+            (response(401, None), None),
+            (response(403, None), None),
+            (response(404, None), None),
+            (response(429, Some(2)), Some(2000)),
+            (response(429, Some(0)), Some(100)),
+            (response(503, Some(u64::MAX)), Some(5000)),
+            (response(500, None), Some(100)),
+            (failure(true), Some(100)),
+            (failure(false), None),
+        ] {
+            let delay = |left| retry_delay(&result, BACKOFF_MIN, Duration::from_secs(left));
+            assert_eq!([delay(5), delay(0)], [delay_ms.map(Duration::from_millis), None]);
+        }
+    }
 }
