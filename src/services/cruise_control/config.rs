@@ -53,7 +53,6 @@ pub struct Config {
     /// `None` if the reporter neither creates nor updates the topic.
     pub creation: Option<Creation>,
     pub interval: Duration,
-    pub is_kubernetes_mode: bool,
     pub producer: Props,
 }
 
@@ -130,6 +129,8 @@ impl Config {
         if metadata::topics::is_internal(topic) || topic == "__remote_log_metadata" {
             return Err(Exception::argument(format!("{TOPIC}: {topic} is an internal topic")));
         }
+        // The CPU limit applies with either value.
+        flag(props, KUBERNETES_MODE)?;
         let listener = first_listener(config).unwrap_or_default();
         let given = props.iter().filter_map(|(key, value)| Some((producer_key(key)?, value.as_str())));
         let mut producer = Props::new();
@@ -142,7 +143,6 @@ impl Config {
             topic: topic.to_owned(),
             creation: Creation::read(props)?.filter(Creation::is_possible),
             interval: ms(props, INTERVAL, 60_000)?.max(INTERVAL_MIN),
-            is_kubernetes_mode: flag(props, KUBERNETES_MODE)?,
             producer,
         })
     }

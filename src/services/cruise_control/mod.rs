@@ -64,7 +64,7 @@ impl Service for Reporter {
         let mut view = take_view(context, self.baseline.as_ref())?;
         if let Some(baseline) = &self.baseline {
             let time_ms = wall_clock().0 - view.at.elapsed().as_millis() as i64;
-            let cpus = cpu::capacity(self.cpus_count, config.is_kubernetes_mode);
+            let cpus = cpu::capacity(self.cpus_count);
             let metrics = metrics::between(baseline, &view, cpus);
             send(&mut producer, &config.topic, &metrics, context.facts.node_id, time_ms)?;
         }

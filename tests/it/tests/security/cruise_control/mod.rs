@@ -272,11 +272,25 @@ fn assert_rates(reader: &Reader, index: usize, sizes: [f64; 2]) {
     }
 }
 
-/// The CPUs that the nodes inherit, regardless of a cgroup quota.
+/// The CPUs that the nodes inherit, or the quota of their cgroup if that is less.
 fn cpus_count() -> f64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:")).unwrap();
-    f64::from(mask.chars().filter_map(|digit| digit.to_digit(16)).map(u32::count_ones).sum::<u32>())
+    let allowed: u32 = mask.chars().filter_map(|digit| digit.to_digit(16)).map(u32::count_ones).sum();
+    let cgroups = std::fs::read_to_string("/proc/self/cgroup").unwrap();
+    let paths =
+        cgroups.lines().filter(|line| line.starts_with("0::") || line.replace(',', ":").contains(":cpu:"));
+    let dirs = paths.flat_map(|line| std::path::Path::new(line.split_once(":/").unwrap().1).ancestors());
+    let quotas = dirs.filter_map(|dir| {
+        let read = |root, name| {
+            std::fs::read_to_string(format!("/sys/fs/cgroup/{root}/{}/cpu.{name}", dir.display())).ok()
+        };
+        let text = read("", "max")
+            .or_else(|| Some(read("cpu", "cfs_quota_us")? + &read("cpu", "cfs_period_us")?))?;
+        let mut numbers = text.split_whitespace().map(|word| word.parse::<u32>().ok().map(f64::from));
+        Some(numbers.next()?? / numbers.next()??)
+    });
+    quotas.fold(allowed.into(), f64::min)
 }
 
 fn now_ms() -> i64 {
