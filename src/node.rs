@@ -59,7 +59,7 @@ pub fn run(
         locks: dirs.locks.clone(),
         host: if needs_host_name { os::host_name() } else { os::short_host_name() },
         runtime: settings.runtime,
-        shards: settings.shards,
+        shards: crate::container::shards_count(settings),
         cpus: settings.cpus.clone(),
         seed: rng.next_u64(),
         secret_seed: client::random_secret().map_err(|e| format!("/dev/urandom: {e}"))?,
@@ -74,7 +74,8 @@ pub fn run(
     let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
     on_started(&observer, &lifecycle);
     if let Some(why) = running.fallback() {
-        let write = if settings.expects_epoll { log::info } else { log::warn };
+        // The default seccomp profiles of container runtimes block io_uring.
+        let write = if settings.container_notes.is_some() { log::info } else { log::warn };
         write("io_uring is refused; falling back to epoll", &[("why", &why)]);
     }
     let result = serve(settings, &mut running, services, &seen, &lifecycle, &console_url, is_script);

@@ -31,8 +31,6 @@ pub struct Settings {
     pub notices: Notices,
     /// `corelog.runtime`; `None` selects the backend automatically.
     pub runtime: Option<Runtime>,
-    /// Whether the fallback from io_uring is normal where the node runs, and gets no warning.
-    pub expects_epoll: bool,
     /// `corelog.shards`.
     pub shards: Option<u16>,
     /// `corelog.cpus`.
@@ -52,7 +50,7 @@ pub struct Settings {
     pub file: Option<String>,
     /// The file's assignments, before overrides and providers.
     pub entries: Vec<Entry>,
-    /// With `--from-env`: messages to log about the variables and the format.
+    /// With `--from-env` and under Strimzi: messages to log about the variables and the format.
     pub container_notes: Option<Vec<crate::container::Note>>,
     /// Values that hold a `${...}` reference, before it was resolved.
     references: Vec<String>,
@@ -89,7 +87,7 @@ pub struct OwnKey {
 }
 
 /// Whether the value of a key, Kafka's or Corelog's, must not be printed.
-fn is_secret(key: &str) -> bool {
+pub fn is_secret(key: &str) -> bool {
     let key = key.strip_prefix(cruise_control::PRODUCER_PREFIX).unwrap_or(key);
     keys::broker_key(key).is_some_and(|known| known.is_secret())
         || [ADMIN.users, METRICS.users, console_view::SECRET].contains(&key)
@@ -471,7 +469,6 @@ pub fn from_props(
         config,
         notices,
         runtime,
-        expects_epoll: false,
         shards,
         cpus,
         admin,

@@ -1,6 +1,7 @@
 //! The routes of Strimzi's agent: the broker state for the operator, and the pod's probes on loopback.
 //!
-//! They are served before the node starts, from a thread that touches no log dir and builds no scrape.
+//! They are served before the node starts, from a thread that touches no log dir and builds no scrape. The probes
+//! are served even before the pod's Secrets are read, which may take a while if the API server is busy.
 //!
 //! Invariants:
 //! - a node that works on its log dirs at startup is live and in RECOVERY, so that nothing restarts it;
@@ -20,7 +21,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 pub const LIVE: &str = "/v1/live";
 pub const READY: &str = "/v1/ready";
@@ -37,24 +38,28 @@ pub struct Security {
 }
 
 pub struct Agent {
-    security: Security,
-    is_broker: bool,
     /// Unset while the log dirs are formatted, locked and scanned.
-    node: OnceLock<(Observer, Lifecycle)>,
+    node: OnceLock<Node>,
     /// The permits that enforce [`TOKEN_CHECKS_MAX`].
     token_checks: Arc<Semaphore>,
 }
 
+struct Node {
+    observer: Observer,
+    lifecycle: Lifecycle,
+    is_broker: bool,
+}
+
 impl Agent {
-    /// Opens both listeners, and serves until the process ends.
+    /// Opens both listeners, and serves until the process ends. The operator's connections are accepted only
+    /// once the returned sender has delivered how to authenticate them.
     pub fn start(
         operator: SocketAddr,
         probes: SocketAddr,
-        security: Security,
-        is_broker: bool,
-    ) -> io::Result<Arc<Self>> {
+    ) -> io::Result<(Arc<Self>, oneshot::Sender<Security>)> {
         let token_checks = Arc::new(Semaphore::new(TOKEN_CHECKS_MAX));
-        let agent = Arc::new(Self { security, is_broker, node: OnceLock::new(), token_checks });
+        let agent = Arc::new(Self { node: OnceLock::new(), token_checks });
+        let (sender, security) = oneshot::channel::<Security>();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (operator, probes) = {
             let _context = runtime.enter();
@@ -62,25 +67,39 @@ impl Agent {
         };
         let (for_operator, for_probes) = (Arc::clone(&agent), Arc::clone(&agent));
         std::thread::Builder::new().name("agent".into()).spawn(move || {
-            let (tasks, tls) = (tokio::task::LocalSet::new(), for_operator.security.tls.clone());
-            let route = async move |request, peer| for_operator.serve_operator(request, peer).await;
-            tasks.spawn_local(connections::accept(operator, tls, route));
+            let tasks = tokio::task::LocalSet::new();
+            tasks.spawn_local(async move {
+                let Ok(security) = security.await else { return };
+                let tls = security.tls.clone();
+                let route =
+                    async move |request, peer| for_operator.serve_operator(&security, request, peer).await;
+                connections::accept(operator, tls, route).await;
+            });
             let route = async move |request, _| for_probes.serve_probe(request).await;
             tasks.spawn_local(connections::accept(probes, None, route));
             runtime.block_on(tasks);
         })?;
-        Ok(agent)
+        Ok((agent, sender))
     }
 
-    pub fn on_started(&self, observer: &Observer, lifecycle: &Lifecycle) {
-        self.node.get_or_init(|| (observer.clone(), lifecycle.clone()));
+    pub fn on_started(&self, observer: &Observer, lifecycle: &Lifecycle, is_broker: bool) {
+        self.node.get_or_init(|| Node {
+            observer: observer.clone(),
+            lifecycle: lifecycle.clone(),
+            is_broker,
+        });
     }
 
-    async fn serve_operator(&self, request: Request<Incoming>, peer: Peer) -> HttpResponse {
-        if self.security.tls.is_some() && !peer.has_tls {
+    async fn serve_operator(
+        &self,
+        security: &Security,
+        request: Request<Incoming>,
+        peer: Peer,
+    ) -> HttpResponse {
+        if security.tls.is_some() && !peer.has_tls {
             return text(StatusCode::FORBIDDEN, "use HTTPS");
         }
-        if let Err(reason) = self.check_token(request.headers().get(AUTHORIZATION)).await {
+        if let Err(reason) = self.check_token(security, request.headers().get(AUTHORIZATION)).await {
             log::debug(
                 "HTTP authentication failed",
                 &[("listener", &"agent"), ("client", &peer.address), ("reason", &reason)],
@@ -96,8 +115,8 @@ impl Agent {
         }
     }
 
-    async fn check_token(&self, header: Option<&HeaderValue>) -> Result<(), String> {
-        let Some(check) = self.security.token_check.clone() else { return Ok(()) };
+    async fn check_token(&self, security: &Security, header: Option<&HeaderValue>) -> Result<(), String> {
+        let Some(check) = security.token_check.clone() else { return Ok(()) };
         let token = header.and_then(|header| header.to_str().ok()?.strip_prefix("Bearer "));
         let token = token.ok_or("no bearer token")?.trim().to_owned();
         let permit = Arc::clone(&self.token_checks).acquire_owned().await;
@@ -111,13 +130,12 @@ impl Agent {
     /// The operator rejects unknown fields, and numbers beyond 32 bits.
     fn broker_state(&self) -> Value {
         let node = self.node.get();
-        let counts =
-            match node.map(|(observer, lifecycle)| (lifecycle.state(), observer.remaining_recovery())) {
-                // Nothing has been counted yet.
-                None => [0, 0],
-                Some((State::Starting, (logs @ 1.., segments))) => [logs, segments],
-                Some((state, _)) => return json!({ "brokerState": state.broker_state(false) }),
-            };
+        let counts = match node.map(|node| (node.lifecycle.state(), node.observer.remaining_recovery())) {
+            // Nothing has been counted yet.
+            None => [0, 0],
+            Some((State::Starting, (logs @ 1.., segments))) => [logs, segments],
+            Some((state, _)) => return json!({ "brokerState": state.broker_state(false) }),
+        };
         let [logs, segments] = counts.map(|count| i32::try_from(count).unwrap_or(i32::MAX));
         let progress = json!({ "remainingLogsToRecover": logs, "remainingSegmentsToRecover": segments });
         json!({ "brokerState": State::Starting.broker_state(true), "recoveryState": progress })
@@ -126,17 +144,19 @@ impl Agent {
     async fn serve_probe(&self, request: Request<Incoming>) -> HttpResponse {
         let passed = text(StatusCode::NO_CONTENT, "");
         let failed = |reason| text(StatusCode::SERVICE_UNAVAILABLE, reason);
-        let node = self.node.get().map(|(observer, lifecycle)| (observer, lifecycle.state()));
+        let node = self.node.get().map(|node| (node, node.lifecycle.state()));
         match (request.uri().path().trim_end_matches('/'), node) {
-            (LIVE, Some((observer, State::Ready))) => match check_liveness(observer).await {
+            (LIVE, Some((node, State::Ready))) => match check_liveness(&node.observer).await {
                 Ok(()) => passed,
                 Err(silent) => unresponsive_error(&silent),
             },
             (LIVE, _) => passed,
             (READY, Some((_, State::Stopping))) => failed("stopping"),
             // A controller is ready without a quorum, or the operator could not bring a majority back.
-            (READY, Some(_)) if !self.is_broker => passed,
-            (READY, Some((observer, _))) if observer.are_all_shards_stuck() => failed("all shards are stuck"),
+            (READY, Some((node, _))) if !node.is_broker => passed,
+            (READY, Some((node, _))) if node.observer.are_all_shards_stuck() => {
+                failed("all shards are stuck")
+            }
             (READY, Some((_, State::Ready))) => passed,
             (READY, _) => failed("starting"),
             _ => text(StatusCode::NOT_FOUND, "there are /v1/live and /v1/ready"),

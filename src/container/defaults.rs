@@ -4,7 +4,6 @@
 //! listener.
 
 use super::Draft;
-use crate::log::Level;
 use std::path::Path;
 use storage::meta_properties;
 
@@ -23,8 +22,6 @@ const BITNAMI_DATA_DIR: &str = "/bitnami/kafka/data";
 /// Apache's image stores data there unless `log.dirs` is set. Corelog's image has neither directory, so an
 /// existing one is a mounted volume.
 const APACHE_DATA_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
-/// A pod without a CPU limit sees all CPUs of a host that it shares.
-const POD_SHARDS_MAX: usize = 4;
 
 pub fn apply(draft: &mut Draft) {
     // Kafka 3 accepted a trailing comma, and Testcontainers for .NET writes one.
@@ -63,13 +60,6 @@ pub fn apply(draft: &mut Draft) {
     let is_open = !draft.protocols().values().any(|it| it.ends_with("SSL") || it.starts_with("SASL"));
     if is_open && draft.get("authorizer.class.name").is_none() {
         draft.props.entry("corelog.admin.listener".to_owned()).or_insert_with(|| "0.0.0.0:9404".to_owned());
-    }
-    if draft.is_pod_without_cpu_limit && draft.get("corelog.shards").or(draft.get("corelog.cpus")).is_none() {
-        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-        let shards = cpus.min(POD_SHARDS_MAX).to_string();
-        let fields = [("shards", &*shards), ("hint", "set KAFKA_CORELOG_SHARDS to the pod's CPU request")];
-        draft.note(Level::Info, "the pod has no CPU limit; limiting the number of shards", &fields);
-        draft.set_default("corelog.shards", shards);
     }
 }
 

@@ -9,6 +9,7 @@
 
 mod defaults;
 mod files;
+mod pod;
 mod secrets;
 mod storage;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod variables;
 mod zookeeper;
 
 pub use files::exec_with;
+pub use pod::shards_count;
 pub use storage::holds_partitions;
 
 use crate::cli::{self, Command, StartOptions};
@@ -67,7 +69,6 @@ struct Draft {
     /// The variable that each key came from.
     origins: BTreeMap<String, String>,
     is_bitnami: bool,
-    is_pod_without_cpu_limit: bool,
     format: storage::Format,
     notes: Vec<Note>,
 }
@@ -164,7 +165,6 @@ impl Draft {
         Draft {
             root: "/".into(),
             variables: std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect(),
-            is_pod_without_cpu_limit: shards::is_pod_without_cpu_limit(),
             ..Draft::default()
         }
     }

@@ -244,16 +244,6 @@ fn a_controller_is_standalone_only_if_it_is_its_own_bootstrap_server() {
 }
 
 #[test]
-fn a_pod_without_a_cpu_limit_defaults_to_at_most_four_shards() {
-    let shards = |variables: &str| {
-        let mut draft = Draft { is_pod_without_cpu_limit: true, ..Root::new().draft(variables) };
-        draft.resolve(&Args::default()).unwrap().shards
-    };
-    assert!(matches!(shards(""), Some(1..=4)));
-    assert_eq!((shards("KAFKA_CORELOG_SHARDS=9"), shards("KAFKA_CORELOG_CPUS=0")), (Some(9), None));
-}
-
-#[test]
 fn a_variable_with_the_file_suffix_is_read_from_that_file_unless_the_setting_is_a_path() {
     let root = Root::new();
     let file = root.write("value", "a:b\\n\n").0.join("value").display().to_string();

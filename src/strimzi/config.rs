@@ -4,7 +4,7 @@ use super::{Pod, fields};
 use crate::admin::listener::{ADMIN, METRICS};
 use crate::settings::{self, SHUTDOWN_TIMEOUT, Settings};
 
-const FILE: &str = "server.config";
+pub const FILE: &str = "server.config";
 const DEFAULTS: [(&str, &str); 2] = [
     // Port 9404 belongs to the pod's metrics, and a user's listener may have any other from 9092 up.
     (ADMIN.address, "localhost:8081"),
@@ -31,7 +31,5 @@ pub fn load(pod: &Pod) -> Result<Settings, String> {
     }
     // The pod's `KAFKA_*` variables are not configs, so they get no warning.
     settings.container_notes = Some(Vec::new());
-    // The default seccomp profiles of container runtimes block io_uring.
-    settings.expects_epoll = true;
     Ok(settings)
 }

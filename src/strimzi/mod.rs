@@ -2,11 +2,12 @@
 //!
 //! Invariants:
 //! - no Kafka key is added or changed, since the operator restarts a node whose config differs from its file;
-//! - the agent listens before a log dir is touched;
+//! - the liveness probe passes before a Secret is read, and the agent serves before a log dir is touched;
 //! - a start with rejected settings writes nothing.
 
 mod agent_config;
 mod config;
+mod config_copy;
 mod fields;
 mod logging;
 mod metadata_log;
@@ -132,18 +133,21 @@ fn start(args: &Args) -> Result<u8, String> {
 }
 
 fn run_node(args: &Args, pod: &Pod, log_config: LogConfig) -> Result<(), String> {
+    let (agent, security) = Agent::start(args.agent_listener, args.probe_listener)
+        .map_err(|error| format!("cannot start the agent: {error}"))?;
     let settings = config::load(pod)?;
+    if let Err(error) = config_copy::write(pod, &std::env::temp_dir()) {
+        log::info("no copy of the config was written for Strimzi's report.sh", &[("error", &error)]);
+    }
     for (field, hint) in fields::without_effect(pod) {
         log::warn("field of the Kafka resource has no effect", &[("field", &field), ("hint", &hint)]);
     }
-    let (security, is_broker) = (agent_config::load(pod)?, settings.config.node.is_broker);
-    let agent = Agent::start(args.agent_listener, args.probe_listener, security, is_broker)
-        .map_err(|error| format!("cannot start the agent: {error}"))?;
+    security.send(agent_config::load(pod)?).map_err(|_| "the agent has stopped")?;
     log::info("serving the broker state", &[("at", &args.agent_listener)]);
     volumes::prepare(pod, &settings)?;
     let result = node::run(&settings, false, |observer, lifecycle| {
         log_config.watch(pod.clone(), observer.clone());
-        agent.on_started(observer, lifecycle);
+        agent.on_started(observer, lifecycle, settings.config.node.is_broker);
     });
     result.map_err(|why| fields::explain(&why, settings.config.originals()))
 }

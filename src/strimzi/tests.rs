@@ -78,6 +78,29 @@ fn jmx_exporter_opens_only_metrics_and_no_kafka_key_is_added() {
 }
 
 #[test]
+fn copy_of_the_config_keeps_references_and_hides_secrets() {
+    let pod = Fixture::new("copy", &[]);
+    let shown = "broker.rack=a\ncorelog.shards=2\nlistener.name.a-1.ssl.keystore.type=PEM\nssl.keystore.key=${secrets:a/b:c}\n";
+    let hidden = [
+        "ssl.key.password=hunter2",
+        "ssl.keystore.password=${a:b}hunter2${a:b}",
+        "listener.name.a-1.plain.sasl.jaas.config=Module required\npassword=hunter2\neyJ.hunter2.c",
+        "corelog.admin.users=a:hunter2",
+        "rsm.config.storage.aws.secret.access.key=hunter2",
+        "cruise.control.metrics.reporter.ssl.truststore.password=hunter2",
+        "sasl.oauthbearer.jwks.endpoint.url=https://a:hunter2@host",
+    ];
+    pod.write("server.config", &format!("{shown}{}", hidden.join("\n")));
+    pod.write("strimzi.properties", "left.by.the.previous.container=1");
+    config_copy::write(&pod.0, &pod.0.config_dir).unwrap();
+    let (file, copy) = ["server.config", "strimzi.properties"].map(|it| pod.0.properties(it).unwrap()).into();
+    assert!(!format!("{copy:?}").contains("hunter2"), "{copy:?}");
+    let kept = copy.iter().filter(|(key, value)| file.get(*key) == Some(value));
+    assert_eq!(kept.map(|(key, value)| format!("{key}={value}\n")).collect::<String>(), shown);
+    assert_eq!(copy.values().filter(|value| *value == "[hidden]").count(), hidden.len());
+}
+
+#[test]
 fn a_plugin_stops_the_pod_and_names_its_field() {
     let (pod, mut wrong) = (Fixture::new("plugins", &[]), Vec::new());
     for (key, field) in [

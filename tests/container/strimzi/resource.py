@@ -80,7 +80,7 @@ class Node:
             "log.dirs": ",".join(dirs), "metadata.log.dir": dirs[spec.metadata_volume],
             "authorizer.class.name": spec.authorizer,
             "super.users": f"User:CN={CLUSTER}-kafka,O=io.strimzi;User:CN=cluster-operator,O=io.strimzi",
-            "min.insync.replicas": 1, "corelog.shards": 1,
+            "min.insync.replicas": 1,
         }
         if spec.has_racks and self.is_broker:
             values["broker.rack"] = "${strimzidir:/opt/kafka/init:rack.id}"

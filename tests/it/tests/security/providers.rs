@@ -20,13 +20,20 @@ const PROVIDERS: [(&str, &str); 3] = [
     ("config.providers.maps.class", "io.strimzi.kafka.KubernetesConfigMapConfigProvider"),
 ];
 
-/// Serves until the tests end. Returns the port.
+/// In place of a status: the connection is closed without a response.
+pub const CLOSED: u16 = 0;
+
+/// Serves until the tests end. Returns the port. A 429 has `Retry-After: 1`.
 pub fn mock(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> u16 {
+    mock_at(0, respond)
+}
+
+pub fn mock_at(port: u16, respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> u16 {
     let store = data("server.pem");
     let settings =
         ::tls::Settings::of_client(&|key| key.ends_with("store.location").then_some(store.as_str()));
     let context = ::tls::Context::load(&settings.unwrap()).unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
         listener.incoming().flatten().filter_map(|socket| serve(&context, socket, &respond)).count()
@@ -47,8 +54,9 @@ fn serve(
         session.decrypt(&buffer[..size], |bytes| request.write(bytes).unwrap()).ok()?;
     }
     let request = String::from_utf8(request).unwrap();
-    let (status, body) = respond(&request);
-    let response = format!("HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    let (status, body) = Some(respond(&request)).filter(|(status, _)| *status != CLOSED)?;
+    let headers = if status == 429 { "retry-after: 1\r\n" } else { "" };
+    let response = format!("HTTP/1.1 {status} \r\n{headers}content-length: {}\r\n\r\n{body}", body.len());
     session.encrypt(response.as_bytes()).ok()?;
     session.close(&mut socket);
     Some(())

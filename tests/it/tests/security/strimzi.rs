@@ -1,6 +1,8 @@
 //! `corelog strimzi` on the built binary, with a mock of the Kubernetes API: probes, the agent and logging.
 
 use std::process::Command;
+use std::sync::mpsc::channel;
+use std::time::{Duration, Instant};
 
 use it::cluster::corelog;
 use it::folder::Folder;
@@ -9,7 +11,7 @@ use it::ports::free_ports;
 use serde_json::{Value, json};
 
 use crate::mechanisms::DATA;
-use crate::providers::{in_pod, mock, resources};
+use crate::providers::{CLOSED, in_pod, mock, mock_at, resources};
 use crate::{data, log_so_far, wait_for_line};
 
 const TLS: &str = "namespace=kafka\nsslKeyStoreSecretName=server\n";
@@ -38,7 +40,7 @@ impl Pod {
     fn configure(&self, lines: &str) {
         let text = "node.id=0\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n\
                     controller.quorum.voters=0@$controller\nlisteners=PLAINTEXT://$broker,CONTROLLER://$controller\n\
-                    log.dirs=$data\ncorelog.shards=1\ncorelog.admin.listener=127.0.0.1:0\n";
+                    log.dirs=$data\ncorelog.admin.listener=127.0.0.1:0\n";
         let text = format!("{text}{lines}")
             .replace("$controller", &self.node.controller().to_string())
             .replace("$broker", &self.node.address().to_string())
@@ -54,6 +56,7 @@ impl Pod {
     fn start(&mut self, variables: &[(&str, &str)]) {
         let mut command = Command::new(it::binary());
         in_pod(&mut command, self.api, self.node.folder())
+            .env("TMPDIR", self.node.folder().path())
             .envs(variables.iter().copied())
             .args(["strimzi", "run", "--config-dir"])
             .arg(self.node.folder().path())
@@ -112,7 +115,44 @@ fn pod_starts_without_a_warning_and_exposes_only_its_state_and_metrics() {
     assert_eq!(["/metrics", "/jolokia/version", "/"].map(|path| status(metrics, path)), [200, 404, 404]);
     let log = log_so_far(&pod.node);
     assert!(!log.contains("level=warn") && !log.contains("level=error"), "{log}");
+    let quotas = ["cpu.max", "cpu/cpu.cfs_quota_us"].map(|it| std::fs::read(format!("/sys/fs/cgroup/{it}")));
+    let has_cpu_limit = quotas.iter().flatten().any(|text| text[0].is_ascii_digit());
+    assert_eq!(
+        log.contains("the pod has no CPU limit; limiting the number of shards"),
+        !has_cpu_limit,
+        "{log}"
+    );
+    let copy = std::fs::read_to_string(pod.node.folder().join("strimzi.properties")).unwrap();
+    assert!(copy.contains("node.id=0\n"), "{copy}");
     assert!(pod.node.stop().success());
+}
+
+#[test]
+fn pod_is_live_while_the_api_server_is_down_or_busy_and_then_starts() {
+    let mut pod = Pod::new(
+        "config.providers=maps\nconfig.providers.maps.class=io.strimzi.kafka.KubernetesConfigMapConfigProvider\n\
+         broker.rack=${maps:site:rack}",
+    );
+    [pod.api] = free_ports();
+    pod.start(&[]);
+    pod.wait_for("live");
+    assert!(!passes(pod.probes, "ready"));
+
+    let ((failures, next_failure), (arrived, arrivals)) = (channel(), channel());
+    [CLOSED, 503].into_iter().for_each(|status| failures.send(status).unwrap());
+    let is_first_secret = std::cell::Cell::new(true);
+    mock_at(pod.api, move |request| {
+        if !request.contains("/secrets/") {
+            return next_failure
+                .try_recv()
+                .map_or_else(|_| resources(request), |status| (status, String::new()));
+        }
+        let _ = arrived.send(Instant::now());
+        if is_first_secret.replace(false) { (429, String::new()) } else { resources(request) }
+    });
+    pod.wait_for("ready");
+    let [rejected, retried] = [(); 2].map(|()| arrivals.recv().unwrap());
+    assert!(retried - rejected >= Duration::from_secs(1), "Retry-After is honoured");
 }
 
 #[test]
