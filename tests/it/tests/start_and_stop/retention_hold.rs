@@ -55,6 +55,20 @@ fn records_and_offsets_expire_by_the_held_time_until_the_file_is_removed() {
 }
 
 #[test]
+fn a_hold_is_logged_only_while_its_time_is_behind_the_clock() {
+    let ahead = i64::MAX.to_string();
+    let mut node = start(&ahead);
+    node.wait_until_it_serves();
+    for (text, message) in
+        [("15000", "retention by time is on hold"), (&ahead, "the retention hold has ended")]
+    {
+        assert_eq!(node.times_logged(message), 0);
+        node.folder().file("hold", text);
+        node.wait_until(message, |node| node.times_logged(message) == 1);
+    }
+}
+
+#[test]
 fn invalid_hold_file_fails_startup() {
     let mut node = start("yesterday");
     assert!(!node.wait().success());
