@@ -237,6 +237,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 Command::Open { transport, listener, address, user } => {
                     self.sockets.open(transport, listener, (address, user), self.now.mono, backend, events);
                 }
+                Command::Rejected { listener, address } => self.sockets.release(listener, address.ip()),
                 Command::Dialed { token, frame_size_max, result } => {
                     let result = result.and_then(|(transport, address)| {
                         let conn = self.sockets.insert(

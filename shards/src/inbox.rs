@@ -3,7 +3,6 @@
 //! Commands are rare compared with channel messages, so a lock is enough. The core checks a flag first.
 
 use std::net::SocketAddr;
-use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 
@@ -17,11 +16,12 @@ use crate::backend::Bell;
 use crate::net::transport::Transport;
 use crate::observer::PendingReport;
 use crate::stuck::LastReports;
-use crate::sys;
 
 pub enum Command {
     /// Serve this connection.
     Open { transport: Transport, listener: ListenerId, address: SocketAddr, user: Option<String> },
+    /// An `Open` whose socket the watchdog has closed. The acceptor still counts the connection.
+    Rejected { listener: ListenerId, address: SocketAddr },
     /// The result of connecting to another node.
     Dialed { token: Token, frame_size_max: usize, result: Result<(Transport, SocketAddr), DialError> },
     /// The listener id now refers to this name.
@@ -52,6 +52,7 @@ pub enum Command {
 pub struct Inbox {
     list: Mutex<Vec<Command>>,
     any: AtomicBool,
+    is_rejecting: AtomicBool,
     bell: Arc<Bell>,
     pub last_reports: LastReports,
 }
@@ -62,6 +63,7 @@ impl Inbox {
         Arc::new(Self {
             list: Mutex::default(),
             any: AtomicBool::new(false),
+            is_rejecting: AtomicBool::new(false),
             bell,
             last_reports: LastReports::default(),
         })
@@ -78,7 +80,7 @@ impl Inbox {
         self.bell.is_stuck()
     }
 
-    /// For a stuck core, also ends the connections and the queries that it has yet to take. Liveness probes
+    /// For a stuck core, also ends the queries that it has yet to take. Liveness probes
     /// succeed if `is_live`.
     pub fn set_stuck(&self, is_stuck: bool, is_live: bool) {
         self.bell.set_stuck(is_stuck);
@@ -87,11 +89,22 @@ impl Inbox {
             match command {
                 Command::Report(query) if is_stuck => self.last_reports.respond(query, is_live),
                 Command::Pulse(ack) if is_stuck && is_live => drop(ack.send(())),
-                Command::Open { ref transport, .. } if is_stuck => {
-                    sys::net::shut_down(transport.socket.as_raw_fd());
-                    list.push(command);
-                }
                 _ => list.push(command),
+            }
+        }
+    }
+
+    /// Whether the core is stuck and other brokers have taken over, so that a new client should ask those.
+    pub fn is_rejecting(&self) -> bool {
+        self.is_rejecting.load(Ordering::Relaxed)
+    }
+
+    /// Also closes the connections that a rejecting core has yet to take.
+    pub fn set_rejecting(&self, is_rejecting: bool) {
+        self.is_rejecting.store(is_rejecting, Ordering::Relaxed);
+        for command in self.list.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
+            if is_rejecting && let Command::Open { listener, address, .. } = *command {
+                *command = Command::Rejected { listener, address };
             }
         }
     }

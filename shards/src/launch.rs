@@ -392,7 +392,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let log = Box::new(move |line: LogLine| notify(core, line.into()));
         let mut files = Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log);
         // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it.
-        files.may_write_inline = Some(core) != self.quorum;
+        files.may_write_inline = setup.may_write_inline && Some(core) != self.quorum;
         let mut running = Loop::new(Parts {
             machine,
             backend,

@@ -67,7 +67,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::Close { conn } => self.sockets.close_when_flushed(conn, now),
             Effect::Move { conn, to, moved } => {
-                if let Some(moving) = self.sockets.depart(conn, moved, &mut self.backend, &mut self.events) {
+                let load = &self.hosts[usize::from(to.0)].load;
+                if let Some(moving) =
+                    self.sockets.depart(conn, moved, load, &mut self.backend, &mut self.events)
+                {
                     let is_known = self.channels.send(to, ChannelMessage::Connection(moving));
                     debug_assert!(is_known, "a move to a core that does not exist");
                 }
@@ -124,11 +127,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.emit_notice(Notice::Configured(Box::new(configured)));
             }
             Effect::SetLogLevel(level) => self.emit_notice(Notice::LogLevel(level)),
-            Effect::ShardStuck { shard, is_stuck, waits_for_disk } => {
+            Effect::ShareUsage { conn, usage } => self.sockets.share_usage(conn, usage),
+            Effect::ShardStuck { shard, is_stuck, waits_for_disk, handover } => {
                 let host = &self.hosts[usize::from(shard.0)];
                 host.inbox.set_stuck(is_stuck, waits_for_disk);
-                if is_stuck {
-                    host.load.sockets.shut_down();
+                host.inbox.set_rejecting(handover.is_some());
+                if let Some(handover) = handover {
+                    host.load.sockets.shut_down(&handover);
                 }
             }
             Effect::Ready => self.emit_notice(Notice::Ready),

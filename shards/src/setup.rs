@@ -130,6 +130,8 @@ pub struct Setup {
     pub remote_store: Option<Arc<objects::Store>>,
     /// The devices of the log dirs, each of which gets its own file threads.
     pub devices: Vec<u64>,
+    /// Whether shards append on their own threads while that is quick.
+    pub may_write_inline: bool,
     /// Receives log messages and lifecycle events. It runs on the cores, so it must be quick.
     pub notify: Notify,
     pub tuning: Tuning,
@@ -158,6 +160,7 @@ impl Setup {
             disk,
             remote_store: None,
             devices: Vec::new(),
+            may_write_inline: true,
             notify,
             tuning: Tuning::default(),
         }

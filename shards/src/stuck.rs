@@ -1,4 +1,4 @@
-//! Acts for a shard whose thread is stuck: ends its connections, and responds to the admin server's queries.
+//! Acts for a shard whose thread is stuck: closes connections, and responds to the admin server's queries.
 //!
 //! The watchdog of the `broker` crate decides that a shard is stuck. The shard itself only keeps the lists
 //! below current, once per connection and once per query.
@@ -6,18 +6,19 @@
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use broker::messages::usage::{Handover, Usage};
 use broker::metrics::TopicCounts;
 use broker::report::{CoreReport, Report, ReportRequest};
-use protocol::{Map, Set};
+use protocol::Map;
 
 use crate::net::sockets::Traffic;
 use crate::observer::{Observation, PendingReport};
 use crate::sys;
 
-/// The accepted sockets of a core. A socket is removed before it is closed or moved, so no descriptor here
-/// can have been reused.
+/// The accepted sockets of a shard, and those that are moving to it. A socket is removed before it is closed
+/// or moves on, so no descriptor here can have been reused.
 #[derive(Default)]
-pub struct OpenSockets(Mutex<Set<RawFd>>);
+pub struct OpenSockets(Mutex<Map<RawFd, Arc<Usage>>>);
 
 /// The counters that a core has last reported. Without them the node's sums would fall while it is stuck.
 #[derive(Default)]
@@ -34,17 +35,23 @@ struct Reported {
 type TopicsSlice = (Vec<(Option<Arc<str>>, TopicCounts)>, Option<usize>);
 
 impl OpenSockets {
-    pub fn insert(&self, socket: &OwnedFd) {
-        lock(&self.0).insert(socket.as_raw_fd());
+    pub fn insert(&self, socket: &OwnedFd, usage: Arc<Usage>) {
+        lock(&self.0).insert(socket.as_raw_fd(), usage);
+    }
+
+    pub fn get(&self, socket: &OwnedFd) -> Option<Arc<Usage>> {
+        lock(&self.0).get(&socket.as_raw_fd()).cloned()
     }
 
     pub fn remove(&self, socket: &OwnedFd) {
         lock(&self.0).remove(&socket.as_raw_fd());
     }
 
-    /// Disconnects the clients. The core closes the descriptors when it runs again.
-    pub fn shut_down(&self) {
-        lock(&self.0).drain().for_each(sys::net::shut_down);
+    /// Disconnects the clients that are better off elsewhere. The shard closes the descriptors when it runs
+    /// again.
+    pub fn shut_down(&self, handover: &Handover) {
+        let mut sockets = lock(&self.0);
+        sockets.extract_if(|_, usage| handover.maybe_cut(usage)).for_each(|(fd, _)| sys::net::shut_down(fd));
     }
 }
 

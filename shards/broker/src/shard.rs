@@ -49,6 +49,7 @@ pub struct Shard {
     partitions: Partitions,
     coordinators: Coordinators,
     coordinator_requests: InFlight,
+    postponed: stuck::Postponed,
     replicas: Replicas,
     shares: Shares,
     /// `None` without tiered storage.
@@ -74,6 +75,7 @@ impl Shard {
             partitions,
             coordinators: Coordinators::new(&node, for_coordinators),
             coordinator_requests: InFlight::default(),
+            postponed: stuck::Postponed::default(),
             replicas: Replicas::default(),
             shares: Shares::default(),
             tiered: identity.config.remote_log.is_some().then(Box::default),
@@ -330,6 +332,7 @@ impl Machine for Shard {
             Event::Security(update) => self.node.on_security_update(update, effects),
             Event::Accepted { conn, listener, address } => {
                 self.requests.connections().accept(now.mono, &self.node, (conn, listener, address), effects);
+                self.requests.connections().share_usage(conn, effects);
             }
             Event::Certified { conn, user } => self.requests.connections().certify(conn, &user),
             Event::Moved { conn, moved } => {

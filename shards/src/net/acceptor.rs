@@ -327,8 +327,10 @@ impl Acceptor {
     }
 
     fn hand_over(&mut self, listener: ListenerId, socket: OwnedFd, address: std::net::SocketAddr) {
-        let running = self.shards.iter().filter(|host| !host.inbox.is_stuck());
-        let least = running.min_by_key(|host| host.load.connections.load(Ordering::Relaxed));
+        // If all shards are stuck, the connection waits for one, unless other brokers have taken over.
+        let willing = self.shards.iter().filter(|host| !host.inbox.is_rejecting());
+        let least =
+            willing.min_by_key(|host| (host.inbox.is_stuck(), host.load.connections.load(Ordering::Relaxed)));
         let host = match &self.quorum {
             Some(quorum) if self.listeners.get(listener).for_controller || self.shards.is_empty() => {
                 Some(quorum)

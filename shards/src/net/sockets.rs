@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, ListenerId};
+use broker::messages::usage::Usage;
 use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
@@ -231,9 +232,6 @@ impl Sockets {
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             return false;
         }
-        if conn.listener.is_some() {
-            self.load.sockets.insert(&conn.transport.socket);
-        }
         if conn.wants_read() {
             conn.to_read = true;
             self.to_read.push_back(id);
@@ -278,7 +276,7 @@ impl Sockets {
     }
 
     /// Releases a closed connection from the acceptor's counts.
-    fn release(&self, listener: ListenerId, address: IpAddr) {
+    pub fn release(&self, listener: ListenerId, address: IpAddr) {
         self.load.left(self.limits.inter_broker != Some(listener));
         self.releases.put(listener, address);
     }
@@ -415,6 +413,13 @@ impl Sockets {
                 self.to_flush.push(id);
             }
             Err(ended) => self.end(id, ended, backend, events),
+        }
+    }
+
+    /// Lets the watchdog close the connection.
+    pub fn share_usage(&mut self, id: ConnId, usage: Arc<Usage>) {
+        if let Some(conn) = self.table.get(id) {
+            self.load.sockets.insert(&conn.transport.socket, usage);
         }
     }
 

@@ -5,10 +5,12 @@
 //! connection. Bytes in flight during a crash arrive soon or never.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, ListenerId};
 use broker::messages::moves::MovedConnection;
+use broker::messages::usage::{Handover, Usage};
 use bytes::{Bytes, BytesMut};
 use protocol::Map;
 use storage::FileRef;
@@ -48,6 +50,8 @@ pub struct Conn {
     /// The connection is moving to `core` and has not arrived yet.
     is_moving: bool,
     closing: bool,
+    /// `None` until a shard has accepted the connection.
+    usage: Option<Arc<Usage>>,
     frames: VecDeque<BytesMut>,
     out: VecDeque<Piece>,
     is_flushing: bool,
@@ -91,6 +95,7 @@ impl Net {
             is_stalled: false,
             is_moving: false,
             closing: false,
+            usage: None,
             frames: VecDeque::new(),
             out: VecDeque::new(),
             is_flushing: false,
@@ -153,10 +158,17 @@ impl Net {
         }
     }
 
-    /// Breaks all connections that a core has accepted.
-    pub fn disconnect_core(&mut self, queue: &mut Queue, run: u32, core: u16) {
+    pub fn share_usage(&mut self, number: usize, usage: Arc<Usage>) {
+        self.conns[number].usage = Some(usage);
+    }
+
+    /// Breaks the connections of a stuck core that the handover cuts.
+    pub fn disconnect_core(&mut self, queue: &mut Queue, run: u32, core: u16, handover: &Handover) {
         for number in 0..self.conns.len() {
-            if (self.conns[number].run, self.conns[number].core) == (run, core) {
+            let conn = &mut self.conns[number];
+            if (conn.run, conn.core) == (run, core)
+                && conn.usage.take_if(|it| handover.maybe_cut(it)).is_some()
+            {
                 self.disconnect(queue, number);
             }
         }

@@ -58,6 +58,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::request_head::RequestHead;
+use crate::messages::usage::Access;
 use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
@@ -150,14 +151,23 @@ impl Cx<'_> {
         let to = self.node.identity.owner(key);
         let requester = Requester::row_of(self.node.core, self.request, row);
         self.vote(to, REQUEST_VOTES);
+        // A Produce has recorded its partitions before their batches were validated.
+        if !matches!(query, PartitionRequest::Produce { .. }) {
+            self.client.record_use(key, Access::Repeatable);
+        }
         if to == self.node.core {
             return self.partitions.handle_request(self.now, self.node, requester, key, query, self.effects);
         }
-        if self.node.is_stuck(to) {
+        let is_stuck = self.node.is_stuck(to);
+        if is_stuck && !query.waits_for_stuck_owner() {
             return Some(self.partitions.reject_for_owner(self.now.mono, key, &query));
         }
         let message = Mesh::PartitionRequest { requester, key, request: query };
-        self.effects.push(Effect::Mesh { to, message });
+        if is_stuck {
+            self.node.send(to, message);
+        } else {
+            self.effects.push(Effect::Mesh { to, message });
+        }
         None
     }
 

@@ -34,6 +34,7 @@ use crate::messages::client::Client;
 use crate::messages::ids::PartitionKey;
 use crate::messages::job::{JobResult, ValidatedBatch};
 use crate::messages::partition::{PartitionRequest, ShardResponse, Transactional};
+use crate::messages::usage::Access;
 use crate::metrics::TopicSlot;
 use crate::node::{Node, TopicEntry};
 use crate::partitions::partition::error_response;
@@ -222,6 +223,7 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
             gather.fill(row, ShardResponse::Superseded);
             continue;
         }
+        cx.client.record_use(key, Access::Unrepeatable);
         let rules = ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..topic.rules };
         let verdict = match is_heavy(&records, &rules) {
             true => None,

@@ -26,6 +26,7 @@ use crate::api::gather::Gather;
 use crate::coordinators;
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::usage::Access;
 
 /// One producer's error codes, by topic and partition.
 type Results<'a> = BTreeMap<&'a str, BTreeMap<i32, ErrorCode>>;
@@ -84,6 +85,7 @@ fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marke
     }
     let client = Client { version: cx.head.version, ..Client::default() };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
+    cx.client.record_use(key, Access::Repeatable);
     coordinators::send_request(cx.node, requester, key, client, Request::WriteMarker(marker));
     None
 }

@@ -8,10 +8,11 @@ use protocol::Mono;
 use protocol::wire::Str;
 
 use crate::messages::client::{ANONYMOUS, Client};
-use crate::messages::ids::ListenerId;
+use crate::messages::ids::{ListenerId, PartitionKey};
 use crate::messages::moves::Affinity;
 use crate::messages::partition::Transactional;
 use crate::messages::quota::QuotaKind;
+use crate::messages::usage::Access;
 use crate::node::Node;
 
 /// Truncates names in log messages, since a client can send one of 32 KiB.
@@ -39,6 +40,15 @@ impl Client {
             share_session: Default::default(),
             fetch_session: 0,
             affinity: Affinity::default(),
+            usage: None,
+        }
+    }
+
+    /// Must be called before a request has any effect on the partition (`messages/usage.rs`).
+    #[inline]
+    pub fn record_use(&self, key: PartitionKey, access: Access) {
+        if let Some(usage) = &self.usage {
+            usage.record(key, access);
         }
     }
 

@@ -15,7 +15,8 @@
 //!   not.
 //! - A client that has shut down its sending side still gets its pending responses. Then the connection
 //!   closes.
-//! - Produces that arrived before a disconnect are still executed, and their responses are dropped.
+//! - Produces that arrived before a disconnect are still executed, and their responses are dropped. Not so if
+//!   the watchdog has closed the connection, since its client has long gone on elsewhere.
 //! - A queued frame holds its whole receive buffer. So reading pauses as soon as one frame is queued after a
 //!   pending request, or many after Produces.
 //!
@@ -30,6 +31,7 @@ pub mod reply;
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use protocol::{Map, Mono};
@@ -152,6 +154,13 @@ impl Connections {
         self.connections.insert(conn, connection);
     }
 
+    /// Lets the watchdog close a new connection while this shard is stuck.
+    pub fn share_usage(&mut self, conn: ConnId, effects: &mut Effects) {
+        if let Some(client) = self.client_mut(conn) {
+            effects.push(Effect::ShareUsage { conn, usage: Arc::clone(client.usage.insert(Arc::default())) });
+        }
+    }
+
     /// Returns `None` once the connection has been removed.
     #[must_use]
     pub fn client(&self, conn: ConnId) -> Option<&Client> {
@@ -225,7 +234,8 @@ impl Connections {
             connection.started.clear();
             connection.waiting.clear();
         }
-        let produces = connection.waiting.iter().take_while(|frame| is_produce(frame)).count();
+        let is_cut = connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut());
+        let produces = connection.waiting.iter().take_while(|frame| !is_cut && is_produce(frame)).count();
         connection.waiting.truncate(produces);
         if connection.is_over() {
             self.connections.remove(&conn);
@@ -291,6 +301,10 @@ impl Connections {
             return None;
         }
         let is_produce = is_produce(connection.waiting.front()?);
+        if connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut()) {
+            connection.close_with(conn, &[], effects);
+            return None;
+        }
         if let Some(last) = connection.started.back()
             && !(is_produce && last.is_produce && connection.started.len() < PRODUCES_IN_FLIGHT_MAX)
         {
@@ -573,6 +587,22 @@ mod tests {
         assert_eq!(sent(&effects), b"");
         reply(&mut connections, started[0], b"a", &mut effects);
         assert_eq!(sent(&effects), b"abc");
+    }
+
+    #[test]
+    fn no_request_starts_from_a_connection_that_the_watchdog_has_cut() {
+        for (frame, is_closed) in [(produce(), false), (produce(), true), (other(), false)] {
+            let (mut connections, mut effects) = (connections(), Effects::default());
+            connections.share_usage(CONN, &mut effects);
+            let Some(Effect::ShareUsage { usage, .. }) = effects.list.pop() else { panic!("it is shared") };
+            connections.on_frame(CONN, frame, &mut effects);
+            assert!(crate::messages::usage::Handover::default().maybe_cut(&usage));
+            if is_closed {
+                connections.on_closed(CONN);
+            }
+            assert_eq!(start_all(&mut connections, &mut effects), []);
+            assert!(connections.is_empty() || matches!(effects.list[..], [Effect::Close { .. }]));
+        }
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! A shard's requests to the coordinators of other shards, so that they can fail if such a shard gets stuck.
+//! A shard's requests to the coordinators of other shards, so that they can fail if such a shard is stuck
+//! and its coordinator has moved to another broker.
 //!
 //! A request moves to the other shard, so its error response is built beforehand. Few requests pay for that,
 //! since connections move to their coordinators.
@@ -9,20 +10,27 @@ use protocol::{ErrorCode, Map};
 
 use super::any::AnyResponse;
 use crate::messages::coordinator::CoordinatorRequest;
-use crate::messages::ids::{CoreId, Requester};
+use crate::messages::ids::{CoreId, PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
+use crate::node::Node;
 
 #[derive(Default)]
 pub struct InFlight {
-    errors: Map<(CoreId, Requester), AnyResponse>,
+    errors: Map<(CoreId, Requester), (PartitionKey, AnyResponse)>,
     /// How many late responses are still to come. A retry may have the same requester.
     late_counts: Map<(CoreId, Requester), u32>,
 }
 
 impl InFlight {
-    pub fn on_sent(&mut self, to: CoreId, requester: Requester, sent: &CoordinatorRequest) {
+    pub fn on_sent(
+        &mut self,
+        to: CoreId,
+        requester: Requester,
+        key: PartitionKey,
+        sent: &CoordinatorRequest,
+    ) {
         let error = AnyResponse::error(&sent.request, sent.client.version, ErrorCode::NotCoordinator);
-        self.errors.insert((to, requester), error);
+        self.errors.insert((to, requester), (key, error));
     }
 
     /// Returns whether the response is to be delivered.
@@ -34,9 +42,9 @@ impl InFlight {
         ) || self.complete((from, requester))
     }
 
-    /// The error responses for the requests that wait for `shard`.
-    pub fn fail(&mut self, shard: CoreId) -> impl Iterator<Item = (Requester, ShardResponse)> {
-        self.errors.extract_if(move |(to, _), _| *to == shard).map(|(key, error)| {
+    /// The error responses for the requests that need not wait any longer.
+    pub fn fail_abandoned(&mut self, node: &Node) -> impl Iterator<Item = (Requester, ShardResponse)> {
+        self.errors.extract_if(|_, (key, _)| node.is_abandoned(*key)).map(|(key, (_, error))| {
             *self.late_counts.entry(key).or_default() += 1;
             (key.1, error.into())
         })

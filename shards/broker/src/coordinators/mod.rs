@@ -461,11 +461,11 @@ impl Coordinators {
         }
     }
 
-    /// Retries the markers that wait for a stuck shard, so that they follow their partitions' new leaders.
-    pub fn on_shard_stuck(&mut self, turn: &mut Turn<'_>, shard: CoreId) {
+    /// Retries the markers that wait for a stuck shard although their partitions have new leaders.
+    pub fn resend_abandoned_markers(&mut self, turn: &mut Turn<'_>) {
         for key in Vec::from_iter(self.hosts.keys().copied()) {
             if let Some(Host { state: State::Serving(served), .. }) = self.hosts.get_mut(&key) {
-                served.markers.resend_from(shard);
+                served.markers.resend_abandoned(turn.node);
                 self.settle(turn, key);
             }
         }

@@ -11,6 +11,7 @@
 //! Invariant: a probation follows only a resignation. A fault during which no other broker could take over
 //! ends at once.
 
+mod handover;
 pub mod metadata_log;
 pub mod replica;
 mod successors;

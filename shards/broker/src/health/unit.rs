@@ -88,7 +88,10 @@ impl Unit {
             return false;
         }
         let (level, message) = match (self.subject, was_stuck) {
-            (Subject::Shard(_), false) => (Level::Error, "shard is stuck; closing its connections"),
+            (Subject::Shard(_), false) => (
+                Level::Error,
+                "shard is stuck; its requests wait until it runs again or their partitions move",
+            ),
             (Subject::Dir(_), false) => (Level::Error, "log dir is stuck; its disk does not respond"),
             (Subject::Shard(_), true) => (Level::Info, "shard is running again"),
             (Subject::Dir(_), true) => (Level::Info, "log dir responds again"),

@@ -8,7 +8,9 @@
 //! Invariants:
 //! - A stall is measured in samples, so a pause of the whole process adds at most one interval to it.
 //! - A replica leaves only while another in-sync replica is known to work (`successors`).
-//! - A replica that still takes writes leaves only if its partition stays writable.
+//! - A follower, or a replica that still takes writes, leaves only if its partition stays writable. Otherwise
+//!   the pending produces would fail although their batches stay in the leader's log.
+//! - No request fails before the metadata shows another leader (`handover`).
 //! - A shard is sent the suspension before the controller is sent the assignment.
 //! - No probation keeps a partition below `min.insync.replicas`.
 
@@ -160,11 +162,11 @@ impl Watchdog {
         for unit in self.units.iter_mut().rev() {
             let has_changed = unit.sample(node, elapsed_ms, self.timeout_ms, effects);
             let (Subject::Shard(shard), is_stuck) = (unit.subject, unit.is_stuck()) else { continue };
-            // The effect is repeated for connections that were still in their TLS handshake, and for
-            // liveness probes.
+            // The effect is repeated as partitions move, and for liveness probes.
             if has_changed || is_stuck {
                 let waits_for_disk = node.identity.dirs.iter().any(|dir| dir.activity.is_suspect());
-                effects.push(Effect::ShardStuck { shard, is_stuck, waits_for_disk });
+                let handover = is_stuck.then(|| node.handover()).flatten().map(Box::new);
+                effects.push(Effect::ShardStuck { shard, is_stuck, waits_for_disk, handover });
             }
             if has_changed {
                 node.set_stuck(shard, is_stuck);
@@ -193,8 +195,12 @@ impl Watchdog {
                         wanted.push(id);
                     }
                 }
-                let may_leave = self.units[unit].blocks_writes
-                    || (now < self.controller_until && working_count >= min_isr(node, key, partition));
+                let stays_writable = working_count >= min_isr(node, key, partition);
+                let may_leave = if self.units[unit].blocks_writes {
+                    stays_writable || partition.leader == node.identity.id
+                } else {
+                    stays_writable && now < self.controller_until
+                };
                 if working_count > 0 && may_leave && self.units[unit].is_stuck() {
                     leaving.push((key, unit));
                     let suspension = Suspension { unit, pending_until: now.after_ms(ASSIGNMENT_MS) };

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::ids::ListenerId;
 use super::moves::Affinity;
 use super::partition::Transactional;
+use super::usage::Usage;
 
 /// The principal of a client that has not authenticated.
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
@@ -45,4 +46,6 @@ pub struct Client {
     /// The session of its last Fetch; 0 for none.
     pub fetch_session: i32,
     pub affinity: Affinity,
+    /// Set for the connections of shards.
+    pub usage: Option<Arc<Usage>>,
 }

@@ -155,12 +155,21 @@ pub enum Effect {
     /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given
     /// at startup.
     SetLogLevel(Level),
-    /// Closes a stuck shard's connections from outside and gives it no new ones, or ends that.
+    /// Shares a new connection's [`Usage`] with whoever performs [`Effect::ShardStuck`]. It follows the
+    /// connection to other shards.
+    ShareUsage {
+        conn: ConnId,
+        usage: Arc<Usage>,
+    },
+    /// Gives new connections to other shards than a stuck one, or ends that.
     ShardStuck {
         shard: CoreId,
         is_stuck: bool,
         /// A restart would not help then, so the shard still counts as live.
         waits_for_disk: bool,
+        /// Closes, from outside, the shard's connections that [`Handover::maybe_cut`] cuts and those that it
+        /// has yet to take.
+        handover: Option<Box<Handover>>,
     },
     /// This broker is registered, unfenced and caught up.
     Ready,
@@ -171,6 +180,7 @@ pub enum Effect {
 }
 
 const _: () = assert!(size_of::<Effect>() <= 168);
+use super::usage::{Handover, Usage};
 
 /// Connections per second allowed from an IP address; `None` is the default for all other addresses
 /// (KIP-612).

@@ -106,6 +106,17 @@ pub struct PartitionKey {
     pub partition: PartitionIndex,
 }
 
+impl PartitionKey {
+    /// A hash that is the same on all nodes, and consecutive for the partitions of a topic.
+    #[inline]
+    #[must_use]
+    pub fn mixed(self) -> u64 {
+        let id = u128::from_be_bytes(self.topic.0);
+        let mixed = (id as u64 ^ (id >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        mixed.wrapping_add(self.partition.0 as u64)
+    }
+}
+
 /// A pending client request, on the core of its connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct RequestRef {

@@ -34,3 +34,4 @@ pub mod share_session;
 pub mod telemetry;
 pub mod tiered;
 pub mod timer;
+pub mod usage;

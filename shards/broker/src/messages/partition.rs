@@ -73,6 +73,21 @@ pub enum PartitionRequest {
     DescribeProducers,
 }
 
+impl PartitionRequest {
+    /// False for what a fetcher sends. Those requests span shards, so one that is stuck must not hold them up.
+    #[must_use]
+    pub fn waits_for_stuck_owner(&self) -> bool {
+        !matches!(
+            self,
+            Self::Fetch(_)
+                | Self::FetchRemote(_)
+                | Self::FetchAfterCorruption { .. }
+                | Self::OffsetForLeaderEpoch { .. }
+                | Self::Subscribe
+        )
+    }
+}
+
 use super::idle::IdleSnapshot;
 use super::ids::PartitionKey;
 use super::share::ShareResponse;

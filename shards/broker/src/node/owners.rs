@@ -52,7 +52,7 @@ impl Owners {
 
     /// The shard that the partition hashes to. It is the same on all nodes with the same shard count.
     pub(crate) fn by_hash(&self, key: PartitionKey) -> CoreId {
-        CoreId((hash(key) % u64::from(self.shards)) as u16)
+        CoreId((key.mixed() % u64::from(self.shards)) as u16)
     }
 
     #[cold]
@@ -62,13 +62,6 @@ impl Owners {
 
     #[inline]
     fn slot(&self, key: PartitionKey) -> &AtomicU16 {
-        &self.slots[usize::from(hash(key) as u16)]
+        &self.slots[usize::from(key.mixed() as u16)]
     }
-}
-
-#[inline]
-fn hash(key: PartitionKey) -> u64 {
-    let id = u128::from_be_bytes(key.topic.0);
-    let mixed = (id as u64 ^ (id >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-    mixed.wrapping_add(key.partition.0 as u64)
 }

@@ -235,8 +235,8 @@ impl Shard {
             } else if self.node.is_stuck(to) {
                 self.send_to_stuck(now, to, message, effects);
             } else {
-                if let Mesh::CoordinatorRequest { requester, request, .. } = &message {
-                    self.coordinator_requests.on_sent(to, *requester, request);
+                if let Mesh::CoordinatorRequest { requester, key, request } = &message {
+                    self.coordinator_requests.on_sent(to, *requester, *key, request);
                 }
                 effects.push(Effect::Mesh { to, message });
             }
@@ -298,6 +298,9 @@ impl Shard {
                 self.with_tiered(now, effects, |tiered, turn| tiered.publish(turn, &image, &published.delta));
                 if !published.delta.brokers.is_empty() {
                     self.links.on_brokers_changed(&self.node, effects);
+                }
+                if !self.node.stuck_shards.is_empty() && !published.delta.topics.is_empty() {
+                    self.release_from_stuck_shards(now, effects);
                 }
                 if self.node.core == CoreId(0) {
                     reconfigure_io(&before, &self.node, &published.delta, effects);

@@ -1,38 +1,101 @@
-//! What a shard does while another one is stuck: it rejects that shard's requests with retriable errors.
+//! What a shard does with requests for one that is stuck: it keeps them until that shard runs again, or until
+//! another broker leads their partitions. Only fetches are rejected at once.
 //!
-//! Invariant: a client cannot make the channel to a stuck shard grow by retrying.
+//! Invariants:
+//! - a request that is rejected here has not been executed, and never will be;
+//! - the kept requests reach their shard in order;
+//! - a client cannot make them, or the channel to a stuck shard, grow by retrying.
 
-use protocol::{ErrorCode, Now};
+use std::collections::VecDeque;
+
+use protocol::{ErrorCode, Mono, Now};
 
 use super::Shard;
 use crate::coordinators::Coordinators;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::SessionTransfer;
-use crate::messages::ids::CoreId;
+use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::share::{ShareMessage, ShareResponse};
+
+/// Twice the longest default request timeout of the common clients, so they have given up by then.
+const WAIT_MS_MAX: i64 = 120_000;
+
+/// The requests that wait for stuck shards, oldest first.
+#[derive(Default)]
+pub(super) struct Postponed(VecDeque<PostponedRequest>);
+
+struct PostponedRequest {
+    to: CoreId,
+    key: PartitionKey,
+    until: Mono,
+    message: Mesh,
+}
 
 impl Shard {
     pub(super) fn on_shard_stuck(&mut self, now: Now, shard: CoreId, is_stuck: bool, effects: &mut Effects) {
         self.node.set_stuck(shard, is_stuck);
         if is_stuck {
-            self.partitions.responses.extend(self.coordinator_requests.fail(shard));
-            let (requests, mut turn) = self.requests(now, effects);
-            requests.on_shard_stuck(&mut turn, shard);
-            let (coordinators, mut turn) = self.coordinators(now, effects);
-            coordinators.on_shard_stuck(&mut turn, shard);
-        } else {
-            self.partitions.replication.slow.excuse_followers(now.mono, &self.node.identity);
-            if shard != self.node.core {
-                self.node.send(shard, Mesh::BatchesRejected(self.partitions.take_rejected(shard)));
+            return self.release_from_stuck_shards(now, effects);
+        }
+        self.partitions.replication.slow.excuse_followers(now.mono, &self.node.identity);
+        if shard != self.node.core {
+            self.node.send(shard, Mesh::BatchesRejected(self.partitions.take_rejected(shard)));
+        }
+        for request in std::mem::take(&mut self.postponed.0) {
+            if request.to == shard {
+                self.node.send(shard, request.message);
+            } else {
+                self.postponed.0.push_back(request);
             }
         }
     }
 
-    /// Responds to a request in the place of the stuck shard `to`. Any other message waits in the channel.
+    /// A shard has become stuck, or the metadata has changed while one is.
+    #[cold]
+    pub(super) fn release_from_stuck_shards(&mut self, now: Now, effects: &mut Effects) {
+        for request in std::mem::take(&mut self.postponed.0) {
+            if self.node.is_abandoned(request.key) {
+                self.reject(now, request.to, request.message, effects);
+            } else {
+                self.postponed.0.push_back(request);
+            }
+        }
+        self.partitions.responses.extend(self.coordinator_requests.fail_abandoned(&self.node));
+        let (requests, mut turn) = self.requests(now, effects);
+        requests.release_from_stuck_shards(&mut turn);
+        let (coordinators, mut turn) = self.coordinators(now, effects);
+        coordinators.resend_abandoned_markers(&mut turn);
+    }
+
     #[cold]
     pub(super) fn send_to_stuck(&mut self, now: Now, to: CoreId, message: Mesh, effects: &mut Effects) {
+        let key = match &message {
+            Mesh::PartitionRequest { key, request, .. } => request.waits_for_stuck_owner().then_some(*key),
+            Mesh::CoordinatorRequest { key, .. } => Some(*key),
+            Mesh::Share(share) => match &**share {
+                ShareMessage::Acknowledge { key, .. } => Some(*key),
+                _ => None,
+            },
+            _ => None,
+        };
+        let Some(key) = key.filter(|key| !self.node.is_abandoned(*key)) else {
+            return self.reject(now, to, message, effects);
+        };
+        while let Some(expired) = self.postponed.0.pop_front_if(|request| request.until <= now.mono) {
+            self.reject(now, expired.to, expired.message, effects);
+        }
+        self.postponed.0.push_back(PostponedRequest {
+            to,
+            key,
+            until: now.mono.after_ms(WAIT_MS_MAX),
+            message,
+        });
+    }
+
+    /// Responds to a request in the place of the stuck shard `to`. Any other message waits in the channel.
+    fn reject(&mut self, now: Now, to: CoreId, message: Mesh, effects: &mut Effects) {
         const ERROR: ErrorCode = ErrorCode::NotLeaderOrFollower;
         let (requester, response) = match &message {
             Mesh::PartitionRequest { requester, key, request } => {

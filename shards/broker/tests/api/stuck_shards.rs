@@ -5,10 +5,11 @@ use broker::messages::mesh::Mesh;
 use broker::{CoreId, Event};
 use protocol::client::fetch::FetchRequest;
 use protocol::client::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use protocol::client::produce::ProduceResponse;
 use protocol::{ErrorCode, PartitionIndex};
 use sim::rig::Rig;
-use sim::rig::clients::PLAIN;
-use sim::rig::records::uuid;
+use sim::rig::clients::{PLAIN, Sent};
+use sim::rig::records::{broker, partition_in, uuid};
 
 use crate::connection_moves::{fetch, node, owner, send};
 use crate::disk_faults::fetch_from;
@@ -21,19 +22,58 @@ fn set_stuck(rig: &mut Rig, is_stuck: bool) {
     rig.deliver(owner(rig, 1), Event::Mesh { from, message: Mesh::ShardStuck { shard, is_stuck } });
 }
 
+/// Broker 2 takes over a partition of the topic with this id.
+fn elect_other(rig: &mut Rig, topic: u8, index: i32) {
+    rig.apply(&[broker(2, false), partition_in(6, topic, index, &[1, 2], &[2], 2)]);
+}
+
+/// The error code and the base offset.
+fn outcome(rig: &mut Rig, sent: Sent<ProduceResponse<'static>>) -> Option<(i16, i64)> {
+    let response = rig.take_response(sent)?;
+    let row = &response.responses[0].partition_responses[0];
+    Some((row.error_code, row.base_offset))
+}
+
 #[test]
-fn pending_and_new_produces_for_a_stuck_shard_get_a_retriable_error() {
+fn produces_for_a_stuck_shard_wait_and_are_executed_once_and_in_order() {
     let (mut rig, conn) = node(&[]);
     rig.hold().appends = true;
     let [pending, of_other_shard] = [0, 2].map(|partition| send(&mut rig, conn, partition));
     set_stuck(&mut rig, true);
-    let new = send(&mut rig, conn, 0);
+    let [second, third] = [0, 0].map(|partition| send(&mut rig, conn, partition));
+    elect_other(&mut rig, 1, 3);
+    rig.pass(60_000);
+    assert_eq!(outcome(&mut rig, pending), None);
     rig.release();
     set_stuck(&mut rig, false);
     let later = send(&mut rig, conn, 0);
-    let codes = [pending, of_other_shard, new, later]
-        .map(|sent| rig.take_response(sent).map(|it| it.responses[0].partition_responses[0].error_code));
-    assert_eq!(codes, [NOT_LEADER, 0, NOT_LEADER, 0].map(Some));
+    let outcomes = [pending, of_other_shard, second, third, later].map(|sent| outcome(&mut rig, sent));
+    assert_eq!(outcomes, [0, 0, 1, 2, 3].map(|offset| Some((0, offset))));
+}
+
+#[test]
+fn produces_for_a_stuck_shard_fail_once_their_partition_has_another_leader() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().appends = true;
+    let pending = send(&mut rig, conn, 0);
+    set_stuck(&mut rig, true);
+    let postponed = send(&mut rig, conn, 0);
+    let stuck = owner(&rig, 0);
+    rig.freeze(stuck, 60_000);
+    elect_other(&mut rig, 1, 0);
+    let new = send(&mut rig, conn, 0);
+    assert_eq!([pending, postponed, new].map(|sent| outcome(&mut rig, sent)), [Some((NOT_LEADER, -1)); 3]);
+}
+
+#[test]
+fn retries_for_a_shard_that_stays_stuck_do_not_pile_up() {
+    let (mut rig, conn) = node(&[]);
+    set_stuck(&mut rig, true);
+    let given_up = send(&mut rig, conn, 0);
+    rig.pass(120_000);
+    let retry = send(&mut rig, conn, 0);
+    set_stuck(&mut rig, false);
+    assert_eq!([given_up, retry].map(|sent| outcome(&mut rig, sent)), [Some((NOT_LEADER, -1)), Some((0, 0))]);
 }
 
 #[test]
@@ -49,8 +89,8 @@ fn fetch_session_at_the_end_of_a_stuck_shards_partition_gets_a_retriable_error()
 }
 
 #[test]
-fn pending_group_request_fails_only_if_its_coordinators_shard_is_stuck() {
-    for (distance, expected) in [(0, ErrorCode::NotCoordinator), (2, ErrorCode::None)] {
+fn pending_group_request_for_a_stuck_shard_fails_only_if_its_coordinator_moves() {
+    for (moves, expected) in [(true, ErrorCode::NotCoordinator), (false, ErrorCode::None)] {
         let (mut rig, _) = node(&[("group.initial.rebalance.delay.ms", "1000")]);
         rig.topic("__consumer_offsets", 2, 1);
         let key = PartitionKey { topic: uuid(2), partition: PartitionIndex(0) };
@@ -65,8 +105,12 @@ fn pending_group_request_fails_only_if_its_coordinators_shard_is_stuck() {
             ..Default::default()
         };
         let sent = rig.send_over(conn, 3, &join);
-        let message = Mesh::ShardStuck { shard: CoreId((coordinator + distance) % shards), is_stuck: true };
+        let message = Mesh::ShardStuck { shard: CoreId(coordinator), is_stuck: true };
         rig.deliver((coordinator + 1) % shards, Event::Mesh { from: CoreId(shards), message });
+        if moves {
+            rig.freeze(coordinator, 60_000);
+            elect_other(&mut rig, 2, 0);
+        }
         rig.pass(3_000);
         assert_eq!(rig.take_response(sent).map(|it| it.error_code), Some(expected.code()));
     }

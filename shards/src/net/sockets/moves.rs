@@ -15,6 +15,7 @@ use protocol::Mono;
 
 use super::Sockets;
 use crate::backend::{Backend, WatchKey};
+use crate::net::acceptor::Load;
 use crate::net::conn::Conn;
 
 /// Undelivered input is copied, so a connection that has buffered more stays where it is.
@@ -41,14 +42,19 @@ impl Sockets {
         &mut self,
         id: ConnId,
         moved: Box<MovedConnection>,
+        to: &Load,
         backend: &mut B,
         events: &mut Vec<Event>,
     ) -> Option<Box<Moving>> {
-        self.table.get(id)?;
+        let usage = self.load.sockets.get(&self.table.get(id)?.transport.socket);
         let Some(socket) = self.detach(id, backend) else {
             events.push(Event::Moved { conn: id, moved });
             return None;
         };
+        // The new shard may get stuck before it adopts the connection.
+        if let Some(usage) = usage {
+            to.sockets.insert(&socket.conn.transport.socket, usage);
+        }
         Some(Box::new(Moving { socket, moved }))
     }
 

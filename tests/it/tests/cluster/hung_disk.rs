@@ -1,15 +1,94 @@
-//! A node's only disk hangs under load: a frozen file system, with the metadata log on it too.
+//! Disks that hang, as frozen file systems: what moves, and what waits.
 
 use std::io::Read;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
-use it::cluster::{BOTH, Cluster, Voters, partitions, wait_until};
-use it::node::free_ports;
+use client::{Connection, ProduceOptions};
+use it::cluster::{BOTH, Cluster, Voters, connect, partitions, wait_until};
+use it::node::{Node, free_ports};
 use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
 
 use it::load::Load;
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Timestamp};
+
+/// The watchdog acts after a second.
+const FAST: [(&str, &str); 2] = [("corelog.failover", "fast"), ("corelog.shards", "1")];
+
+fn patient(address: SocketAddr) -> Connection {
+    let mut connection = connect(address).expect("it listens");
+    connection.set_timeout(Duration::from_secs(60)).expect("it is not zero");
+    connection
+}
+
+/// Returns the record's offset.
+fn produce(connection: &mut Connection, topic: &str, partition: i32, size: usize) -> Option<i64> {
+    let mut batch = BatchBuilder::new(Offset(0));
+    batch.append(Timestamp(-1), None, Some(&vec![0; size]), []);
+    let produced = connection.produce(topic, partition, &batch.finish(), &ProduceOptions::default());
+    produced.ok().map(|it| it.base_offset.0)
+}
+
+/// The watchdog finds a shard stuck, or after a slow write, when appends go through worker threads, its log dir.
+fn wait_until_stuck(node: &Node) {
+    wait_until("the watchdog notices", || node.times_logged(" is stuck") > 0);
+}
+
+#[test]
+fn produces_wait_for_a_stalled_disk_if_no_other_broker_can_take_over() {
+    let mut node = Node::format("stall", &FAST);
+    let Some(disk) = Tmpfs::ext4_under(&node.data(), 256) else {
+        return it::skipped("no ext4 image can be mounted here");
+    };
+    node.start();
+    let (address, mut connection) = (node.address(), patient(node.address()));
+    connection.create_topic("t", 1, 1, &[]).expect("the node runs");
+    node.wait_for_leaders("t", 1);
+    assert_eq!(produce(&mut connection, "t", 0, 1), Some(0));
+
+    let frozen = disk.freeze();
+    let pending = std::thread::spawn(move || produce(&mut connection, "t", 0, 1));
+    wait_until_stuck(&node);
+    let of_new_connection = std::thread::spawn(move || produce(&mut patient(address), "t", 0, 1));
+    std::thread::sleep(Duration::from_millis(500));
+    drop(frozen);
+    assert_eq!([pending, of_new_connection].map(|it| it.join().ok().flatten()), [Some(1), Some(2)]);
+    assert!(node.stop().success());
+}
+
+#[test]
+fn stuck_shard_keeps_the_connection_of_a_partition_that_cannot_move() {
+    if !crate::is_full() {
+        return it::skipped("it waits for the default watchdog timeout; set CLUSTER_FULL=1");
+    }
+    let settings = [("corelog.shards", "1"), ("broker.session.timeout.ms", "600000")];
+    let mut cluster = Cluster::format("beside", &[BOTH; 3], Voters::Static, &settings);
+    let Some(disk) = Tmpfs::ext4_under(&cluster[1].data(), 256) else {
+        return it::skipped("no ext4 image can be mounted here");
+    };
+    cluster.start(cluster.ids());
+    let [alone, replicated] = [("alone", 1), ("t", 3)].map(|(topic, factor)| {
+        cluster.create(topic, 3, factor);
+        let all = cluster.wait_for(topic, "all are in sync", |it| it.isr.len() == it.replicas.len());
+        all.iter().position(|it| it.leader == 1).expect("each broker leads one") as i32
+    });
+    let [mut of_both, mut of_replicated] = [(); 2].map(|()| patient(cluster[1].address()));
+    assert_eq!(produce(&mut of_both, "alone", alone, 1), Some(0));
+    assert_eq!(produce(&mut of_both, "t", replicated, 1), Some(0));
+    assert_eq!(produce(&mut of_replicated, "t", replicated, 1), Some(1));
+
+    let frozen = disk.freeze();
+    let pending = std::thread::spawn(move || produce(&mut of_both, "alone", alone, 1));
+    assert_eq!(produce(&mut of_replicated, "t", replicated, 1), None);
+    wait_until("the partition has moved", || {
+        partitions(cluster[2].address(), "t").is_some_and(|all| all.iter().all(|it| it.leader != 1))
+    });
+    drop(frozen);
+    assert_eq!(pending.join().ok().flatten(), Some(1));
+    assert_eq!(produce(&mut patient(cluster[1].address()), "alone", alone, 1), Some(2));
+}
 
 #[test]
 fn node_with_a_hung_disk_gives_up_its_partitions_and_rejoins_after_the_thaw() {

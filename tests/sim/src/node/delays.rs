@@ -58,9 +58,13 @@ impl RunningNode {
         dirs.iter().filter_map(|dir| self.delay(now, dir, operation)).max()
     }
 
-    /// Whether a core would append to this file inline.
+    /// Whether a core would append to this file inline. Log dirs that do not hang together are on different
+    /// devices, and then it never does.
     pub(super) fn is_inline(&self, core: u16, path: &Path) -> bool {
+        let is_one_device =
+            |disk: &DiskDelay| self.identity.dirs.iter().all(|dir| disk.dirs.contains(&dir.path));
         core < self.shards
+            && self.delays.disk.as_ref().is_none_or(is_one_device)
             && !self.identity.dirs.iter().any(|dir| path.starts_with(&dir.path) && dir.activity.is_suspect())
     }
 }

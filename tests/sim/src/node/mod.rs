@@ -74,6 +74,8 @@ struct Core {
     frozen_until: u64,
     /// The watchdog has found it stuck.
     is_stuck: bool,
+    /// It is stuck, and other brokers have taken over.
+    is_rejecting: bool,
     stopped: bool,
     files: Files,
 }
@@ -212,6 +214,7 @@ impl RunningNode {
                 timer_at: 0,
                 frozen_until: 0,
                 is_stuck: false,
+                is_rejecting: false,
                 files: Files::default(),
             }
         });
@@ -403,8 +406,9 @@ impl RunningNode {
             }
             SimEvent::Deliver(core, event) => Some((core, event)),
             SimEvent::Opened(conn, event) => {
-                let is_running = |core: &u16| !self.cores[usize::from(*core)].is_stuck;
-                match [net.get(conn).core].into_iter().chain(0..self.shards).find(is_running) {
+                let cores = [net.get(conn).core].into_iter().chain(0..self.shards);
+                let willing = cores.filter(|core| !self.cores[usize::from(*core)].is_rejecting);
+                match willing.min_by_key(|core| self.cores[usize::from(*core)].is_stuck) {
                     Some(core) => net.assign(conn, core),
                     None => net.disconnect(queue, conn),
                 }
@@ -608,10 +612,12 @@ impl RunningNode {
             Effect::Log(line) => self.log(queue, core, &line),
             // Connections are not limited here.
             Effect::Reconfigure(..) | Effect::SetLogLevel(_) => {}
-            Effect::ShardStuck { shard, is_stuck, .. } => {
-                let was_stuck = std::mem::replace(&mut self.cores[usize::from(shard.0)].is_stuck, is_stuck);
-                if is_stuck && !was_stuck {
-                    net.disconnect_core(queue, self.run, shard.0);
+            Effect::ShareUsage { conn, usage } => net.share_usage(conn_of(net, conn), usage),
+            Effect::ShardStuck { shard, is_stuck, handover, .. } => {
+                let stuck = &mut self.cores[usize::from(shard.0)];
+                (stuck.is_stuck, stuck.is_rejecting) = (is_stuck, handover.is_some());
+                if let Some(handover) = handover {
+                    net.disconnect_core(queue, self.run, shard.0, &handover);
                 }
             }
             Effect::Ready => self.ready = true,

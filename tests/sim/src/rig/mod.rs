@@ -332,6 +332,12 @@ impl Rig {
         }
     }
 
+    /// Stalls a core for this long.
+    pub fn freeze(&mut self, core: u16, ms: u64) {
+        let Stage { node, queue, .. } = &mut self.stage;
+        node.as_mut().expect("it runs").freeze(core, queue.now() + ms * MS);
+    }
+
     /// Delivers an event to a core.
     pub fn deliver(&mut self, core: u16, event: Event) {
         let Stage { node, queue, .. } = &mut self.stage;

@@ -27,6 +27,7 @@ use crate::messages::fetch_session::{FetchScope, FollowerSession};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::{FetchParams, FetchResult, FetchedBy};
 use crate::messages::timer::Timer;
+use crate::messages::usage::Access;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 use crate::partitions::Partitions;
@@ -119,6 +120,7 @@ pub(super) fn cached_result(
     let result = cx.fetch_sessions.idle.result(key, params)?;
     cx.node.metrics.topics.of(fetch.place(row.topic)).fetches += 1;
     cx.vote(cx.node.identity.owner(key), REQUEST_VOTES);
+    cx.client.record_use(key, Access::Repeatable);
     Some(result)
 }
 

@@ -28,6 +28,7 @@ use crate::api::gather::{Finish, Gather};
 use crate::coordinators::{self, group_errors};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
+use crate::messages::usage::Access;
 use crate::node::moves;
 
 /// How many times a request may repeat groups. A group's result can be a million times as large as its id.
@@ -133,6 +134,7 @@ fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     let client = Client { version: cx.head.version, id, host, describable };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
     cx.vote(cx.node.identity.owner(key), moves::votes_of(cx.head.key));
+    cx.client.record_use(key, Access::Unrepeatable);
     coordinators::send_request(cx.node, requester, key, client, request);
 }
 

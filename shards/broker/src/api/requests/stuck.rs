@@ -1,10 +1,12 @@
-//! Ends the pending requests that wait for a stuck shard. Their late results find no request, and are
+//! Ends the pending requests that need not wait for a stuck shard. Their late results find no request, and are
 //! dropped.
 //!
-//! Produce, Fetch and ListOffsets get NOT_LEADER_OR_FOLLOWER for that shard's partitions. Requests to
-//! coordinators fail in `coordinators/in_flight.rs`. The others do not record which shard they wait for, so
-//! their connections are closed, which makes clients retry too.
+//! A partition that another broker leads by now gets NOT_LEADER_OR_FOLLOWER. Any other waits, since the shard
+//! still executes the request when it runs again. Only what a fetcher sends fails at once: it changes nothing,
+//! and would hold back the records of the other shards. Requests to coordinators fail in
+//! `coordinators/in_flight.rs`.
 
+use metadata::controller::ApiError;
 use protocol::{ApiKey, ErrorCode, PartitionIndex};
 
 use super::Requests;
@@ -12,64 +14,82 @@ use crate::api::waiting::{Wait, Wake};
 use crate::messages::effect::Effect;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::partition::{FetchResult, ShardResponse};
-use crate::partitions::partition::{error_response, list_offsets_error};
+use crate::partitions::partition::{
+    delete_records_error, epoch_end_error, error_response, list_offsets_error,
+};
 use crate::turn::Turn;
 
 const ERROR: ErrorCode = ErrorCode::NotLeaderOrFollower;
-/// The other APIs that gather results from the owners of partitions.
-const UNTRACKED: [ApiKey; 6] = [
-    ApiKey::AlterReplicaLogDirs,
-    ApiKey::DeleteRecords,
-    ApiKey::DescribeLogDirs,
-    ApiKey::DescribeProducers,
-    ApiKey::OffsetForLeaderEpoch,
-    ApiKey::WriteTxnMarkers,
-];
 
 impl Requests {
-    pub fn on_shard_stuck(&mut self, turn: &mut Turn<'_>, shard: CoreId) {
+    /// A shard has become stuck, or the metadata has changed while one is.
+    pub fn release_from_stuck_shards(&mut self, turn: &mut Turn<'_>) {
         let node = &*turn.node;
-        let is_stuck = |key: PartitionKey| node.identity.owners.assigned(key) == Some(shard);
-        let mut failed = Vec::new();
+        let is_stuck = |key| node.identity.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
+        let (handover, mut failed) = (node.handover(), Vec::new());
         for (request, wait) in self.shared.waiting.all() {
             match wait {
-                Wait::Gather(gather) if matches!(gather.head.key, ApiKey::Produce | ApiKey::ListOffsets) => {
+                Wait::Gather(gather) => {
+                    let api = gather.head.key;
                     let rows = gather.topics().flat_map(|(name, id, rows)| {
                         let topic = node.topic_named(name).map_or(id, |topic| topic.id);
                         rows.iter().map(move |row| (topic, row))
                     });
-                    for (index, (topic, row)) in (0..).zip(rows) {
+                    for (index, (topic, row)) in (0..).zip(rows).filter(|(_, (_, row))| row.result.is_none())
+                    {
                         let key = PartitionKey { topic, partition: PartitionIndex(row.partition) };
-                        if row.result.is_none() && (is_stuck(key) || node.topic(topic).is_none()) {
-                            let is_produce = gather.head.key == ApiKey::Produce;
-                            failed.push((
-                                request,
-                                index,
-                                if is_produce {
-                                    error_response(ERROR, None)
-                                } else {
-                                    list_offsets_error(ERROR)
-                                },
-                            ));
+                        let is_over = match api {
+                            // Its entries are shards.
+                            ApiKey::DescribeLogDirs => node.is_stuck(CoreId(row.partition as u16)),
+                            ApiKey::OffsetForLeaderEpoch => is_stuck(key),
+                            _ => node.is_abandoned(key) || node.topic(topic).is_none(),
+                        };
+                        if is_over && let Some(response) = response_in_place_of_owner(api) {
+                            failed.push((request, Wake::Response(index, response)));
                         }
                     }
                 }
                 Wait::Fetch(fetch) => {
-                    let rows =
-                        fetch.rows.iter().filter(|row| row.result.is_none() && row.key.is_some_and(is_stuck));
-                    failed.extend(
-                        rows.map(|row| (request, row.id, ShardResponse::Fetch(FetchResult::error(ERROR)))),
-                    );
+                    for row in
+                        fetch.rows.iter().filter(|row| row.result.is_none() && row.key.is_some_and(is_stuck))
+                    {
+                        let response = ShardResponse::Fetch(FetchResult::error(ERROR));
+                        failed.push((request, Wake::Response(row.id, response)));
+                    }
                 }
-                Wait::Gather(gather) if !UNTRACKED.contains(&gather.head.key) => {}
-                Wait::Gather(_) | Wait::ShareOffsets(_) | Wait::Share(_) | Wait::Session(..) => {
-                    turn.effects.push(Effect::Close { conn: request.conn });
+                // The client opens a new fetch session.
+                Wait::Session(..) => {
+                    failed.push((request, Wake::Session(0, Err(ErrorCode::FetchSessionIdNotFound))));
+                }
+                // These do not record which shard they wait for.
+                Wait::ShareOffsets(_) | Wait::Share(_) => {
+                    let usage =
+                        self.connections.client(request.conn).and_then(|client| client.usage.as_deref());
+                    let is_cut = handover.as_ref().zip(usage).is_some_and(|(it, usage)| it.maybe_cut(usage));
+                    if is_cut {
+                        turn.effects.push(Effect::Close { conn: request.conn });
+                    }
                 }
                 _ => {}
             }
         }
-        for (request, row, response) in failed {
-            self.wake(turn, request, Wake::Response(row, response));
+        for (request, wake) in failed {
+            self.wake(turn, request, wake);
         }
     }
+}
+
+/// `None` for the APIs whose entries are not results of partitions' owners.
+fn response_in_place_of_owner(api: ApiKey) -> Option<ShardResponse> {
+    Some(match api {
+        ApiKey::Produce => error_response(ERROR, None),
+        ApiKey::ListOffsets => list_offsets_error(ERROR),
+        ApiKey::DeleteRecords => delete_records_error(ERROR),
+        ApiKey::OffsetForLeaderEpoch => epoch_end_error(ERROR),
+        ApiKey::WriteTxnMarkers => ShardResponse::WriteMarker(ERROR),
+        ApiKey::DescribeProducers => ShardResponse::DescribeProducers(Err(ApiError::bare(ERROR))),
+        ApiKey::AlterReplicaLogDirs => ShardResponse::AlterLogDir(ErrorCode::ReplicaNotAvailable),
+        ApiKey::DescribeLogDirs => ShardResponse::LogSizes(Vec::new()),
+        _ => return None,
+    })
 }

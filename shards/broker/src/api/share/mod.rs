@@ -30,6 +30,7 @@ use crate::messages::share::{
     SessionRequest, SessionState, SessionUpdate, ShareMessage, ShareResponse, WAITING_ROWS_COUNT_MAX,
 };
 use crate::messages::share_session::{Holder, LastSession};
+use crate::messages::usage::Access;
 use crate::node::Node;
 use crate::node::moves::REQUEST_VOTES;
 use acquire::Acquisition;
@@ -260,12 +261,15 @@ impl ShareWait {
                         ShareMessage::Acknowledge { requester, group, holder, key, acknowledgements };
                     let owner = cx.node.identity.owner(key);
                     cx.vote(owner, REQUEST_VOTES);
+                    cx.client.record_use(key, Access::Unrepeatable);
                     send(cx.node, owner, message);
                     self.pending_count += 1;
                 }
                 result => row.acknowledged = Some(result.map(|_| ()).map_err(|error| (error, None))),
             }
         }
+        // The records that a session holds are delivered again if its connection closes.
+        added.iter().for_each(|key| cx.client.record_use(*key, Access::Unrepeatable));
         self.rows.extend(added.into_iter().map(Row::new));
         let Some(acquisition) = &mut self.acquisition else { return };
         let (last, first) = session.partitions.split_at(fetch_count % session.partitions.len().max(1));

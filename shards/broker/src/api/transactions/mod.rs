@@ -19,6 +19,7 @@ use super::{Cx, Outcome};
 use crate::coordinators::{self, TRANSACTION_TOPIC, transaction_errors};
 use crate::messages::ids::{PartitionKey, Requester};
 use crate::messages::partition::ShardResponse;
+use crate::messages::usage::Access;
 use crate::node::moves::REQUEST_VOTES;
 
 /// The part of a request that is about one transactional id.
@@ -72,6 +73,7 @@ fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     };
     let requester = Requester::row_of(cx.node.core, cx.request, row);
     cx.vote(cx.node.identity.owner(key), REQUEST_VOTES);
+    cx.client.record_use(key, Access::Unrepeatable);
     coordinators::send_request(cx.node, requester, key, Client { version, ..Client::default() }, request);
 }
 

@@ -13,7 +13,7 @@ use protocol::{ErrorCode, LeaderEpoch, Map, Mono, PartitionIndex};
 use super::{PendingMarker, RETRY_MS, is_over};
 use crate::coordinators::internal_requester;
 use crate::coordinators::remote::{self, Remote};
-use crate::messages::ids::{CoreId, PartitionKey, Token};
+use crate::messages::ids::{PartitionKey, Token};
 use crate::node::Node;
 
 const IN_FLIGHT_COUNT_MAX: usize = 1_000;
@@ -25,8 +25,8 @@ pub struct MarkerQueue {
     next_row: u32,
     /// Markers to send as soon as fewer than `IN_FLIGHT_COUNT_MAX` are in flight.
     ready: VecDeque<u32>,
-    /// By row, with the owner of a local partition.
-    in_flight: Map<u32, Option<CoreId>>,
+    /// By row, with the partition if it is led here.
+    in_flight: Map<u32, Option<PartitionKey>>,
     /// Ordered by time.
     retries: VecDeque<(Mono, u32)>,
 }
@@ -71,14 +71,16 @@ impl MarkerQueue {
                 Some(broker) => remote.push_marker(node, requester, broker, pending.clone()),
                 None => pending.send_local(node, requester, key),
             }
-            self.in_flight.insert(row, leader.is_none().then(|| node.identity.owner(key)));
+            self.in_flight.insert(row, leader.is_none().then_some(key));
         }
         None
     }
 
-    /// Abandons the attempts in flight to a shard, and queues their markers again.
-    pub fn resend_from(&mut self, shard: CoreId) {
-        for (row, _) in Vec::from_iter(self.in_flight.extract_if(|_, owner| *owner == Some(shard))) {
+    /// Gives up the attempts that a stuck shard holds for a partition that has moved, and queues their
+    /// markers again.
+    pub fn resend_abandoned(&mut self, node: &Node) {
+        let abandoned = self.in_flight.extract_if(|_, key| key.is_some_and(|key| node.is_abandoned(key)));
+        for (row, _) in Vec::from_iter(abandoned) {
             let (number, marker) = self.pending.remove(&row).expect("a marker in flight is pending");
             self.add(number, marker);
         }
