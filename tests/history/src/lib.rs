@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 mod check;
+pub mod on_off;
 pub mod share;
 #[cfg(test)]
 mod tests;
