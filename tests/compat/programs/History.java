@@ -17,7 +17,7 @@ import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 public class History {
-    static final String TOPIC = "history";
+    static String topic = "history";
     static final int WRITERS = 16, READERS = 2;
     static int transactions, pauseMs;
     static volatile boolean isOver;
@@ -36,7 +36,7 @@ public class History {
 
         void open() {
             Properties p = Rig.client();
-            p.put("transactional.id", "writer-" + number);
+            p.put("transactional.id", topic + "-" + number);
             p.put("linger.ms", "0");
             producer = new KafkaProducer<>(p, new StringSerializer(), new StringSerializer());
             persist(producer::initTransactions);
@@ -78,7 +78,7 @@ public class History {
         void tellError(String kind, KafkaException e) {
             Rig.trace(e);
             Object manager = field(producer, "transactionManager");
-            StringBuilder line = new StringBuilder("error " + System.currentTimeMillis() + " " + kind + " transactional.id=writer-" + number
+            StringBuilder line = new StringBuilder("error " + System.currentTimeMillis() + " " + kind + " transactional.id=" + topic + "-" + number
                 + " producer=" + field(manager, "producerIdAndEpoch") + " coordinator=" + field(manager, "transactionCoordinator"));
             for (Throwable cause = e; cause != null; cause = cause.getCause()) line.append(cause == e ? ": " : "; caused by ").append(cause);
             tell(line.toString().replace('\n', ' '));
@@ -99,7 +99,7 @@ public class History {
             long value = (long) number << 32 | next++;
             int partition = random.nextInt(Rig.PARTITIONS);
             tell("write " + value + " " + partition + " " + number + " " + transaction);
-            producer.send(new ProducerRecord<>(TOPIC, partition, null, "" + value), (meta, e) -> {
+            producer.send(new ProducerRecord<>(topic, partition, null, "" + value), (meta, e) -> {
                 if (e == null) tell("written " + value + " " + meta.offset());
             });
         }
@@ -129,7 +129,7 @@ public class History {
 
     static Thread reader(int number) {
         Thread reader = new Thread(() -> {
-            try (KafkaConsumer<String, String> consumer = Rig.reader(TOPIC)) {
+            try (KafkaConsumer<String, String> consumer = Rig.reader(topic)) {
                 while (!isOver) tell("read " + number, consumer.poll(Duration.ofMillis(100)));
             }
         });
@@ -140,7 +140,7 @@ public class History {
     /** Tells all that is committed; no transaction is open any more, so that there is nothing behind it. */
     static void drain() throws Exception {
         long patience = System.currentTimeMillis() + Rig.PATIENCE_MS;
-        try (KafkaConsumer<String, String> consumer = Rig.reader(TOPIC); Admin admin = Admin.create(Rig.client())) {
+        try (KafkaConsumer<String, String> consumer = Rig.reader(topic); Admin admin = Admin.create(Rig.client())) {
             var ends = admin.listOffsets(consumer.assignment().stream().collect(Collectors.toMap(p -> p, p -> OffsetSpec.latest()))).all().get();
             for (var end : ends.entrySet()) {
                 while (consumer.position(end.getKey()) < end.getValue().offset()) {
@@ -156,9 +156,11 @@ public class History {
         boolean isEndless = a[1].equals(Rig.ENDLESS);
         transactions = isEndless ? 1 << 20 : Integer.parseInt(a[1]) / WRITERS;
         pauseMs = isEndless ? 200 : 0;
-        Rig.ready(TOPIC);
-        var readers = IntStream.range(0, READERS).mapToObj(History::reader).collect(Collectors.toList());
-        var writers = IntStream.range(0, isEndless ? 4 : WRITERS).mapToObj(Writer::new).collect(Collectors.toList());
+        boolean isLight = a.length > 2;
+        if (isLight) topic = a[2];
+        Rig.ready(topic);
+        var readers = IntStream.range(0, isLight ? 1 : READERS).mapToObj(History::reader).collect(Collectors.toList());
+        var writers = IntStream.range(0, isLight ? 1 : isEndless ? 4 : WRITERS).mapToObj(Writer::new).collect(Collectors.toList());
         if (isEndless) Rig.awaitEnd();
         for (Thread writer : writers) writer.join();
         isOver = true;

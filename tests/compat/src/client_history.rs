@@ -46,7 +46,7 @@ pub fn check_history(finished: &ProgramResult) -> Result<String, String> {
 }
 
 /// Returns `None` if the line is not an event.
-fn event(line: &str) -> Option<Event> {
+pub fn event(line: &str) -> Option<Event> {
     let words: Vec<&str> = line.split(' ').collect();
     let number = |nth: usize| words.get(nth)?.parse::<u64>().ok();
     let small = |nth: usize| words.get(nth)?.parse::<u32>().ok();
@@ -64,7 +64,7 @@ fn event(line: &str) -> Option<Event> {
             value: number(1)?,
             partition: small(2)?,
             producer: small(3)?,
-            transaction: Some(small(4)?),
+            transaction: if *words.get(4)? == "-" { None } else { Some(small(4)?) },
         },
         "written" => Event::Written { value: number(1)?, offset: words.get(2)?.parse().ok()? },
         "end" => Event::End { transaction: small(1)?, decision: decision()? },

@@ -30,7 +30,8 @@
 //!   compat programs programs that people run on Kafka, some while the node is killed; `programs kafka` tries
 //!                   them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
-//!                   Kafka's, and taken over from them; `cluster upgrade` from the previous release and back
+//!                   Kafka's, and taken over from them; `cluster upgrade` from the previous release and back;
+//!                   `cluster on-off` under the same faults with the watchdog on and off; needs root
 //!   compat soak     real clients on three nodes, through every kind of fault; `soak healthy`
 //!                   at saturation without faults
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
@@ -111,6 +112,7 @@ fn main() -> ExitCode {
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
         ["cluster", "failover"] => cluster::failover::run(),
+        ["cluster", "on-off"] => cluster::on_off::run(),
         ["cluster", "upgrade"] => cluster::soak::upgrade::run(),
         ["cluster", only @ ..] => cluster::run(only, is_full),
         ["soak"] => cluster::soak::run(),

@@ -165,7 +165,8 @@ impl Program {
         }
         words.extend(inputs.map(str::to_owned));
         let kills = self.uptime_s.map(|seconds| Kills::new(broker, Duration::from_secs(seconds)));
-        let ProgramResult { has_passed, printed, kills } = run_program(self.name, &words, &mut host, kills)?;
+        let ProgramResult { has_passed, printed, kills, .. } =
+            run_program(self.name, &words, &mut host, kills)?;
         let kills = if kills > 0 { format!(", {kills} kills") } else { String::new() };
         let line = format!("{}{kills}", printed.trim());
         if has_passed { Ok(line) } else { Err(line) }
@@ -176,6 +177,8 @@ pub struct ProgramResult {
     pub has_passed: bool,
     /// The output after the `ready` line.
     pub printed: String,
+    /// When each of its lines arrived.
+    pub printed_at: Vec<Instant>,
     pub kills: u32,
 }
 
@@ -195,7 +198,7 @@ pub fn run_program(
 pub struct RunningProgram {
     child: Process,
     /// Drains stdout, so that the program never blocks on a full pipe.
-    rest: JoinHandle<std::io::Result<String>>,
+    rest: JoinHandle<std::io::Result<(String, Vec<Instant>)>>,
     commits: Arc<AtomicU64>,
     /// The lines so far that begin with `error`. The result omits them.
     pub errors: Arc<Mutex<Vec<String>>>,
@@ -217,7 +220,8 @@ impl RunningProgram {
         let errors = Arc::new(Mutex::new(Vec::new()));
         let collected = Arc::clone(&errors);
         let rest = std::thread::spawn(move || {
-            lines.try_fold(String::new(), |rest, line| {
+            let mut printed_at = Vec::new();
+            let printed = lines.try_fold(String::new(), |rest, line| {
                 let line = line?;
                 if line.starts_with("error ") {
                     collected.lock().expect("no holder panics").push(line);
@@ -229,8 +233,10 @@ impl RunningProgram {
                 }
                 let is_commit = line.starts_with("ended ") && line.ends_with(" commit");
                 counted.fetch_add(u64::from(is_commit), Ordering::Relaxed);
-                Ok(rest + &line + "\n")
-            })
+                printed_at.push(Instant::now());
+                std::io::Result::Ok(rest + &line + "\n")
+            })?;
+            Ok((printed, printed_at))
         });
         Ok(RunningProgram { child, rest, commits, errors })
     }
@@ -239,6 +245,10 @@ impl RunningProgram {
     /// share group program.
     pub fn commits(&self) -> u64 {
         self.commits.load(Ordering::Relaxed)
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     /// Closes stdin, which makes an `endless` program finish.
@@ -263,8 +273,8 @@ impl RunningProgram {
             std::thread::sleep(Duration::from_millis(20));
             meanwhile()?;
         };
-        let printed = self.rest.join().expect("it only reads").map_err(|e| e.to_string())?;
-        Ok(ProgramResult { has_passed: status.success(), printed, kills: 0 })
+        let (printed, printed_at) = self.rest.join().expect("it only reads").map_err(|e| e.to_string())?;
+        Ok(ProgramResult { has_passed: status.success(), printed, printed_at, kills: 0 })
     }
 }
 

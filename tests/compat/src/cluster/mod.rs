@@ -10,6 +10,7 @@ mod deployment;
 mod evidence;
 pub mod failover;
 mod keyed;
+pub mod on_off;
 mod repair;
 mod resize;
 mod security;
