@@ -99,11 +99,14 @@ impl LogScan {
         // Kafka does not trim the preallocated indexes of these logs.
         let is_padded =
             partition.name.kind != DirKind::Current || partition.name.topic == names::METADATA_TOPIC;
-        let sidecars = match is_padded || found.clean_shutdown.is_none() {
-            true => OpenReport::default(),
-            false => open_log(&Overlay::default(), &partition.path, &rules(true))?.1,
-        };
-        let (loaded, whole) = open_log(&Overlay::default(), &partition.path, &rules(false))?;
+        let (mut loaded, whole) = open_log(&Overlay::default(), &partition.path, &rules(false))?;
+        let mut sidecars = OpenReport::default();
+        if !is_padded && found.clean_shutdown.is_some() {
+            let (at_start, report) = open_log(&Overlay::default(), &partition.path, &rules(true))?;
+            // The full scan assumes a crash, after which an offset gap may be a lost tail.
+            loaded.holes.retain(|hole| hole.has_bytes() || at_start.holes.contains(hole));
+            sidecars = report;
+        }
         Ok(Self { loaded, sidecars, whole, of_quorum: quorum_faults(partition) })
     }
 
@@ -156,7 +159,7 @@ fn quorum_faults(partition: &PartitionDir) -> Vec<String> {
     faults
 }
 
-/// Whether compaction may have left offset gaps, by the cleaner checkpoint or the cleanup policy. The policy
+/// Whether the log is known to have been compacted, by the cleaner checkpoint or the cleanup policy. The policy
 /// in `server.properties` is unknown here, but the checkpoint covers that case.
 fn may_have_gaps(name: &DirName, found: &LogDir, image: &Image) -> bool {
     let policy = || {

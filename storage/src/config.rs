@@ -28,7 +28,7 @@ pub struct LogConfig {
     pub max_message_bytes: u32,
     /// Whether retention by time and size applies (`cleanup.policy` holds `delete`).
     pub delete: bool,
-    /// Whether offset gaps between batches are legitimate, because the log is or was compacted.
+    /// Whether the log is known to be or have been compacted. Any other log may have offset gaps too.
     pub has_gaps: bool,
     /// How long a deleted file stays under its `.deleted` name (`file.delete.delay.ms`).
     pub file_delete_delay_ms: i64,

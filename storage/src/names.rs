@@ -19,6 +19,8 @@ pub const SNAPSHOT: &str = ".snapshot";
 /// Suffix of an empty file, named after the first offset of a hole. Kafka does not use such files, and
 /// deletes them at startup because of `.deleted`.
 pub const HOLE: &str = ".hole.deleted";
+/// Like [`HOLE`], for offsets that are missing after the last batch of a segment.
+pub const LOST: &str = ".lost.deleted";
 /// Suffix of a file that waits for its removal.
 pub const DELETED: &str = ".deleted";
 /// Suffix of a file that compaction has not finished.

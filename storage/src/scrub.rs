@@ -41,7 +41,6 @@ pub struct ScrubRange {
     pub cursor: Cursor,
     /// The segment's known holes, which are not read.
     pub holes: Vec<Hole>,
-    pub has_gaps: bool,
 }
 
 impl ScrubRange {

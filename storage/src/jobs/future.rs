@@ -300,7 +300,7 @@ impl FutureReplica {
         let snapshots = |dir: &Path| -> io::Result<BTreeMap<String, u64>> {
             let entries = disk.list(dir)?.into_iter();
             let snapshots = entries.filter(|entry| {
-                [names::SNAPSHOT, names::HOLE]
+                [names::SNAPSHOT, names::HOLE, names::LOST]
                     .iter()
                     .any(|suffix| names::offset_of(&entry.name, suffix).is_some())
             });

@@ -1,12 +1,14 @@
-//! Hole marks: empty files that record where a replica's log has lost records to corruption, until those
-//! records are fetched again.
+//! Hole marks: empty files that record where a replica's log has lost records, until those records are
+//! fetched again.
 //!
 //! Normally no client reads a follower's log, and startup checks only the ends of its segments. Without a
 //! mark, a replica that is restarted before it has fetched a hole again would forget it, and join the ISR
 //! without those records.
 //!
-//! A mark forces a full recovery of its segment, and is removed if no records are missing. At a segment's end
-//! it distinguishes a hole from a compaction gap.
+//! - [`names::HOLE`] marks corrupt bytes. It forces a full recovery of its segment, and is removed if that
+//!   finds none. It is no evidence by itself, because 0.2.0 also wrote it for offset gaps of healthy logs.
+//! - [`names::LOST`] marks a hole without bytes, after the last batch of a segment. Nothing else
+//!   distinguishes it from an offset gap, so a log without other replicas has it too.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -20,37 +22,49 @@ use crate::file::{Disk, OpenMode};
 use crate::log::Hole;
 use crate::names;
 
-/// The first offsets of the marked holes.
-pub(super) fn read(files: &Files) -> BTreeSet<Offset> {
-    files.entries.iter().filter_map(|entry| names::offset_of(&entry.name, names::HOLE)).collect()
+/// The first offsets of the holes that are marked with `suffix`.
+pub(super) fn read(files: &Files, suffix: &str) -> BTreeSet<Offset> {
+    files.entries.iter().filter_map(|entry| names::offset_of(&entry.name, suffix)).collect()
 }
 
 /// Marks a hole of the log in `dir`.
 pub fn add(disk: &dyn Disk, dir: &Path, hole: &Hole) -> io::Result<()> {
-    match disk.open(&names::segment_path(dir, hole.from, names::HOLE), OpenMode::Create) {
+    match disk.open(&names::segment_path(dir, hole.from, suffix_of(hole)), OpenMode::Create) {
         // A full disk must not prevent reads.
         Err(error) if is_full(&error) => Ok(()),
         created => ignore_missing(created.and_then(|_| disk.sync_dir(dir))),
     }
 }
 
-/// Marks a hole while opening a log, if the hole can be filled and is not deleted.
+/// Marks a hole while opening a log, if it needs a mark and is not deleted.
 pub(super) fn maybe_add(disk: &dyn Disk, files: &Files, rules: &OpenRules, hole: &Hole) -> io::Result<()> {
-    let is_new = files.entry(hole.from, names::HOLE).is_none();
-    if is_new && is_wanted(rules, hole) { add(disk, &files.dir, hole) } else { Ok(()) }
+    let is_new = files.entry(hole.from, suffix_of(hole)).is_none();
+    if is_new && is_wanted(files, rules, hole) { add(disk, &files.dir, hole) } else { Ok(()) }
 }
 
 /// Removes the marks of all but these holes.
 pub(super) fn retain(disk: &dyn Disk, files: &Files, rules: &OpenRules, holes: &[Hole]) -> io::Result<()> {
-    for from in read(files) {
-        if !holes.iter().any(|hole| hole.from == from && is_wanted(rules, hole)) {
-            ignore_missing(disk.remove_file(&names::segment_path(&files.dir, from, names::HOLE)))?;
-            disk.sync_dir(&files.dir)?;
+    for suffix in [names::HOLE, names::LOST] {
+        for from in read(files, suffix) {
+            let is_marked = |hole: &Hole| match suffix {
+                // Corrupt batches before a lost range become one hole with it.
+                names::LOST => (hole.from..hole.end).contains(&from) && Some(hole.end) > rules.log_start,
+                _ => hole.from == from && suffix_of(hole) == suffix && is_wanted(files, rules, hole),
+            };
+            if !holes.iter().any(is_marked) {
+                ignore_missing(disk.remove_file(&names::segment_path(&files.dir, from, suffix)))?;
+                disk.sync_dir(&files.dir)?;
+            }
         }
     }
     Ok(())
 }
 
-fn is_wanted(rules: &OpenRules, hole: &Hole) -> bool {
-    rules.is_replicated && Some(hole.end) > rules.log_start
+fn suffix_of(hole: &Hole) -> &'static str {
+    if hole.has_bytes() { names::HOLE } else { names::LOST }
+}
+
+fn is_wanted(files: &Files, rules: &OpenRules, hole: &Hole) -> bool {
+    let needs_mark = if hole.has_bytes() { rules.is_replicated } else { !files.is_metadata_log() };
+    needs_mark && Some(hole.end) > rules.log_start
 }

@@ -13,6 +13,7 @@ pub mod create;
 pub mod dir;
 pub mod disk;
 pub mod future;
+mod gaps;
 pub mod hole_marks;
 pub mod log_start;
 mod meta_file;

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use protocol::{Map, Offset, ProducerId, Timestamp};
 
 use super::perform::{ignore_missing, write_snapshot_unless_full};
-use super::{check, hole_marks, recover, replay};
+use super::{check, gaps, hole_marks, recover, replay};
 use crate::batch::Header;
 use crate::config::LogConfig;
 use crate::epochs::Epochs;
@@ -74,6 +74,8 @@ pub struct OpenReport {
     pub epochs_rebuilt: bool,
     /// The offset from which producer state was replayed, because no newer snapshot was valid.
     pub producers_from: Option<Offset>,
+    /// The first offsets of the gaps that 0.2.0 had marked as holes, and that nothing else shows to be holes.
+    pub unmarked_gaps: Vec<Offset>,
 }
 
 impl OpenReport {
@@ -121,6 +123,9 @@ impl fmt::Display for OpenReport {
         if let Some(from) = self.producers_from {
             findings.push(format!("rebuilt producer state from offset {}", from.0));
         }
+        if !self.unmarked_gaps.is_empty() {
+            findings.push(format!("removed the hole marks of offset gaps at: {}", list(&self.unmarked_gaps)));
+        }
         f.write_str(&findings.join("; "))
     }
 }
@@ -155,6 +160,12 @@ impl Files {
         let snapshots: Vec<Offset> = offsets(names::SNAPSHOT);
         let snapshots = snapshots.into_iter().collect();
         Self { dir: dir.to_owned(), bases, snapshots, entries, snapshot: None }
+    }
+
+    /// Whether this is the metadata log, the only one that can have no offset gap.
+    pub fn is_metadata_log(&self) -> bool {
+        let name = self.dir.file_name().and_then(|name| name.to_str());
+        name.and_then(|name| name.strip_prefix(names::METADATA_TOPIC)) == Some("-0")
     }
 
     /// The directory entry of a segment's file.
@@ -235,12 +246,17 @@ fn open(
 ) -> io::Result<Option<(Loaded, OpenReport)>> {
     let listed = disk.list(dir)?;
     let interrupted = finish_interrupted(disk, dir, &listed)?;
+    if interrupted {
+        // These orphans are no evidence of a hole.
+        remove_files(disk, dir, &orphans(&Files::list(disk, dir)?))?;
+    }
     let mut files = if interrupted { Files::list(disk, dir)? } else { Files::of(dir, listed) };
     // A clean directory is only read, because ten thousand of them must not cost a sync each.
-    let mut changed = remove_orphans(disk, &files)? || interrupted || !options.clean;
+    let mut changed = interrupted || !options.clean;
     let mut report = OpenReport::default();
     let mut epochs = read_epochs(disk, &files)?;
     let start = checked_start(options, &files, epochs.as_ref(), &mut report);
+    let mut orphans = orphans(&files);
     // Segments below the log start offset were being deleted. A power loss may have brought them back,
     // possibly torn.
     let below = files.bases.partition_point(|&base| base <= start).saturating_sub(1);
@@ -249,6 +265,7 @@ fn open(
         changed = true;
     }
     if files.bases.is_empty() {
+        remove_files(disk, dir, &std::mem::take(&mut orphans))?;
         let start = start.max(Offset::ZERO);
         disk.open(&names::segment_path(dir, start, names::LOG), OpenMode::Create)?;
         disk.sync_dir(dir)?;
@@ -258,6 +275,9 @@ fn open(
         load_segments(disk, &mut files, options, effort, epochs.as_mut(), &mut report, on_progress)?;
     let Some(mut segments) = segments else { return Ok(None) };
     hole_marks::retain(disk, &files, options, &segments.holes)?;
+    // Orphaned indexes are evidence of a hole, so they stay until it is marked.
+    remove_files(disk, dir, &orphans)?;
+    changed |= !orphans.is_empty();
     let mut end = segments.loaded.last().map_or(Offset::ZERO, |segment| segment.end);
 
     let first = segments.loaded.first().map_or(Offset::ZERO, |segment| segment.segment.base);
@@ -314,14 +334,17 @@ fn open(
     epochs.truncate_from_start(log_start);
     epochs_written &= epochs.changes() == changes;
 
-    if options.clean {
-        let has_gaps = options.config.has_gaps;
-        distrust_missing_txnindexes(disk, &mut files, &mut segments, end, has_gaps, &mut report)?;
-    }
+    let suspects = match options.clean {
+        true => distrust_missing_txnindexes(disk, &mut files, &mut segments, end, options.config.has_gaps)?,
+        false => Vec::new(),
+    };
     let range = local_start..end;
     let replayed = replay::bring_producers_to_end(disk, &mut files, &mut segments, options, effort, range)?;
     let Some(replayed) = replayed else { return Ok(None) };
     report.producers_from = replayed.from;
+    // A marker whose transaction is not in this log has no index entry in Kafka either.
+    let with_aborts = segments.loaded.iter().filter(|opened| !opened.segment.aborted.is_empty());
+    report.distrusted.extend(with_aborts.map(|it| it.segment.base).filter(|base| suspects.contains(base)));
     // This must follow the scans above, which start at a segment's first byte and also skip holes below the
     // log start offset.
     segments.holes.retain(|hole| hole.end > log_start);
@@ -329,7 +352,10 @@ fn open(
         recover::write_txnindex(disk, dir, &mut opened.segment)?;
     }
     let mut snapshot_at = replayed.snapshot_at;
-    if !options.clean && end > snapshot_at {
+    // The snapshot also shows the next open that the segment before an offset gap is synced.
+    let has_newer_gap = (segments.loaded.windows(2))
+        .any(|pair| pair[0].end < pair[1].segment.base && pair[1].segment.base > snapshot_at);
+    if (!options.clean || has_newer_gap) && end > snapshot_at {
         let bytes = crate::snapshot::encode(&replayed.producers);
         let path = names::segment_path(dir, end, names::SNAPSHOT);
         if write_snapshot_unless_full(disk, &Piece { path, at: 0, bytes })? {
@@ -419,7 +445,7 @@ fn load_segments(
     let bases = files.bases.clone();
     // The segment that holds the recovery point, and all after it.
     let unsafe_from = bases.partition_point(|&base| base <= options.recovery_point).saturating_sub(1);
-    let marks = hole_marks::read(files);
+    let marks = hole_marks::read(files, names::HOLE);
     let mut torn = false;
     for (at, &base) in bases.iter().enumerate() {
         if torn {
@@ -470,33 +496,16 @@ fn load_segments(
             && end < next
             && !segments.holes.iter().any(|hole| hole.segment == base && hole.end >= next)
         {
-            // A torn tail may end exactly at a batch boundary. A producer snapshot at the segment's end
-            // offset proves that the segment was synced.
-            let was_synced = options.clean || end < options.recovery_point || files.snapshots.contains(&next);
-            if options.config.has_gaps {
-                // Decide whether compaction explains the offset gap. The cleaner only touches synced
-                // segments, and a later producer snapshot proves a sync: a crash during a segment swap can
-                // lose snapshots, but never the newest. If no replica could fill the gap, it is always
-                // attributed to compaction.
-                let is_cleaners =
-                    !options.is_replicated || was_synced || files.snapshots.last() > Some(&next);
-                if is_cleaners && !marks.contains(&end) {
-                    continue;
-                }
-            } else if !was_synced && !options.holes_above_recovery_point {
+            let gap = Hole { from: end, end: next, segment: base, position: size, position_end: size };
+            if !gaps::is_lost(files, options, &gap) {
+                report.unmarked_gaps.extend(marks.get(&end));
+            } else if !options.holes_above_recovery_point && gaps::is_unsynced(files, options, &gap) {
                 let later_files = bases[at + 1..].iter().filter_map(|&base| files.entry(base, names::LOG));
                 report.cut = Some((end, later_files.map(|entry| entry.len).sum()));
                 torn = true;
-                continue;
+            } else {
+                segments.holes.push(gap);
             }
-            // Compaction does not explain this gap between segments, so records were lost.
-            segments.holes.push(Hole {
-                from: end,
-                end: next,
-                segment: base,
-                position: size,
-                position_end: size,
-            });
         }
     }
     // Drop empty trailing segments that follow an offset gap. Their creation reached the disk but their
@@ -514,7 +523,7 @@ fn load_segments(
         segments.holes.retain(|hole| hole.from != from);
         segments.loaded.pop();
     }
-    for gap in segments.holes.iter().filter(|hole| hole.position == hole.position_end) {
+    for gap in segments.holes.iter().filter(|hole| !hole.has_bytes()) {
         hole_marks::maybe_add(disk, files, options, gap)?;
     }
     files.bases.retain(|base| segments.loaded.iter().any(|opened| opened.segment.base == *base));
@@ -523,24 +532,24 @@ fn load_segments(
 
 /// A missing `.txnindex` looks like a segment without aborted transactions. If producers have written
 /// transactions, and the log is small enough to be read at every startup, this scans such segments for abort
-/// markers.
+/// markers. Returns those whose index is to be rebuilt.
 fn distrust_missing_txnindexes(
     disk: &dyn Disk,
     files: &mut Files,
     segments: &mut Segments,
     end: Offset,
     has_gaps: bool,
-    report: &mut OpenReport,
-) -> io::Result<()> {
+) -> io::Result<Vec<Offset>> {
     const READ_BYTES_MAX: u64 = 16 << 20;
+    let mut suspects = Vec::new();
     let newest = files.snapshots.range(..=end).next_back();
-    let Some(&newest) = newest else { return Ok(()) };
+    let Some(&newest) = newest else { return Ok(suspects) };
     let snapshot = files.snapshot(disk, newest);
     let Some(producers) = snapshot.ok().and_then(crate::snapshot::decode) else {
-        return Ok(());
+        return Ok(suspects);
     };
     if producers.iter().all(|(_, entry)| entry.coordinator_epoch < 0) {
-        return Ok(());
+        return Ok(suspects);
     }
     let files = &*files;
     let missing = |opened: &Opened| {
@@ -548,10 +557,10 @@ fn distrust_missing_txnindexes(
             && opened.segment.tip.size > 0
             && files.entry(opened.segment.base, names::TXNINDEX).is_none()
     };
-    let Some(first) = segments.loaded.iter().position(missing) else { return Ok(()) };
+    let Some(first) = segments.loaded.iter().position(missing) else { return Ok(suspects) };
     let read: u64 = segments.loaded[first..].iter().map(|opened| u64::from(opened.segment.tip.size)).sum();
     if read > READ_BYTES_MAX {
-        return Ok(());
+        return Ok(suspects);
     }
     let Segments { loaded, holes } = segments;
     // In a compacted log, a marker may outlive all records of its transaction.
@@ -581,10 +590,10 @@ fn distrust_missing_txnindexes(
         })?;
         if aborts {
             opened.rebuilt = true;
-            report.distrusted.push(opened.segment.base);
+            suspects.push(opened.segment.base);
         }
     }
-    Ok(())
+    Ok(suspects)
 }
 
 /// Completes or rolls back an interrupted compaction or deletion, by the rules of Kafka's loader. Returns
@@ -592,8 +601,9 @@ fn distrust_missing_txnindexes(
 fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::Result<bool> {
     let mut changed = false;
     let ending = |suffix: &'static str| entries.iter().filter(move |e| !e.is_dir && e.name.ends_with(suffix));
-    let is_kept =
-        |entry: &DirEntry| [SNAPSHOT_DELETED, names::HOLE].iter().any(|it| entry.name.ends_with(it));
+    let is_kept = |entry: &DirEntry| {
+        [SNAPSHOT_DELETED, names::HOLE, names::LOST].iter().any(|it| entry.name.ends_with(it))
+    };
     for entry in ending(names::DELETED).filter(|entry| !is_kept(entry)) {
         ignore_missing(disk.remove_file(&dir.join(&entry.name)))?;
         changed = true;
@@ -641,19 +651,19 @@ fn finish_interrupted(disk: &dyn Disk, dir: &Path, entries: &[DirEntry]) -> io::
     Ok(true)
 }
 
-/// Deletes index files that have no `.log` file.
-fn remove_orphans(disk: &dyn Disk, files: &Files) -> io::Result<bool> {
-    let mut changed = false;
-    for entry in &files.entries {
-        for suffix in [names::INDEX, names::TIMEINDEX, names::TXNINDEX] {
-            let Some(base) = names::offset_of(&entry.name, suffix) else { continue };
-            if files.bases.binary_search(&base).is_err() {
-                changed = true;
-                ignore_missing(disk.remove_file(&files.dir.join(&entry.name)))?;
-            }
-        }
-    }
-    Ok(changed)
+/// The index files that have no `.log` file.
+fn orphans(files: &Files) -> Vec<String> {
+    let is_orphan = |name: &&String| {
+        let mut bases = [names::INDEX, names::TIMEINDEX, names::TXNINDEX].into_iter();
+        bases
+            .find_map(|it| names::offset_of(name, it))
+            .is_some_and(|it| files.bases.binary_search(&it).is_err())
+    };
+    files.entries.iter().map(|entry| &entry.name).filter(is_orphan).cloned().collect()
+}
+
+fn remove_files(disk: &dyn Disk, dir: &Path, names: &[String]) -> io::Result<()> {
+    names.iter().try_for_each(|name| ignore_missing(disk.remove_file(&dir.join(name))))
 }
 
 pub(super) fn remove_segment(disk: &dyn Disk, dir: &Path, base: Offset) -> io::Result<()> {

@@ -258,7 +258,7 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
     if is_reached && walk.next_valid(last_from)?.is_none() {
         (position, from) = (last_at, last_from);
     }
-    let next = walk.find_after(position, from, work.end, work.gaps)?;
+    let next = walk.find_after(position, from, work.end)?;
     Ok(Some(Hole {
         from,
         end: next.map_or(work.end, |(_, header)| header.base),

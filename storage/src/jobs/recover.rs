@@ -13,11 +13,11 @@ use std::path::Path;
 
 use protocol::Offset;
 
-use super::hole_marks;
 use super::open::{Files, OpenRules, Opened};
 use super::perform::{ignore_missing, is_full};
 use super::unsynced::never_retried;
 use super::walk::{Step, Walk};
+use super::{gaps, hole_marks};
 use crate::batch::{BatchInfo, Header};
 use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode};
@@ -117,9 +117,7 @@ pub(super) fn segment(
             continue;
         }
         let hole_allowed = task.holes_allowed || end < options.recovery_point;
-        if hole_allowed
-            && let Some((next, header)) = walk.find_after(at, end, limit, options.config.has_gaps)?
-        {
+        if hole_allowed && let Some((next, header)) = walk.find_after(at, end, limit)? {
             holes.push(Hole {
                 from: end,
                 end: header.base,
@@ -133,7 +131,7 @@ pub(super) fn segment(
         }
         if hole_allowed
             && let Some(next_base) = next_base
-            && has_valid_batch_later(disk, files, task.later, options.config.has_gaps)?
+            && has_valid_batch_later(disk, files, task.later)?
         {
             holes.push(Hole {
                 from: end,
@@ -148,6 +146,17 @@ pub(super) fn segment(
         }
         torn = true;
         break;
+    }
+    if let Some(next) = next_base.filter(|next| end < *next && valid == len)
+        && holes.last().is_none_or(|hole| hole.end < next)
+    {
+        let gap =
+            Hole { from: end, end: next, segment: base, position: len as u32, position_end: len as u32 };
+        // The caller truncates the log at an unsynced gap instead.
+        let is_torn = !task.holes_allowed && gaps::is_unsynced(files, options, &gap);
+        if !is_torn && gaps::is_indexed(disk, files, &gap, rebuilt.tip.max_timestamp)? {
+            holes.push(gap);
+        }
     }
     // Marks the holes first, because the new indexes hide them from the next startup's check.
     holes.iter().try_for_each(|hole| hole_marks::maybe_add(disk, files, options, hole))?;
@@ -239,7 +248,7 @@ pub(super) fn walk_headers(
 pub(super) fn pass_hole(walk: &mut Walk<'_>, base: Offset, holes: &[Hole]) -> bool {
     let at = walk.position();
     let hole = holes.iter().find(|hole| hole.segment == base && u64::from(hole.position) == at);
-    let Some(hole) = hole.filter(|hole| hole.position_end > hole.position) else { return false };
+    let Some(hole) = hole.filter(|hole| hole.has_bytes()) else { return false };
     walk.seek(u64::from(hole.position_end));
     true
 }
@@ -267,7 +276,7 @@ fn restore_batches(
 }
 
 /// Whether a later segment has a valid batch. The corruption may extend into the next segment.
-fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset], gaps: bool) -> io::Result<bool> {
+fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset]) -> io::Result<bool> {
     for (at, &base) in later.iter().enumerate() {
         let file = disk.open(&names::segment_path(&files.dir, base, names::LOG), OpenMode::Read)?;
         let mut walk = Walk::new(&*file, 0, file.len()?);
@@ -276,7 +285,7 @@ fn has_valid_batch_later(disk: &dyn Disk, files: &Files, later: &[Offset], gaps:
             Step::Batch { header, bytes, .. } if header.crc_matches(bytes) && header.last >= base
         );
         let end = later.get(at + 1).copied().unwrap_or(Offset(i64::MAX));
-        if first_is_valid || walk.find_next(1, base, end, gaps)?.is_some() {
+        if first_is_valid || walk.find_next(1, base, end)?.is_some() {
             return Ok(true);
         }
     }

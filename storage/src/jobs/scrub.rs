@@ -64,7 +64,7 @@ pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Resul
             let cursor = Cursor { position: 0, next: range.segment.base, ..cursor };
             return Ok(Checked { cursor, read_bytes: walk.read_bytes(), corruption });
         } else {
-            let found = walk.find_after(position.into(), next, range.segment_end, range.has_gaps)?;
+            let found = walk.find_after(position.into(), next, range.segment_end)?;
             let (position_end, end) =
                 found.map_or((size, range.segment_end), |(at, it)| (at as u32, it.base));
             let hole = Hole { from: next, end, segment: range.segment.base, position, position_end };

@@ -122,7 +122,7 @@ fn truncate_segment(disk: &dyn Disk, dir: &Path, base: Offset, to: Offset) -> io
         }
         let valid = match walk.next_valid(end)? {
             Some(header) => Some((at, header)),
-            None => walk.find_after(at, end, Offset(i64::MAX), true)?,
+            None => walk.find_after(at, end, Offset(i64::MAX))?,
         };
         let Some((position, kept)) = valid.filter(|(_, header)| header.last < to) else { break at };
         walk.seek(position + u64::from(kept.size));

@@ -132,15 +132,12 @@ impl<'f> Walk<'f> {
     }
 
     /// Finds the first complete format 2 batch from position `from` on that has a valid CRC and offsets
-    /// within `offset_min..offset_end`. If the batch after it is valid, their offsets must be consecutive:
-    /// the CRC does not cover the base offset, so a page lost within that field would otherwise go unnoticed.
-    /// `gaps` allows compaction gaps between the two.
+    /// within `offset_min..offset_end`. If the batch after it is valid, it must fit that batch (`precedes`).
     pub fn find_next(
         &mut self,
         from: u64,
         offset_min: Offset,
         offset_end: Offset,
-        gaps: bool,
     ) -> io::Result<Option<(u64, Header)>> {
         let mut position = from;
         while position + HEADER_BYTES as u64 <= self.len {
@@ -173,8 +170,7 @@ impl<'f> Walk<'f> {
                     let start = position + at as u64;
                     if self.valid_header_at(start)?.is_some() {
                         let next = self.valid_header_at(start + u64::from(header.size))?;
-                        let expected = Offset(header.last.0 + 1);
-                        if next.is_none_or(|next| next.base == expected || (gaps && next.base > expected)) {
+                        if next.is_none_or(|next| precedes(&header, &next)) {
                             return Ok(Some((start, header)));
                         }
                     }
@@ -197,14 +193,13 @@ impl<'f> Walk<'f> {
         position: u64,
         expected: Offset,
         offset_end: Offset,
-        gaps: bool,
     ) -> io::Result<Option<(u64, Header)>> {
         let offset_min = Offset(expected.0.saturating_add(1));
         if self.valid_header_at(position)?.is_some() {
-            return self.find_next(self.position, offset_min, offset_end, gaps);
+            return self.find_next(self.position, offset_min, offset_end);
         }
-        let mut found = self.find_next(position + 1, offset_min, offset_end, gaps)?;
-        let near = expected.0..=expected.0.saturating_add(if gaps { i32::MAX.into() } else { 0 });
+        let mut found = self.find_next(position + 1, offset_min, offset_end)?;
+        let near = expected.0..=expected.0.saturating_add(i32::MAX.into());
         self.fill(position.min(self.len), HEADER_BYTES, HEADER_BYTES)?;
         let head = self.bytes_at(position);
         let Some(bad) = Header::parse(head).ok().filter(|bad| bad.magic == 2 && near.contains(&bad.base.0))
@@ -226,7 +221,7 @@ impl<'f> Walk<'f> {
             if reached >= claimed_end {
                 break;
             }
-            found = self.find_next(reached + 1, offset_min, offset_end, gaps)?;
+            found = self.find_next(reached + 1, offset_min, offset_end)?;
         }
         Ok(found)
     }
@@ -297,4 +292,15 @@ impl<'f> Walk<'f> {
         self.buffer_at = position;
         Ok(())
     }
+}
+
+/// Whether the offsets of `first`, which follows corrupt bytes, fit those of `next`. An offset gap may be
+/// between them. But the CRC does not cover the base offset, so a lost page that ends within that field shows
+/// only as a gap that its zeroed leading bytes explain exactly.
+fn precedes(first: &Header, next: &Header) -> bool {
+    if next.base <= first.last {
+        return false;
+    }
+    let adjacent_base = first.base.0 + (next.base.0 - first.last.0 - 1);
+    adjacent_base == first.base.0 || (1..8).all(|kept| adjacent_base % (1 << (8 * kept)) != first.base.0)
 }

@@ -123,8 +123,8 @@ impl Log {
         let size = size as u32;
         let last = Offset(base.0 + i64::from(info.last_offset_delta));
         let rolled = self.must_roll(now, size, last, info.max_timestamp) && {
-            // Start the new segment at the log end offset if possible. An offset gap between two segments
-            // would look like a lost segment once the topic is no longer compacted.
+            // Start the new segment at the log end offset if possible. An offset gap after a segment that
+            // is not synced yet would look like a lost tail after a crash.
             let is_seamless = last.0 - self.planned_end.0 <= i64::from(i32::MAX);
             self.roll_to(now, if is_seamless { self.planned_end } else { base })
         };

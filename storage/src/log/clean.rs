@@ -242,7 +242,7 @@ impl Log {
         for holes in [&mut self.holes, &mut self.new_holes] {
             holes.retain(|hole| old.iter().all(|file| file.base != hole.segment));
         }
-        // The cleaner checkpoint shows the next startup that gaps between segments are legitimate.
+        // The cleaner checkpoint shows the next startup that the log was compacted.
         self.cleaned.get_or_insert(self.log_start);
     }
 

@@ -57,6 +57,14 @@ pub struct Hole {
     pub position_end: u32,
 }
 
+impl Hole {
+    /// Whether corrupt bytes are in the hole's place. Otherwise its records are missing at a segment's end.
+    #[must_use]
+    pub fn has_bytes(&self) -> bool {
+        self.position < self.position_end
+    }
+}
+
 /// A segment as the open job found or rebuilt it. Its index files hold exactly `tip`'s entries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoadedSegment {

@@ -34,11 +34,10 @@ impl Log {
         let size = hole.position_end.checked_sub(hole.position).filter(|size| *size > 0)?;
         let (bytes, after) = records.split_at_checked(size as usize)?;
         let (mut rest, mut next) = (bytes, hole.from);
-        let follows = |base, next| base == next || (self.config.has_gaps && base > next);
         while !rest.is_empty() {
             let header = Header::parse(rest).ok()?;
             let batch = rest.split_off(..header.size as usize)?;
-            let is_lost_batch = follows(header.base, next)
+            let is_lost_batch = header.base >= next
                 && header.last < hole.end
                 && self.epochs.epoch_for(header.last) == Some(header.epoch);
             if !is_lost_batch || !header.crc_matches(batch) {
@@ -46,8 +45,7 @@ impl Log {
             }
             next = header.last.plus(1);
         }
-        self.is_patching = next == hole.end
-            || (self.config.has_gaps && Header::parse(after).is_ok_and(|it| it.base >= hole.end));
+        self.is_patching = next == hole.end || Header::parse(after).is_ok_and(|it| it.base >= hole.end);
         self.is_patching.then(|| (self.dir().to_owned(), bytes.to_vec()))
     }
 

@@ -272,7 +272,6 @@ impl Log {
             from: from.max(segment.base),
             upto,
             end,
-            gaps: self.config.has_gaps,
         })
     }
 

@@ -33,7 +33,6 @@ impl Log {
             segment_end,
             cursor: if resumed.is_some() { cursor } else { start },
             holes: self.holes.iter().filter(|hole| hole.segment == segment.base).copied().collect(),
-            has_gaps: self.config.has_gaps,
         })
     }
 

@@ -263,15 +263,8 @@ impl SharePartition {
             if header.last < next || !batch.is_some_and(|batch| header.crc_matches(batch)) {
                 break missing;
             }
-            if header.magic == 2 && header.base > next {
-                // The CRC does not cover the base offset, so an offset gap counts as corruption unless the
-                // log may have gaps, as after compaction.
-                if !partition.log.config().has_gaps {
-                    break missing;
-                }
-                if len == 0 {
-                    break Finding::Missing(header.base);
-                }
+            if header.magic == 2 && header.base > next && len == 0 {
+                break Finding::Missing(header.base);
             }
             // A replica outside the ISR may have records that it has yet to truncate.
             let may_diverge =

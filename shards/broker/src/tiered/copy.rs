@@ -11,7 +11,7 @@
 //! - A copy is finished only by the leader, in the epoch in which it started it, or by `recovery`.
 //! - A copy is abandoned only if it can no longer become finished.
 
-use protocol::{BrokerId, LeaderEpoch, Mono, Offset, Rng, Timestamp, Uuid};
+use protocol::{LeaderEpoch, Mono, Offset, Rng, Timestamp, Uuid};
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::remote::records::Change;
@@ -74,7 +74,7 @@ enum State {
     Comparing {
         file: SegmentId,
         holes: Vec<Offset>,
-        fetches: Vec<(BrokerId, Offset)>,
+        fetches: Vec<corrupt::Probe>,
     },
     Recovering(Box<Recovery>),
     Recovered,
@@ -264,11 +264,11 @@ impl Copier {
         cx: &mut Context<'_, '_>,
         file: SegmentId,
         holes: Vec<Offset>,
-        mut fetches: Vec<(BrokerId, Offset)>,
+        mut fetches: Vec<corrupt::Probe>,
     ) -> Step {
-        if let Some((replica, offset)) = fetches.pop() {
+        if let Some(probe) = fetches.pop() {
             self.state = State::Comparing { file, holes, fetches };
-            return Step::FetchReplica(replica, offset);
+            return Step::FetchReplica(probe);
         }
         let message = "a segment is corrupt on every replica; copying it to remote storage as it is";
         cx.log(Level::Error, message, &[("base", file.base.to_string())]);

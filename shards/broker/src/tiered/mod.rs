@@ -100,7 +100,7 @@ struct Run {
 
 enum Query {
     UndeleteWindow,
-    Replica(Offset),
+    Replica(corrupt::Probe),
 }
 
 impl Kind {
@@ -149,8 +149,8 @@ impl Tiered {
         match self.operations.remove(&token) {
             Some((key, kind, _)) => match self.run(key, kind).query.take() {
                 Some(Query::UndeleteWindow) => self.on_window_response(turn, key, &result),
-                Some(Query::Replica(offset)) => {
-                    let lacks_batch = result.is_ok_and(|body| corrupt::lacks_batch(&body, offset));
+                Some(Query::Replica(probe)) => {
+                    let lacks_batch = result.is_ok_and(|body| corrupt::lacks_batch(&body, probe));
                     self.resume(turn, key, kind, Some(Outcome::ReplicaFetched { lacks_batch }));
                 }
                 None => self.on_produced(turn, key, kind, topic::produced(&result)),
@@ -405,9 +405,9 @@ impl Tiered {
                     PartitionRequest::DeleteRecords { before, deadline: now.after_ms(FOLLOWERS_WAIT_MS) };
                 topic::send_to_owner(turn.node, key, request)
             }
-            Step::FetchReplica(replica, offset) => {
-                self.run(key, kind).query = Some(Query::Replica(offset));
-                send(turn, Peer::Broker(replica), &corrupt::fetch_request(key, offset))
+            Step::FetchReplica(probe) => {
+                self.run(key, kind).query = Some(Query::Replica(probe));
+                send(turn, Peer::Broker(probe.replica), &corrupt::fetch_request(key, probe.offset))
             }
             Step::Store(requests) => {
                 let run = self.run(key, kind);

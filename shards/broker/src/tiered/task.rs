@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use protocol::{BrokerId, ErrorCode, Mono, Offset};
+use protocol::{ErrorCode, Mono, Offset};
 use storage::jobs::copy::{CheckResult, SegmentCheck};
 use storage::log::ClosedSegment;
 use storage::names::DirName;
@@ -29,8 +29,7 @@ pub enum Step {
     Store(Vec<StoreRequest>),
     /// Raises the log start, durably and on the live followers.
     RaiseLogStart(Offset),
-    /// Fetches the batch at an offset from another replica.
-    FetchReplica(BrokerId, Offset),
+    FetchReplica(super::corrupt::Probe),
     /// The task has more to do, and yields to other partitions.
     Again,
     /// Nothing to do until the next interval.

@@ -294,7 +294,7 @@ fn corruption_at_the_log_end_is_truncated_as_a_torn_write() {
     assert_eq!(outcome_of(&mut rig, sent), "0@2");
 }
 
-/// The offset gaps were left by compaction under an earlier `cleanup.policy`.
+/// The offset gap was left by compaction on another replica, under an earlier `cleanup.policy`.
 #[test]
 fn compaction_gaps_are_not_corruption() {
     let mut rig = with_topic(&[]);
@@ -302,12 +302,13 @@ fn compaction_gaps_are_not_corruption() {
     assert_eq!(outcome_of(&mut rig, sent), "0@0");
     let mut batch = BatchBuilder::new(Offset(10));
     batch.append(Timestamp(1_700_000_000_000), None, Some(b"value"), []);
+    rig.close();
     rig.write("t-0/00000000000000000010.log", &batch.finish());
-    rig.restart();
-    assert_eq!(fetch(&mut rig, 2, 1 << 20), "56:", "a segment is missing");
-    rig.write("cleaner-offset-checkpoint", b"0\n1\nt 0 10\n");
-    rig.restart();
-    assert_eq!(fetch(&mut rig, 2, 1 << 20), "0: 10");
+    for _ in 0..2 {
+        rig.restart();
+        assert_eq!(fetch(&mut rig, 2, 1 << 20), "0: 10");
+    }
+    assert_eq!(rig.lines("found corrupt batches"), 0);
 }
 
 #[test]

@@ -78,17 +78,17 @@ fn a_repair_does_not_keep_an_aborted_record_whose_marker_the_leader_has_removed(
 #[test]
 fn a_repair_truncates_at_the_hole_if_the_leader_has_an_earlier_one() {
     let mut pair = pair("1000");
-    write(&mut pair.one, "j k a a");
+    write(&mut pair.one, "j k l a a");
     compact(&mut pair);
     pair.elect(1, 6);
     rot(&pair.one, 1);
     pair.one.restart_after(Crash::Process);
     pair.one.join();
     assert_eq!(row(&mut pair.one, &fetch(1)).error_code, 56);
-    rot(&pair.two, 2);
+    rot(&pair.two, 3);
     pair.restart_two(Crash::Process);
     pair.pass(6_000);
-    assert_eq!(batches(&log(&pair.two)), "0@5 1@5 3@5 4@5 5@5 6@5");
+    assert_eq!(batches(&log(&pair.two)), "0@5 1@5 2@5 4@5 5@5 6@5 7@5");
     assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
 }
 
@@ -140,4 +140,41 @@ fn a_missing_epoch_does_not_truncate_an_in_sync_follower_of_a_topic_that_is_no_l
     pair.pass(1_500);
     repair(&mut pair, 2);
     pair.agree_on("0@6 3@8 4@8 5@8 6@8");
+}
+
+/// Neither replica knows that the topic was once compacted. Kafka names each segment after its first batch.
+#[test]
+fn a_hole_among_offset_gaps_is_repaired_in_a_topic_that_is_not_compacted() {
+    for (is_found_at_startup, repairs) in [(false, "repaired corrupt batches"), (true, "truncating log")] {
+        let mut pair = Pair::new(&[("corelog.scrub.interval.ms", "100")]);
+        pair.disconnect();
+        for rig in [&mut pair.one, &mut pair.two] {
+            let batch = |offset: &i64| {
+                let mut batch = BatchBuilder::new(Offset(*offset));
+                batch.append(rig.now().wall, Some(b"k"), Some(b"v"), []);
+                let mut batch = batch.finish();
+                protocol::records::stamp(&mut batch, Offset(*offset), protocol::LeaderEpoch(5));
+                batch
+            };
+            let segments = [(0, &[1, 3, 5, 7][..]), (9, &[9, 12]), (20, &[20])]
+                .map(|(base, offsets)| (base, Vec::from_iter(offsets.iter().flat_map(batch))));
+            rig.close();
+            segments.iter().for_each(|(base, bytes)| rig.write(&format!("t-0/{base:020}.log"), bytes));
+            rig.restart_after(Crash::Process);
+            rig.join();
+        }
+        pair.elect(1, 6);
+        pair.pass(1_000);
+        assert_eq!(pair.one.lines("corrupt batches") + pair.two.lines("corrupt batches"), 0);
+        pair.two.disk().rot(&pair.two.path("t-0/00000000000000000000.log"), |bytes| bytes[135] ^= 1);
+        if is_found_at_startup {
+            pair.two.write("t-0/00000000000000000000.timeindex", b"?");
+            pair.restart_two_cleanly();
+        }
+        pair.apply(&[isr(&[1, 2])]);
+        pair.pass(1_000);
+        pair.apply(&[isr(&[1])]);
+        pair.agree_on("1@5 3@5 5@5 7@5 9@5 12@5 20@5");
+        assert_eq!([repairs, "cannot repair"].map(|line| pair.two.lines(line)), [1, 0]);
+    }
 }

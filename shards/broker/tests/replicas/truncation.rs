@@ -233,7 +233,7 @@ fn a_hole_is_refetched_only_if_the_leader_has_all_later_records() {
 
 #[test]
 fn a_follower_does_not_take_its_leaders_hole_for_compaction() {
-    for (leaders_hole, expected) in [(3, "0@5 1@5 2@5 3@5 4@5"), (1, "0@5 2@5 3@5 4@5")] {
+    for leaders_hole in [3, 1] {
         let mut pair = Pair::new(&[]);
         pair.apply(&[set("cleanup.policy", "compact")]);
         write(&mut pair.one, "a b c d e");
@@ -245,7 +245,8 @@ fn a_follower_does_not_take_its_leaders_hole_for_compaction() {
         pair.one.join();
         pair.restart_two(Crash::Process);
         pair.pass(5_000);
-        assert_eq!(batches(&log(&pair.two)), expected);
+        assert_eq!(batches(&log(&pair.two)), "0@5 1@5 2@5 3@5 4@5");
+        assert_eq!(row(&mut pair.two, &fetch(1)).error_code, 56);
         assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
     }
 }

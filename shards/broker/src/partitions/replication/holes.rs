@@ -12,14 +12,14 @@
 //!
 //! Invariants:
 //! - No electable replica discards a committed record.
-//! - No replica discards a committed record that the leader is seen to lack. In a compacted topic an offset
-//!   gap does not show that, so the leader responds with CORRUPT_MESSAGE where it would skip its own hole.
+//! - No replica discards a committed record that the leader is seen to lack. An offset gap does not show
+//!   that, whatever the cleanup policy, so the leader responds with CORRUPT_MESSAGE at its own hole.
 
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
 use protocol::records::BatchBuilder;
 use protocol::{ErrorCode, LeaderEpoch, Now, Offset};
-use storage::batch::{BatchInfo, Broken, Header};
+use storage::batch::{BatchInfo, Broken, HEADER_BYTES, Header};
 use storage::jobs::scrub;
 use storage::log::Hole;
 use storage::producers::Origin;
@@ -83,8 +83,8 @@ impl Partitions {
         let may_widen = hole.from < leaders_end && partition.may_widen(hole);
         let comparison = match partition.skip_holes(from) {
             _ if entry.error_code == 0 => partition.compare(hole, records, may_widen),
-            // Both replicas have lost these records, and the hole would stop compaction for good.
-            end if end > from && entry.error_code == ErrorCode::CorruptMessage.code() => {
+            // Both replicas have lost these records, so a truncation at an earlier hole discards none.
+            end if end > from && from > hole.from && entry.error_code == ErrorCode::CorruptMessage.code() => {
                 Comparison::Upto(end)
             }
             _ => Comparison::Lacks(from),
@@ -216,7 +216,7 @@ impl Partition {
         }
         if may_skip {
             // The follower would take the gap for compaction, and discard its own copy of these records.
-            return self.log.config().has_gaps.then_some(ErrorCode::CorruptMessage);
+            return Some(ErrorCode::CorruptMessage);
         }
         // A follower that has these records rejoins the ISR, so that this leader can be spared and repaired.
         // One that lacks them too stays out at first, so that a third replica is elected.
@@ -266,10 +266,10 @@ impl Partition {
         effects.log(Level::Error, "cannot repair corrupt batches: the leader's log is corrupt too", fields);
     }
 
-    /// Whether this log is or was compacted, and has records before `hole` that a repair can replace.
+    /// Whether the log has records before `hole` that a repair can replace. The leader's log may have been
+    /// compacted under an earlier cleanup policy.
     pub(super) fn may_widen(&self, hole: Hole) -> bool {
-        let was_compacted = self.log.config().has_gaps && !self.config.remote_storage_enable;
-        (self.config.is_compacted() || was_compacted)
+        (self.config.is_compacted() || !self.config.remote_storage_enable)
             && hole.from > self.following.holes_from.max(self.log.log_start())
     }
 
@@ -307,12 +307,18 @@ impl Partition {
             let Some((batch, rest)) = records.split_at_checked(header.size as usize) else { break };
             // Message formats v0 and v1 have neither a base offset nor a leader epoch.
             let is_v2 = header.magic == 2;
-            let fills_nothing = next == hole.from && header.base >= hole.end;
-            let has_gap = fills_nothing || header.base > self.skip_holes(next);
-            if !header.crc_matches(batch) || (is_v2 && has_gap && !self.log.config().has_gaps) {
+            if !header.crc_matches(batch) {
                 return Comparison::Lacks(next);
             }
-            if may_widen && (header.base > next || header.is_compacted()) {
+            // Without compaction, a compressed legacy message looks like a gap, and `maybe_append_behind_hole`
+            // writes an empty batch.
+            let is_compacted = match self.log.config().has_gaps {
+                true => header.base > next || header.is_compacted(),
+                false => {
+                    is_v2 && (header.base > next || (header.is_compacted() && batch.len() > HEADER_BYTES))
+                }
+            };
+            if may_widen && is_compacted {
                 return Comparison::Compacted;
             }
             if is_v2
