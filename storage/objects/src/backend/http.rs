@@ -7,12 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use http_body_util::{BodyExt, Limited};
+use hyper::Method;
 use hyper::header::{HeaderMap, HeaderValue, USER_AGENT};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use md5::{Digest, Md5};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
@@ -23,6 +27,8 @@ use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_t
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
+use crate::slices::slices;
+
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// S3 closes a connection after 20 idle seconds.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -31,7 +37,12 @@ const ERROR_BODY_BYTES_MAX: usize = 64 << 10;
 const SOCKET_BUFFER_BYTES: usize = 128 << 10;
 
 #[derive(Clone, Debug)]
-pub struct Http(Client<HttpsConnector<TcpConnector>, HttpRequestBody>);
+pub struct Http {
+    client: Client<HttpsConnector<TcpConnector>, HttpRequestBody>,
+    /// Whether uploads get `Content-MD5`, which `object_store` cannot send. The header is added after signing;
+    /// S3 requires a signature only of `Host` and `x-amz-*`.
+    sends_md5: bool,
+}
 
 impl Http {
     pub fn new(checks_certificates: bool) -> Result<Self, String> {
@@ -60,7 +71,14 @@ impl Http {
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_TIMEOUT)
             .http1_max_buf_size(SOCKET_BUFFER_BYTES);
-        Ok(Self(client.build(tls.https_or_http().enable_http1().wrap_connector(tcp))))
+        Ok(Self {
+            client: client.build(tls.https_or_http().enable_http1().wrap_connector(tcp)),
+            sends_md5: false,
+        })
+    }
+
+    pub fn with_md5(self, sends_md5: bool) -> Self {
+        Self { sends_md5, ..self }
     }
 }
 
@@ -75,8 +93,15 @@ impl HttpService for Http {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let agent = HeaderValue::from_static(concat!("corelog/", env!("CARGO_PKG_VERSION")));
         request.headers_mut().entry(USER_AGENT).or_insert(agent);
-        let response =
-            self.0.request(request).await.map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
+        if self.sends_md5 && request.method() == Method::PUT {
+            let digest = content_md5(request.body().clone()).await?;
+            request.headers_mut().insert("content-md5", digest);
+        }
+        let response = self
+            .client
+            .request(request)
+            .await
+            .map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
         let (head, body) = response.into_parts();
         let body = if head.status.is_success() {
             HttpResponseBody::new(body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error)))
@@ -87,6 +112,16 @@ impl HttpService for Http {
         };
         Ok(HttpResponse::from_parts(head, body))
     }
+}
+
+async fn content_md5(mut body: HttpRequestBody) -> Result<HeaderValue, HttpError> {
+    let mut digest = Md5::new();
+    while let Some(frame) = body.frame().await {
+        let piece = frame?.into_data().unwrap_or_default();
+        slices(piece.len()).for_each(|range| digest.update(&piece[range]));
+        std::thread::yield_now();
+    }
+    Ok(HeaderValue::try_from(STANDARD.encode(digest.finalize())).expect("base64 is valid in a header"))
 }
 
 /// Extracts the error code, which S3, Google and Azure all put into the XML element `Code`. Azure also sends

@@ -60,8 +60,9 @@ pub fn environment() -> Props {
 
 pub fn client(storage: &Options<'_>, environment: &Props) -> Result<Bucket, String> {
     let (s3, aws) = (storage.under("s3."), storage.under("aws."));
-    let plain = builder(&s3, &aws, &Options::new(environment, "AWS_"))?
-        .with_http_connector(Http::new(aws.flag("certificate.check.enabled")? != Some(false))?);
+    let http = Http::new(aws.flag("certificate.check.enabled")? != Some(false))?
+        .with_md5(s3.flag("legacy.md5.plugin.enabled")? == Some(true));
+    let plain = builder(&s3, &aws, &Options::new(environment, "AWS_"))?.with_http_connector(http);
     let build = |builder: AmazonS3Builder| builder.build().map_err(|error| s3.error("*", error));
     // SHA-256 is used as the checksum, because request signing computes it anyway.
     let with_checksums = build(plain.clone().with_checksum_algorithm(Checksum::SHA256))?;

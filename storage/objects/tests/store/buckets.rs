@@ -127,3 +127,15 @@ fn s3_uploads_have_checksums_if_configured_or_once_the_bucket_demands_them() {
         assert_eq!(mock.count(&["PUT ", "x-amz-checksum-sha256: "]), count, "{fault:?}");
     }
 }
+
+#[test]
+fn s3_uploads_have_content_md5_with_the_legacy_plugin() {
+    for is_enabled in [true, false] {
+        let mock = Mock::start();
+        mock.state().demands_md5 = is_enabled;
+        let rig = Rig::new(&format!("{}.storage.s3.legacy.md5.plugin.enabled={is_enabled}", s3(mock.port)));
+        rig.round_trip(&Segment::new(0, 1000, 100));
+        rig.copy(&Segment::new(0, 6 * MIB, 100_000));
+        assert_eq!(mock.count(&["content-md5: "]), if is_enabled { 7 } else { 0 });
+    }
+}

@@ -8,6 +8,9 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use md5::{Digest, Md5};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use url::form_urlencoded;
@@ -43,6 +46,8 @@ pub struct State {
     pub faults: VecDeque<Option<Fault>>,
     /// A fault to inject into every request whose request line or headers contain the text.
     pub lasting_fault: Option<(&'static str, Fault)>,
+    /// Whether an upload without a matching `Content-MD5` is rejected.
+    pub demands_md5: bool,
     /// Requests wait while this is set.
     pub is_paused: bool,
 }
@@ -176,7 +181,9 @@ impl State {
         let is_azure = header(head, "x-ms-version").is_some();
         let part = query.get("partNumber").or(query.get("blockid"));
         let comp = query.get("comp").map(String::as_str);
+        let has_md5 = || header(head, "content-md5") == Some(&STANDARD.encode(Md5::digest(&body)));
         match method {
+            "PUT" if self.demands_md5 && !has_md5() => error(400, "InvalidDigest"),
             "GET" if key.is_empty() => self.list(query.get("prefix").map_or("", String::as_str), is_azure),
             "GET" | "HEAD" => self.get(&key, header(head, "range")),
             "POST" if query.contains_key("uploads") => {
