@@ -1,6 +1,8 @@
 //! What `corelog appliance` and the appliance's init process share: the management protocol with its client
 //! and server, keys, and the format of updates. It knows nothing of Kafka or of a machine's disks.
 
+#![forbid(unsafe_code)]
+
 mod channel;
 pub mod client;
 pub mod keys;
