@@ -13,7 +13,8 @@ const FILE: &str = "last-run";
 pub struct LastRun {
     /// Seconds since 1970.
     pub time: u64,
-    /// The running time, over all boots, for which the hardware clock has been in doubt.
+    /// The running time, over all boots, for which the clock has been in doubt. It is at least 1 if the clock
+    /// is ahead of `time`, even by too little for a hold.
     pub held_seconds: u64,
 }
 

@@ -35,6 +35,7 @@ mod slots;
 mod status;
 mod store;
 mod supervisor;
+mod trusted_time;
 mod tuning;
 mod usage;
 mod volumes;
@@ -161,6 +162,7 @@ fn prepare_system() -> Result<(), String> {
 
 /// Returns `Ok` when the machine is to reboot or power off.
 fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
+    let hardware_clock = clock::read();
     boot.mount_config()?;
     // An update comes before the config file, which may have keys that only the update knows.
     if !boot.is_trial {
@@ -198,7 +200,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     let prepared = retry_until_stopped(boot.is_trial, drivers, |drivers| {
         let volumes = opener.open(boot, drivers)?;
         let roots = volumes.all().iter().map(|known| xfs::root(&known.uuid)).collect();
-        let clock = Clock::start(roots, &config, &mut network)?;
+        let clock = Clock::start(roots, hardware_clock, &config, &mut network)?;
         configure(network.addresses().as_ref().unwrap_or(&address), &volumes.located.dirs)?;
         format_log_dirs(&config, &volumes)?;
         volumes.record(boot, &config)?;

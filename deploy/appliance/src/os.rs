@@ -155,7 +155,17 @@ pub fn on_ctrl_alt_del(handler: extern "C" fn(libc::c_int)) {
     }
 }
 
-/// Whether a time server has confirmed the clock. chronyd reports that to the kernel because of `rtcsync`.
+/// Seconds since the boot. Unlike `Instant`, it does not follow when chronyd slews the clock.
+pub fn raw_uptime() -> i64 {
+    // SAFETY: `timespec` has only integers, and outlives the call.
+    unsafe {
+        let mut time: libc::timespec = std::mem::zeroed();
+        libc::clock_gettime(libc::CLOCK_MONOTONIC_RAW, &mut time);
+        time.tv_sec
+    }
+}
+
+/// Whether the clock follows a time server. chronyd reports that to the kernel because of `rtcsync`.
 pub fn is_clock_synchronized() -> bool {
     // SAFETY: `timex` has only integers. With `modes` zero the call changes nothing but `state`.
     unsafe {

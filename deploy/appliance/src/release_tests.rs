@@ -12,6 +12,7 @@ use crate::last_run::LastRun;
 use crate::log_dirs::{self, Located};
 use crate::slots::{Slot, State};
 use crate::store::{Paths, Store};
+use crate::trusted_time::{Reading, TrustedTime};
 use crate::usage::{self, Usage};
 use crate::{inventory, os};
 use it::folder::Folder;
@@ -85,7 +86,12 @@ fn data_disk_of_0_2_0_names_the_offline_disk_and_the_last_run() {
     let root = data.join(&online[0].uuid);
     assert_eq!(inventory::check_none_lost(&root, offline), Ok(()));
     assert!(inventory::check_none_lost(&root, &both).unwrap_err().contains("[two]"));
-    assert_eq!(LastRun::read(&[root]), Some(LastRun { time: 1_700_000_000, held_seconds: 90 }));
+    let last = LastRun::read(&[root]);
+    assert_eq!(last, Some(LastRun { time: 1_700_000_000, held_seconds: 90 }));
+    let ahead = Reading { time: 1_800_000_000, uptime: 5 };
+    let mut time = TrustedTime::new(last, ahead, ahead.uptime, true, None);
+    time.update(ahead);
+    assert_eq!(Some(time.record()), last, "the hold goes on");
 }
 
 #[test]

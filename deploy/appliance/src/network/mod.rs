@@ -14,6 +14,7 @@ mod ports;
 mod process;
 mod search;
 pub mod settings;
+pub mod sntp;
 
 use crate::boot_disk::{self, LOADER_DIR};
 use crate::config::Config;
@@ -90,6 +91,11 @@ impl<'a> Network<'a> {
 
 pub fn current() -> Addresses {
     lock().report.addresses.clone()
+}
+
+/// Those that chronyd uses.
+pub fn time_servers() -> Vec<String> {
+    lock().report.time_servers.clone()
 }
 
 /// The ports, links and addresses, and what is being waited for.

@@ -25,6 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 pub struct Report {
     pub addresses: Addresses,
     pub has_time_server: bool,
+    pub time_servers: Vec<String>,
     /// The MAC address to prefer at the next boot.
     pub port: String,
     /// The state for an operator. A line is logged when it first appears.
@@ -77,6 +78,7 @@ impl Monitor {
             });
             self.chrony.poll(servers, report.addresses != self.previous.addresses);
         }
+        report.time_servers.clone_from(&self.chrony.servers);
         report.has_time_server = !self.chrony.servers.is_empty() || !settings.ntp.is_empty();
         if !report.has_time_server && report.addresses.main().is_some() {
             report.lines.push("warning: the clock is not synchronized; set appliance.ntp.servers".into());
@@ -146,7 +148,7 @@ impl Monitor {
             Ok(client) => client.lease.is_none().then(|| format!("waiting for DHCP on {device}")),
             Err(error) => Some(format!("warning: {error}; retrying")),
         }));
-        Report { addresses, has_time_server: false, port: search.remembered.clone(), lines }
+        Report { addresses, port: search.remembered.clone(), lines, ..Report::default() }
     }
 
     /// The IPv4 and IPv6 addresses that listeners can bind.

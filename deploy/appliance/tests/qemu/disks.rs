@@ -2,17 +2,20 @@
 //! which has a partition on each of two disks and has lost power.
 
 use crate::machine::{BUILT, Boot, DISK_SIZE, Machine, VIRTIO};
+use crate::rack::Rack;
 use crate::{connect, expect_disk, release, retry, single_node};
 use client::{Connection, Error, FetchOptions};
 use it::ledger::Ledger;
 use protocol::{Offset, Timestamp};
 use std::net::SocketAddr;
 use std::sync::LazyLock;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 const SCSI: &str = " -device virtio-scsi-pci,ioeventfd=off";
 const SSD: &str = "scsi-hd,rotation_rate=1";
 const HDD: &str = "scsi-hd,rotation_rate=7200,id=hard-disk";
+const EAGER: &str = "log.initial.task.delay.ms=0\nlog.retention.check.interval.ms=500\n";
 
 struct Seed {
     console: String,
@@ -83,6 +86,14 @@ fn expect_partitions(address: SocketAddr, count: usize) {
     });
 }
 
+/// Through twenty retention checks of a node with [`EAGER`].
+fn expect_no_expiry(address: SocketAddr) {
+    for _ in 0..10 {
+        std::thread::sleep(Duration::from_secs(1));
+        expect_partitions(address, 2);
+    }
+}
+
 fn plug_in(boot: &mut Boot, serial: &str, device: &str) {
     boot.monitor(&format!("drive_add 0 if=none,format=raw,id=late-{serial},file={serial}"));
     boot.monitor(&format!("device_add {device},drive=late-{serial},serial={serial}"));
@@ -98,16 +109,12 @@ fn metadata_log_goes_to_the_ssd_and_an_ignored_spare_stays_blank() {
 
 #[test]
 fn clock_a_month_ahead_deletes_nothing_until_the_hold_is_over() {
-    const EAGER: &str = "log.initial.task.delay.ms=0\nlog.retention.check.interval.ms=500\n";
     let (mut machine, address) = used_node(&[("hdd", HDD), ("ssd", SSD)]);
     let ahead = format!("-rtc base={}", machine.shell("date -u -d '+30 days' +%F"));
     machine.configure(EAGER);
     let mut boot = machine.boot("clock ahead", &ahead);
     boot.ready();
-    for _ in 0..10 {
-        std::thread::sleep(Duration::from_secs(1));
-        expect_partitions(address, 2);
-    }
+    expect_no_expiry(address);
     boot.expect("retention by time is on hold for ");
     drop(boot);
 
@@ -120,6 +127,47 @@ fn clock_a_month_ahead_deletes_nothing_until_the_hold_is_over() {
         Ok((start, _)) if start.0 == SEED.records[0].len() as i64 => Ok(()),
         other => Err(other),
     });
+}
+
+#[test]
+fn time_server_a_month_ahead_deletes_nothing() {
+    let rack = Rack::start(None);
+    rack.servers.has_dhcp.store(true, Ordering::Relaxed);
+    *rack.servers.time_lead.lock().unwrap() = Duration::from_secs(30 * 24 * 3_600);
+    LazyLock::force(&SEED);
+    let mut machine =
+        Machine::new(&format!("{} -device virtio-net-pci,netdev=cable0,romfile={SCSI}", rack.options));
+    machine.shell("cp --sparse=always \"$BUILT\"/seed/* .");
+    machine.configure(EAGER);
+    machine.attach("hdd", HDD);
+    machine.attach("ssd", SSD);
+    let check = |boot: &mut Boot| {
+        boot.expect("System clock was stepped by ");
+        expect_no_expiry(rack.broker);
+        boot.expect("the time server's clock is 7");
+        boot.expect("retention by time is on hold for ");
+        assert!(!boot.console().contains("the hold is over"), "{}", boot.console());
+    };
+
+    let mut boot = machine.boot("time server ahead, while the broker runs", "");
+    boot.ready();
+    expect_partitions(rack.broker, 2);
+    rack.servers.has_time.store(true, Ordering::Relaxed);
+    check(&mut boot);
+    drop(boot);
+
+    let mut boot = machine.boot("time server ahead, at the boot", "");
+    boot.ready();
+    check(&mut boot);
+    drop(boot);
+
+    // The kernel sets the hardware clock from the server, but QEMU forgets that with the power.
+    let ahead = format!("-rtc base={}", machine.shell("date -u -d '+30 days' +%FT%T"));
+    let mut boot = machine.boot("time server and hardware clock ahead", &ahead);
+    boot.ready();
+    boot.expect("Selected source ");
+    expect_no_expiry(rack.broker);
+    assert!(!boot.console().contains("the hold is over"), "{}", boot.console());
 }
 
 #[test]

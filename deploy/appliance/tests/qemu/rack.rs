@@ -6,6 +6,7 @@ use it::node::free_ports;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 const GUEST: [u8; 4] = [10, 0, 2, 30];
 /// Reachable only by the lease's classless route.
@@ -23,6 +24,8 @@ pub struct Rack {
 pub struct Servers {
     pub has_dhcp: AtomicBool,
     pub has_time: AtomicBool,
+    /// How far the time server's clock is ahead.
+    pub time_lead: Mutex<Duration>,
     pub syslog: Mutex<String>,
 }
 
@@ -53,7 +56,11 @@ impl Rack {
                     learned = from.port();
                     let frame = [&buffer[..12], rest].concat();
                     let is_udp = frame[12..14] == [8, 0] && frame[23] == 17;
-                    match if is_udp { servers.respond(&frame) } else { switch::respond(&frame) } {
+                    match if is_udp {
+                        servers.respond(&frame)
+                    } else {
+                        switch::respond(&frame, Duration::ZERO)
+                    } {
                         Some(reply) => send(&reply, &tag, learned),
                         None if is_udp => {}
                         None => send(&frame, &[], uplink),
@@ -76,7 +83,9 @@ impl Servers {
         let response = match u16::from_be_bytes([frame[36], frame[37]]) {
             53 => dns(request),
             67 if self.has_dhcp.load(Ordering::Relaxed) => dhcp(request)?,
-            123 if self.has_time.load(Ordering::Relaxed) => return switch::respond(frame),
+            123 if self.has_time.load(Ordering::Relaxed) => {
+                return switch::respond(frame, *self.time_lead.lock().unwrap());
+            }
             514 if frame[30..34] == SYSLOG => {
                 *self.syslog.lock().unwrap() += &format!("{}\n", String::from_utf8_lossy(request));
                 return None;

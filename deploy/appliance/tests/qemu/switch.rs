@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 use std::net::UdpSocket;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub const TIME_SERVER: &str = "10.0.2.123";
 pub const IP: [u8; 4] = [10, 0, 2, 123];
@@ -19,7 +19,7 @@ pub fn start(port: u16, members: [u16; 4]) {
         while let Ok((size @ 14.., from)) = socket.recv_from(&mut buffer) {
             let frame = &buffer[..size];
             learned.insert(frame[6..12].to_vec(), from.port());
-            if let Some(reply) = respond(frame) {
+            if let Some(reply) = respond(frame, Duration::ZERO) {
                 let _ = socket.send_to(&reply, from);
                 continue;
             }
@@ -32,8 +32,8 @@ pub fn start(port: u16, members: [u16; 4]) {
     });
 }
 
-/// The time server's response to an ARP or NTP request.
-pub fn respond(frame: &[u8]) -> Option<Vec<u8>> {
+/// The time server's response to an ARP or NTP request. Its clock is `lead` ahead.
+pub fn respond(frame: &[u8], lead: Duration) -> Option<Vec<u8>> {
     let mut reply = [frame.get(6..12)?, &MAC, frame.get(12..)?].concat();
     match frame.get(12..14)? {
         [8, 6] if frame.get(38..42)? == IP => {
@@ -46,7 +46,7 @@ pub fn respond(frame: &[u8]) -> Option<Vec<u8>> {
                 .copy_from_slice(&[&IP[..], &frame[26..30], &frame[36..38], &frame[34..36]].concat());
             reply[40..58].fill(0);
             reply[42..46].copy_from_slice(&[0x24, 1, 6, 0xec]);
-            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap() + lead;
             let fraction = (u64::from(now.subsec_nanos()) << 32) / 1_000_000_000;
             let now = (((now.as_secs() + SECONDS_FROM_1900_TO_1970) << 32) | fraction).to_be_bytes();
             reply[58..90].copy_from_slice(&[&now[..], &frame[82..90], &now, &now].concat());
