@@ -3,6 +3,10 @@
 //! The mark keeps every driver from filling the broker, and the cordon (KIP-1066) keeps new topics off it.
 //! Without a cordon, their replicas are moved as they appear. Only a running broker can be uncordoned, so the
 //! cordon stays recorded after the decommission, and is lifted when a broker with that id is up again.
+//!
+//! A tool that may have to undo its own decommissions names itself as their owner. The name is written with
+//! the mark, so a run that continues a decommission does not become its owner, and it lasts as long as the
+//! cordon.
 
 use super::admin::{Admin, is_transient};
 use super::driver::Task;
@@ -63,7 +67,7 @@ impl Brokers {
     }
 
     pub(super) fn due(&self, task: &Task, snapshot: &Snapshot) -> Vec<Action> {
-        let Record { leaving, cordoned, removed, .. } = &snapshot.record;
+        let Record { leaving, cordoned, removed, owners, .. } = &snapshot.record;
         let (to_remove, to_keep): (&[i32], &[i32]) = match task {
             Task::Balance => (&[], &[]),
             Task::Decommission(brokers) => (brokers, &[]),
@@ -84,8 +88,8 @@ impl Brokers {
                 (false, false) => snapshot.is_up(id).then_some(Action::Readmit(id)),
             }
         };
-        let ids: BTreeSet<i32> =
-            leaving.iter().chain(cordoned).chain(removed).chain(to_remove).copied().collect();
+        let recorded = leaving.iter().chain(cordoned).chain(removed).chain(owners.iter().map(|(id, _)| id));
+        let ids: BTreeSet<i32> = recorded.chain(to_remove).copied().collect();
         ids.into_iter().filter_map(action).collect()
     }
 
@@ -94,9 +98,14 @@ impl Brokers {
         admin: &mut dyn Admin,
         action: Action,
         record: &Record,
+        owner: Option<&str>,
     ) -> Result<Option<Event>, Exception> {
         match action {
-            Action::Mark(id) => record::write(admin, [Entry::Leaving(id).set()]).map(|()| None),
+            Action::Mark(id) => {
+                let named = owner.map(|name| Entry::Owner(id, name.to_owned()).set());
+                let changes = record.disown(id, owner).chain(named).chain([Entry::Leaving(id).set()]);
+                record::write(admin, changes).map(|()| None)
+            }
             Action::Unmark(id) => record::write(admin, [Entry::Leaving(id).delete()]).map(|()| None),
             Action::Forget(id) => {
                 let drain =
@@ -161,7 +170,8 @@ fn readmit(admin: &mut dyn Admin, broker: i32, record: &Record) -> Result<(), Ex
     if record.cordoned.contains(&broker) && cordoned_dirs(admin, broker)?.as_deref() == Some("*") {
         admin.alter(Resource::Broker, &broker.to_string(), &[(CORDON.into(), Op::Delete, None)])?;
     }
-    record::write(admin, [Entry::Cordon(broker).delete(), Entry::Removed(broker).delete()])
+    let entries = [Entry::Cordon(broker).delete(), Entry::Removed(broker).delete()];
+    record::write(admin, record.disown(broker, None).chain(entries))
 }
 
 fn cordoned_dirs(admin: &mut dyn Admin, broker: i32) -> Result<Option<String>, Exception> {

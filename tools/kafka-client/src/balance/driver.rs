@@ -41,6 +41,8 @@ pub struct Settings {
     pub stall_after_ms: u64,
     /// A move is cancelled when its target has been down for this long.
     pub cancel_after_ms: u64,
+    /// Recorded with each decommission that this driver begins. It has no dot and no slash.
+    pub owner: Option<String>,
 }
 
 #[derive(Debug)]
@@ -89,6 +91,7 @@ impl Default for Settings {
             moves_per_broker_max: 2,
             stall_after_ms: 60_000,
             cancel_after_ms: 300_000,
+            owner: None,
         }
     }
 }
@@ -292,7 +295,8 @@ impl Driver {
         now_ms: u64,
     ) -> Result<(), Exception> {
         for action in work.brokers {
-            self.events.extend(self.run.brokers.apply(admin, action, &snapshot.record)?);
+            let owner = self.settings.owner.as_deref();
+            self.events.extend(self.run.brokers.apply(admin, action, &snapshot.record, owner)?);
         }
         for (recorded, why) in work.cancel {
             let event = moves::cancel(admin, snapshot, &recorded, &why)?;

@@ -5,6 +5,7 @@
 //!
 //! ```text
 //! driver/NAME/BEAT    leaving/BROKER    cordon/BROKER    removed/BROKER    rate/INDEX/BYTES_PER_SECOND
+//! owner/BROKER/NAME
 //! move/TOPIC/TOPIC_ID/PARTITION/FROM/TO/BYTES/REASON/LEADER_THROTTLES/FOLLOWER_THROTTLES/DIRS
 //! ```
 //!
@@ -37,6 +38,8 @@ pub struct Record {
     pub(super) cordoned: BTreeSet<i32>,
     /// The brokers whose decommission has finished, until their ids are in use again.
     pub(super) removed: BTreeSet<i32>,
+    /// The names under which decommissions were begun, until their brokers are readmitted.
+    pub(super) owners: BTreeSet<(i32, String)>,
     /// For each of `RATES`, the value that a driver has set, and the value now.
     pub(super) own_rates: [Option<u64>; 3],
     pub(super) rates: [Option<Option<u64>>; 3],
@@ -58,6 +61,7 @@ pub(super) enum Entry {
     Leaving(i32),
     Cordon(i32),
     Removed(i32),
+    Owner(i32, String),
     Rate(usize, u64),
     Move(RecordedMove),
 }
@@ -74,6 +78,7 @@ impl Record {
                 Some(Entry::Leaving(id)) => record.leaving.extend([id]),
                 Some(Entry::Cordon(id)) => record.cordoned.extend([id]),
                 Some(Entry::Removed(id)) => record.removed.extend([id]),
+                Some(Entry::Owner(id, name)) => record.owners.extend([(id, name)]),
                 Some(Entry::Rate(index, rate)) => record.own_rates[index] = Some(rate),
                 Some(Entry::Move(recorded)) => record.moves.push(recorded),
                 None => {
@@ -84,6 +89,12 @@ impl Record {
             }
         }
         Ok(record)
+    }
+
+    /// The changes that delete a broker's owners, except `kept`.
+    pub(super) fn disown(&self, broker: i32, kept: Option<&str>) -> impl Iterator<Item = Change> {
+        let owners = self.owners.iter().filter(move |(id, name)| *id == broker && Some(&**name) != kept);
+        owners.map(|(id, name)| Entry::Owner(*id, name.clone()).delete())
     }
 }
 
@@ -118,6 +129,7 @@ impl Entry {
             Self::Leaving(id) => format!("{PREFIX}leaving/{id}"),
             Self::Cordon(id) => format!("{PREFIX}cordon/{id}"),
             Self::Removed(id) => format!("{PREFIX}removed/{id}"),
+            Self::Owner(id, name) => format!("{PREFIX}owner/{id}/{name}"),
             Self::Rate(index, rate) => format!("{PREFIX}rate/{index}/{rate}"),
             Self::Move(recorded) => format!("{PREFIX}move/{}", encode_move(recorded).join("/")),
         }
@@ -130,6 +142,7 @@ impl Entry {
             ["leaving", id] => Self::Leaving(id.parse().ok()?),
             ["cordon", id] => Self::Cordon(id.parse().ok()?),
             ["removed", id] => Self::Removed(id.parse().ok()?),
+            ["owner", id, name] => Self::Owner(id.parse().ok()?, name.to_owned()),
             ["rate", index, rate] => {
                 Self::Rate(index.parse().ok().filter(|index| *index < RATES.len())?, rate.parse().ok()?)
             }

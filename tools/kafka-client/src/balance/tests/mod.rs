@@ -244,6 +244,31 @@ fn a_removed_broker_is_known_until_it_returns_and_keeps_the_operators_cordon() {
 }
 
 #[test]
+fn only_the_run_that_begins_a_decommission_owns_it_until_the_broker_is_readmitted() {
+    let empty = |fake: &mut Fake, owner: Option<&str>| {
+        let mut driver = driver("next", Task::Decommission(vec![4]));
+        driver.settings.owner = owner.map(str::to_owned);
+        until(fake, &mut driver, |status| status.state == State::AwaitingStop(vec![4]));
+    };
+    let is_owned = |fake: &Fake| keys(fake).contains(&"corelog.moves.owner/4/helm");
+    for owners in [[Some("helm"), None], [None, Some("helm")]] {
+        let mut fake = Fake::new(4);
+        owners.into_iter().for_each(|owner| empty(&mut fake, owner));
+        assert_eq!(is_owned(&fake), owners[0].is_some());
+        run(&mut fake, Task::Cancel(vec![4]));
+        assert_eq!(keys(&fake), [""; 0]);
+    }
+
+    let mut fake = Fake::new(4);
+    empty(&mut fake, Some("helm"));
+    run(&mut fake, Task::Decommission(vec![4]));
+    assert!(is_owned(&fake), "the cordon of the unregistered broker is still to be lifted");
+    fake.set_running(4, true);
+    empty(&mut fake, None);
+    assert!(!is_owned(&fake), "an operator has begun another decommission");
+}
+
+#[test]
 fn a_cancellation_ends_a_decommission_that_awaits_the_stop() {
     let mut fake = Fake::new(4);
     let mut first = driver("first", Task::Decommission(vec![4]));

@@ -74,6 +74,12 @@ pub static DECOMMISSION: Tool = tool(
         Opt::flag(&["dry-run"], "Only print the plan."),
         Opt::flag(&["no-wait"], "Exit when the broker is empty, instead of waiting for it to be stopped."),
         Opt::flag(&["cancel"], "Keep the broker: cancel the moves in flight and lift its cordon."),
+        Opt::text(
+            &["owner"],
+            "name",
+            "For scripts: if this run begins the decommission, record it in the cluster-wide config \
+             corelog.moves.owner/ID/NAME, which lasts until the broker is in use again.",
+        ),
         THROTTLE,
         MOVES,
         DISK_LIMIT,
@@ -95,7 +101,7 @@ fn run_balance(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 
 fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server", "broker"])?;
-    options.exclude("cancel", &["dry-run", "no-wait"])?;
+    options.exclude("cancel", &["dry-run", "no-wait", "owner"])?;
     let ids = options.values("broker").iter().flat_map(|list| list.split(','));
     let ids: Option<Vec<i32>> = ids.map(|id| id.trim().parse().ok().filter(|id| *id >= 0)).collect();
     let mut ids =
@@ -176,6 +182,13 @@ fn driver(task: &Task, options: &Options) -> Result<Driver, EarlyExit> {
     }
     if let Some(percent) = within(options, "disk-limit", "a percentage", 10..=100)? {
         settings.set_disk_limit(percent as u8);
+    }
+    if options.has_if_known("owner") {
+        let is_name =
+            |name: &&str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        let name = options.value("owner").filter(is_name);
+        let wrong = || EarlyExit::Usage("--owner takes letters, digits and hyphens.".into());
+        settings.owner = Some(name.ok_or_else(wrong)?.to_owned());
     }
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("{}-pid{}-{:x}", host.trim(), std::process::id(), calendar::now() & 0xff_ffff);
