@@ -37,6 +37,29 @@ pub fn commit(connection: &mut Connection, group: &str, topic: &str, offsets: &[
 }
 
 #[test]
+fn group_that_has_never_committed_is_listed_under_its_topic() {
+    let (node, api) = start(&[]);
+    ["read", "unread"].iter().for_each(|topic| create(&node, topic, 1));
+    let mut connection = connect(&node);
+    produce(&mut connection, "read", 0, [1]);
+    commit(&mut connection, "other", "unread", &[0]);
+    let join = ConsumerGroupHeartbeatRequest {
+        group_id: "fresh".into(),
+        member_id: "member".into(),
+        rebalance_timeout_ms: 60_000,
+        subscribed_topic_names: Some(vec!["read".into()]),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    eventually("the member has partitions", || {
+        connection.call_highest(&join).unwrap().assignment?.topic_partitions.pop()
+    });
+    for (topic, row) in [("read", "fresh 1 null true"), ("unread", "other 0 0 false")] {
+        api.until_rows("groups", &[("topic", topic)], "rows", "id memberCount lag lagPartial", &[row]);
+    }
+}
+
+#[test]
 fn groups_of_every_type_show_their_members_and_lag() {
     let session = [
         ("group.consumer.session.timeout.ms", "600000"),

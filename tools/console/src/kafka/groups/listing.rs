@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 /// Groups in one request, so that no request occupies a coordinator for long.
 const SLICE_COUNT_MAX: usize = 25;
+pub const MISSING: &str = "Some groups may be missing";
 
 #[derive(Clone, Debug)]
 pub struct Group {
@@ -51,7 +52,6 @@ pub type ByGroup<T> = BTreeMap<String, Result<T, Failure>>;
 
 /// Lists the groups that the user may describe, sorted by id.
 pub fn list(brokers: &Brokers, topics: &Topics, warnings: &mut Warnings) -> Vec<Group> {
-    const MISSING: &str = "Some groups may be missing";
     if topics.get("__consumer_offsets").is_some_and(|topic| topic.partitions.iter().any(is_offline)) {
         warnings.add(MISSING, &Failure::unavailable("A partition of __consumer_offsets has no leader."));
     }

@@ -9,12 +9,12 @@ pub mod listing;
 use super::context::Context;
 use super::page::{Page, choice, int64};
 use super::warnings::{Warnings, warning};
-use crate::call::{Call, Failure};
+use crate::call::{Call, Failure, Kind};
 use kafka_client::admin::groups::Member;
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::calendar;
 use lag::{Position, Positions, total};
-use listing::{Group, GroupType};
+use listing::{Group, GroupType, MISSING};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,13 +38,27 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let mut positions = lag::committed(&brokers, &groups);
     if let Some(topic) = topic {
-        positions.retain(|_, positions| {
+        let mut has_offsets = BTreeSet::new();
+        for (id, positions) in &mut positions {
             match positions {
-                Ok(positions) => positions.retain(|((name, _), _)| name == topic),
-                Err(failure) => warnings.add("Some groups may be missing", failure),
+                Ok(positions) => {
+                    positions.retain(|((name, _), _)| name == topic);
+                    has_offsets.extend(positions.first().map(|_| id.clone()));
+                }
+                Err(failure) => warnings.add(MISSING, failure),
             }
-            positions.as_ref().is_ok_and(|positions| !positions.is_empty())
-        });
+        }
+        // A group reads the topic before its first commit, and some never commit.
+        let others = groups.iter().filter(|group| !group.is_empty() && !has_offsets.contains(&group.id));
+        let mut readers = BTreeSet::new();
+        for (id, summary) in describe::summaries(&brokers, &topics, others) {
+            match summary {
+                Ok((_, assigned)) => readers.extend(assigned.contains(topic).then_some(id)),
+                Err(failure) if failure.kind == Kind::Denied => {}
+                Err(failure) => warnings.add(MISSING, &failure),
+            }
+        }
+        positions.retain(|id, _| has_offsets.contains(id) || readers.contains(id));
         groups.retain(|group| positions.contains_key(&group.id));
         count = groups.len();
     }
@@ -59,7 +73,8 @@ pub fn list(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let counts = describe::summaries(&brokers, &topics, groups.iter().filter(|group| !group.is_empty()));
     let uncommitted = |group: &Group| {
         let assigned = counts.get(&group.id).into_iter().flatten().flat_map(|(_, assigned)| assigned);
-        let assigned: Vec<&str> = assigned.map(String::as_str).filter(|_| topic.is_none()).collect();
+        let assigned: Vec<&str> =
+            assigned.map(String::as_str).filter(|name| topic.is_none_or(|it| it == *name)).collect();
         positions_of(group)
             .map(|positions| lag::uncommitted(&topics, positions, &assigned))
             .unwrap_or_default()

@@ -17,13 +17,13 @@ export function Groups() {
   return page({ title: "Groups" }, h(GroupList, { topic: undefined }));
 }
 
-/** @param {{ topic?: string }} props With `topic`, the groups that have offsets for it. */
+/** @param {{ topic?: string }} props With `topic`, the groups that have offsets for it or hold its partitions. */
 export function GroupList({ topic }) {
   const type = TYPES.find((known) => known === param("type"));
   const sorted = sortQuery(/** @type {const} */ (["name", "lag", "state"]));
   const groups = useGet("groups", { ...pageQuery(), ...sorted, type, topic });
   const isFiltered = type !== undefined || param("search") !== undefined;
-  const none = isFiltered ? "No group matches." : topic ? "No group has offsets for this topic." : noneVisible("groups");
+  const none = isFiltered ? "No group matches." : topic ? "No group reads this topic." : noneVisible("groups");
   return div(
     { class: "stack" },
     toolbar(
