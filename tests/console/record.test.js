@@ -69,8 +69,8 @@ test("records of real serializers are decoded, found by a field and moved back f
   await tab.seeRecords(["Key"], [["0"], ["1"], ["2"]]);
   const rows = await tab.rows("Records", ["Schema", "Value"]);
   assert.deepEqual(
-    rows.map(([schema, value]) => [schema.replace(/\d+$/, ""), JSON.parse(value).customer.name]),
-    [["Avro #", "customer-0"], ["Protobuf #", "customer-1"], ["JSON Schema #", "customer-2"]],
+    rows.map(([schema, value]) => [schema.replace(/\d+/, " "), JSON.parse(value).customer.name]),
+    [["Avro # Order", "customer-0"], ["Protobuf # Order", "customer-1"], ["JSON Schema # Order", "customer-2"]],
   );
 
   await tab.go("topics/dlq.copied?field=customer.name%3Dcustomer-1&open=0:1");

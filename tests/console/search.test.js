@@ -57,6 +57,7 @@ test("records of real serializers are decoded, and found by a field", async (tab
   for (const [value] of await tab.rows("Records", ["Value"])) assert.match(value, /"customer":\{"name":"customer-12?","city":"Malmö"\}/);
   const searches = [
     ["Field", "customer.name=customer-12", failed],
+    ["Field", "id>9", failed],
     ["Field", "id=1", ["100", "101", "102"]],
     // Avro and Protobuf have an enum's number in their bytes.
     ["Anything contains", "FAILED", failed],
@@ -84,6 +85,36 @@ test("records with their schema's GUID in a header are decoded and searched", as
     const { value } = JSON.parse(await tab.downloaded("Download record"));
     assert.deepEqual([value.format, value.decoded.status], [format, "FAILED"]);
   }
+});
+
+test("a value of a real serializer is produced to the same bytes as it is shown", async (tab, cluster) => {
+  const topics = FORMATS.map((format) => `edited-${format}`);
+  await Promise.all(topics.map((topic) => cluster.createTopic(topic)));
+  await registry.produce(cluster, FORMATS.map((format, index) => ({ topic: topics[index], format, key: "real", value: order(7) })));
+  tab.expectFailureOf("records/produce", "records");
+  for (const topic of topics) {
+    await seeInRecord(tab, topic, 0, "customer-7");
+    const [shown, bytes] = [await tab.page.getByRole("group", { name: "Value" }).textContent(), await tab.downloaded("Download value")];
+    await tab.click("button", "Produce record");
+    await tab.field("Value format").selectOption({ label: "JSON, with the topic's schema" });
+    await tab.field("Value").fill(shown.replace('"id": 7', '"id": "seven"'));
+    await tab.submit("Produce");
+    await tab.see(/does not fit the topic's schema \d+: at id,/);
+    await tab.field("Value").fill(shown);
+    await tab.submit("Produce");
+    await tab.see("Partition 0, offset 1");
+    const produced = await tab.downloaded("Download value");
+    // Python's JSON has spaces and escapes.
+    const comparable = (value) => (topic === "edited-json" ? [value.subarray(0, 5), JSON.parse(value.subarray(5))] : value);
+    assert.deepEqual(comparable(produced), comparable(bytes));
+  }
+  await tab.click("button", "Produce record");
+  await tab.field("Value format").selectOption("Raw text");
+  await tab.field("Value").fill("on purpose");
+  await tab.submit("Produce");
+  await tab.seeRecords(["Value"], [["on purpose"]]);
+  await tab.go("topics/edited-json?field=%24.id%3D7");
+  await tab.see("The filter is not understood");
 });
 
 test("more searches than the node has threads each find their own records", async (_tab, cluster) => {

@@ -9,10 +9,10 @@ use crate::call::{Failure, Kind, Method};
 use crate::kafka::State;
 use crate::permissions::Grants;
 use client::Connection;
-use decode::Detector;
+use decode::{Detector, Schemas};
 use kafka_client::cluster::{Cluster, exception_of};
 use metadata::config::Props;
-use schema_registry::SchemaRegistry;
+use schema_registry::{Lookups, SchemaRegistry};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -161,8 +161,12 @@ impl Access {
     /// Decodes the keys and values of `topic` during this call.
     #[must_use]
     pub fn detector(&self, topic: &str) -> Detector {
-        let registry = self.user.home.schema_registry.as_ref();
-        Detector::new(topic, registry.map(|registry| registry.lookups(SCHEMAS_TIMEOUT)))
+        Detector::new(topic, self.schemas().map(|lookups| Box::new(lookups) as Box<dyn Schemas>))
+    }
+
+    /// `None` without a schema registry.
+    pub(crate) fn schemas(&self) -> Option<Lookups> {
+        self.user.home.schema_registry.as_ref().map(|registry| registry.lookups(SCHEMAS_TIMEOUT))
     }
 
     /// The first of `log.dirs`.

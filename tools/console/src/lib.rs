@@ -9,6 +9,8 @@
 //! - the console never authenticates with the node's own credentials or certificate;
 //! - every request passes `guard.rs` first, and every response has the headers of `response.rs`.
 
+#![forbid(unsafe_code)]
+
 pub mod access;
 mod assets;
 pub mod call;

@@ -6,21 +6,20 @@
 use crate::input::{as_text, uuid};
 use crate::internal::json::quoted;
 use crate::internal::topic::InternalTopic;
-use crate::{Format, Frame, Part, Schema, SchemaError, SchemaId, Style, json, protobuf, unframe};
+use crate::schema::Reading;
+use crate::{Format, Frame, Framing, Part, Schema, SchemaError, SchemaId, json, protobuf, unframe};
 use protocol::records::Header;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A 64-bit integer looks like the wire format, with another schema id every few records. After this many
-/// in a row that have no fitting schema, the registry is no longer queried for them.
+/// ids in a row that have no fitting schema, the registry is not queried for further ones.
 const MISSES_MAX: usize = 8;
 
 /// A source of schemas by id.
 pub trait Schemas: Send {
-    fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError>;
-
-    fn get_by_guid(&mut self, guid: [u8; 16]) -> Result<Arc<Schema>, SchemaError> {
-        Err(SchemaError::Unusable(format!("There is no schema {}.", SchemaId::Guid(guid))))
-    }
+    /// An id is unique only within a context of the registry, which `subject` selects.
+    fn get(&mut self, id: SchemaId, subject: &str) -> Result<Arc<Schema>, SchemaError>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,10 +38,14 @@ pub enum Encoding {
 /// A key or a value. It has both `content` and `error` if its schema failed and a guess succeeded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decoded {
-    /// `None` for a GUID too.
-    pub schema_id: Option<i32>,
-    /// Compact JSON in [`Style::Plain`].
+    /// Set if the bytes or a header can be read as naming a schema.
+    pub framing: Option<Framing>,
+    /// Compact JSON in [`crate::Style::Plain`].
     pub content: Option<(Encoding, String)>,
+    /// The JSON with `@type` members, if it is ambiguous without them.
+    pub typed_json: Option<String>,
+    /// The full name of the Avro type or the Protobuf message, or the title of the JSON Schema.
+    pub type_name: Option<String>,
     /// A sentence for the user.
     pub error: Option<String>,
 }
@@ -51,8 +54,10 @@ pub struct Decoded {
 pub struct Detector {
     internal: Option<InternalTopic>,
     schemas: Option<Box<dyn Schemas>>,
+    /// By [`Part`].
+    subjects: [String; 2],
     /// By [`Part`]. See `MISSES_MAX`.
-    misses: [usize; 2],
+    misses: [BTreeSet<i32>; 2],
 }
 
 impl Encoding {
@@ -77,6 +82,10 @@ impl Decoded {
         Self { content: Some(content), ..Self::default() }
     }
 
+    fn of_failure(framing: Framing, error: &SchemaError, guess: Option<(Encoding, String)>) -> Self {
+        Self { framing: Some(framing), content: guess, error: Some(error.to_string()), ..Self::default() }
+    }
+
     fn of_internal(result: Result<String, String>) -> Self {
         match result {
             Ok(json) => Self::of((Encoding::Internal, json)),
@@ -88,7 +97,8 @@ impl Decoded {
 impl Detector {
     #[must_use]
     pub fn new(topic: &str, schemas: Option<Box<dyn Schemas>>) -> Self {
-        Self { internal: InternalTopic::named(topic), schemas, misses: [0; 2] }
+        let subjects = [Part::Key, Part::Value].map(|part| part.subject(topic));
+        Self { internal: InternalTopic::named(topic), schemas, subjects, misses: Default::default() }
     }
 
     /// `None` for text, plain JSON included, and for bytes of no known encoding.
@@ -115,14 +125,14 @@ impl Detector {
         bytes: &[u8],
     ) -> Option<Decoded> {
         let frame = Frame::read(Some(part.schema_header(headers)?), bytes)?;
-        Some(self.framed(frame.id, &frame.payload))
+        Some(self.framed(part, Framing { id: frame.id, is_in_header: true }, &frame.payload))
     }
 
     fn detect(&mut self, part: Part, bytes: &[u8]) -> Option<Decoded> {
         if let Some((id @ 1.., payload)) = unframe(bytes) {
             return Some(match primitive(part, bytes) {
-                Some(primitive) => self.framed_or_primitive(part, id, payload, Decoded::of(primitive)),
-                None => self.framed(id.into(), payload),
+                Some(primitive) => self.framed_or_primitive(part, id, payload, primitive),
+                None => self.framed(part, Framing { id: id.into(), is_in_header: false }, payload),
             });
         }
         if as_text(bytes).is_some() {
@@ -132,43 +142,44 @@ impl Detector {
         primitive(part, bytes).or_else(fields).map(Decoded::of)
     }
 
-    fn framed(&mut self, id: SchemaId, payload: &[u8]) -> Decoded {
-        self.by_schema(id, payload).unwrap_or_else(|error| {
+    fn framed(&mut self, part: Part, framing: Framing, payload: &[u8]) -> Decoded {
+        self.by_schema(part, framing, payload).unwrap_or_else(|error| {
             let json = json::compact(payload).ok().filter(|json| json.starts_with(['{', '[', '"']));
             let fields = || Some((Encoding::ProtobufFields, protobuf::framed_by_number(payload).ok()?));
-            let content = json.map(|json| (Encoding::Json, json)).or_else(fields);
-            Decoded { schema_id: id.number(), content, error: Some(error.to_string()) }
+            Decoded::of_failure(framing, &error, json.map(|json| (Encoding::Json, json)).or_else(fields))
         })
     }
 
-    fn framed_or_primitive(&mut self, part: Part, id: i32, payload: &[u8], primitive: Decoded) -> Decoded {
-        if self.misses[part as usize] == MISSES_MAX {
-            return primitive;
+    /// If the schema fails, the result has both readings: nothing tells a number from a framed record then.
+    fn framed_or_primitive(
+        &mut self,
+        part: Part,
+        id: i32,
+        payload: &[u8],
+        primitive: (Encoding, String),
+    ) -> Decoded {
+        let (framing, misses) = (Framing { id: id.into(), is_in_header: false }, &self.misses[part as usize]);
+        if self.schemas.is_some() && misses.len() == MISSES_MAX && !misses.contains(&id) {
+            let cause = format!("Schema {id} was not looked up, because {MISSES_MAX} other ids did not fit.");
+            return Decoded::of_failure(framing, &SchemaError::Missing(cause), Some(primitive));
         }
-        match self.by_schema(id.into(), payload) {
-            Ok(decoded) => {
-                self.misses[part as usize] = 0;
-                decoded
-            }
-            Err(SchemaError::Unavailable(message)) => Decoded { error: Some(message), ..primitive },
-            Err(SchemaError::Unusable(_)) => {
-                self.misses[part as usize] += 1;
-                primitive
-            }
+        let (result, misses) = (self.by_schema(part, framing, payload), &mut self.misses[part as usize]);
+        match &result {
+            Ok(_) => misses.clear(),
+            Err(SchemaError::Unavailable(_)) => {}
+            Err(_) => misses.extend((misses.len() < MISSES_MAX).then_some(id)),
         }
+        result.unwrap_or_else(|error| Decoded::of_failure(framing, &error, Some(primitive)))
     }
 
-    fn by_schema(&mut self, id: SchemaId, payload: &[u8]) -> Result<Decoded, SchemaError> {
-        let unset = || SchemaError::Unusable("No schema registry is configured.".into());
-        let schemas = self.schemas.as_mut().ok_or_else(unset)?;
-        let schema = match id {
-            SchemaId::Number(id) => schemas.get(id)?,
-            SchemaId::Guid(guid) => schemas.get_by_guid(guid)?,
-        };
-        let json = schema.decode(payload, Style::Plain).map_err(|cause| {
+    fn by_schema(&mut self, part: Part, framing: Framing, payload: &[u8]) -> Result<Decoded, SchemaError> {
+        let (id, unset) = (framing.id, || SchemaError::Missing("No schema registry is configured.".into()));
+        let schema = self.schemas.as_mut().ok_or_else(unset)?.get(id, &self.subjects[part as usize])?;
+        let Reading { json, typed_json, type_name } = schema.read(payload).map_err(|cause| {
             SchemaError::Unusable(format!("The bytes do not decode with schema {id}: {cause}."))
         })?;
-        Ok(Decoded { schema_id: id.number(), ..Decoded::of((Encoding::Schema(schema.format()), json)) })
+        let content = Some((Encoding::Schema(schema.format()), json));
+        Ok(Decoded { framing: Some(framing), content, typed_json, type_name, error: None })
     }
 }
 

@@ -15,7 +15,9 @@ pub enum Error {
 /// Why an id has no schema, with a sentence for the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SchemaError {
-    /// The schema is missing, forbidden, invalid or too large.
+    /// The registry does not have it, or there is no registry.
+    Missing(String),
+    /// The schema is forbidden, invalid or too large.
     Unusable(String),
     /// The registry is slow or down. A retry may succeed.
     Unavailable(String),
@@ -34,7 +36,7 @@ impl fmt::Display for Error {
 
 impl fmt::Display for SchemaError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Unusable(message) | Self::Unavailable(message)) = self;
+        let (Self::Missing(message) | Self::Unusable(message) | Self::Unavailable(message)) = self;
         f.write_str(message)
     }
 }

@@ -1,5 +1,6 @@
 //! The Confluent wire format: a magic byte and a schema's id or GUID, before the payload or in a header.
 
+use crate::Encoded;
 use crate::input::uuid;
 use protocol::records::Header;
 use std::borrow::Cow;
@@ -17,6 +18,13 @@ pub enum Part {
     Value,
 }
 
+/// How a record names its schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Framing {
+    pub id: SchemaId,
+    pub is_in_header: bool,
+}
+
 pub struct Frame<'a> {
     pub id: SchemaId,
     /// For Protobuf it starts with the message indexes, even if they were in the header.
@@ -24,10 +32,25 @@ pub struct Frame<'a> {
 }
 
 impl Part {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        if self == Self::Key { "key" } else { "value" }
+    }
+
+    /// The topic's subject under Confluent's default `TopicNameStrategy`.
+    #[must_use]
+    pub fn subject(self, topic: &str) -> String {
+        format!("{topic}-{}", self.name())
+    }
+
+    #[must_use]
+    pub fn header_name(self) -> &'static [u8] {
+        if self == Self::Key { b"__key_schema_id" } else { b"__value_schema_id" }
+    }
+
     /// The value of the header that names this part's schema.
     pub fn schema_header<'a>(self, headers: impl IntoIterator<Item = Header<'a>>) -> Option<&'a [u8]> {
-        let name = if self == Self::Key { "__key_schema_id" } else { "__value_schema_id" };
-        headers.into_iter().filter(|header| header.key == name.as_bytes()).last()?.value
+        headers.into_iter().filter(|header| header.key == self.header_name()).last()?.value
     }
 }
 
@@ -43,6 +66,18 @@ impl<'a> Frame<'a> {
     }
 }
 
+impl Framing {
+    /// The value of the header, if the id goes there, and the bytes of the key or the value.
+    #[must_use]
+    pub fn write(self, encoded: Encoded) -> (Option<Vec<u8>>, Vec<u8>) {
+        let prefix = match self.id {
+            SchemaId::Number(id) => [&[0][..], &id.to_be_bytes(), &encoded.indexes].concat(),
+            SchemaId::Guid(guid) => [&[1][..], &guid, &encoded.indexes].concat(),
+        };
+        if self.is_in_header { (Some(prefix), encoded.body) } else { (None, [prefix, encoded.body].concat()) }
+    }
+}
+
 /// Splits the usual form, which is a zero byte, the schema id and the payload.
 #[must_use]
 pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
@@ -51,7 +86,8 @@ pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
 }
 
 impl SchemaId {
-    pub(crate) fn number(self) -> Option<i32> {
+    #[must_use]
+    pub fn number(self) -> Option<i32> {
         if let Self::Number(id) = self { Some(id) } else { None }
     }
 }

@@ -1,7 +1,7 @@
-//! Reads the primitives that Avro and Protobuf share.
+//! Reads and writes the primitives that Avro and Protobuf share.
 
 use crate::Error;
-use prost_reflect::prost::encoding::decode_varint;
+use prost_reflect::prost::encoding::{decode_varint, encode_varint};
 
 /// The unread bytes.
 pub struct Input<'a>(pub &'a [u8]);
@@ -31,10 +31,18 @@ pub fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 
+pub fn push_zigzag(out: &mut Vec<u8>, value: i64) {
+    encode_varint(((value << 1) ^ (value >> 63)) as u64, out);
+}
+
 /// The bytes as text, if they are UTF-8 without control characters other than white space.
 pub fn as_text(bytes: &[u8]) -> Option<&str> {
     let has_control = bytes.iter().any(|byte| byte.is_ascii_control() && !b"\t\n\r".contains(byte));
     if has_control { None } else { std::str::from_utf8(bytes).ok() }
+}
+
+pub fn parse_uuid(text: &str) -> Option<[u8; 16]> {
+    apache_avro::Uuid::try_parse(text).ok().filter(|_| text.len() == 36).map(apache_avro::Uuid::into_bytes)
 }
 
 pub fn uuid(bytes: [u8; 16]) -> String {

@@ -1,4 +1,4 @@
-//! JSON payloads. They are not validated against their schema, so no `$ref` is ever resolved.
+//! JSON payloads. They decode without being checked against their schema.
 
 use crate::Error;
 use crate::output::{BUDGET_MAX, DEPTH_MAX};

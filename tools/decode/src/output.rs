@@ -5,7 +5,7 @@
 //! - every recursion of a decoder passes through `nested`, which bounds the stack.
 
 use crate::internal::json::push_quoted;
-use crate::{Error, numbers};
+use crate::{Error, TYPE_KEY, numbers};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::fmt::{Display, Write};
@@ -20,7 +20,12 @@ const BUDGET_PER_BYTE: usize = 256;
 pub type Outcome = Result<(), Error>;
 
 pub struct Output {
-    text: String,
+    pub text: String,
+    /// The name of the outermost type, if it has one.
+    pub type_name: Option<String>,
+    /// A value's type could not be told from its plain JSON.
+    pub is_ambiguous: bool,
+    writes_labels: bool,
     /// The bound on `text`, less what was charged.
     budget: usize,
     depth: usize,
@@ -29,13 +34,43 @@ pub struct Output {
 impl Output {
     /// Returns what `write` writes for `payload`.
     pub fn collect(payload: &[u8], write: impl FnOnce(&mut Self) -> Outcome) -> Result<String, Error> {
+        Self::fill(payload, false, write).map(|out| out.text)
+    }
+
+    pub fn fill(
+        payload: &[u8],
+        writes_labels: bool,
+        write: impl FnOnce(&mut Self) -> Outcome,
+    ) -> Result<Self, Error> {
         if payload.len() > BUDGET_MAX {
             return Err(Error::TooLarge);
         }
         let budget = (BUDGET_MIN + payload.len() * BUDGET_PER_BYTE).min(BUDGET_MAX);
-        let mut out = Self { text: String::new(), budget, depth: 0 };
+        let mut out = Self {
+            text: String::new(),
+            type_name: None,
+            is_ambiguous: false,
+            writes_labels,
+            budget,
+            depth: 0,
+        };
         write(&mut out)?;
-        Ok(out.text)
+        Ok(out)
+    }
+
+    /// Notes that the next value is ambiguous, and returns whether to write it with [`Self::labelled`].
+    pub fn wants_label(&mut self) -> bool {
+        self.is_ambiguous = true;
+        self.writes_labels
+    }
+
+    /// An object whose first member names its type.
+    pub fn labelled(&mut self, name: &str, members: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
+        self.object(|out| {
+            out.key(TYPE_KEY)?;
+            out.string(name)?;
+            members(out)
+        })
     }
 
     /// Accounts for work that writes nothing, in bytes.

@@ -1,7 +1,9 @@
 //! A parsed schema of any format.
 
-use crate::output::Output;
-use crate::{Error, avro, json, protobuf};
+use crate::json_schema::JsonSchema;
+use crate::output::{DEPTH_MAX, Output};
+use crate::tree::Node;
+use crate::{Encoded, Error, avro, json, protobuf};
 
 /// The limit on the text of a schema together with its references.
 pub const SCHEMA_SIZE_MAX: usize = 1 << 20;
@@ -18,7 +20,7 @@ pub enum Format {
 /// The text of a schema that another one references.
 #[derive(Clone, Debug)]
 pub struct Source {
-    /// Protobuf's import path. It is never opened.
+    /// Protobuf's import path, or the target of a `$ref`. It is never opened.
     pub name: String,
     pub text: String,
 }
@@ -39,7 +41,14 @@ pub struct Schema(Parsed);
 enum Parsed {
     Avro(avro::Types),
     Protobuf(protobuf::File),
-    Json,
+    Json(JsonSchema),
+}
+
+/// A payload in [`Style::Plain`], with its types.
+pub(crate) struct Reading {
+    pub json: String,
+    pub typed_json: Option<String>,
+    pub type_name: Option<String>,
 }
 
 impl Schema {
@@ -51,7 +60,7 @@ impl Schema {
         let parsed = match format {
             Format::Avro => avro::Types::parse(text, references).map(Parsed::Avro),
             Format::Protobuf => protobuf::File::parse(text, references).map(Parsed::Protobuf),
-            Format::JsonSchema => Ok(Parsed::Json),
+            Format::JsonSchema => Ok(Parsed::Json(JsonSchema::parse(text, references))),
         };
         // A parser's message quotes the schema.
         parsed.map(Self).map_err(|cause| format!("{cause:.300}").replace(char::is_control, " "))
@@ -62,7 +71,7 @@ impl Schema {
         match self.0 {
             Parsed::Avro(_) => Format::Avro,
             Parsed::Protobuf(_) => Format::Protobuf,
-            Parsed::Json => Format::JsonSchema,
+            Parsed::Json(_) => Format::JsonSchema,
         }
     }
 
@@ -72,23 +81,62 @@ impl Schema {
         match &self.0 {
             Parsed::Avro(types) => types.size_bytes(),
             Parsed::Protobuf(file) => protobuf::size_bytes(file.descriptor.parent_pool()),
-            Parsed::Json => 0,
+            Parsed::Json(schema) => schema.size_bytes,
+        }
+    }
+
+    /// The name of the type of its records. `None` if they can have several.
+    #[must_use]
+    pub fn type_name(&self) -> Option<&str> {
+        match &self.0 {
+            Parsed::Avro(types) => types.name(),
+            Parsed::Protobuf(file) => file.only_root().map(|it| it.full_name()),
+            Parsed::Json(schema) => schema.title(),
         }
     }
 
     /// Decodes the bytes after the schema id into compact JSON.
     pub fn decode(&self, payload: &[u8], style: Style) -> Result<String, Error> {
-        match &self.0 {
-            Parsed::Avro(types) => Output::collect(payload, |out| avro::write(types, payload, style, out)),
-            Parsed::Protobuf(file) => {
-                Output::collect(payload, |out| protobuf::write(file, payload, style, out))
-            }
-            Parsed::Json => json::compact(payload),
-        }
+        self.write(payload, style, false).map(|out| out.text)
+    }
+
+    /// Encodes JSON in [`Style::Plain`], with or without `@type` members. The error is a clause.
+    pub fn encode(&self, json: &str) -> Result<Encoded, String> {
+        let encoded = with_stack(|| {
+            let node = Node::parse(json, DEPTH_MAX)?;
+            let encoded = match &self.0 {
+                Parsed::Avro(types) => avro::encode(types, &node),
+                Parsed::Protobuf(file) => file.encode(&node),
+                Parsed::Json(schema) => {
+                    schema.encode(json::compact(json.as_bytes()).map_err(|it| it.to_string())?)
+                }
+            };
+            encoded.map_err(|misfit| misfit.to_string())
+        });
+        encoded.map_err(|cause| cause.replace(char::is_control, " "))
+    }
+
+    pub(crate) fn read(&self, payload: &[u8]) -> Result<Reading, Error> {
+        let Output { text: json, type_name, is_ambiguous, .. } = self.write(payload, Style::Plain, false)?;
+        // Labels may exceed a limit that the plain JSON keeps.
+        let typed = is_ambiguous.then(|| self.write(payload, Style::Plain, true).ok()).flatten();
+        let title = match &self.0 {
+            Parsed::Json(schema) => schema.title_of(&json).map(|title| format!("{title:.NAME_SIZE_MAX$}")),
+            _ => None,
+        };
+        Ok(Reading { json, typed_json: typed.map(|out| out.text), type_name: type_name.or(title) })
+    }
+
+    fn write(&self, payload: &[u8], style: Style, writes_labels: bool) -> Result<Output, Error> {
+        Output::fill(payload, writes_labels, |out| match &self.0 {
+            Parsed::Avro(types) => avro::write(types, payload, style, out),
+            Parsed::Protobuf(file) => protobuf::write(file, payload, style, out),
+            Parsed::Json(_) => json::compact(payload).map(|json| out.text = json),
+        })
     }
 }
 
-/// Runs a recursive parser on a stack that fits its own limit on depth, whatever the caller's stack is.
+/// Runs a recursive parser or encoder on a stack that fits its limit on depth, whatever the caller's is.
 pub(crate) fn with_stack<T: Send>(parse: impl FnOnce() -> Result<T, String> + Send) -> Result<T, String> {
     let thread = std::thread::Builder::new().name("schema-parser".into()).stack_size(10 << 20);
     std::thread::scope(|scope| {

@@ -14,14 +14,21 @@ const REFRESH_AGE: Duration = Duration::from_secs(300);
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(30);
 const OUTAGE_BACKOFF: Duration = Duration::from_secs(2);
 
+/// An id is unique only within a context, which the registry finds from the subject. A GUID needs none.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key {
+    pub id: SchemaId,
+    pub subject: Option<String>,
+}
+
 /// A schema with its size in memory.
 pub type Loaded = Result<(Schema, usize), SchemaError>;
 
 #[derive(Default)]
 pub struct Cache {
-    schemas: BTreeMap<SchemaId, Entry>,
+    schemas: BTreeMap<Key, Entry>,
     /// Each with the time at which it expires.
-    failures: BTreeMap<SchemaId, (Instant, SchemaError)>,
+    failures: BTreeMap<Key, (Instant, SchemaError)>,
     outage: Option<(Instant, SchemaError)>,
 }
 
@@ -32,49 +39,57 @@ struct Entry {
     used_at: Instant,
 }
 
+impl Key {
+    pub fn new(id: SchemaId, subject: &str) -> Self {
+        Self { id, subject: id.number().map(|_| subject.to_owned()) }
+    }
+}
+
 impl Cache {
-    pub fn get(&mut self, id: SchemaId, now: Instant) -> Option<Result<Arc<Schema>, SchemaError>> {
-        if let Some(entry) = self.schemas.get_mut(&id) {
+    pub fn get(&mut self, key: &Key, now: Instant) -> Option<Result<Arc<Schema>, SchemaError>> {
+        if let Some(entry) = self.schemas.get_mut(key) {
             entry.used_at = now;
             return Some(Ok(Arc::clone(&entry.schema)));
         }
-        self.failure(id, now).cloned().map(Err)
+        self.failure(key, now).cloned().map(Err)
     }
 
-    pub fn needs_load(&self, id: SchemaId, now: Instant) -> bool {
-        self.schemas.get(&id).is_none_or(|it| now >= it.loaded_at + REFRESH_AGE)
-            && self.failure(id, now).is_none()
+    pub fn needs_load(&self, key: &Key, now: Instant) -> bool {
+        self.schemas.get(key).is_none_or(|it| now >= it.loaded_at + REFRESH_AGE)
+            && self.failure(key, now).is_none()
     }
 
-    pub fn insert(&mut self, id: SchemaId, loaded: Loaded, now: Instant) {
+    pub fn insert(&mut self, key: Key, loaded: Loaded, now: Instant) {
         match loaded {
             Ok((schema, size_bytes)) => {
-                self.schemas.remove(&id);
+                self.schemas.remove(&key);
                 self.evict_for(size_bytes);
-                self.schemas
-                    .insert(id, Entry { schema: Arc::new(schema), size_bytes, loaded_at: now, used_at: now });
+                self.schemas.insert(
+                    key,
+                    Entry { schema: Arc::new(schema), size_bytes, loaded_at: now, used_at: now },
+                );
             }
             Err(error @ SchemaError::Unavailable(_)) => self.outage = Some((now + OUTAGE_BACKOFF, error)),
             Err(error) => {
                 if self.failures.len() == ENTRIES_MAX {
                     self.failures.clear();
                 }
-                self.failures.insert(id, (now + FAILURE_AGE_MAX, error));
+                self.failures.insert(key, (now + FAILURE_AGE_MAX, error));
             }
         }
     }
 
-    fn failure(&self, id: SchemaId, now: Instant) -> Option<&SchemaError> {
-        let mut known = self.failures.get(&id).into_iter().chain(&self.outage);
+    fn failure(&self, key: &Key, now: Instant) -> Option<&SchemaError> {
+        let mut known = self.failures.get(key).into_iter().chain(&self.outage);
         known.find(|(expiry, _)| now < *expiry).map(|(_, error)| error)
     }
 
     fn evict_for(&mut self, size_bytes: usize) {
         while (self.schemas.len() == ENTRIES_MAX
             || size_bytes + self.schemas.values().map(|it| it.size_bytes).sum::<usize>() > SIZE_BYTES_MAX)
-            && let Some((&oldest, _)) = self.schemas.iter().min_by_key(|(_, it)| it.used_at)
+            && let Some((oldest, _)) = self.schemas.iter().min_by_key(|(_, it)| it.used_at)
         {
-            self.schemas.remove(&oldest);
+            self.schemas.remove(&oldest.clone());
         }
     }
 }
@@ -83,6 +98,10 @@ impl Cache {
 mod tests {
     use super::*;
 
+    fn key(id: i32) -> Key {
+        Key::new(id.into(), "t-value")
+    }
+
     fn loaded(size: usize) -> Loaded {
         Ok((Schema::parse(decode::Format::JsonSchema, "{}", &[]).unwrap(), size))
     }
@@ -90,25 +109,25 @@ mod tests {
     #[test]
     fn least_recently_used_schema_is_evicted_but_not_by_failures() {
         let (mut cache, now) = (Cache::default(), Instant::now());
-        (1..=4).for_each(|id| cache.insert(id.into(), loaded(SIZE_BYTES_MAX / 4), now));
-        cache.get(1.into(), now + OUTAGE_BACKOFF);
-        cache.insert(5.into(), loaded(1), now);
-        (6..2000).for_each(|id| cache.insert(id.into(), Err(SchemaError::Unusable(String::new())), now));
-        assert_eq!(Vec::from_iter(cache.schemas.keys().copied()), [1, 3, 4, 5].map(SchemaId::from));
+        (1..=4).for_each(|id| cache.insert(key(id), loaded(SIZE_BYTES_MAX / 4), now));
+        cache.get(&key(1), now + OUTAGE_BACKOFF);
+        cache.insert(key(5), loaded(1), now);
+        (6..2000).for_each(|id| cache.insert(key(id), Err(SchemaError::Unusable(String::new())), now));
+        assert_eq!(Vec::from_iter(cache.schemas.keys().cloned()), [1, 3, 4, 5].map(key));
         assert!(cache.failures.len() <= ENTRIES_MAX);
-        assert!(!cache.needs_load(1999.into(), now) && cache.needs_load(1999.into(), now + FAILURE_AGE_MAX));
-        (6..600).for_each(|id| cache.insert(id.into(), loaded(1), now));
+        assert!(!cache.needs_load(&key(1999), now) && cache.needs_load(&key(1999), now + FAILURE_AGE_MAX));
+        (6..600).for_each(|id| cache.insert(key(id), loaded(1), now));
         assert_eq!(cache.schemas.len(), ENTRIES_MAX);
     }
 
     #[test]
     fn outage_backs_off_all_loads_and_keeps_old_schemas() {
         let (mut cache, start) = (Cache::default(), Instant::now());
-        cache.insert(1.into(), loaded(1), start);
+        cache.insert(key(1), loaded(1), start);
         let now = start + REFRESH_AGE;
-        assert!(cache.needs_load(1.into(), now));
-        cache.insert(1.into(), Err(SchemaError::Unavailable(String::new())), now);
-        assert!(cache.get(1.into(), now).unwrap().is_ok() && cache.get(2.into(), now).unwrap().is_err());
-        assert!(!cache.needs_load(2.into(), now) && cache.needs_load(2.into(), now + OUTAGE_BACKOFF));
+        assert!(cache.needs_load(&key(1), now));
+        cache.insert(key(1), Err(SchemaError::Unavailable(String::new())), now);
+        assert!(cache.get(&key(1), now).unwrap().is_ok() && cache.get(&key(2), now).unwrap().is_err());
+        assert!(!cache.needs_load(&key(2), now) && cache.needs_load(&key(2), now + OUTAGE_BACKOFF));
     }
 }

@@ -7,7 +7,10 @@
 //! Invariants:
 //! - only the configured URLs are contacted, whatever a record, a schema or a response names;
 //! - no message has a credential or the body of an error response;
-//! - at most `LOADS_MAX` loads are in flight, and one for each id.
+//! - at most `LOADS_MAX` loads are in flight, and one for each id and subject; and as many requests for a
+//!   latest version.
+
+#![forbid(unsafe_code)]
 
 mod cache;
 pub mod config;
@@ -15,12 +18,12 @@ mod fetch;
 #[cfg(test)]
 mod tests;
 
-use cache::{Cache, Loaded};
+use cache::{Cache, Key, Loaded};
 use config::Endpoint;
 use decode::{Schema, SchemaError, SchemaId, Schemas};
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
 const LOADS_MAX: usize = 2;
@@ -38,11 +41,12 @@ struct Shared {
 #[derive(Default)]
 struct State {
     cache: Cache,
-    in_flight: BTreeSet<SchemaId>,
+    in_flight: BTreeSet<Key>,
+    latest_in_flight: usize,
 }
 
 /// Lookups that share one timeout.
-struct Lookups {
+pub struct Lookups {
     registry: SchemaRegistry,
     time_left: Duration,
 }
@@ -61,18 +65,19 @@ impl SchemaRegistry {
     /// A source of schemas that waits at most `timeout` over all its lookups. After that it returns only
     /// cached schemas.
     #[must_use]
-    pub fn lookups(&self, timeout: Duration) -> Box<dyn Schemas> {
-        Box::new(Lookups { registry: self.clone(), time_left: timeout })
+    pub fn lookups(&self, timeout: Duration) -> Lookups {
+        Lookups { registry: self.clone(), time_left: timeout }
     }
 
-    pub fn schema(&self, id: impl Into<SchemaId>, timeout: Duration) -> Result<Arc<Schema>, SchemaError> {
-        let (id, mut state, deadline) = (id.into(), self.state(), Instant::now() + timeout);
+    /// An id is unique only within a context of the registry, which `subject` selects.
+    pub fn schema(&self, id: SchemaId, subject: &str, timeout: Duration) -> Result<Arc<Schema>, SchemaError> {
+        let (key, mut state, deadline) = (Key::new(id, subject), self.state(), Instant::now() + timeout);
         loop {
             let now = Instant::now();
-            if now < deadline && state.cache.needs_load(id, now) {
-                self.maybe_load(&mut state, id);
+            if now < deadline && state.cache.needs_load(&key, now) {
+                self.maybe_load(&mut state, &key);
             }
-            if let Some(result) = state.cache.get(id, now) {
+            if let Some(result) = state.cache.get(&key, now) {
                 return result;
             }
             if now >= deadline {
@@ -85,24 +90,41 @@ impl SchemaRegistry {
         }
     }
 
-    fn maybe_load(&self, state: &mut State, id: SchemaId) {
-        if state.in_flight.len() == LOADS_MAX || !state.in_flight.insert(id) {
+    /// It is not cached, because a record must be encoded with a schema that was registered a moment ago.
+    fn latest(&self, subject: &str, timeout: Duration) -> Result<Option<i32>, SchemaError> {
+        let late = || SchemaError::Unavailable("The schema registry did not respond in time.".into());
+        let (mut state, (sender, response)) = (self.state(), mpsc::channel());
+        if timeout.is_zero() || state.latest_in_flight == LOADS_MAX {
+            return Err(late());
+        }
+        let (registry, subject) = (self.clone(), subject.to_owned());
+        spawn(move || {
+            let result = fetch::latest(&registry.0.endpoint, &subject);
+            registry.state().latest_in_flight -= 1;
+            let _ = sender.send(result);
+        })?;
+        state.latest_in_flight += 1;
+        drop(state);
+        response.recv_timeout(timeout).map_err(|_| late())?
+    }
+
+    fn maybe_load(&self, state: &mut State, key: &Key) {
+        if state.in_flight.len() == LOADS_MAX || !state.in_flight.insert(key.clone()) {
             return;
         }
-        let registry = self.clone();
+        let (registry, own) = (self.clone(), key.clone());
         let load = move || {
-            let loaded = fetch::load(&registry.0.endpoint, id);
-            registry.on_loaded(&mut registry.state(), id, loaded);
+            let loaded = fetch::load(&registry.0.endpoint, &own);
+            registry.on_loaded(&mut registry.state(), own, loaded);
         };
-        if let Err(error) = std::thread::Builder::new().name("schema-registry".into()).spawn(load) {
-            let message = format!("The schema registry's client cannot start a thread: {error}.");
-            self.on_loaded(state, id, Err(SchemaError::Unavailable(message)));
+        if let Err(error) = spawn(load) {
+            self.on_loaded(state, key.clone(), Err(error));
         }
     }
 
-    fn on_loaded(&self, state: &mut State, id: SchemaId, loaded: Loaded) {
-        state.in_flight.remove(&id);
-        state.cache.insert(id, loaded, Instant::now());
+    fn on_loaded(&self, state: &mut State, key: Key, loaded: Loaded) {
+        state.in_flight.remove(&key);
+        state.cache.insert(key, loaded, Instant::now());
         self.0.loaded.notify_all();
     }
 
@@ -118,20 +140,27 @@ impl fmt::Debug for SchemaRegistry {
 }
 
 impl Schemas for Lookups {
-    fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError> {
-        self.look_up(id.into())
-    }
-
-    fn get_by_guid(&mut self, guid: [u8; 16]) -> Result<Arc<Schema>, SchemaError> {
-        self.look_up(SchemaId::Guid(guid))
+    fn get(&mut self, id: SchemaId, subject: &str) -> Result<Arc<Schema>, SchemaError> {
+        self.timed(|registry, timeout| registry.schema(id, subject, timeout))
     }
 }
 
 impl Lookups {
-    fn look_up(&mut self, id: SchemaId) -> Result<Arc<Schema>, SchemaError> {
+    /// The id of the subject's latest version. `None` if there is no such subject.
+    pub fn latest(&mut self, subject: &str) -> Result<Option<i32>, SchemaError> {
+        self.timed(|registry, timeout| registry.latest(subject, timeout))
+    }
+
+    fn timed<T>(&mut self, look_up: impl FnOnce(&SchemaRegistry, Duration) -> T) -> T {
         let began = Instant::now();
-        let result = self.registry.schema(id, self.time_left);
+        let result = look_up(&self.registry, self.time_left);
         self.time_left = self.time_left.saturating_sub(began.elapsed());
         result
     }
+}
+
+fn spawn(request: impl FnOnce() + Send + 'static) -> Result<(), SchemaError> {
+    std::thread::Builder::new().name("schema-registry".into()).spawn(request).map(drop).map_err(|error| {
+        SchemaError::Unavailable(format!("The schema registry's client cannot start a thread: {error}."))
+    })
 }

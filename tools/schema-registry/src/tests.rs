@@ -43,9 +43,15 @@ fn references_are_fetched_once_and_only_from_the_registry() {
     let (url, requests) =
         serve(move |index| if index == 0 { document(&[&other, &other]) } else { document(&[]) });
     let registry = configure(&[("url", &(url.replace("//", "//a:%40@") + "/api/"))]).unwrap();
-    assert!(registry.schema(7, LONG).is_ok() && registry.schema(7, LONG).is_ok());
+    assert!(
+        registry.schema(7.into(), "t-value", LONG).is_ok()
+            && registry.schema(7.into(), "t-value", LONG).is_ok()
+    );
     let [root, reference] = Vec::from_iter(requests.try_iter()).try_into().unwrap();
-    assert!(root.starts_with("GET /api/schemas/ids/7 ") && root.contains("Basic YTpA"), "{root}");
+    assert!(
+        root.starts_with("GET /api/schemas/ids/7?subject=t-value ") && root.contains("Basic YTpA"),
+        "{root}"
+    );
     assert!(reference.starts_with("GET /api/subjects/http%3A%2F%2F127.0.0.1%3A"), "{reference}");
     assert_eq!(other_requests.try_iter().count(), 0);
 }
@@ -54,11 +60,12 @@ fn references_are_fetched_once_and_only_from_the_registry() {
 fn bad_response_gives_a_message_after_bounded_requests() {
     let check = |respond: fn(usize) -> (u16, String), cause: &str, request_count: usize| {
         let (url, requests) = serve(respond);
-        let error = configure(&[("url", &url)]).unwrap().schema(1, LONG).unwrap_err().to_string();
+        let error =
+            configure(&[("url", &url)]).unwrap().schema(1.into(), "t-value", LONG).unwrap_err().to_string();
         assert!(error.contains(cause) && !error.contains("secret"), "{error}");
         assert_eq!(requests.try_iter().count(), request_count, "{error}");
     };
-    check(|_| (404, "secret".into()), "has no schema 1", 1);
+    check(|_| (404, "secret".into()), "has no schema 1", 2);
     check(|_| (401, "secret".into()), "credentials", 1);
     check(|_| (302, "secret".into()), "redirect", 1);
     check(|_| (200, "secret".into()), "response has no schema", 1);
@@ -68,12 +75,66 @@ fn bad_response_gives_a_message_after_bounded_requests() {
     check(|index| document(&[&index.to_string()]), "more than 100 references", 101);
 }
 
+/// The paths that were requested since the last call.
+fn paths(requests: &Receiver<String>) -> Vec<String> {
+    requests.try_iter().map(|request| request.split(' ').nth(1).unwrap().to_owned()).collect()
+}
+
+#[test]
+fn id_is_looked_up_and_cached_for_each_subject_with_references_in_its_context() {
+    let (url, requests) = serve(|index| match index {
+        0 => {
+            let references = ["a", ":.other:b"].map(|it| json!({"name": it, "subject": it, "version": 1}));
+            (
+                200,
+                json!({"subject": ":.shop:t-value", "schema": "\"long\"", "references": references})
+                    .to_string(),
+            )
+        }
+        1 => document(&["c"]),
+        _ => document(&[]),
+    });
+    let registry = configure(&[("url", &url)]).unwrap();
+    let [value, key, again] =
+        ["t-value", "t-key", "t-value"].map(|it| registry.schema(1.into(), it, LONG).unwrap());
+    assert!(Arc::ptr_eq(&value, &again) && !Arc::ptr_eq(&value, &key));
+    let expected = [
+        "/schemas/ids/1?subject=t-value",
+        "/subjects/%3A.shop%3Aa/versions/1?deleted=true",
+        "/subjects/%3A.shop%3Ac/versions/1?deleted=true",
+        "/subjects/%3A.other%3Ab/versions/1?deleted=true",
+        "/schemas/ids/1?subject=t-key",
+    ];
+    assert_eq!(paths(&requests), expected);
+}
+
+#[test]
+fn id_outside_the_subject_is_looked_up_alone_unless_it_is_denied() {
+    for (status, is_found) in [(404, true), (403, false)] {
+        let (url, _requests) =
+            serve(move |index| if index == 0 { (status, String::new()) } else { document(&[]) });
+        assert_eq!(configure(&[("url", &url)]).unwrap().schema(1.into(), "t-value", LONG).is_ok(), is_found);
+    }
+}
+
+#[test]
+fn latest_version_is_not_cached() {
+    let (url, requests) =
+        serve(|index| if index == 0 { (404, String::new()) } else { (200, r#"{"id":7}"#.into()) });
+    let mut lookups = configure(&[("url", &url)]).unwrap().lookups(LONG);
+    assert_eq!([(); 3].map(|()| lookups.latest("t-key")), [Ok(None), Ok(Some(7)), Ok(Some(7))]);
+    assert_eq!(paths(&requests)[0], "/subjects/t-key/versions/latest");
+}
+
 #[test]
 fn second_url_takes_over_from_a_failing_one() {
     let (first, first_requests) = serve(|_| (503, String::new()));
     let (second, requests) = serve(|_| document(&[]));
     let registry = configure(&[("url", &format!("{first}, {second}")), (config::TOKEN, "t")]).unwrap();
-    assert!(registry.schema(1, LONG).is_ok() && registry.schema(2, LONG).is_ok());
+    assert!(
+        registry.schema(1.into(), "t-value", LONG).is_ok()
+            && registry.schema(2.into(), "t-value", LONG).is_ok()
+    );
     assert_eq!(first_requests.try_iter().count(), 1);
     assert!(requests.recv().unwrap().contains("authorization: Bearer t"));
 }
@@ -87,9 +148,11 @@ fn slow_response_times_the_caller_out_and_still_reaches_the_cache() {
     });
     let registry = configure(&[("url", &url)]).unwrap();
     let mut lookups = registry.lookups(Duration::from_millis(50));
-    assert!((1..1000).all(|id| matches!(lookups.get(id), Err(SchemaError::Unavailable(_)))));
+    assert!(
+        (1..1000).all(|id| matches!(lookups.get(id.into(), "t-value"), Err(SchemaError::Unavailable(_))))
+    );
     drop(release);
-    assert!(registry.schema(1, LONG).is_ok() && lookups.get(1).is_ok());
+    assert!(registry.schema(1.into(), "t-value", LONG).is_ok() && lookups.get(1.into(), "t-value").is_ok());
     assert_eq!(requests.try_iter().count(), 1);
 }
 

@@ -6,6 +6,7 @@ mod drains;
 mod groups;
 mod records;
 mod restricted;
+mod schemas;
 mod topics;
 
 use api::Api;

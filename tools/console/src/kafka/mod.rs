@@ -52,6 +52,7 @@ pub fn handle(call: &Call, access: &mut Access) -> Result<Reply, Failure> {
         (Method::Get, ["transactions"]) => cached(transactions::get, call, context),
         (Method::Get, ["access"]) => cached(principals::get, call, context),
         (Method::Get, ["records"]) => records::get(call, context),
+        (Method::Get, ["records", "schemas"]) => changes::schemas::get(call, context),
         (Method::Get, ["record"]) => records::whole::get(call, context),
         (Method::Get, ["records", "move-back", "preview"]) => changes::resend::preview(call, context),
         (Method::Get, ["groups", "reset", "preview"]) => changes::reset::preview(call, context),

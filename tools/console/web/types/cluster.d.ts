@@ -224,6 +224,8 @@ export interface Records {
   remainingOffsets: number;
   /** Why a filter could not decode a record, which therefore might have matched. */
   decodeError: string | null;
+  /** Set if a filter looks like another syntax. It is taken literally, and a search that finds nothing in a single response fails with this. */
+  filterDoubt: string | null;
   /** Offsets that `live` jumped over, because records arrive faster than they are shown. */
   skippedRecords: number;
   /** Offsets from the first open transaction on, which only `uncommitted` returns. */
@@ -270,7 +272,7 @@ export type GroupType = "classic" | "consumer" | "share" | "streams";
 export interface GroupsQuery extends PageQuery {
   sort?: "name" | "lag" | "state";
   type?: GroupType;
-  /** Keeps the groups with offsets for this topic, and counts only their lag on it. */
+  /** Keeps the groups that have offsets for this topic or hold its partitions, and counts only their lag on it. */
   topic?: string;
 }
 
@@ -426,7 +428,8 @@ export interface Produce {
   value: PayloadInput | null;
   headers?: { name: string; value: PayloadInput | null }[];
 }
-export interface PayloadInput { encoding: "utf8" | "base64"; data: string }
+/** If the topic's keys or values have a schema, `utf8` is JSON that is encoded with it, or with the `schema` of this id. `raw` is always text. */
+export interface PayloadInput { encoding: "utf8" | "raw" | "base64"; schema?: string; data: string }
 export interface Produced { partition: number; offset: Int64 }
 
 /** GET groups/reset/preview, as query parameters. */

@@ -11,8 +11,22 @@ export interface Decoded {
   format: DecodedFormat | null;
   /** Compact JSON, as text so that numbers keep their digits. It is decoded from all the bytes, and then cut after `maxBytes`. */
   json: string | null;
+  /** `json` with `@type` members, if the branch of a union or the message cannot be told without them. It is never cut. */
+  typedJson: string | null;
+  /** The full name of the Avro type or the Protobuf message, or the title of the JSON Schema. */
+  type: string | null;
   /** `json` is cut, so it does not parse. */
   truncated: boolean;
   /** A sentence for the user. */
   error: string | null;
+}
+
+/** GET records/schemas?topic= */
+export interface TopicSchemas { key: PartSchemas; value: PartSchemas }
+
+export interface PartSchemas {
+  /** Those of the newest records, and then the latest version of the subject. `id` is a number or a GUID. */
+  schemas: { id: string; format: DecodedFormat; type: string | null }[];
+  /** Why `utf8` is rejected unless it names a schema. */
+  obstacle: string | null;
 }

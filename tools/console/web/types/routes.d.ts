@@ -6,6 +6,7 @@ import type * as C from "./cluster.js";
 import type * as N from "./node.js";
 import type { LagHistory } from "./nodes.js";
 import type { Permissions, PermissionsQuery } from "./permissions.js";
+import type { TopicSchemas } from "./records.js";
 import type * as R from "./resend.js";
 
 type None = Record<string, never>;
@@ -28,6 +29,7 @@ export interface Reads {
   topics: [C.TopicsQuery, C.Topics];
   topic: [C.TopicQuery, C.Topic];
   records: [C.RecordsQuery, C.Records];
+  "records/schemas": [{ topic: string }, TopicSchemas];
   record: [R.RecordQuery, R.WholeRecord];
   "records/move-back/preview": [R.PreviewMove, R.MovePreview];
   groups: [C.GroupsQuery, C.Groups];

@@ -1,8 +1,11 @@
-//! Avro's logical types as text. A value outside its type's range has none, and is shown as it is encoded.
+//! Avro's logical types as text, and back. A value outside its type's range has no text, and is shown as it
+//! is encoded.
 
+use crate::tree::Node;
 use apache_avro::Schema;
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, Utc};
 use num_bigint::{BigInt, Sign};
+use serde_json::json;
 
 /// Converting to decimal digits takes quadratic time.
 const DECIMAL_SIZE_MAX: usize = 128;
@@ -19,13 +22,21 @@ pub enum Logical {
     Time(i64),
     Timestamp(i64),
     LocalTimestamp(i64),
-    Decimal { scale: usize },
+    Decimal { precision: usize, scale: usize },
     Uuid,
 }
 
 impl Logical {
-    pub fn of(schema: &Schema) -> Option<Self> {
-        Some(match schema {
+    /// The logical type of a primitive or fixed type. As in Java, an invalid one is ignored.
+    pub fn of(schema: &Node) -> Option<Self> {
+        let text = |name| schema.get(name)?.text();
+        let mut leaf = json!({"logicalType": text("logicalType")?, "type": text("type")?, "name": "leaf"});
+        for name in ["size", "precision", "scale"] {
+            if let Some(number) = schema.get(name).and_then(Node::integer::<u32>) {
+                leaf[name] = number.into();
+            }
+        }
+        Some(match Schema::parse(leaf).ok()? {
             Schema::Date => Self::Date,
             Schema::TimeMillis => Self::Time(MILLIS),
             Schema::TimeMicros => Self::Time(MICROS),
@@ -35,7 +46,9 @@ impl Logical {
             Schema::LocalTimestampMillis => Self::LocalTimestamp(MILLIS),
             Schema::LocalTimestampMicros => Self::LocalTimestamp(MICROS),
             Schema::LocalTimestampNanos => Self::LocalTimestamp(NANOS),
-            Schema::Decimal(decimal) => Self::Decimal { scale: decimal.scale },
+            Schema::Decimal(decimal) => {
+                Self::Decimal { precision: decimal.precision.get(), scale: decimal.scale }
+            }
             Schema::Uuid(_) => Self::Uuid,
             _ => return None,
         })
@@ -53,6 +66,25 @@ impl Logical {
             _ => return None,
         })
     }
+
+    /// The inverse of [`Self::format_time`]. `None` also for a time that is finer than the type's unit.
+    pub fn parse_time(self, text: &str) -> Option<i64> {
+        let (time, unit) = match self {
+            Self::Date => {
+                let midnight = text.parse::<NaiveDate>().ok()?.and_time(NaiveTime::MIN);
+                return Some(midnight.and_utc().timestamp() / DAY_SECONDS);
+            }
+            Self::Time(unit) => {
+                (DateTime::UNIX_EPOCH.date_naive().and_time(text.parse().ok()?).and_utc(), unit)
+            }
+            Self::Timestamp(unit) => (text.parse().ok()?, unit),
+            Self::LocalTimestamp(unit) => (text.parse::<NaiveDateTime>().ok()?.and_utc(), unit),
+            _ => return None,
+        };
+        let (nanos, step) = (i64::from(time.timestamp_subsec_nanos()), NANOS / unit);
+        let value = i128::from(time.timestamp()) * i128::from(unit) + i128::from(nanos / step);
+        value.try_into().ok().filter(|_| nanos < NANOS && nanos % step == 0)
+    }
 }
 
 /// A JSON number from big-endian two's complement.
@@ -67,6 +99,18 @@ pub fn decimal(unscaled: &[u8], scale: usize) -> Option<String> {
         text.insert(text.len() - scale, '.');
     }
     Some(text)
+}
+
+/// The inverse of [`decimal`]. `None` if the number needs more digits than the type has.
+pub fn unscaled(number: &str, precision: usize, scale: usize) -> Option<Vec<u8>> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let fraction = fraction.trim_end_matches('0');
+    if whole.is_empty() || fraction.len() > scale || scale > SCALE_MAX || whole.len() > 3 * DECIMAL_SIZE_MAX {
+        return None;
+    }
+    let digits = format!("{whole}{fraction:0<scale$}");
+    let number: BigInt = digits.parse().ok()?;
+    (digits.trim_start_matches(['-', '0']).len() <= precision).then(|| number.to_signed_bytes_be())
 }
 
 fn instant(value: i64, unit: i64) -> Option<DateTime<Utc>> {

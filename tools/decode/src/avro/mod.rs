@@ -1,16 +1,17 @@
 //! Converts Avro's binary encoding to JSON, with the writer's schema.
 
+mod encode;
 mod logical;
-mod names;
 mod types;
 
+pub use encode::encode;
 pub use types::Types;
 
 use crate::input::{Input, uuid};
 use crate::output::{Outcome, Output};
 use crate::{Error, Style};
 use logical::Logical;
-use types::{Shape, Type};
+use types::{Branch, Field, Shape, Type};
 
 const NO_SUCH_BRANCH: &str = "a union has no such branch";
 
@@ -23,13 +24,14 @@ struct Reader<'a> {
 pub fn write(types: &Types, payload: &[u8], style: Style, out: &mut Output) -> Outcome {
     let mut reader = Reader { types: &types.all, input: Input(payload), style };
     let root = &types.all[types.root];
-    let index = match &root.shape {
+    let branch = match &root.shape {
         // At the top level, Confluent's serializers write no length and its formatter prints no branch name.
         Shape::Bytes => return reader.write_bytes(payload, root.logical, out),
         Shape::Union(branches) => *reader.choose(branches, NO_SUCH_BRANCH)?,
-        _ => types.root,
+        _ => Branch { index: types.root, needs_label: false },
     };
-    reader.value(index, out)?;
+    out.type_name = types.all[branch.index].own_name().map(str::to_owned);
+    reader.unwrapped(branch, out)?;
     // Java ignores the rest. To a reader, it is the sign of a wrong schema.
     if style == Style::Plain && !reader.input.0.is_empty() {
         return Err(Error::Malformed("bytes remain after the last field"));
@@ -46,7 +48,7 @@ impl<'a> Reader<'a> {
                 [byte @ (0 | 1)] => out.literal(byte == 1),
                 _ => Err(Error::Malformed("a boolean is neither 0 nor 1")),
             },
-            Shape::Integer => self.integer(*logical, out),
+            Shape::Int | Shape::Long => self.integer(*logical, out),
             Shape::Float => out.float(f32::from_le_bytes(self.input.array()?)),
             Shape::Double => out.double(f64::from_le_bytes(self.input.array()?)),
             Shape::String => out.string(&String::from_utf8_lossy(self.bytes()?)),
@@ -63,10 +65,12 @@ impl<'a> Reader<'a> {
                     reader.member(&key, *values, out)
                 })
             }),
-            Shape::Record(fields) => {
-                out.object(|out| fields.iter().try_for_each(|(name, index)| self.member(name, *index, out)))
-            }
+            Shape::Record(fields) => out.object(|out| self.fields(fields, out)),
         }
+    }
+
+    fn fields(&mut self, fields: &[Field], out: &mut Output) -> Outcome {
+        fields.iter().try_for_each(|field| self.member(&field.name, field.index, out))
     }
 
     fn member(&mut self, name: &str, index: usize, out: &mut Output) -> Outcome {
@@ -74,13 +78,24 @@ impl<'a> Reader<'a> {
         self.value(index, out)
     }
 
-    fn union(&mut self, branches: &[usize], out: &mut Output) -> Outcome {
-        let index = *self.choose(branches, NO_SUCH_BRANCH)?;
-        let branch = &self.types[index];
-        if self.style == Style::Plain || matches!(branch.shape, Shape::Null) {
-            return self.value(index, out);
+    fn union(&mut self, branches: &[Branch], out: &mut Output) -> Outcome {
+        let branch = *self.choose(branches, NO_SUCH_BRANCH)?;
+        let Type { name, shape, .. } = &self.types[branch.index];
+        if self.style == Style::Plain || matches!(shape, Shape::Null) {
+            return self.unwrapped(branch, out);
         }
-        out.object(|out| self.member(&branch.name, index, out))
+        out.object(|out| self.member(name, branch.index, out))
+    }
+
+    fn unwrapped(&mut self, branch: Branch, out: &mut Output) -> Outcome {
+        if !(branch.needs_label && out.wants_label()) {
+            return self.value(branch.index, out);
+        }
+        let Type { name, shape, .. } = &self.types[branch.index];
+        out.labelled(name, |out| match shape {
+            Shape::Record(fields) => self.fields(fields, out),
+            _ => self.member("value", branch.index, out),
+        })
     }
 
     /// An item may take no bytes, so only the output's budget bounds a count.
@@ -118,7 +133,7 @@ impl<'a> Reader<'a> {
     fn write_bytes(&self, bytes: &[u8], logical: Option<Logical>, out: &mut Output) -> Outcome {
         if self.style != Style::Plain {
             out.string(&bytes.iter().copied().map(char::from).collect::<String>())
-        } else if let Some(Logical::Decimal { scale }) = logical
+        } else if let Some(Logical::Decimal { scale, .. }) = logical
             && let Some(number) = logical::decimal(bytes, scale)
         {
             out.literal(number)

@@ -25,7 +25,24 @@ impl Printer {
         special.unwrap_or_else(|| out.object(|out| self.members(message, &fields, out)))
     }
 
-    pub fn members(self, message: &MessageDescriptor, fields: &Fields<'_>, out: &mut Output) -> Outcome {
+    /// Writes the message as an `Any` holds it.
+    pub fn labelled(
+        self,
+        label: &str,
+        message: &MessageDescriptor,
+        bytes: &[u8],
+        out: &mut Output,
+    ) -> Outcome {
+        out.labelled(label, |out| {
+            if well_known::form(message).is_none() {
+                return self.members(message, &Fields::split(bytes, out)?, out);
+            }
+            out.key("value")?;
+            self.message(message, bytes, out)
+        })
+    }
+
+    fn members(self, message: &MessageDescriptor, fields: &Fields<'_>, out: &mut Output) -> Outcome {
         for field in message.fields() {
             if is_written(&field, fields, out)? {
                 let is_camel_case = self.style == Style::Standard { keeps_proto_names: false };

@@ -10,7 +10,7 @@ use chrono::DateTime;
 use prost_reflect::MessageDescriptor;
 use prost_reflect::prost_types::Duration;
 
-enum Form {
+pub enum Form {
     Any,
     Timestamp,
     Duration,
@@ -45,7 +45,7 @@ pub fn write(
     })
 }
 
-fn form(message: &MessageDescriptor) -> Option<Form> {
+pub fn form(message: &MessageDescriptor) -> Option<Form> {
     Some(match message.full_name().strip_prefix("google.protobuf.")? {
         "Any" => Form::Any,
         "Timestamp" => Form::Timestamp,
@@ -67,15 +67,7 @@ fn any(
 ) -> Option<Outcome> {
     let (url, bytes) = (std::str::from_utf8(fields.last(1).bytes).ok()?, fields.last(2).bytes);
     let inner = message.parent_pool().get_message_by_name(url.rsplit('/').next()?)?;
-    Some(out.object(|out| {
-        out.key("@type")?;
-        out.string(url)?;
-        if form(&inner).is_none() {
-            return printer.members(&inner, &Fields::split(bytes, out)?, out);
-        }
-        out.key("value")?;
-        printer.message(&inner, bytes, out)
-    }))
+    Some(printer.labelled(url, &inner, bytes, out))
 }
 
 fn timestamp((seconds, nanos): (i64, i32)) -> Option<String> {

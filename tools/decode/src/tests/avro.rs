@@ -54,12 +54,12 @@ fn values_without_bytes_cannot_recurse_or_repeat_forever() {
 #[test]
 fn oversized_schema_is_rejected() {
     let nested = |depth| r#"{"type": "array", "items": "#.repeat(depth) + "\"int\"" + &"}".repeat(depth);
-    parse(Format::Avro, &nested(127));
-    assert_rejected(Format::Avro, &nested(10_000), "recursion limit");
+    parse(Format::Avro, &nested(1_000));
+    assert_rejected(Format::Avro, &nested(10_000), "nested too deeply");
     assert_rejected(Format::Avro, &nested(100_000), "larger than 1 MiB");
-    assert_rejected(Format::Avro, &SCHEMA.replace("first", &"x".repeat(600)), "too long");
-    let objects = format!(r#"{{"type": "int", "doc": [{}0]}}"#, r#"{"":0},"#.repeat(100_000));
-    assert_rejected(Format::Avro, &objects, "too many");
+    assert_rejected(Format::Avro, &SCHEMA.replace("\"E\"", &format!("{:?}", "x".repeat(600))), "too long");
+    let names = Vec::from_iter((0..40_000).map(|n| format!("T{n}")));
+    assert_rejected(Format::Avro, &format!("{names:?}"), "more than 30000 named types");
 }
 
 #[test]
@@ -72,6 +72,48 @@ fn names_outside_the_specification_are_accepted() {
     for name in ["", ".", "..", ".é", "é."] {
         parse(Format::Avro, &format!(r#"{{"type": "fixed", "name": "{name}", "size": 1}}"#));
     }
+}
+
+#[test]
+fn schemas_that_java_reads_are_read() {
+    let record = |name: &str, types: &[&str]| {
+        let fields =
+            types.iter().zip('a'..).map(|(it, name)| format!(r#"{{"name": "{name}", "type": {it}}}"#));
+        format!(r#"{{"type": "record", "name": "{name}", "fields": [{}]}}"#, Vec::from_iter(fields).join(","))
+    };
+    let (plain, namespaced) = (record("X", &["\"int\""]), record("n.X", &["\"boolean\""]));
+    let inner = record("n.Inner", &["\"X\""]);
+    for (text, expected) in [
+        (record("R", &[&plain, &inner]), r#"{"a":{"a":0},"b":{"a":{"a":0}}}"#),
+        (
+            record("R", &[&plain, &record("n.I", &[&namespaced, "\"X\""])]),
+            r#"{"a":{"a":0},"b":{"a":{"a":false},"b":{"a":false}}}"#,
+        ),
+        (record("R", &["\"X\"", &plain]), r#"{"a":{"a":0},"b":{"a":0}}"#),
+        (record("R", &[&plain, &plain]), r#"{"a":{"a":0},"b":{"a":0}}"#),
+        (record("R", &[&record("map", &[]), "\"map\""]), r#"{"a":{},"b":{}}"#),
+        (plain.replace("record", "error"), r#"{"a":0}"#),
+        (format!("/* \" */ {plain} // end"), r#"{"a":0}"#),
+        (r#"{"type": "int", "doc": "\" // /*", "logicalType": 7}"#.into(), "0"),
+        (r#"{"type": "bytes", "logicalType": "decimal", "precision": "x"}"#.into(), r#""AAAA""#),
+        (r#"{"type": "boolean", "logicalType": "date"}"#.into(), "false"),
+    ] {
+        let schema = parse(Format::Avro, &text);
+        let json = (0..=3).rev().find_map(|size| schema.decode(&vec![0; size], Style::Plain).ok());
+        assert_eq!(json.as_deref(), Some(expected), "{text}");
+    }
+    assert_rejected(Format::Avro, &inner, "the type n.X is not defined");
+    assert_rejected(Format::Avro, r#"["null", {"type": ["int"]}]"#, "branch of a union");
+}
+
+#[test]
+fn schema_with_thousands_of_deep_definitions_is_read() {
+    let fields =
+        Vec::from_iter((0..100).map(|n| format!(r#"{{"name": "f{n}", "type": ["null", "int"]}}"#))).join(",");
+    let text = (0..60).fold("\"int\"".to_owned(), |inner, n| {
+        format!(r#"{{"type": "record", "name": "R{n}", "fields": [{fields}, {{"name": "in", "type": ["null", {inner}]}}]}}"#)
+    });
+    assert!(parse(Format::Avro, &text).decode(&[0; 101], Style::Plain).unwrap().ends_with(r#""in":null}"#));
 }
 
 #[test]

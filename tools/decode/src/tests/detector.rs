@@ -1,7 +1,7 @@
 //! What is shown when the reader names no encoding.
 
 use super::*;
-use crate::{Decoded, Detector, Part, SchemaError, Schemas};
+use crate::{Decoded, Detector, Part, SchemaError, SchemaId, Schemas};
 use protocol::records::Header;
 use std::sync::Arc;
 
@@ -12,16 +12,17 @@ pub const OFFSET_VALUE: &[u8] = b"\0\0\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\0\0\x08";
 struct Strings(usize);
 
 impl Schemas for Strings {
-    fn get(&mut self, id: i32) -> Result<Arc<Schema>, SchemaError> {
+    fn get(&mut self, id: SchemaId, _: &str) -> Result<Arc<Schema>, SchemaError> {
         self.0 = self.0.checked_sub(1).expect("too many lookups");
-        (id == 1)
+        (id == 1.into())
             .then(|| Arc::new(parse(Format::Avro, "\"string\"")))
-            .ok_or(SchemaError::Unusable("Missing.".into()))
+            .ok_or(SchemaError::Missing("Missing.".into()))
     }
 }
 
 fn shown(decoded: Option<Decoded>) -> String {
-    let Decoded { schema_id, content, error } = decoded.unwrap_or_default();
+    let Decoded { framing, content, error, .. } = decoded.unwrap_or_default();
+    let schema_id = framing.and_then(|it| it.id.number());
     let content = content.map(|(encoding, json)| format!("{} {json}", encoding.name()));
     Vec::from_iter([schema_id.map(|id| format!("#{id}")), content, error].into_iter().flatten()).join(" ")
 }
@@ -32,7 +33,11 @@ fn keys_are_detected_without_a_registry() {
         (&b"text"[..], ""),
         (b"\xff\xfe\xfd", ""),
         (&(-2_i32).to_be_bytes(), "int32 -2"),
-        (&1_700_000_000_000_i64.to_be_bytes(), "int64 1700000000000"),
+        (
+            &1_700_000_000_000_i64.to_be_bytes(),
+            "#101327 int64 1700000000000 No schema registry is configured.",
+        ),
+        (&7_i64.to_be_bytes(), "int64 7"),
         (&[0xab; 16], "uuid \"abababab-abab-abab-abab-abababababab\""),
         (b"\x08\x01\x08\x02\x12\x03\x0a\x01x", r#"protobuf-fields {"1":[1,2],"2":{"1":"x"}}"#),
         (b"\0\0\0\0\x07{\"a\": 1}", r#"#7 json {"a":1} No schema registry is configured."#),
@@ -48,10 +53,22 @@ fn long_keys_do_not_flood_the_registry() {
     let mut detector = Detector::new("t", Some(Box::new(Strings(10))));
     assert_eq!(shown(detector.key(b"\0\0\0\0\x01\x04ab")), "#1 avro \"ab\"");
     for key in (2..100_i64).map(|id| id << 24) {
-        assert_eq!(shown(detector.key(&key.to_be_bytes())), format!("int64 {key}"));
+        let (id, shown) = (key >> 24, shown(detector.key(&key.to_be_bytes())));
+        let cause = if id < 10 { "Missing.".into() } else { format!("Schema {id} was not looked up") };
+        assert!(shown.starts_with(&format!("#{id} int64 {key} {cause}")), "{shown}");
     }
     let truncated = shown(detector.value(None, b"\0\0\0\0\x01\x06ab"));
     assert_eq!(truncated, "#1 The bytes do not decode with schema 1: the data ends too early.");
+}
+
+#[test]
+fn every_framed_key_of_eight_bytes_keeps_the_failure_of_its_schema() {
+    let mut detector = Detector::new("t", Some(Box::new(Strings(100))));
+    for _ in 0..20 {
+        assert_eq!(shown(detector.key(b"\0\0\0\0\x05\x80\x80\x01")), "#5 int64 92307457 Missing.");
+    }
+    assert!(shown(detector.key(b"\0\0\0\0\x01\x06ab")).ends_with("the data ends too early."));
+    assert_eq!(shown(detector.key(b"\0\0\0\0\x01\x04ab")), "#1 avro \"ab\"");
 }
 
 #[test]
@@ -74,6 +91,6 @@ fn last_header_names_the_schema_and_holds_the_message_indexes() {
     assert_eq!(check(Part::Key, &[1; 16], b"\x02a"), "");
     assert_eq!(
         check(Part::Key, &[&[1; 17][..], &[0]].concat(), b"\x08\x07"),
-        r#"protobuf-fields {"1":7} There is no schema 01010101-0101-0101-0101-010101010101."#
+        r#"protobuf-fields {"1":7} Missing."#
     );
 }

@@ -2,6 +2,7 @@
 
 mod avro;
 mod detector;
+mod encode;
 mod mutation;
 mod protobuf;
 

@@ -15,8 +15,9 @@ fn mutate<T: Clone>(items: &[T], others: &[T], rng: &mut Rng) -> Vec<T> {
     let mut below = |bound: usize| rng.below(bound as u64) as usize;
     let mut out = items.to_vec();
     for _ in 0..=below(3) {
-        let (index, other) = (below(out.len()), others[below(others.len())].clone());
+        let (index, other) = (below(out.len().max(1)), others[below(others.len())].clone());
         match below(6) {
+            _ if out.is_empty() => out.push(other),
             0 => _ = out.remove(index),
             1 => _ = out.splice(index..index, items.iter().skip(below(items.len())).take(below(12)).cloned()),
             2 => _ = out.splice(index..index, vec![other; below(10)]),
@@ -38,7 +39,7 @@ fn mutate_text(text: &str, rng: &mut Rng) -> String {
         |a: &u8, b: &u8| (a.is_ascii_alphanumeric() && b.is_ascii_alphanumeric()) || *b == b' ';
     let tokens = Vec::from_iter(text.as_bytes().chunk_by(is_same_word));
     let words = Vec::from_iter(WORDS.split_inclusive(' ').map(str::as_bytes));
-    String::from_utf8(mutate(&tokens, &words, rng).concat()).unwrap()
+    String::from_utf8_lossy(&mutate(&tokens, &words, rng).concat()).into_owned()
 }
 
 fn assert_json(text: &str) {
@@ -53,6 +54,18 @@ fn check(format: Format, original: &str, payload: &[u8], mutant: impl Fn(&mut Rn
         for style in [Style::Plain, STANDARD].repeat(5) {
             let json = schema.as_ref().unwrap_or(&original).decode(&mutate_bytes(payload, &mut rng), style);
             json.iter().for_each(|json| assert_json(json));
+            if let (Ok(json), Style::Plain) = (json, style) {
+                let schema = schema.as_ref().unwrap_or(&original);
+                for encoded in
+                    [mutate_text(&json, &mut rng), json].iter().filter_map(|it| schema.encode(it).ok())
+                {
+                    let payload = [encoded.indexes, encoded.body].concat();
+                    assert!(!matches!(
+                        schema.decode(&payload, style),
+                        Err(Error::Truncated | Error::Malformed(_))
+                    ));
+                }
+            }
         }
     }
     assert!(parsed_count > 0);

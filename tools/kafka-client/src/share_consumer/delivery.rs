@@ -55,6 +55,11 @@ impl Delivery {
         self.at.1
     }
 
+    #[must_use]
+    pub fn topic(&self) -> &str {
+        &self.records.topic
+    }
+
     /// Passes each record to `handle`, which returns its acknowledgement type. `None` leaves this record and
     /// all later records unacknowledged.
     pub fn for_each<E: From<Exception>>(

@@ -73,12 +73,13 @@ impl SchemaDecoder {
     /// The column of a key or a value.
     pub fn show(
         &self,
+        topic: &str,
         part: Part,
         header: Option<&[u8]>,
         bytes: Option<&[u8]>,
         null: &str,
     ) -> Result<String, Exception> {
-        let (mut text, id) = match bytes.map(|bytes| self.decode(part, header, bytes)) {
+        let (mut text, id) = match bytes.map(|bytes| self.decode(topic, part, header, bytes)) {
             Some(Ok((json, id))) => (json, id.to_string()),
             Some(Err(message)) => return Err(Exception::kafka("Serialization", message)),
             // Confluent applies `null.literal` to the id of a key, but not of a value.
@@ -90,9 +91,16 @@ impl SchemaDecoder {
         Ok(text)
     }
 
-    fn decode(&self, part: Part, header: Option<&[u8]>, bytes: &[u8]) -> Result<(String, SchemaId), String> {
+    fn decode(
+        &self,
+        topic: &str,
+        part: Part,
+        header: Option<&[u8]>,
+        bytes: &[u8],
+    ) -> Result<(String, SchemaId), String> {
         let Frame { id, payload } = Frame::read(header, bytes).ok_or("Unknown magic byte!")?;
-        let schema = self.registry.schema(id, TIMEOUT).map_err(|error| error.to_string())?;
+        let schema =
+            self.registry.schema(id, &part.subject(topic), TIMEOUT).map_err(|error| error.to_string())?;
         let format = schema.format();
         if format != self.format && (part == Part::Value || !self.has_key_deserializer) {
             return Err(format!("Schema {id} needs the {format:?}MessageFormatter."));

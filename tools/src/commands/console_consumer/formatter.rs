@@ -91,6 +91,7 @@ impl Formatter {
     /// Writes a record of this partition.
     pub fn write(
         &self,
+        topic: &str,
         partition: i32,
         record: &ConsumerRecord<'_>,
         out: &mut dyn Write,
@@ -100,7 +101,7 @@ impl Formatter {
             Self::Confluent(columns, decoder) => {
                 // A record that is skipped must not leave half a line.
                 let mut line = Vec::new();
-                columns.write(partition, record, Some(decoder), &mut line)?;
+                columns.write(partition, record, Some((decoder, topic)), &mut line)?;
                 out.write_all(&line)?;
             }
             Self::Nothing => {}
@@ -205,7 +206,7 @@ impl Columns {
         &self,
         partition: i32,
         record: &ConsumerRecord<'_>,
-        decoder: Option<&SchemaDecoder>,
+        decoder: Option<(&SchemaDecoder, &str)>,
         out: &mut dyn Write,
     ) -> Result<(), EarlyExit> {
         let mut is_first = true;
@@ -271,7 +272,7 @@ impl Columns {
 
     fn payload(
         &self,
-        decoder: Option<&SchemaDecoder>,
+        decoder: Option<(&SchemaDecoder, &str)>,
         part: Part,
         record: &ConsumerRecord<'_>,
         out: &mut dyn Write,
@@ -281,9 +282,9 @@ impl Columns {
             Part::Value => (self.value, record.value),
         };
         match (decoder, deserializer, bytes) {
-            (Some(decoder), None, _) => {
+            (Some((decoder, topic)), None, _) => {
                 let header = part.schema_header(record.headers.into_iter().flatten());
-                Ok(out.write_all(decoder.show(part, header, bytes, &self.null)?.as_bytes())?)
+                Ok(out.write_all(decoder.show(topic, part, header, bytes, &self.null)?.as_bytes())?)
             }
             (Some(_), Some(_), None) => self.text(None, None, out),
             _ => self.text(deserializer, bytes, out),
@@ -404,7 +405,7 @@ mod tests {
             properties.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
         let formatter = Formatter::named(DEFAULT, &properties, &mut |class| panic!("{class}")).unwrap();
         let mut out = Vec::new();
-        formatter.write(7, record, &mut out).unwrap();
+        formatter.write("t", 7, record, &mut out).unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -467,7 +468,7 @@ mod tests {
                 value: value.as_deref(),
                 headers: None,
             };
-            formatter.write(0, &record, &mut out).unwrap();
+            formatter.write("t", 0, &record, &mut out).unwrap();
             String::from_utf8(out).unwrap()
         };
         let offset = || Key::from(OffsetCommitKey { group: "g".into(), topic: "t".into(), partition: 1 });

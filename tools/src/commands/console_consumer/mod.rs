@@ -364,7 +364,7 @@ fn show(
     is_skipping: bool,
     streams: &mut Streams<'_>,
 ) -> Result<Option<Exception>, EarlyExit> {
-    let partition = fetched.partition;
+    let (topic, partition) = (fetched.topic.clone(), fetched.partition);
     while limit.wants_more() {
         let record = match fetched.next_record() {
             Ok(Some(record)) => record,
@@ -372,7 +372,7 @@ fn show(
             Err(exception) => return Ok(Some(exception)),
         };
         limit.count += 1;
-        match formatter.write(partition, &record, streams.out) {
+        match formatter.write(&topic, partition, &record, streams.out) {
             Ok(()) => {}
             Err(EarlyExit::Thrown(exception)) if is_skipping => {
                 streams.log("ERROR", CLASS, "Error processing message, skipping this message: ");

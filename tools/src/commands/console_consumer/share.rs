@@ -146,13 +146,13 @@ fn show(
         () if options.has("release") => AcknowledgeType::Release,
         () => AcknowledgeType::Accept,
     };
-    let partition = delivery.partition();
+    let (topic, partition) = (delivery.topic().to_owned(), delivery.partition());
     delivery.for_each(|record| {
         if !limit.wants_more() {
             return Ok(None);
         }
         limit.count += 1;
-        match formatter.write(partition, record, streams.out) {
+        match formatter.write(&topic, partition, record, streams.out) {
             Err(EarlyExit::Thrown(exception)) if options.has("reject-message-on-error") => {
                 streams.log("ERROR", CLASS, "Error processing message, rejecting this message: ");
                 streams.note(&exception.trace());

@@ -13,6 +13,7 @@ pub mod quotas;
 pub mod replication;
 pub mod resend;
 pub mod reset;
+pub mod schemas;
 pub mod topics;
 pub mod users;
 

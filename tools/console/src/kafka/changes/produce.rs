@@ -2,6 +2,7 @@
 //!
 //! Invariant: a record is sent once and never retried, so it is never written twice.
 
+use super::schemas::TopicSchemas;
 use super::{integer, name, optional, required};
 use crate::call::{Call, Failure};
 use crate::kafka::context::{Context, leader_of};
@@ -10,6 +11,7 @@ use crate::kafka::records::whole::WholeRecord;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::{Connection, Error, ProduceOptions};
+use decode::Part;
 use kafka_client::admin::offsets::LATEST;
 use kafka_client::admin::reset::list_offsets;
 use kafka_client::calendar;
@@ -40,12 +42,26 @@ pub fn post(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let body = &call.body;
     let (name, index) = (name(body, "topic")?, integer(body, "partition", 0, i32::MAX)?);
     let (key, value) = (payload(body, "key")?, payload(body, "value")?);
-    let mut headers = Vec::new();
+    let mut headers: Vec<(Vec<u8>, _)> = Vec::new();
     for header in optional(body, "headers", "an array", Value::as_array)?.into_iter().flatten() {
         headers.push((super::name(header, "name")?.into(), payload(header, "value")?));
     }
-    let record = WholeRecord { timestamp: -1, key, value, headers, codec: Codec::None };
-    Producer::new(context, name)?.send(context, index, &record)
+    let (mut producer, mut parts, mut schemas) = (Producer::new(context, name)?, [key, value], None);
+    for part in [Part::Key, Part::Value] {
+        let input = &body[part.name()];
+        let Some(text) = input["data"].as_str().filter(|_| input["encoding"] == "utf8") else { continue };
+        let chosen = optional(input, "schema", "a string", Value::as_str)?;
+        let schemas = schemas.get_or_insert_with(|| TopicSchemas::load(context, name));
+        let (header, bytes) = schemas.encode(part, text, chosen)?;
+        if bytes != text.as_bytes() && headers.iter().any(|(name, _)| name == part.header_name()) {
+            let header = String::from_utf8_lossy(part.header_name());
+            return Err(Failure::invalid(format!("The header {header} goes only with Raw text or Base64.")));
+        }
+        headers.extend(header.map(|value| (part.header_name().to_vec(), Some(value))));
+        parts[part as usize] = Some(bytes);
+    }
+    let [key, value] = parts;
+    producer.send(context, index, &WholeRecord { timestamp: -1, key, value, headers, codec: Codec::None })
 }
 
 impl Producer {
@@ -127,11 +143,11 @@ fn payload(parent: &Value, field: &str) -> Result<Option<Vec<u8>>, Failure> {
     };
     let data = required("data", optional(payload, "data", "a string", Value::as_str)?)?;
     match name(payload, "encoding")? {
-        "utf8" => Ok(Some(data.as_bytes().to_vec())),
+        "utf8" | "raw" => Ok(Some(data.as_bytes().to_vec())),
         "base64" => STANDARD
             .decode(data)
             .map(Some)
             .map_err(|_| Failure::invalid(format!("The {field} is not valid base64."))),
-        _ => Err(Failure::invalid("encoding must be utf8 or base64.")),
+        _ => Err(Failure::invalid("encoding must be utf8, raw or base64.")),
     }
 }

@@ -11,6 +11,8 @@ use std::ops::Range;
 
 const HEADERS_COUNT_MAX: usize = 100;
 const HEADER_NAME_BYTES_MAX: usize = 256;
+/// Labels can make up most of the typed JSON.
+const TYPED_FACTOR_MAX: usize = 4;
 
 #[derive(Debug)]
 pub struct Entry {
@@ -171,9 +173,16 @@ impl Payload {
         Self { bytes: bytes[..bytes.len().min(size_max)].to_vec(), size: bytes.len(), decoded: None }
     }
 
+    /// The default for text.
+    pub fn into_decoded(self) -> Decoded {
+        self.decoded.map(|it| it.0).unwrap_or_default()
+    }
+
     fn held_size(&self) -> usize {
-        let content = self.decoded.as_deref().and_then(|(decoded, _)| decoded.content.as_ref());
-        self.bytes.len() + content.map_or(0, |(_, json)| json.len())
+        let texts = self.decoded.iter().map(|it| &it.0).flat_map(|decoded| {
+            decoded.content.iter().map(|(_, json)| json).chain(&decoded.typed_json).chain(&decoded.type_name)
+        });
+        self.bytes.len() + texts.map(String::len).sum::<usize>()
     }
 
     fn is_truncated(&self) -> bool {
@@ -200,9 +209,11 @@ impl Payload {
 /// The `Decoded` of `web/types/records.d.ts`.
 pub fn decoded_json(decoded: &Decoded, is_truncated: bool) -> Value {
     json!({
-        "schemaId": decoded.schema_id,
+        "schemaId": decoded.framing.and_then(|it| it.id.number()),
         "format": decoded.content.as_ref().map(|(encoding, _)| encoding.name()),
         "json": decoded.content.as_ref().map(|(_, json)| json),
+        "typedJson": decoded.typed_json,
+        "type": decoded.type_name,
         "truncated": is_truncated,
         "error": decoded.error,
     })
@@ -222,13 +233,15 @@ pub fn decode_part<'a>(
     })
 }
 
-/// Also returns whether the JSON was longer than `size_max`.
+/// Also returns whether the JSON was longer than `size_max`. The typed JSON is whole or absent.
 fn truncated(mut decoded: Decoded, size_max: usize) -> (Decoded, bool) {
+    decoded.typed_json.take_if(|json| json.len() > TYPED_FACTOR_MAX * size_max);
     let Some((_, json)) = decoded.content.as_mut().filter(|(_, json)| json.len() > size_max) else {
         return (decoded, false);
     };
     json.truncate((0..=size_max).rfind(|end| json.is_char_boundary(*end)).unwrap_or(0));
     json.shrink_to_fit();
+    decoded.typed_json = None;
     (decoded, true)
 }
 

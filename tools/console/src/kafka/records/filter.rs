@@ -5,7 +5,7 @@
 //! `may_match` a record's bytes, and only `matches` decodes.
 
 use super::entry::{RecordView, decode_part};
-use super::field::Field;
+use super::field::{Field, advice};
 use super::needle::Needle;
 use crate::call::{Call, Failure};
 use crate::kafka::context::is_internal;
@@ -20,6 +20,8 @@ pub struct Filter {
     text: Option<Needle>,
     field: Option<Field>,
     is_internal_topic: bool,
+    /// The header filter looks like another syntax. See [`Self::doubt`].
+    is_header_doubtful: bool,
 }
 
 /// A record whose key and value are decoded on first use.
@@ -44,7 +46,18 @@ impl Filter {
             text: needle(param("text"))?,
             field: field.transpose()?,
             is_internal_topic: is_internal(param("topic")),
+            is_header_doubtful: name.contains(['~', '<', '>', '!', '*', ' '])
+                || name.contains(':') && !param("header").contains('=')
+                || value.starts_with('='),
         })
+    }
+
+    /// Names and values may have any characters, so a filter that looks like JSONPath or SQL is first taken
+    /// literally. If it then finds nothing, this is the message.
+    pub fn doubt(&self) -> Option<String> {
+        let of_header = self.is_header_doubtful.then(|| "Header takes name or name=text.".to_owned());
+        let cause = of_header.or_else(|| self.field.as_ref()?.doubt.map(advice))?;
+        Some(format!("The filter is not understood. {cause}"))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -77,7 +90,8 @@ impl Filter {
     pub fn matches(&self, record: &RecordView<'_>, detector: &mut Detector) -> Result<bool, String> {
         let mut lazy = Lazy { record, detector, decoded: [None, None] };
         let mut contains = |part, text| {
-            has(part_of(record, part), text) || (self.is_encoded(part, record) && has(lazy.json(part), text))
+            has(part_of(record, part), text)
+                || (self.is_encoded(part, record) && lazy.decoded(part).is_some_and(|it| shows(it, text)))
         };
         let is_match = self.key.as_ref().is_none_or(|text| contains(Part::Key, text))
             && self.text.as_ref().is_none_or(|text| {
@@ -88,7 +102,7 @@ impl Filter {
             && self.field.as_ref().is_none_or(|field| {
                 [Part::Value, Part::Key].into_iter().any(|part| {
                     let plain = part_of(record, part).and_then(|bytes| field.matches(bytes));
-                    plain.or_else(|| field.matches(lazy.json(part)?)) == Some(true)
+                    plain.unwrap_or_else(|| lazy.decoded(part).is_some_and(|it| has_field(it, field)))
                 })
             });
         if is_match { Ok(true) } else { lazy.into_error().map_or(Ok(false), Err) }
@@ -112,13 +126,13 @@ impl Filter {
 }
 
 impl Lazy<'_> {
-    fn json(&mut self, part: Part) -> Option<&[u8]> {
+    fn decoded(&mut self, part: Part) -> Option<&Decoded> {
         let bytes = part_of(self.record, part).filter(|_| !self.record.origin.is_marker())?;
         let decoded = self.decoded[part as usize].get_or_insert_with(|| {
             decode_part(self.detector, part, bytes, self.record.key, self.record.headers())
                 .unwrap_or_default()
         });
-        decoded.content.as_ref().map(|(_, json)| json.as_bytes())
+        Some(decoded)
     }
 
     fn into_error(self) -> Option<String> {
@@ -126,6 +140,20 @@ impl Lazy<'_> {
         let is_incomplete = |decoded: &Decoded| !matches!(decoded.content, Some((Encoding::Json, _)));
         self.decoded.into_iter().flatten().filter(is_incomplete).find_map(|decoded| decoded.error)
     }
+}
+
+fn texts(decoded: &Decoded) -> impl Iterator<Item = &[u8]> {
+    decoded.content.iter().map(|(_, json)| json).chain(&decoded.typed_json).map(String::as_bytes)
+}
+
+/// Only the whole name of the type counts, or a search for `order` would find every record of `shop.order`.
+fn shows(decoded: &Decoded, text: &Needle) -> bool {
+    texts(decoded).any(|json| text.is_in(json)) || decoded.type_name.as_ref().is_some_and(|it| text.names(it))
+}
+
+fn has_field(decoded: &Decoded, field: &Field) -> bool {
+    texts(decoded).any(|json| field.matches(json) == Some(true))
+        || decoded.type_name.as_ref().is_some_and(|name| field.matches_type(name))
 }
 
 fn part_of<'a>(record: &RecordView<'a>, part: Part) -> Option<&'a [u8]> {

@@ -21,6 +21,7 @@ use super::offsets::{self, ByPartition};
 use super::page::choice;
 use super::warnings::Warnings;
 use crate::call::{Call, Failure};
+use ::decode::Decoded;
 pub use cursor::Cursors;
 use cursor::Positions;
 use filter::Filter;
@@ -82,6 +83,10 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     }
     let is_complete =
         page.stop == Stop::End && scans.len() == partitions.len() && scans.iter().all(PartitionScan::is_done);
+    let is_whole_search = is_complete && query.start != Start::Live && call.param("cursor").is_none();
+    if let Some(doubt) = query.filter.doubt().filter(|_| is_whole_search && page.entries.is_empty()) {
+        return Err(Failure::invalid(doubt));
+    }
     let cursor = (query.start == Start::Live || !is_complete)
         .then(|| context.state.cursors.write(positions, call.param("cursor")));
     Ok(json!({
@@ -93,10 +98,36 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "passedOffsets": left_before - left(&scans),
         "remainingOffsets": left(&scans),
         "decodeError": page.decode_error,
+        "filterDoubt": query.filter.doubt(),
         "skippedRecords": skipped,
         "unstableRecords": unstable,
         "warnings": warnings.to_json(),
     }))
+}
+
+/// How the keys and values of the newest records decode, by `Part`. `None` stands for null.
+pub fn newest_decoded(
+    context: &mut Context<'_>,
+    topic: &str,
+    limit: usize,
+) -> Result<Vec<[Option<Decoded>; 2]>, Failure> {
+    let query = Query {
+        start: Start::Newest,
+        limit,
+        filter: Filter::default(),
+        with_uncommitted: true,
+        payload_bytes_max: 0,
+    };
+    let (topic, brokers, mut warnings) = (context.topic(topic)?, context.brokers()?, Warnings::default());
+    let (partitions, positions) = (Vec::from_iter(&topic.partitions), vec![None; topic.partitions.len()]);
+    let (mut scans, _) = scans(&brokers, &topic, &partitions, &positions, &query, &mut warnings);
+    let detector = context.access.detector(&topic.name);
+    let page = Scan::new(&brokers, &topic.name, &query, detector, &mut warnings).run(&mut scans)?;
+    let records =
+        page.entries.into_iter().filter_map(|entry| entry.content.ok().filter(|it| !it.origin.is_marker()));
+    Ok(records
+        .map(|it| [it.key, it.value].map(|payload| payload.map(entry::Payload::into_decoded)))
+        .collect())
 }
 
 impl Query {

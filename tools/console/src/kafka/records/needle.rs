@@ -51,6 +51,11 @@ impl Needle {
         }
     }
 
+    /// Whether it is the name of a type, with or without its namespace.
+    pub fn names(&self, full_name: &str) -> bool {
+        full_name.rsplit('.').take(1).chain([full_name]).any(|name| self.equals(name.as_bytes()))
+    }
+
     /// True if `is_in` is, and rarely otherwise. It takes 16 bytes or more at a time, where the regex takes
     /// one.
     pub fn may_be_in(&self, bytes: &[u8]) -> bool {

@@ -19,9 +19,10 @@ export function recordJson(topic, { partition, offset, timestamp, key, value, he
 function payloadJson(payload) {
   if (!payload) return "null";
   const { encoding, data, decoded } = payload;
-  const notes = { schemaId: decoded?.schemaId, format: decoded?.format, error: decoded?.error, truncated: payload.truncated || decoded?.truncated };
+  const notes = { schemaId: decoded?.schemaId, format: decoded?.format, type: decoded?.type, error: decoded?.error, truncated: payload.truncated || decoded?.truncated };
   const present = Object.fromEntries(Object.entries(notes).filter(([, note]) => note));
-  return object({ encoding, data, ...present }, decoded?.json && !decoded.truncated ? { decoded: decoded.json } : {});
+  const texts = decoded?.json && !decoded.truncated ? { decoded: decoded.json, ...(decoded.typedJson && { typed: decoded.typedJson }) } : {};
+  return object({ encoding, data, ...present }, texts);
 }
 
 /**

@@ -1,8 +1,7 @@
-// The dialogs that create, grow and delete a topic, and produce a record.
+// The dialogs that create, grow and delete a topic.
 
-/** @import { PayloadInput } from "../../../types/cluster.js" */
 import { Dialog } from "../../components/dialog.js";
-import { choice, field, numberInput, optionalNumber, parsePairs, textArea, textInput, useFields } from "../../components/fields.js";
+import { field, numberInput, optionalNumber, parsePairs, textArea, textInput, useFields } from "../../components/fields.js";
 import { notice } from "../../components/notice.js";
 import { post } from "../../lib/api.js";
 import { plural } from "../../lib/format.js";
@@ -59,45 +58,4 @@ export function DeleteTopic({ topic, onClose }) {
     onSubmit: (confirm) => post("topics/delete", { name: topic, confirm }).then(() => location.assign(href(["topics"]))),
     onClose,
   });
-}
-
-/** @param {{ topic: string, partitionCount: number, onClose: () => void }} props */
-export function Produce({ topic, partitionCount, onClose }) {
-  const [values, bind] = useFields({ key: "", keyAs: "utf8", value: "", valueAs: "utf8", headers: "", partition: "" });
-  const produce = async () => {
-    const { partition, offset } = await post("records/produce", {
-      topic,
-      partition: optionalNumber(values.partition),
-      key: values.key === "" ? null : payload(values.key, values.keyAs),
-      value: payload(values.value, values.valueAs),
-      headers: parsePairs(values.headers).map(([name, value]) => ({ name, value: payload(value, "utf8") })),
-    });
-    onClose();
-    location.assign(href(["topics", topic, "records"], { from: "offset", partition, offset, open: `${partition}:${offset}` }));
-  };
-  const body = [
-    div(
-      { class: "row" },
-      field("Key", textInput(bind("key"), { placeholder: "Null" })),
-      field("Key format", choice(bind("keyAs"), [["utf8", "Text"], ["base64", "Base64"]])),
-    ),
-    values.valueAs !== "null" && field("Value", textArea(bind("value"), { rows: 6 })),
-    div(
-      { class: "row" },
-      field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "By key" })),
-      field("Value format", choice(bind("valueAs"), [["utf8", "Text"], ["base64", "Base64"], ["null", "Null (tombstone)"]])),
-    ),
-    field("Headers", textArea(bind("headers"), { rows: 2 }), "One name=value on each line."),
-  ];
-  return h(Dialog, { title: "Produce record", body, submit: "Produce", onSubmit: produce, onClose });
-}
-
-/**
- * @param {string} data
- * @param {string} format
- * @returns {PayloadInput | null}
- */
-function payload(data, format) {
-  if (format === "null") return null;
-  return format === "base64" ? { encoding: "base64", data: data.replace(/\s/g, "") } : { encoding: "utf8", data };
 }

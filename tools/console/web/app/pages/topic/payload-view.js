@@ -5,7 +5,7 @@
 /** @import { Child } from "../../../types/view.js" */
 import { actionButton } from "../../components/fields.js";
 import { toolbar } from "../../components/layout.js";
-import { badge, muted } from "../../components/marks.js";
+import { badge, inline, muted } from "../../components/marks.js";
 import { notice } from "../../components/notice.js";
 import { bytes } from "../../lib/format.js";
 import { bytesOf, hex, hexDump, jsonTokens } from "../../lib/payload.js";
@@ -17,7 +17,7 @@ import { manualLink } from "../manual.js";
 const PREVIEW_LENGTH = 240;
 const COLORED_TOKENS_MAX = 10_000;
 /** @type {Record<DecodedFormat, string>} */
-const DECODED_NAMES = {
+export const DECODED_NAMES = {
   avro: "Avro",
   protobuf: "Protobuf",
   "json-schema": "JSON Schema",
@@ -60,15 +60,17 @@ export function plainText(payload, format) {
 }
 
 /**
- * The schema's format and id, or that it was not applied.
+ * The schema's format and id with the record's type, or that it was not applied.
  * @param {Payload | null} payload
  */
 export function schemaMark(payload) {
   if (!payload?.decoded) return null;
-  const { schemaId, format, error } = payload.decoded;
+  const { schemaId, format, type, error } = payload.decoded;
   const id = schemaId === null ? "" : ` #${schemaId}`;
   if (error) return span({ title: error }, badge(`${format ? "Guessed" : "Not decoded"}${id}`, "warning"));
-  return format === "avro" || format === "protobuf" || format === "json-schema" ? badge(DECODED_NAMES[format] + id) : null;
+  if (format !== "avro" && format !== "protobuf" && format !== "json-schema") return null;
+  const name = format === "json-schema" ? type : type?.split(".").at(-1);
+  return inline(badge(DECODED_NAMES[format] + id), name && span({ title: type ?? undefined }, name));
 }
 
 /** @param {string | null | undefined} error Why a search could not decode a record. */
@@ -88,7 +90,8 @@ export function PayloadBlock({ title, payload, format: chosen, actions }) {
   const notes = [
     bytes(payload.sizeBytes),
     shown?.format ? DECODED_NAMES[shown.format] : payload.encoding === "base64" && "not UTF-8",
-    decoded?.schemaId && `schema id ${decoded.schemaId}`,
+    decoded?.type,
+    decoded?.schemaId && `${decoded.format === "int64" || decoded.format === "uuid" ? "or " : ""}schema id ${decoded.schemaId}`,
     (shown ?? payload).truncated && "truncated",
   ];
   const toggle = canDecode && actionButton(showsBytes ? "Show decoded" : "Show bytes", () => setShowsBytes(!showsBytes), "small");
@@ -117,6 +120,6 @@ function indented(text) {
  * @param {Format} format
  */
 function textOf({ encoding, data, decoded }, format) {
-  if (format === "json" && decoded) return decoded.json;
+  if (format === "json" && decoded) return decoded.typedJson ?? decoded.json;
   return format === "hex" || encoding === "base64" ? null : data;
 }

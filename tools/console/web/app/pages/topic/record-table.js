@@ -55,7 +55,7 @@ function Row({ topic, record, format, hasSchemas, isLinked }) {
       td(button({ type: "button", class: "expander", "aria-expanded": isOpen }, icon("expand"), dateTime(record.timestamp))),
       td({ class: "number minor" }, record.partition),
       td({ class: "number minor" }, record.offset),
-      td({ class: "key minor" }, !isMarker && preview(record.key, format)),
+      td({ class: "key minor" }, !isMarker && inline(preview(record.key, format), record.key?.decoded?.error && schemaMark(record.key))),
       td(
         { class: "fills" },
         inline(

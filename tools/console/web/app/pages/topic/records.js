@@ -98,7 +98,7 @@ function QueryForm({ query, partitionCount, onRepeat }) {
     field("Partition", numberInput(bind("partition"), { min: 0, max: partitionCount - 1, placeholder: "All" })),
     field("Key contains", textInput(bind("key"))),
     field("Header", textInput(bind("header"), { placeholder: "name=text", title: "name=text or name" })),
-    field("Field", textInput(bind("field"), { class: "wide", placeholder: "user.id=7", title: "path=value, path~text or path" })),
+    field("Field", textInput(bind("field"), { class: "wide", placeholder: "user.id=7", title: "path=value, path!=value, path~text, path>number or path" })),
     field("Anything contains", textInput(bind("text"))),
     div({ class: "lines" }, checkbox("Ignore case", ignoresCase, setIgnoresCase), checkbox("Uncommitted", isUncommitted, setUncommitted)),
     button({ class: "button" }, "Find"),
@@ -124,6 +124,7 @@ function Results({ query }) {
     { class: "stack", "aria-busy": !scan && !error },
     error && failure(error),
     scan && warnings(scan.warnings),
+    scan?.filterDoubt && records.length === 0 && notice("warning", scan.filterDoubt),
     undecodedNotice(scan?.decodeError),
     scan && lacksLinkedRecord(query, scan) &&
       notice("warning", `Partition ${query.partition} has no record to show at offset ${query.offset}. Retention or compaction may have deleted it.`),

@@ -15,8 +15,9 @@ import { afterPermissions, mayOnCluster, usePermissions } from "../../lib/permis
 import { useGet } from "../../lib/poll.js";
 import { a, div, h, useState } from "../../lib/view.js";
 import { GroupList } from "../groups.js";
-import { AddPartitions, DeleteTopic, Produce } from "./changes.js";
+import { AddPartitions, DeleteTopic } from "./changes.js";
 import { Configs } from "./configs.js";
+import { Produce } from "./produce.js";
 import { Records } from "./records.js";
 import { ChangeReplication, EmptyTopic } from "./storage.js";
 

@@ -1,0 +1,162 @@
+//! Finds the schemas of a topic's keys and values, and encodes the JSON that a user produces with them.
+//!
+//! A topic has a schema if its newest records name one, or if the registry has its subject. The records come
+//! first: they are what its consumers read today, under any subject naming strategy.
+//!
+//! Invariant: text is written as it is only if the topic shows no sign of a schema, or on request.
+
+use crate::call::{Call, Failure};
+use crate::kafka::context::Context;
+use crate::kafka::records;
+use decode::{Decoded, Encoding, Framing, Part, Schema, SchemaError, SchemaId, Schemas};
+use schema_registry::Lookups;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+const SAMPLE_COUNT: usize = 50;
+/// Longs look like the wire format, each with another id.
+const CANDIDATES_MAX: usize = 16;
+/// Bytes with a larger id that the registry lacks are some other binary format.
+const PLAUSIBLE_ID_MAX: i32 = 1 << 24;
+const RAW: &str = "To write it without a schema, choose Raw text or Base64.";
+
+/// One call's view of a topic's schemas.
+pub struct TopicSchemas<'a> {
+    topic: &'a str,
+    /// Newest first, by [`Part`]. It is empty if the user may not read the topic.
+    sample: Vec<[Option<Decoded>; 2]>,
+    lookups: Option<Lookups>,
+}
+
+/// The schemas of the keys or of the values.
+#[derive(Default)]
+struct Candidates {
+    usable: Vec<(Framing, Arc<Schema>)>,
+    /// Why text is not encoded unless the user names a schema.
+    obstacle: Option<Failure>,
+}
+
+/// The `TopicSchemas` of `web/types/records.d.ts`.
+pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
+    let topic = context.topic(call.required("topic")?)?;
+    let mut schemas = TopicSchemas::load(context, &topic.name);
+    let [key, value] = [Part::Key, Part::Value].map(|part| {
+        let Candidates { usable, obstacle } = schemas.candidates(part);
+        let rows = usable.iter().map(|(Framing { id, .. }, schema)| {
+            let format = Encoding::Schema(schema.format()).name();
+            json!({"id": id.to_string(), "format": format, "type": schema.type_name()})
+        });
+        json!({"schemas": rows.collect::<Value>(), "obstacle": obstacle.map(|it| it.message)})
+    });
+    Ok(json!({"key": key, "value": value}))
+}
+
+impl<'a> TopicSchemas<'a> {
+    pub fn load(context: &mut Context<'_>, topic: &'a str) -> Self {
+        let sample = records::newest_decoded(context, topic, SAMPLE_COUNT).unwrap_or_default();
+        Self { topic, sample, lookups: context.access.schemas() }
+    }
+
+    /// Returns the header with the schema's id, if the topic's records have it there, and the bytes.
+    /// `chosen` is the id of one of the topic's schemas.
+    pub fn encode(
+        &mut self,
+        part: Part,
+        text: &str,
+        chosen: Option<&str>,
+    ) -> Result<(Option<Vec<u8>>, Vec<u8>), Failure> {
+        let (Candidates { mut usable, obstacle }, name) = (self.candidates(part), part.name());
+        usable.retain(|(framing, _)| chosen.is_none_or(|id| id == framing.id.to_string()));
+        if let Some(failure) = obstacle.filter(|_| chosen.is_none() || usable.is_empty()) {
+            return Err(failure.noting(RAW));
+        }
+        let (mut fitting, mut misfit) = (Vec::new(), None);
+        for (framing, schema) in usable {
+            match schema.encode(text) {
+                Ok(encoded) => fitting.push((framing, encoded)),
+                Err(cause) => _ = misfit.get_or_insert((framing.id, cause)),
+            }
+        }
+        // Versions of one type are interchangeable. Different types are different events.
+        let mut fitting = fitting.into_iter();
+        match (fitting.next(), misfit, chosen) {
+            (Some((framing, encoded)), ..) => match fitting.find(|(_, it)| it.type_name != encoded.type_name)
+            {
+                Some((other, _)) => Err(Failure::invalid(format!(
+                    "The {name} fits the schemas {} and {}, which are of different types. Choose one.",
+                    framing.id, other.id
+                ))),
+                None => Ok(framing.write(encoded)),
+            },
+            (None, Some((id, cause)), _) => Err(Failure::invalid(format!(
+                "The {name} does not fit the topic's schema {id}: {cause}. {RAW}"
+            ))),
+            (None, None, Some(id)) => {
+                Err(Failure::invalid(format!("The topic's {name}s have no schema {id:.100}.")))
+            }
+            (None, None, None) => Ok((None, text.as_bytes().to_vec())),
+        }
+    }
+
+    fn candidates(&mut self, part: Part) -> Candidates {
+        let (subject, name, mut found) = (part.subject(self.topic), part.name(), Candidates::default());
+        let sampled = Vec::from_iter(self.sample.iter().filter_map(|record| record[part as usize].as_ref()));
+        let (mut seen, mut failure) = (Vec::new(), None);
+        for decoded in &sampled {
+            let Some(framing) = decoded.framing.filter(|it| !seen.contains(&it.id)) else { continue };
+            if seen.len() == CANDIDATES_MAX {
+                break;
+            }
+            seen.push(framing.id);
+            let may_be_primitive = matches!(decoded.content, Some((Encoding::Int64 | Encoding::Uuid, _)));
+            let is_implausible = matches!(framing.id, SchemaId::Number(PLAUSIBLE_ID_MAX..));
+            match look_up(&mut self.lookups, framing.id, &subject) {
+                // The schema exists, and the bytes do not decode with it.
+                Ok(_) if may_be_primitive => {}
+                Ok(schema) => found.usable.push((framing, schema)),
+                Err(SchemaError::Missing(_)) if may_be_primitive => {}
+                Err(_) if is_implausible => {}
+                Err(error) => _ = failure.get_or_insert(error),
+            }
+        }
+        let is_in_use = !found.usable.is_empty() || failure.is_some();
+        // A schema that did not load may be the one that the user means, and another might fit as well.
+        found.obstacle = failure.map(|error| failed(&format!("The topic's {name}s have a schema."), &error));
+        match self.lookups.as_mut().map_or(Ok(None), |lookups| lookups.latest(&subject)) {
+            Ok(Some(id)) if found.usable.iter().all(|(it, _)| it.id != id.into()) => {
+                match look_up(&mut self.lookups, id.into(), &subject) {
+                    Ok(schema) => found.usable.push((Framing { id: id.into(), is_in_header: false }, schema)),
+                    Err(_) if is_in_use => {}
+                    Err(error) => {
+                        found.obstacle = Some(failed(&format!("The topic's {name}s have a schema."), &error))
+                    }
+                }
+                if !is_in_use && !sampled.is_empty() {
+                    let conflict = format!(
+                        "The registry has the subject {subject}, but the newest {name}s have no schema id. Choose the schema to use it."
+                    );
+                    found.obstacle.get_or_insert(Failure::conflict(conflict));
+                }
+            }
+            Err(error) if self.sample.is_empty() => {
+                found.obstacle = Some(failed(&format!("The topic's {name}s may have a schema."), &error));
+            }
+            _ => {}
+        }
+        found
+    }
+}
+
+fn look_up(lookups: &mut Option<Lookups>, id: SchemaId, subject: &str) -> Result<Arc<Schema>, SchemaError> {
+    let unset = || SchemaError::Missing("No schema registry is configured.".into());
+    lookups.as_mut().ok_or_else(unset)?.get(id, subject)
+}
+
+fn failed(finding: &str, error: &SchemaError) -> Failure {
+    let message = format!("{finding} {error}");
+    if matches!(error, SchemaError::Unavailable(_)) {
+        Failure::unavailable(message)
+    } else {
+        Failure::conflict(message)
+    }
+}
