@@ -42,7 +42,7 @@ long_parts() {
     it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits} \
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
-    exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older} \
+    exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
     suites:{kgo,librdkafka,librdkafka-consumer} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cases:slow smoke:{all,scram,mtls} transactions:all \
@@ -268,6 +268,7 @@ long_part() {
     exchange:tiered) compat tiered handover --full;;
     exchange:stop) compat rounds stop --full;;
     exchange:kill-*) count ROUNDS_SEEDS 2 5; ROUNDS_SEED=$((5 * ${2#kill-} - 3)) compat rounds kill --full;;
+    exchange:past) count PAST_SEED 1 2; count PAST_SEEDS 1 4; compat past;;
     exchange:older) ROUNDS_SEED=12 compat rounds 4.0 3.9 3.6 --full;;
     tools:kafka)
       local scripts=(tests/compat/tools/*.txt)

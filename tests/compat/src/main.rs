@@ -16,6 +16,7 @@
 //!                   part of `exchange`
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6;
 //!                   part of `exchange --full`
+//!   compat past     replicas that Kafka 4.4 and 3.9 have aged by seed are taken over; part of `exchange --full`
 //!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of
 //!                   `exchange --full`
 //!   compat share-streams live share and streams groups: `handover` from Kafka and back, `mixed` in a cluster
@@ -96,7 +97,11 @@ fn main() -> ExitCode {
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
         ["exchange"] if is_full => {
-            exchange::run() + books::run() + untouched::run() + rounds::run(&[], is_full)
+            exchange::run()
+                + books::run()
+                + untouched::run()
+                + rounds::run(&[], is_full)
+                + rounds::past::run(&[])
         }
         ["mechanisms"] => mechanisms::run(),
         ["secured"] => secured::run(),
@@ -105,6 +110,7 @@ fn main() -> ExitCode {
         ["untouched"] => untouched::run(),
         ["exchange"] => exchange::run() + books::run() + tiered::run(&["handover"], false),
         ["bench"] => bench::run(is_full),
+        ["past", only @ ..] => rounds::past::run(only),
         ["books"] => books::run(),
         ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
@@ -120,7 +126,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|rejections|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|rejections|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

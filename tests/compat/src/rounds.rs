@@ -5,6 +5,7 @@
 //! the shutdown or kill. A turn is Kafka, Corelog, and Kafka again.
 
 mod broker_process;
+pub mod past;
 #[allow(dead_code)]
 #[path = "../../sim/tests/directories/seen.rs"]
 mod seen;
