@@ -268,6 +268,36 @@ class Helm(Case):
         self.assert_consumes(BOOTSTRAP, records, SCRAM)
         self.assertNotIn("-secret", "".join(container.log() for container in self.containers))
 
+    def test_hooks_undo_their_own_scale_down_but_not_an_operators_decommission(self) -> None:
+        values = {"roles": "separate", "controllers": {"replicas": 1}, "scaleDown": {"enabled": True, "args": ["--disk-limit=100"]}}
+        three, pods = self.install(**values, config={"corelog.shards": 1})
+        two, last = render(**values, brokers={"replicas": 2}), next(it for it in pods if it.name == "events-broker-2")
+        cluster = [os.environ["CORELOG_BIN"], "cluster"]
+
+        def expect_cordoned(*ids: int) -> None:
+            def cordoned() -> list[int]:
+                status = subprocess.run([*cluster, "status", "--bootstrap-server", BOOTSTRAP], capture_output=True, text=True, check=False)
+                return [int(it) for it in re.findall(r"^(\d+)\s.* cordoned", status.stdout, re.MULTILINE)]
+
+            wait_until(f"the cordoned brokers are {ids}", lambda: cordoned() == list(ids))
+
+        sh(*cluster, "decommission", "--bootstrap-server", BOOTSTRAP, "--broker", 1, "--no-wait")
+        self.assert_hook(two, "pre-upgrade", 0, "Broker 2 is empty")
+        expect_cordoned(1, 2)
+        self.assert_hook(three, "pre-rollback", 0, "The decommission of broker 2 is cancelled")
+        expect_cordoned(1)
+
+        # A scale-down that completes leaves a cordon too, and no balancer is there to lift it.
+        self.assert_hook(two, "pre-upgrade", 0, "Broker 2 is empty")
+        self.assertEqual(last.container.stop(), 0)
+        self.assert_hook(two, "post-upgrade", 0, "not registered")
+        self.assert_hook(three, "pre-upgrade", 0, "No broker leaves")
+        hook = Hook(self, three, "post-upgrade").container
+        last.start(three)
+        self.assertEqual(hook.wait(), 0, hook.log())
+        self.assertIn("The cordon of broker 2 is lifted", hook.log())
+        expect_cordoned(1)
+
     def test_a_cluster_that_is_down_can_be_rolled_back_but_not_scaled_down(self):
         values = {"roles": "separate", "controllers": {"replicas": 1}, "tls": {"secretName": "tls"}, "scaleDown": {"enabled": True}}
         two, pods = self.install(**values, brokers={"replicas": 2})

@@ -1,6 +1,7 @@
 {{- /*
-Two hooks around a lower brokers.replicas. The first empties the brokers that leave, and Helm changes the StatefulSet only if
-that succeeds. The second unregisters them once their pods have stopped.
+Two hooks around every upgrade and rollback. The first empties the brokers that leave, and Helm changes the StatefulSet only if
+that succeeds. The second unregisters them once their pods have stopped. Both give back the brokers that an earlier hook began to
+remove and that brokers.replicas has again.
 */ -}}
 {{- $mode := toString (.Values.scaleDown).enabled }}
 {{- if and (eq .Values.roles "separate") (ne $mode "false") (or (eq $mode "true") (.Values.balancer).enabled) }}
@@ -8,7 +9,7 @@ that succeeds. The second unregisters them once their pods have stopped.
 {{- $pool := printf "%s-broker" $name }}
 {{- $domain := include "corelog.domain" . }}
 {{- $replicas := int .Values.brokers.replicas }}
-{{- /* -1 with `helm template`. A rollback runs the hooks that its target was rendered with, so it always has them. */}}
+{{- /* -1 with `helm template`. A rollback runs the hooks as they were rendered for its target. */}}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $pool | dig "spec" "replicas" -1 | int }}
 {{- $shrinks := gt $installed $replicas }}
 {{- $servers := list }}
@@ -21,7 +22,7 @@ metadata:
   name: {{ $name }}-{{ $job }}
   labels: {{- include "corelog.labels" $ | nindent 4 }}
   annotations:
-    helm.sh/hook: {{ if or $shrinks (lt $installed 0) }}{{ $phase }}-upgrade,{{ end }}{{ $phase }}-rollback
+    helm.sh/hook: {{ $phase }}-upgrade,{{ $phase }}-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 1
