@@ -96,7 +96,7 @@ pub fn is_secret(key: &str) -> bool {
             .any(|end| key.ends_with(end))
 }
 
-pub const OWN_KEYS: [OwnKey; 44] = [
+pub const OWN_KEYS: [OwnKey; 45] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -108,6 +108,13 @@ pub const OWN_KEYS: [OwnKey; 44] = [
         doc: ["`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"],
     },
     OwnKey { name: WATCHDOG, doc: ["`true`", "Whether a stuck shard or log dir gives up its partitions"] },
+    OwnKey {
+        name: metadata::config::unsupported::IGNORED_KEY,
+        doc: [
+            "None",
+            "Dynamic configs with an unsupported class that the node may start without, until they are deleted",
+        ],
+    },
     OwnKey {
         name: SHUTDOWN_TIMEOUT,
         doc: [

@@ -10,7 +10,9 @@ use broker::Quorum;
 use broker::messages::log::LogLine;
 use broker::node::identity::{self, Origin};
 use broker::quorum::offline;
+use metadata::config::dynamic::Layers;
 use metadata::config::static_config::StaticConfig;
+use metadata::config::unsupported::{self, Verdict};
 use metadata::image::Image;
 use protocol::{Mono, Now, Timestamp};
 use storage::Disk;
@@ -47,7 +49,7 @@ pub fn examine(
     errors.extend(reject_tiered(disk, &config).err().map(|why| why.to_string()));
     let host = "localhost".to_owned();
     let origin = Origin {
-        config,
+        config: config.clone(),
         cluster,
         dirs,
         host,
@@ -69,6 +71,11 @@ pub fn examine(
             }
         }
         Err(why) => errors.push(AssembleError::Dirs(why).to_string()),
+    }
+    let found = Layers::of_image(&config, &image).unsupported;
+    errors.extend(unsupported::error(&found, Verdict::StopStart, config.node.id));
+    for it in found.iter().filter(|it| it.verdict == Verdict::Warn) {
+        messages.push(format!("dynamic config {} is ignored: {}", it.key.escape_debug(), it.why));
     }
     Examined { image, errors, messages }
 }

@@ -397,3 +397,29 @@ fn dropping_an_invalid_dynamic_config_keeps_listener_overrides_in_effect() {
     assert!(!layers.originals.contains_key("cordoned.log.dirs"));
     assert_eq!(layers.originals[LIMIT], "5");
 }
+
+#[test]
+fn a_class_that_would_stop_the_broker_cannot_be_set_but_can_be_deleted() {
+    let file = load("-");
+    for key in [
+        "listener.name.a.ssl.engine.factory.class",
+        "listener.name.a.plain.sasl.server.callback.handler.class",
+        "listener.name.a.plain.sasl.login.class",
+    ] {
+        let set = format!("{key}=com.example.Plugin");
+        let alter = |stored: &Props, text: &str| {
+            let layers = Layers::resolve(&file, &Props::new(), stored);
+            alter::alter_broker(
+                &file,
+                &layers,
+                false,
+                Scope::Broker,
+                stored,
+                Changes::Incremental(&changes(text)),
+            )
+        };
+        assert!(alter(&Props::new(), &set).is_err_and(|error| error.message.contains(key)), "{key}");
+        let stored = props(&format!("{set}|ssl.engine.factory.class=com.example.Other"));
+        assert_eq!(alter(&stored, &format!("-{key}=")), Ok(vec![(key.to_owned(), None)]));
+    }
+}

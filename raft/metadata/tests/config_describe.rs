@@ -273,7 +273,7 @@ fn unsupported_dynamic_configs_are_reported() {
     let broker = Props::from([("listener.security.protocol.map".to_string(), map)]);
     let layers = Layers::resolve(&file, &Props::new(), &broker);
     assert_eq!(layers.ignored, None);
-    assert_eq!(layers.unsupported()[0].key, "listeners");
+    assert_eq!(layers.unsupported[0].key, "listeners");
 }
 
 /// Strimzi's operator alters a key, or restarts the node, on any other result.

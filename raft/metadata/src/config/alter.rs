@@ -16,7 +16,7 @@ use super::keys;
 use super::relations::NodeConfig;
 use super::static_config::StaticConfig;
 use super::value::Value;
-use super::{client_metrics, group, reconfigure, topic};
+use super::{client_metrics, group, reconfigure, topic, unsupported};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An IncrementalAlterConfigs operation. The discriminant is its wire code.
@@ -266,6 +266,10 @@ fn has_duplicates(mut elements: Vec<String>) -> bool {
 /// Rejects the unsupported values that are also rejected in `server.properties`.
 fn reject_unsupported(new: &Props, node: &NodeConfig, file: &NodeConfig) -> Result<(), ConfigError> {
     for (name, text) in new {
+        if let Some(why) = unsupported::access_reason(name, text) {
+            let is_secret = name.ends_with("sasl.jaas.config");
+            return Err(ConfigError::invalid_value(name, if is_secret { "[hidden]" } else { text }, why));
+        }
         let Some(key) = dynamic_key(name) else { continue };
         let value = Value::parse(key, text)?;
         let text = if key.is_secret() { text.clone() } else { value.to_text() };

@@ -1,7 +1,7 @@
 //! The layers of a broker's config: static, cluster default and per-broker.
 //!
 //! As in Kafka, a stored value that cannot be applied is ignored. The metadata log may hold read-only keys,
-//! values from another version, and malformed values.
+//! values from another version, and malformed values. `unsupported` decides whether the node may run then.
 //!
 //! Invariant: `settings` always passes the cross-key checks, because an invalid combination is never applied.
 
@@ -11,8 +11,10 @@ use super::key::{Key, Listener, Update};
 use super::keys;
 use super::relations::{self, NodeConfig};
 use super::settings::Settings;
-use super::static_config::{StaticConfig, UnsupportedConfig};
+use super::static_config::StaticConfig;
+use super::unsupported::{self, Unsupported, Verdict};
 use super::value::Value;
+use crate::image::Image;
 
 /// The keystore and truststore keys, which can be updated dynamically only with a listener prefix.
 const LISTENER_FORM_ONLY: [&str; 10] = [
@@ -43,12 +45,23 @@ pub struct Layers {
     pub listeners: Vec<super::listener::Endpoint>,
     /// The reason why a dynamic config was left out of `settings`, if any was.
     pub ignored: Option<ConfigError>,
+    /// The stored configs that have no effect. The caller must act on their verdicts.
+    pub unsupported: Vec<Unsupported>,
 }
 
 impl Layers {
+    /// Resolves the layers that `image` has for the node of `file`.
+    #[must_use]
+    pub fn of_image(file: &StaticConfig, image: &Image) -> Layers {
+        let (none, own) = (Props::new(), image.broker_config(protocol::BrokerId(file.node.id)));
+        Layers::resolve(file, image.cluster_config().unwrap_or(&none), own.unwrap_or(&none))
+    }
+
     /// Resolves the layers and ignores only the conflicting keys. For example, an invalid connection limit
     /// must not reset retention to its static value.
     pub fn resolve(file: &StaticConfig, cluster: &Props, broker: &Props) -> Layers {
+        let mut unsupported = unsupported::find(file.originals(), cluster, Scope::Cluster);
+        unsupported.extend(unsupported::find(file.originals(), broker, Scope::Broker));
         let cluster = applicable(cluster, Scope::Cluster);
         let broker = applicable(broker, Scope::Broker);
         let attempt = |cluster: &Props, broker: &Props| {
@@ -63,9 +76,13 @@ impl Layers {
         });
         let (originals, settings, node) = resolved
             .unwrap_or_else(|_| (file.originals().clone(), file.settings().clone(), file.node.clone()));
-        let listeners =
+        let listeners: Vec<_> =
             node.listeners.iter().filter(|listener| file.node.can_open(listener)).cloned().collect();
-        Layers { cluster, broker, originals, settings, node, listeners, ignored }
+        if listeners.len() < node.listeners.len() {
+            let (key, why) = ("listeners".to_owned(), relations::PROTOCOL_OF_FILE);
+            unsupported.push(Unsupported { key, scope: Scope::Broker, why, verdict: Verdict::Warn });
+        }
+        Layers { cluster, broker, originals, settings, node, listeners, ignored, unsupported }
     }
 }
 
@@ -80,30 +97,6 @@ impl Layers {
     #[must_use]
     pub fn has_variables(&self) -> bool {
         self.variables().next().is_some()
-    }
-
-    /// Returns the unsupported dynamic configs that an earlier Kafka broker stored. The caller must report
-    /// them.
-    pub fn unsupported(&self) -> Vec<UnsupportedConfig> {
-        let mut unsupported = Vec::new();
-        for (name, text) in self.cluster.iter().chain(&self.broker) {
-            let Some(key) = dynamic_key(name) else { continue };
-            let text = match Value::parse(key, text) {
-                Ok(Value::Password(secret)) => secret,
-                Ok(value) => value.to_text(),
-                Err(_) => continue,
-            };
-            if let Some(why) = keys::unsupported_reason(key, &text) {
-                unsupported.push(UnsupportedConfig { key: name.clone(), why });
-            }
-        }
-        if self.listeners.len() < self.node.listeners.len() {
-            unsupported.push(UnsupportedConfig {
-                key: "listeners".to_string(),
-                why: super::relations::PROTOCOL_OF_FILE,
-            });
-        }
-        unsupported
     }
 }
 
@@ -211,6 +204,7 @@ fn applicable(layer: &Props, scope: Scope) -> Props {
             && !needs_listener_form(name)
             && (scope == Scope::Broker || !needs_one_broker(name))
             && dynamic_key(name).is_none_or(|key| Value::parse(key, value).is_ok())
+            && unsupported::access_reason(name, value).is_none()
     };
     layer.iter().filter(holds).map(|(name, value)| (name.clone(), value.clone())).collect()
 }

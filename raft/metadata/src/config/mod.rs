@@ -9,6 +9,7 @@
 //! - `static_config`, `listener`, `relations`: the static config, listeners and cross-key checks.
 //! - `dynamic`: the layers of a broker; `broker_config`, `topic`, `group`, `client_metrics`: plain values
 //!   resolved from them.
+//! - `unsupported`: dynamic configs that cannot be honoured, and whether they stop the node.
 //! - `describe`, `alter`: DescribeConfigs entries and AlterConfigs validation.
 
 pub use protocol::properties;
@@ -35,6 +36,7 @@ pub mod settings;
 pub mod static_config;
 pub mod static_quotas;
 pub mod topic;
+pub mod unsupported;
 pub mod value;
 
 /// Raw config values by name, from a file or from one resource in the metadata log.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use metadata::config::dynamic::Layers;
+use metadata::config::unsupported::{self, Verdict};
 use metadata::delta::Delta;
 use protocol::Offset;
 
@@ -20,7 +21,7 @@ pub fn reconfigure_io(before: &Arc<Layers>, node: &Node, delta: &Delta, effects:
     let is_other = !Arc::ptr_eq(before, layers);
     if is_other {
         log_sasl_error(node.authentication.error.as_ref(), effects);
-        log_ignored(layers, effects);
+        log_ignored(layers, node.identity.id.0, effects);
     }
     if is_other || !delta.brokers.is_empty() || delta.quotas.iter().any(|entity| entity.get(IP).is_some()) {
         let quotas = node.image.quotas.iter();
@@ -85,13 +86,16 @@ fn log_sasl_error(error: Option<&String>, effects: &mut Effects) {
 }
 
 /// Warns about dynamic configs that cannot be applied.
-fn log_ignored(layers: &Arc<Layers>, effects: &mut Effects) {
+fn log_ignored(layers: &Arc<Layers>, node_id: i32, effects: &mut Effects) {
     if let Some(error) = &layers.ignored {
         let why = vec![("error", error.message.clone())];
         effects.log(Level::Warn, "dynamic configs are inconsistent; ignoring them", why);
     }
-    for unsupported in layers.unsupported() {
-        let why = vec![("key", unsupported.key), ("why", unsupported.why.to_owned())];
+    if let Some(error) = unsupported::error(&layers.unsupported, Verdict::StopStart, node_id) {
+        effects.log(Level::Error, "a dynamic config will stop the next start", vec![("error", error)]);
+    }
+    for unsupported in layers.unsupported.iter().filter(|it| it.verdict == Verdict::Warn) {
+        let why = vec![("key", unsupported.key.clone()), ("why", unsupported.why.to_owned())];
         effects.log(Level::Warn, "dynamic config is not supported; ignoring it", why);
     }
 }

@@ -11,6 +11,7 @@
 
 mod calls;
 mod diskless;
+mod dynamic_configs;
 mod envelope;
 pub mod follower;
 mod forward;
@@ -159,6 +160,8 @@ struct Running {
     predecessor: Option<BrokerId>,
     /// The largest high watermark that a leader has reported in a Fetch response.
     leader_high_watermark: Option<Offset>,
+    /// See `dynamic_configs`. Without a leader, Raft's timers tick often enough to check it.
+    leader_wait_end: Option<Mono>,
 }
 
 impl Running {
@@ -481,6 +484,7 @@ impl Quorum {
             self.retain(now, effects);
         }
         self.remove_segments(now, effects);
+        self.maybe_check_own_log(now, effects);
         self.probes.tick(now.mono, &mut self.node, effects);
         if self.registration.retry_at.take_if(|at| *at <= now.mono).is_some() {
             self.maybe_register(now, effects);

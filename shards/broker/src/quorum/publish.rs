@@ -120,19 +120,24 @@ impl Quorum {
     }
 
     pub(super) fn publish(&mut self, now: Now, published: MetadataUpdate, effects: &mut Effects) {
-        let Some(running) = &mut self.running else { return };
-        let (identity, image) = (&self.identity, &published.image);
+        if self.running.is_none() {
+            return;
+        }
         let layers = Arc::clone(&self.node.layers);
         self.node.publish(&published);
+        let is_current = self.is_current(&published.image);
+        if is_current && let Some(why) = self.dynamic_config_error() {
+            return effects.push(Effect::Fatal(why.into()));
+        }
+        let Some(running) = &mut self.running else { return };
+        let (identity, image) = (&self.identity, &published.image);
         if identity.raft.controller {
             self.node.metrics.faults.elected(&published.delta);
             self.probes.publish(now.mono, identity, &published.delta);
         }
         if !identity.config.node.is_broker {
             reconfigure_io(&layers, &self.node, &published.delta, effects);
-            let is_registered = self.registration.is_in(identity, image)
-                || !image.metadata_version().has_controller_registration();
-            if !running.is_current && is_registered && **image != Image::empty() {
+            if is_current && !running.is_current {
                 running.is_current = true;
                 effects.push(Effect::Ready);
             }
@@ -160,9 +165,7 @@ impl Quorum {
         running.was_registered |= is_registered;
         match self.feed {
             Feed::Waiting => {
-                let is_alone = running.raft.voters().is_only(identity.raft.key())
-                    && image.brokers.values().all(|broker| broker.id == identity.id);
-                if is_alone || is_registered {
+                if is_current {
                     running.is_current = true;
                     self.remove_markers(effects);
                 }
@@ -170,6 +173,22 @@ impl Quorum {
             Feed::Live => self.send_to_shards(published, effects),
             Feed::RemovingMarkers { .. } | Feed::SteppedDown(_) => {}
         }
+    }
+
+    /// Whether `image` is no older than this run.
+    fn is_current(&mut self, image: &Image) -> bool {
+        let (Some(running), identity) = (&self.running, &self.identity) else { return false };
+        if running.is_current {
+            return true;
+        }
+        if !identity.config.node.is_broker {
+            let is_registered = self.registration.is_in(identity, image)
+                || !image.metadata_version().has_controller_registration();
+            return is_registered && *image != Image::empty();
+        }
+        let is_alone = running.raft.voters().is_only(identity.raft.key())
+            && image.brokers.values().all(|broker| broker.id == identity.id);
+        is_alone || image.brokers.get(&identity.id).is_some_and(|own| own.incarnation == identity.incarnation)
     }
 
     /// Gives the shards their first image.
@@ -187,6 +206,10 @@ impl Quorum {
     }
 
     fn send_to_shards(&mut self, update: MetadataUpdate, effects: &mut Effects) {
+        // The process takes a moment to exit.
+        if self.dynamic_config_error().is_some() {
+            return;
+        }
         self.placement.place(&self.identity.owners, &update.delta);
         // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.

@@ -16,6 +16,7 @@ use raft::snapshot::{Contents, Policy, SnapshotFile};
 use raft::{Raft, Recovery, ReplicaKey, SnapshotId, VoterSet};
 use storage::{Disk, Log};
 
+use super::dynamic_configs::LEADER_WAIT_MS;
 use super::log::{self, Reserve};
 use super::snapshots::RETENTION_CHECK_MS;
 use super::{Quorum, Running, UnappliedBatch, job, store};
@@ -257,6 +258,7 @@ impl Quorum {
             last_leader_contact: None,
             predecessor: None,
             leader_high_watermark: None,
+            leader_wait_end: Some(now.mono.after_ms(LEADER_WAIT_MS)),
         }))
     }
 }
@@ -274,7 +276,7 @@ fn check_voters(voters: &VoterSet, me: ReplicaKey, is_used: bool) -> Result<(), 
                    controller.quorum.bootstrap.servers names none of them. Format it with --standalone for a quorum of its own"
             .into()),
         [voter] if voter.key.id == me.id => Err(format!(
-            "The quorum's voter {} lies in the directory with the id {}, and this metadata log in the one with the id {}: it was \
+            "The quorum's voter {} is stored in the directory with the id {}, and this metadata log in the one with the id {}: it was \
              moved. Move it back, and set metadata.log.dir to that directory",
             me.id, voter.key.directory, me.directory
         )),
@@ -293,7 +295,7 @@ fn check_new_voters(before: &[BrokerId], voters: &VoterSet) -> Result<(), String
     Err(format!(
         concat!(
             "controller.quorum.voters had the ids {}, and most of those it has now are new: they could outvote this node and erase ",
-            "all metadata. Set it back. To add controllers, raise kraft.version to 1 (corelog features upgrade), format them anew with ",
+            "all metadata. Set it back. To add controllers, raise kraft.version to 1 (corelog features upgrade), reformat them with ",
             "--no-initial-controllers, and use corelog metadata-quorum add-controller",
         ),
         ids.join(", ")
@@ -324,10 +326,7 @@ fn uncommitted(
     bootstrap: &[Record],
     end: Offset,
 ) -> Uncommitted {
-    let (mut replay, mut timestamp) = (Replay::new(applied.image().clone()), Timestamp::NONE);
-    // A batch that does not apply stops the node when it is committed.
-    let _ = unapplied.iter().try_for_each(|batch| apply(&mut replay, &batch.bytes, &mut timestamp));
-    let mut image = replay.image().clone();
+    let mut image = whole_log_image(applied, unapplied);
     if !image.metadata_version().has_scram() {
         for record in bootstrap {
             if let Record::ScramCredential { key, credential } = record {
@@ -336,6 +335,14 @@ fn uncommitted(
         }
     }
     Uncommitted { image, end }
+}
+
+/// The image that results if the whole log is committed.
+pub(super) fn whole_log_image(applied: &Replay, unapplied: &VecDeque<UnappliedBatch>) -> Image {
+    let (mut replay, mut timestamp) = (Replay::new(applied.image().clone()), Timestamp::NONE);
+    // A batch that does not apply stops the node when it is committed.
+    let _ = unapplied.iter().try_for_each(|batch| apply(&mut replay, &batch.bytes, &mut timestamp));
+    replay.image().clone()
 }
 
 pub(super) fn decode_all<'a>(values: impl Iterator<Item = &'a [u8]>) -> Result<Vec<Record>, String> {

@@ -1,5 +1,6 @@
 //! Tests of the quorum shard: raft, log, controller and snapshots on one directory.
 
+mod dynamic_configs;
 mod files;
 mod hostile;
 mod log;

@@ -12,6 +12,7 @@ mod moves;
 mod providers;
 mod sasl;
 mod service_accounts;
+mod stored_plugins;
 mod strimzi;
 mod tls;
 mod tokens;

@@ -17,6 +17,8 @@ pub(super) const SERVER_HANDLER: &str = "sasl.server.callback.handler.class";
 pub(super) const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
 pub(super) const CLIENT_HANDLER: &str = "sasl.client.callback.handler.class";
 pub(super) const LOGIN: &str = "sasl.login.class";
+/// The keys of callback handlers and login classes.
+pub const HANDLER_KEYS: [&str; 4] = [SERVER_HANDLER, CLIENT_HANDLER, LOGIN_HANDLER, LOGIN];
 
 /// Whether Corelog has a built-in equivalent of `class` as a non-default value of the config `key`.
 #[must_use]
@@ -30,6 +32,12 @@ pub fn is_built_in(key: &str, class: &str) -> bool {
         ) => true,
         _ => false,
     }
+}
+
+/// Whether some mechanism accepts `class` for `key`, which is one of [`HANDLER_KEYS`].
+#[must_use]
+pub fn is_known(key: &str, class: &str) -> bool {
+    Mechanism::ALL.into_iter().any(|mechanism| known(key, mechanism).contains(&class))
 }
 
 /// The class names that are accepted for the config `key` with this mechanism.

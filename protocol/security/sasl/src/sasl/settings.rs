@@ -208,7 +208,7 @@ impl<'a> Source<'a> {
     }
 
     fn server_entries(self, listener: &str, mechanism: Mechanism) -> Result<Vec<Entry>, String> {
-        for name in [SERVER_HANDLER, CLIENT_HANDLER, LOGIN_HANDLER, LOGIN] {
+        for name in classes::HANDLER_KEYS {
             let (key, class) = self.most_specific(listener, Some(mechanism), name);
             check_class(&key, class, classes::known(name, mechanism))?;
         }
@@ -241,8 +241,7 @@ impl<'a> Source<'a> {
             }
         };
         // A section of a JAAS file may also have the modules of other mechanisms.
-        let is_known = |name: &str| Mechanism::ALL.map(module).contains(&name);
-        match entries.iter().find(|entry| !is_known(&entry.module)) {
+        match entries.iter().find(|entry| !is_known_module(&entry.module)) {
             Some(entry) => Err(format!(
                 "{origin}: the login module {} is a Java class that Corelog cannot run",
                 entry.module
@@ -250,6 +249,12 @@ impl<'a> Source<'a> {
             None => Ok(entries),
         }
     }
+}
+
+/// Whether Corelog has a built-in equivalent of this JAAS login module.
+#[must_use]
+pub fn is_known_module(name: &str) -> bool {
+    Mechanism::ALL.map(module).contains(&name)
 }
 
 fn prefixed(listener: &str, mechanism: Option<Mechanism>, key: &str) -> String {
