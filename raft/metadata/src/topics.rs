@@ -197,6 +197,17 @@ impl Partition {
         !self.removing.is_empty() || !self.adding.is_empty()
     }
 
+    /// Whether `after` cancels a reassignment of which only added replicas were in sync. The replica that
+    /// then becomes the ISR may lack committed records, but the partition is not marked as recovering.
+    #[must_use]
+    pub fn is_reverted_uncleanly(&self, after: &Self) -> bool {
+        let was_eligible = |id: &BrokerId| self.isr.contains(id) || self.elr.contains(id);
+        !self.adding.is_empty()
+            && self.isr.iter().all(|id| self.adding.contains(id))
+            && self.adding.iter().all(|id| !after.replicas.contains(id))
+            && !after.isr.iter().all(was_eligible)
+    }
+
     /// The log dir that `replica` keeps this partition in, if it is a replica.
     #[must_use]
     pub fn directory_of(&self, replica: BrokerId) -> Option<Uuid> {

@@ -437,12 +437,12 @@ impl FaultCounts {
     pub fn elected(&mut self, delta: &Delta) {
         for change in delta.topics.iter().flat_map(|topic| &topic.partitions) {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
-            if !after.has_leader() || before.isr.contains(&after.leader) {
-                continue;
-            }
-            if after.recovery == LeaderRecovery::Recovering {
+            let is_outside_isr = after.has_leader() && !before.isr.contains(&after.leader);
+            if before.is_reverted_uncleanly(after)
+                || (is_outside_isr && after.recovery == LeaderRecovery::Recovering)
+            {
                 self.unclean_elections += 1;
-            } else if before.elr.contains(&after.leader) {
+            } else if is_outside_isr && before.elr.contains(&after.leader) {
                 self.elr_elections += 1;
             }
         }

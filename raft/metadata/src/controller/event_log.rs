@@ -21,7 +21,7 @@ use crate::cluster::{Broker, BrokerChange};
 use crate::config::keys;
 use crate::image::Image;
 use crate::records::{Record, Resource, ResourceKind};
-use crate::topics::{Partition, PartitionChange};
+use crate::topics::{LeaderRecovery, Partition, PartitionChange};
 
 const MESSAGES_PER_WINDOW_MAX: u64 = 500;
 /// Limits the log messages about new brokers, because any client of the controller listener can register
@@ -268,7 +268,12 @@ impl Describer<'_> {
         if change.leader.is_some_and(|leader| leader != before.leader) {
             self.push(at, "partition leader changed", fields(election_fields));
         } else if change.isr.as_ref().is_some_and(|isr| *isr != before.isr) {
-            let own = |before: &Partition, _: &Partition| vec![("previous.isr", ids(&before.isr))];
+            let own = |before: &Partition, after: &Partition| {
+                let mut fields = vec![("previous.isr", ids(&before.isr))];
+                fields
+                    .extend(before.is_reverted_uncleanly(after).then(|| ("election", "unclean".to_owned())));
+                fields
+            };
             self.push(at, "partition ISR changed", fields(own));
         }
     }
@@ -357,6 +362,7 @@ fn replica_fields(before: &Partition, after: &Partition) -> Fields {
 
 fn election_fields(before: &Partition, after: &Partition) -> Fields {
     let election = match after.leader {
+        _ if before.is_reverted_uncleanly(after) => "unclean",
         BrokerId::NONE => "none",
         leader if before.elr.contains(&leader) => "elr",
         leader if before.isr.contains(&leader) => "clean",
@@ -364,8 +370,10 @@ fn election_fields(before: &Partition, after: &Partition) -> Fields {
         // the ISR.
         leader
             if before.has_leader()
-                && (before.adding.contains(&leader) || !after.replicas.contains(&before.leader))
-                && after.recovery == before.recovery =>
+                && (before.adding.contains(&leader)
+                    || (before.removing.contains(&before.leader)
+                        && !before.adding.contains(&before.leader)))
+                && after.recovery == LeaderRecovery::Recovered =>
         {
             "clean"
         }

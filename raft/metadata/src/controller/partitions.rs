@@ -190,7 +190,11 @@ impl Turn<'_> {
         if done {
             return Err(with_default_message(ErrorCode::ElectionNotNeeded));
         }
-        match self.elect(topic, index, partition, election, rules) {
+        // A change may elect no leader, and only drop a stale last known leader.
+        let elects = |change: &PartitionChange| {
+            change.leader.is_some_and(|leader| leader != BrokerId::NONE && leader != partition.leader)
+        };
+        match self.elect(topic, index, partition, election, rules).filter(elects) {
             Some(change) => {
                 records.push(Record::PartitionChange(Box::new(change)));
                 Ok(())

@@ -1,6 +1,7 @@
 //! Tests of the quorum shard: raft, log, controller and snapshots on one directory.
 
 mod dynamic_configs;
+mod elections;
 mod files;
 mod hostile;
 mod log;

@@ -155,6 +155,50 @@ fn the_election_that_completes_a_removal_is_logged_as_clean() {
 }
 
 #[test]
+fn cancelling_a_reassignment_with_only_added_replicas_in_sync_is_logged_as_unclean() {
+    for (fenced, leader) in [(None, 1), (Some(1), -1)] {
+        let mut s = Script::with_brokers(3);
+        let replicas = CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![1] };
+        s.create(&[CreatableTopic { assignments: vec![replicas], ..topic("t", -1, -1) }]);
+        s.alter(vec![changes(2, "t", &[("unclean.leader.election.enable", 0, Some("true"))])]);
+        s.reassign_to(Some(vec![2, 3])).propose_isr(vec![1, 2]).heartbeat(1, |r| r.want_fence = true);
+        if fenced.is_none() {
+            s.heartbeat(1, |_| {});
+        }
+        s.logged();
+        let logged = s.reassign_to(None).logged();
+        assert!(logged.contains(&format!("leader changed: partition=t-0 leader={leader} ")), "{logged}");
+        assert!(logged.contains("previous.isr=2 election=unclean"), "{logged}");
+    }
+}
+
+/// A Kafka controller keeps a last known leader that is no longer a replica.
+#[test]
+fn elect_leaders_fails_if_it_would_only_drop_a_stale_last_known_leader() {
+    let mut s = replicated();
+    s.heartbeat(3, |r| r.want_fence = true).heartbeat(2, |r| r.want_fence = true).committed();
+    let id = s.log.image().topic_named("t").unwrap().id;
+    let mut change = PartitionChange::of(id, protocol::PartitionIndex(0));
+    change.last_known_elr = Some(vec![BrokerId(1)]);
+    s.log.apply(&Record::PartitionChange(Box::new(change))).unwrap();
+    s.event(Event::Resigned);
+    s.elected().committed().effects.clear();
+    for election_type in [1, 0] {
+        let topic_partitions = Some(vec![TopicPartitions { topic: "t".into(), partitions: vec![0] }]);
+        let request = ElectLeadersRequest { election_type, topic_partitions, timeout_ms: 1000 };
+        s.request(2, Request::ElectLeaders(&request));
+    }
+    let codes = s.committed().effects.iter().filter_map(|effect| match effect {
+        Effect::Respond { response: Response::ElectLeaders(response), .. } => {
+            Some(response.replica_election_results[0].partition_result[0].error_code)
+        }
+        _ => None,
+    });
+    let expected = [ErrorCode::EligibleLeadersNotAvailable, ErrorCode::PreferredLeaderNotAvailable];
+    assert_eq!(Vec::from_iter(codes), expected.map(ErrorCode::code));
+}
+
+#[test]
 fn fencing_a_broker_of_100_000_partitions_logs_a_bounded_number_of_messages() {
     let mut s = Script::with_brokers(2);
     for name in ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"] {
