@@ -231,6 +231,8 @@ pub enum ShareJobResult {
     /// The batches of a range from this offset on. The list is empty if the first batch is corrupt.
     Scanned(ReadRange, Offset, IoResult<Vec<BatchPosition>>),
     DeadLetters(LetterBatch),
+    /// The first batch of this range is corrupt. It should have this offset, which is read for a dead letter.
+    DeadLetterSourceCorrupt(ReadRange, Offset),
 }
 
 /// The dead letters for the offsets below `end`.

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use metadata::image::Image;
 use metadata::replay::Replay;
-use protocol::Timestamp;
 use protocol::records::Batches;
+use protocol::{Offset, Timestamp};
 use raft::SnapshotId;
 use raft::snapshot::{self, FileKind};
 use storage::{Disk, names};
@@ -20,7 +20,8 @@ use super::store::FILE_BYTES_MAX;
 #[derive(Default)]
 pub struct Found {
     snapshot: Option<(SnapshotId, Vec<u8>)>,
-    segments: Vec<Vec<u8>>,
+    /// Each with the base offset in its file name.
+    segments: Vec<(Offset, Vec<u8>)>,
 }
 
 impl Found {
@@ -50,21 +51,26 @@ impl Found {
         let mut segments: Vec<&str> = entries.iter().map(|entry| entry.name.as_str()).collect();
         segments.retain(|name| name.ends_with(names::LOG));
         segments.sort_unstable();
-        let segments = segments.into_iter().map(read).collect::<io::Result<Vec<_>>>()?;
+        let base = |name: &str| Offset(name.split('.').next().and_then(|it| it.parse().ok()).unwrap_or(0));
+        let segments =
+            segments.into_iter().map(|name| Ok((base(name), read(name)?))).collect::<io::Result<Vec<_>>>()?;
         Ok(Self { snapshot, segments })
     }
 
     /// The raw bytes of the snapshot and the segments.
     pub fn bytes(&self) -> impl Iterator<Item = &[u8]> {
-        self.snapshot.iter().map(|(_, bytes)| bytes).chain(&self.segments).map(Vec::as_slice)
+        let segments = self.segments.iter().map(|(_, bytes)| bytes);
+        self.snapshot.iter().map(|(_, bytes)| bytes).chain(segments).map(Vec::as_slice)
     }
 
     /// Whether records are missing before the first one of the log.
     #[must_use]
     pub fn lacks_beginning(&self) -> bool {
-        let first = self.segments.iter().find_map(|segment| Batches::new(segment).next()?.ok());
-        first
-            .is_some_and(|batch| batch.base_offset().0 > self.snapshot.as_ref().map_or(0, |(id, _)| id.end.0))
+        let first = self
+            .segments
+            .iter()
+            .find_map(|(base, segment)| Some(Batches::new(segment).next()?.ok()?.base_offset().max(*base)));
+        first.is_some_and(|first| first > self.snapshot_end())
     }
 
     /// Replays as much metadata as possible. Returns the image and the error that stopped the replay, if any.
@@ -75,22 +81,38 @@ impl Found {
         (replay.image().clone(), unread)
     }
 
+    fn snapshot_end(&self) -> Offset {
+        self.snapshot.as_ref().map_or(Offset::ZERO, |(id, _)| id.end)
+    }
+
     fn replay(&self, replay: &mut Replay) -> Result<(), String> {
         let mut last_timestamp = Timestamp::NONE;
         if let Some((id, bytes)) = &self.snapshot {
             let contents = snapshot::read(bytes).map_err(|error| error.to_string())?;
             replay.load(image_of(*id, &contents)?);
         }
-        for segment in &self.segments {
-            let mut at = 0;
+        // The CRC does not cover base offsets. The metadata log has no gaps, so they can be counted instead.
+        let mut applied_end = None;
+        for (base, segment) in &self.segments {
+            let (mut at, mut next) = (0, *base);
             for batch in Batches::new(segment) {
                 let batch = batch.and_then(|batch| batch.check_crc().map(|()| batch));
                 let batch = batch.map_err(|error| error.to_string())?;
                 let bytes = &segment[at..at + batch.total_len()];
                 at += bytes.len();
-                if self.snapshot.as_ref().is_none_or(|(id, _)| batch.next_offset() > id.end) {
-                    apply(replay, bytes, &mut last_timestamp)?;
+                let expected = applied_end.unwrap_or(next);
+                next = expected.plus(i64::from(batch.last_offset_delta()) + 1);
+                if next <= self.snapshot_end() {
+                    continue;
                 }
+                if batch.base_offset() != expected {
+                    return Err(format!(
+                        "the batch at offset {expected} has the base offset {}",
+                        batch.base_offset()
+                    ));
+                }
+                apply(replay, bytes, &mut last_timestamp)?;
+                applied_end = Some(next);
             }
         }
         Ok(())

@@ -19,8 +19,10 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::compress::{Scratch, decompress};
 use protocol::records::{self, BatchBuilder, Header, MixedBatch, MixedBatches, Records, ValidateRules};
 use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex};
+use storage::ReadRange;
 use storage::batch::BatchInfo;
-use storage::file::read_full;
+use storage::checker::Checker;
+use storage::jobs::read::valid_batches;
 
 use super::Purpose;
 use super::partition::SharePartition;
@@ -29,7 +31,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::{Acks, FetchResult, PartitionRequest};
+use crate::messages::partition::{Acks, FetchResult, PartitionRequest, ShardResponse};
 use crate::messages::peer::{Peer, PeerError};
 use crate::messages::share::{LetterBatch, ShareJobResult};
 use crate::node::TopicEntry;
@@ -61,6 +63,15 @@ pub struct DeadLetters {
     pub retry_at: Mono,
     /// Set while the records cannot be read.
     source_deadline: Option<Mono>,
+    corruption: Corruption,
+}
+
+/// An attempt reports a corrupt batch to the partition once, and then reads again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Corruption {
+    Unreported,
+    Measuring,
+    Reported,
 }
 
 /// The first and the last failed attempt since letters were last written.
@@ -100,13 +111,18 @@ impl SharePartition {
             topic: topic.as_ref().ok().cloned(),
             retry_at: Mono::NEVER,
             source_deadline,
+            corruption: Corruption::Unreported,
         };
         self.dead_letters = Some(Box::new(attempt));
         if let Err(obstacle) = topic {
             return self.on_obstacle(turn, obstacle);
         }
-        let log_start = turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
-        match log_start.ok().filter(|_| needs_source) {
+        if needs_source { self.plan_dead_letters(turn, first) } else { self.build_dead_letters(turn, None) }
+    }
+
+    /// Has the partition locate the records from the first letter on.
+    fn plan_dead_letters(&mut self, turn: &mut Turn<'_>, first: Offset) {
+        match turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start()).ok() {
             Some(log_start) => {
                 let params = self.origin.params(first.max(log_start));
                 if let Some(result) = self.origin.plan(turn, Purpose::DeadLetters, params) {
@@ -121,6 +137,12 @@ impl SharePartition {
     /// them, and a remote read may have failed. Both are retried until the source timeout; the letters are
     /// then written without keys and values.
     pub fn on_dead_letter_plan(&mut self, turn: &mut Turn<'_>, result: FetchResult) {
+        if let Some(attempt) = self.dead_letters.as_mut().filter(|it| it.corruption == Corruption::Measuring)
+        {
+            attempt.corruption = Corruption::Reported;
+            let first = attempt.letters.first().map_or(Offset::ZERO, |letter| letter.offset);
+            return self.plan_dead_letters(turn, first);
+        }
         if let (Some(end), Some(attempt)) = (result.corrupt_end(), &mut self.dead_letters) {
             // The records after the corrupt ones are left for the next batch.
             attempt.letters.truncate(attempt.letters.partition_point(|letter| letter.offset < end).max(1));
@@ -146,11 +168,26 @@ impl SharePartition {
         self.build_dead_letters(turn, Some(result));
     }
 
+    /// Has the partition measure the hole, so that only the letters of its records lack keys and values.
+    pub fn on_dead_letter_source_corrupt(&mut self, turn: &mut Turn<'_>, range: &ReadRange, from: Offset) {
+        let Some(attempt) = &mut self.dead_letters else { return };
+        attempt.corruption = Corruption::Measuring;
+        let (params, segment, position) = (self.origin.params(from), range.segment, range.position as u32);
+        let request = PartitionRequest::FetchAfterCorruption { params, segment, position };
+        if let Some(ShardResponse::Fetch(result)) = self.origin.ask(turn, Purpose::DeadLetters, request) {
+            self.on_dead_letter_plan(turn, result);
+        }
+    }
+
     /// Has a job build the batch, with the keys and values that it finds in `source`.
     fn build_dead_letters(&mut self, turn: &mut Turn<'_>, source: Option<FetchResult>) {
-        let Some(DeadLetters { letters, topic: Some(topic), .. }) = self.dead_letters.as_deref() else {
+        let Some(attempt @ DeadLetters { letters, topic: Some(topic), .. }) = self.dead_letters.as_deref()
+        else {
             return;
         };
+        let may_report = attempt.corruption == Corruption::Unreported;
+        let log_start = turn.partitions.leader(turn.node, self.origin.key).map(|(it, _)| it.log.log_start());
+        let from = letters.first().map_or(Offset::ZERO, |it| it.offset).max(log_start.unwrap_or_default());
         let (token, key) = (self.origin.token, self.origin.key);
         let writer = LetterWriter {
             builder: BatchBuilder::new(Offset::ZERO),
@@ -168,14 +205,23 @@ impl SharePartition {
         let source = source.and_then(|result| result.plan);
         let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
         turn.effects.job(queue, move |disk| {
-            let read = |range: storage::ReadRange| {
-                let mut bytes = vec![0; range.len as usize];
-                let len = read_full(range.file.get(disk).ok()?, &mut bytes, range.position).ok()?;
-                bytes.truncate(len);
-                Some(Bytes::from(bytes))
+            let valid = source.as_ref().and_then(|range| valid_batches(disk, range, from).ok());
+            let result = match (source, valid) {
+                // As the first batch of a later read, one with a lowered base offset could pass.
+                (Some(range), Some(valid))
+                    if may_report && (valid.ends_at_corruption || valid.bytes.is_empty()) =>
+                {
+                    let last = MixedBatches::new(&valid.bytes).map_while(Result::ok).last();
+                    let next = last.map_or(from, |batch| batch.last_offset().plus(1));
+                    let position = range.position + valid.bytes.len() as u64;
+                    ShareJobResult::DeadLetterSourceCorrupt(ReadRange { position, ..range }, next)
+                }
+                (_, Some(valid)) => ShareJobResult::DeadLetters(writer.finish(&valid.bytes)),
+                (_, None) => ShareJobResult::DeadLetters(
+                    writer.finish(valid_prefix(&remote.unwrap_or_default(), from)),
+                ),
             };
-            let batch = writer.finish(&source.and_then(read).or(remote).unwrap_or_default());
-            JobResult::Share(token, Box::new(ShareJobResult::DeadLetters(batch)))
+            JobResult::Share(token, Box::new(result))
         });
     }
 
@@ -322,6 +368,13 @@ impl SharePartition {
     }
 }
 
+/// The batches before the first with a wrong CRC or base offset.
+fn valid_prefix(bytes: &[u8], from: Offset) -> &[u8] {
+    let mut checker = Checker::new(0, from, Offset(i64::MAX));
+    let end = checker.take(bytes).map_or_else(|corrupt| corrupt.position, |()| checker.position());
+    &bytes[..end as usize]
+}
+
 /// The outcome of a Produce to another broker.
 pub fn error_of(result: &Result<Bytes, PeerError>) -> ErrorCode {
     let response = result.as_deref().ok().and_then(|body| peers::read::<ProduceRequest<'_>>(body).ok());
@@ -345,13 +398,11 @@ struct LetterWriter {
 }
 
 impl LetterWriter {
-    /// `source` begins with the batch of the first letter. Letters beyond it are left for the next batch,
-    /// unless it is unreadable.
+    /// `source` has validated batches, from that of the first letter on. Letters beyond it are left for the
+    /// next batch, unless it is empty.
     fn finish(mut self, source: &[u8]) -> LetterBatch {
         let (mut scratch, mut read_end) = (Scratch::default(), None);
-        for batch in
-            MixedBatches::new(source).map_while(|batch| batch.ok().filter(|it| it.check_crc().is_ok()))
-        {
+        for batch in MixedBatches::new(source).map_while(Result::ok) {
             read_end = Some(batch.last_offset().plus(1));
             if self.next().is_some_and(|letter| letter.offset <= batch.last_offset()) {
                 self.on_batch(&batch, &mut scratch);

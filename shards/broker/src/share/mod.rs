@@ -215,6 +215,9 @@ impl Shares {
             ShareJobResult::DeadLetters(batch) => {
                 self.peer_requests.extend(partition.produce_dead_letters(turn, batch).zip(Some(token)));
             }
+            ShareJobResult::DeadLetterSourceCorrupt(range, from) => {
+                partition.on_dead_letter_source_corrupt(turn, &range, from);
+            }
         }
         self.serve(turn, token);
     }

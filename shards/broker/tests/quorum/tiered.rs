@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use broker::quorum::offline::Found;
 use broker::quorum::tiered::topics;
 use bytes::Bytes;
 use metadata::features::MetadataVersion;
@@ -73,4 +74,24 @@ fn tiered_topics_are_found_from_the_metadata_snapshot_and_later_log_segments() {
     let mut damaged = segment(4, &gone);
     damaged.1[20] ^= 1;
     assert_eq!(found(&[segment(0, &both), damaged]), "t1 t2");
+}
+
+#[test]
+fn an_offline_replay_stops_at_a_corrupt_base_offset_unless_a_snapshot_covers_it() {
+    let topic = |id: u8| [Record::Topic { name: format!("t{id}").into(), id: Uuid([id; 16]) }];
+    let replay = |bases: [i64; 3]| {
+        let (disk, dir) = (SimDisk::new(1), Path::new("/m"));
+        disk.create_dir(dir).expect("the disk has space");
+        let log = (1..).zip(bases).flat_map(|(id, base)| segment(base, &topic(id)).1).collect();
+        for (name, bytes) in [snapshot(6, &topic(1)), (format!("{:020}.log", 5), log)] {
+            let file = disk.open(&dir.join(name), OpenMode::Create).expect("the disk has space");
+            file.write_at(&bytes, 0).expect("the disk has space");
+        }
+        let (image, error) = Found::read(&disk, dir).expect("it can be read").image();
+        (image.topics_from("").count(), error.is_some())
+    };
+    assert_eq!(replay([5, 6, 7]), (3, false));
+    assert_eq!(replay([1, 6, 7]), (3, false));
+    assert_eq!(replay([5, 2, 7]), (1, true));
+    assert_eq!(replay([5, 6, 9]), (2, true));
 }

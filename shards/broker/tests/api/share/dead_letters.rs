@@ -71,6 +71,36 @@ fn rejected_records_and_records_at_the_delivery_limit_are_dead_lettered() {
 }
 
 #[test]
+fn a_corrupt_base_offset_puts_no_record_into_the_dead_letter_of_another() {
+    for base in [3_i64, 0, 7] {
+        let mut rig = started(&[]);
+        configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+        for value_size in [1, 2, 3] {
+            produce_with(&mut rig, 0, BatchBuilder::new(Offset(0)), 5, value_size);
+        }
+        let mut member = Member::new(&mut rig, "a");
+        assert_eq!(member.fetch(&mut rig), "0-14");
+        create_topic(&mut rig);
+        configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+        let log = "t-0/00000000000000000000.log";
+        let mut bytes = rig.read(log).expect("a segment");
+        let second = Batches::new(&bytes).next().expect("a batch").expect("a valid one").total_len();
+        bytes[second..second + 8].copy_from_slice(&base.to_be_bytes());
+        rig.write(log, &bytes);
+        assert_eq!(member.acknowledge(&mut rig, &[(0, 14, &[REJECT])]), 0);
+        let expected = (0..15).map(|offset| {
+            let content = if offset / 5 == 1 {
+                "- 0".to_owned()
+            } else {
+                format!("k{} {}", offset % 5, offset / 5 + 1)
+            };
+            format!("{content} t 0 {offset} g 1 Offset rejected by client.")
+        });
+        assert_eq!(written(&mut rig), Vec::from_iter(expected), "base offset {base}");
+    }
+}
+
+#[test]
 fn dead_letters_are_split_or_stripped_to_fit_max_message_bytes() {
     for (value_size, copied_size) in [(1_500, 1_500), (3_000, 0)] {
         let (mut rig, mut member) = holding(&[], value_size);
