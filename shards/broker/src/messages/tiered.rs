@@ -3,6 +3,7 @@
 use protocol::{Offset, PartitionIndex};
 use storage::jobs::copy::CheckResult;
 use storage::remote::records::SegmentRecord;
+use storage::segment::SegmentId;
 use storage::store::SegmentCopy;
 
 use super::io::IoResult;
@@ -22,6 +23,8 @@ pub struct MetadataChunk {
     pub next: Offset,
     /// The batch at `next` is corrupt or cannot be read.
     pub is_stuck: bool,
+    /// The segment and position of the batch at `next`, if it is corrupt in this broker's log.
+    pub corrupt_at: Option<(SegmentId, u32)>,
     /// Records of intact batches that are not remote log metadata.
     pub malformed_count: u64,
 }

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use protocol::records::Batches;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Offset, PartitionIndex, Timestamp, Uuid};
 use storage::ReadRange;
 use storage::jobs::read::valid_batches;
@@ -238,7 +239,18 @@ impl Consumer {
                 let fields = || vec![("partition", partition.to_string()), ("count", count.to_string())];
                 turn.node.log_limiter.log(turn.now.mono, turn.effects, Level::Warn, message, fields);
             }
+            let (from, next, corrupt_at) = (cursor.fetch_offset(), chunk.next, chunk.corrupt_at);
             cursor.apply(chunk, &mut turn.partitions.remote_logs);
+            if let Some(((segment, position), led)) = corrupt_at.zip(topic::leader_of(turn.node, partition)) {
+                // The partition records a hole, and repairs it from a replica. The next read waits for that,
+                // since a lowered base offset can pass in the first batch of a read.
+                let params = FetchParams { watch_below: 0, ..fetch_params(led, next) };
+                let request = PartitionRequest::FetchAfterCorruption { params, segment, position };
+                let report = topic::send_to_owner(turn.node, led.key, request);
+                if next > from && cursor.fetch_offset() == next {
+                    cursor.activity = Activity::InFlight(report);
+                }
+            }
             if is_stuck {
                 self.fail(turn, partition, ErrorCode::CorruptMessage);
             }
@@ -378,7 +390,11 @@ fn fetch(
 }
 
 fn fetch_here(node: &mut Node, led: PartitionLeader, offset: Offset) -> Token {
-    let params = FetchParams {
+    topic::send_to_owner(node, led.key, PartitionRequest::Fetch(fetch_params(led, offset)))
+}
+
+fn fetch_params(led: PartitionLeader, offset: Offset) -> FetchParams {
+    FetchParams {
         offset,
         max_bytes: FETCH_BYTES_MAX,
         leader_epoch: led.epoch,
@@ -386,13 +402,19 @@ fn fetch_here(node: &mut Node, led: PartitionLeader, offset: Offset) -> Token {
         committed: false,
         watch_below: 1,
         by: FetchedBy::LeaderOnly,
-    };
-    topic::send_to_owner(node, led.key, PartitionRequest::Fetch(params))
+    }
 }
 
 fn read_here(turn: &mut Turn<'_>, token: Token, partition: PartitionIndex, from: Offset, range: ReadRange) {
     turn.effects.job(JobQueue::Failover, move |disk| {
-        let mut chunk = decode(partition, from, &valid_batches(disk, &range, from).unwrap_or_default().bytes);
+        let valid = valid_batches(disk, &range, from);
+        // A range includes its first batch in full, unless that batch's length is corrupt.
+        let is_corrupt = valid.as_ref().is_ok_and(|valid| valid.ends_at_corruption || valid.bytes.is_empty());
+        let bytes = valid.unwrap_or_default().bytes;
+        let mut chunk = decode(partition, from, &bytes);
+        let end = Batches::new(&bytes).map_while(Result::ok).last().map_or(from, |batch| batch.next_offset());
+        let position = range.position as u32 + bytes.len() as u32;
+        chunk.corrupt_at = (is_corrupt && chunk.next == end).then_some((range.segment, position));
         chunk.is_stuck |= chunk.next == from;
         JobResult::Tiered(token, Box::new(TieredJobResult::Decoded(vec![chunk])))
     });

@@ -246,7 +246,14 @@ mod tests {
         let (id, PartitionKey { topic, partition }) = (Uuid([at.0 as u8; 16]), key(at.0 as i32 % 2));
         let change = Change::Add(RemoteSegment::new(id, at, at, 1, Timestamp(0), true, Vec::new()));
         let records = vec![(at, SegmentRecord { topic: "t".into(), topic_id: topic, partition, change })];
-        MetadataChunk { partition, records, next: at.plus(1), is_stuck: false, malformed_count: 0 }
+        MetadataChunk {
+            partition,
+            records,
+            next: at.plus(1),
+            is_stuck: false,
+            corrupt_at: None,
+            malformed_count: 0,
+        }
     }
 
     fn following() -> Reader {

@@ -20,8 +20,14 @@ const RECORDS_COUNT_MAX: usize = 2048;
 
 /// Reads the records from offset `from` on, at most [`RECORDS_COUNT_MAX`]. The last batch may be incomplete.
 pub fn decode(partition: PartitionIndex, from: Offset, bytes: &[u8]) -> MetadataChunk {
-    let mut chunk =
-        MetadataChunk { partition, records: Vec::new(), next: from, is_stuck: false, malformed_count: 0 };
+    let mut chunk = MetadataChunk {
+        partition,
+        records: Vec::new(),
+        next: from,
+        is_stuck: false,
+        corrupt_at: None,
+        malformed_count: 0,
+    };
     for batch in Batches::new(bytes) {
         match batch {
             Err(BatchError::Torn { .. }) => break,

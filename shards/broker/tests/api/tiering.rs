@@ -414,7 +414,7 @@ fn lose_metadata(rig: &mut Rig, kept_count: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_metadata_batch_with_a_corrupt_base_offset_is_retried_and_not_skipped() {
+fn a_metadata_batch_with_a_corrupt_base_offset_is_reported_as_a_hole_and_not_skipped() {
     [0, 1 << 20].into_iter().for_each(read_metadata_with_base_offset);
 }
 
@@ -431,7 +431,9 @@ fn read_metadata_with_base_offset(base: i64) {
     rig.write(METADATA_LOG, &bytes);
     rig.pass(ROUNDS_MS);
     assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3], vec![4, 5]));
+    assert_eq!(rig.lines("found corrupt batches"), 1);
     rig.write(METADATA_LOG, &intact);
+    rig.restart();
     rig.pass(2 * ROUNDS_MS);
     assert_eq!((remote(&rig), local(&rig)), (vec![0, 1, 2, 3, 4], vec![5]));
 }
