@@ -20,6 +20,8 @@ use crate::messages::coordinator::{Decode, DecodedChunk, ReplayEntry};
 pub const CHUNK_BYTES_MAX: i32 = 128 << 10;
 /// The maximum decompressed size of a batch.
 const DECOMPRESSED_BYTES_MAX: u64 = 1 << 30;
+/// How often a load that keeps failing is logged.
+const FAILURE_LOG_INTERVAL_MS: i64 = 60_000;
 
 /// A coordinator that is loading.
 pub struct Load {
@@ -38,6 +40,9 @@ pub struct Load {
     /// How many batches and records could not be read.
     pub unread: u64,
     pub replayed_count: u64,
+    /// The failed reads since the last chunk was read.
+    pub failures_count: u64,
+    next_failure_log_at: Mono,
     entries: VecDeque<ReplayEntry>,
 }
 
@@ -54,6 +59,8 @@ impl Load {
             deleted: Vec::new(),
             unread: 0,
             replayed_count: 0,
+            failures_count: 0,
+            next_failure_log_at: begun,
             entries: VecDeque::new(),
         }
     }
@@ -68,7 +75,17 @@ impl Load {
     pub fn read(&mut self, read: DecodedChunk) {
         self.next = self.next.max(read.next);
         self.unread += read.unread;
+        self.failures_count = 0;
         self.entries.extend(read.entries);
+    }
+
+    /// Whether a failed read is to be logged now.
+    pub fn may_log_failure(&mut self, now: Mono) -> bool {
+        let is_due = self.next_failure_log_at <= now;
+        if is_due {
+            self.next_failure_log_at = now.after_ms(FAILURE_LOG_INTERVAL_MS);
+        }
+        is_due
     }
 
     /// Whether to read the next chunk: none is in flight, and at most one slice is left to replay.

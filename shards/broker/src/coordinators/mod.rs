@@ -577,8 +577,29 @@ impl Coordinators {
             // The remaining records are uncommitted. The next notification resumes the load.
             None if fetched.error.is_none() => {}
             // The partition has recorded any corruption by now, so the retry skips it.
-            None => self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS)),
+            None if load.failures_count == 0 => {
+                load.failures_count = 1;
+                self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS));
+            }
+            None => self.retry_load(turn, key, fetched.error.name().to_owned()),
         }
+    }
+
+    fn retry_load(&mut self, turn: &mut Turn<'_>, key: PartitionKey, error: String) {
+        let Some(host) = self.hosts.get_mut(&key) else { return };
+        let State::Loading(load) = &mut host.state else { return };
+        load.failures_count += 1;
+        if load.may_log_failure(turn.now.mono) {
+            let fields = vec![
+                ("of", host.kind.label().to_owned()),
+                ("partition", key.partition.0.to_string()),
+                ("offset", load.next.to_string()),
+                ("failures", load.failures_count.to_string()),
+                ("error", error),
+            ];
+            turn.effects.log(Level::Warn, "cannot read the log of a loading coordinator; retrying", fields);
+        }
+        self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS));
     }
 
     pub fn on_chunk_loaded(&mut self, turn: &mut Turn<'_>, loaded: LoadedChunk) {
@@ -588,8 +609,9 @@ impl Coordinators {
         };
         let State::Loading(load) = &mut host.state else { return };
         load.is_busy = false;
-        let Ok(read) = result else {
-            return self.arm(turn, key, turn.now.mono.after_ms(RETRY_MS));
+        let read = match result {
+            Ok(read) => read,
+            Err(failure) => return self.retry_load(turn, key, failure.to_string()),
         };
         let corrupt_at = read.corrupt_at;
         load.read(read);

@@ -255,6 +255,21 @@ fn load_with_damage_at(byte: usize) {
 }
 
 #[test]
+fn a_coordinator_load_logs_read_errors_once_a_minute_and_recovers() {
+    let mut rig = two_cores();
+    let sent = commit(&mut rig, "b", &[1]);
+    assert_eq!(codes(&mut rig, sent), "0:0");
+    lead(&mut rig, 2, 6);
+    rig.fail_always(sim::faults::Kind::Read, "__consumer_offsets-0");
+    lead(&mut rig, 1, 7);
+    rig.pass(70_000);
+    assert_eq!(rig.lines("cannot read the log of a loading coordinator; retrying"), 2);
+    rig.heal();
+    rig.pass(500);
+    assert_eq!(committed(&mut rig, &["b"]), "b=1,-1");
+}
+
+#[test]
 fn an_oversized_sync_group_assignment_does_not_fail_later_coordinator_writes() {
     let mut rig = two_cores();
     let sent = rig.send(3, &join("a"));
