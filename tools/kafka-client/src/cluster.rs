@@ -93,6 +93,8 @@ pub struct Cluster {
     /// Servers that have already been logged as unreachable.
     unreachable: Vec<String>,
     is_quiet: bool,
+    /// See [`Self::through_one_broker`].
+    uses_one_broker: bool,
     /// The brokers that a producer or consumer has learned of. A fork tries them after the bootstrap servers.
     discovered: Vec<String>,
     /// Used instead of the advertised addresses of these nodes.
@@ -132,6 +134,7 @@ impl Cluster {
             connections: BTreeMap::new(),
             unreachable: Vec::new(),
             is_quiet: false,
+            uses_one_broker: false,
             discovered: Vec::new(),
             addresses: BTreeMap::new(),
         })
@@ -193,6 +196,28 @@ impl Cluster {
         let before = std::mem::replace(&mut self.api_timeout, timeout);
         let response = request(self);
         self.api_timeout = before;
+        response
+    }
+
+    /// Runs `request` with a lower limit on each attempt, so that it leaves a silent broker sooner.
+    pub(crate) fn with_attempt_timeout<T>(
+        &mut self,
+        timeout: Duration,
+        request: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let before = self.request_timeout;
+        self.request_timeout = before.min(timeout);
+        let response = request(self);
+        self.request_timeout = before;
+        response
+    }
+
+    /// Runs `requests` with [`Route::Controller`] on the connection of [`Route::Any`]. A KRaft broker names a
+    /// random broker as the controller, which may be one that cannot reach it.
+    pub(crate) fn through_one_broker<T>(&mut self, requests: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.uses_one_broker, !self.uses_controllers);
+        let response = requests(self);
+        self.uses_one_broker = before;
         response
     }
 
@@ -411,6 +436,7 @@ impl Cluster {
                     self.controller
                 }
                 Route::Any | Route::Bootstrap => BOOTSTRAP,
+                Route::Controller if self.uses_one_broker => BOOTSTRAP,
                 Route::Broker(id) => id,
                 Route::Live(id) => {
                     self.load_nodes(name)?;
@@ -479,7 +505,18 @@ impl Cluster {
 
     /// Drops the connection and the cached metadata that the error invalidates.
     fn invalidate(&mut self, node: i32, at: Route<'_>, error: &Error) {
-        if !matches!(error, Error::Kafka { .. } | Error::NoVersion(_)) {
+        let is_unusable = match error {
+            // The broker could not forward the request to the controller.
+            Error::Kafka { code, .. } => {
+                node == BOOTSTRAP
+                    && [ErrorCode::RequestTimedOut, ErrorCode::NotController]
+                        .map(ErrorCode::code)
+                        .contains(code)
+            }
+            Error::NoVersion(_) => false,
+            _ => true,
+        };
+        if is_unusable {
             self.connections.remove(&node);
             // The server may accept connections and never respond, so the retry goes to another server.
             if node == BOOTSTRAP {

@@ -195,7 +195,8 @@ impl Cluster {
             partitions: partitions.collect(),
             ..Default::default()
         };
-        cluster::MetadataResponse { brokers: brokers.collect(), topics: vec![topic], ..Default::default() }
+        let (brokers, topics) = (brokers.collect(), vec![topic]);
+        cluster::MetadataResponse { brokers, topics, controller_id: 0, ..Default::default() }
     }
 }
 

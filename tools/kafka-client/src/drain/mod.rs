@@ -13,6 +13,8 @@
 mod file;
 mod isr;
 mod record;
+#[cfg(test)]
+mod stub_tests;
 
 pub use file::DrainFile;
 pub(crate) use record::drained_broker_of;
@@ -20,6 +22,7 @@ pub(crate) use record::drained_broker_of;
 use crate::admin::offsets::{PartitionName, shown};
 use crate::admin::reassignment_plan::Assignment;
 use crate::admin::replicas::{describe_log_dirs, partitions};
+use crate::admin::topics::Reassignment;
 use crate::balance::{self, hidden_topics};
 use crate::cluster::{Cluster, Partition, Route};
 use crate::failure::Exception;
@@ -28,11 +31,16 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+/// How long a broker has to get a response from the controller before the next broker is tried.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// How a drain or a restore ended.
 #[derive(Debug)]
 pub struct Report {
     /// The partitions that did not move.
     pub remaining_count: usize,
+    /// False also if it is unknown whether partitions remain.
+    pub is_complete: bool,
     pub lines: Vec<String>,
     /// Why the drain state in the cluster's dynamic configs could not be updated.
     pub warning: Option<String>,
@@ -47,6 +55,8 @@ pub fn drain(
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
     let mut saved = read_file(cluster, file)?.unwrap_or_default();
+    // The record must come from a broker with current metadata.
+    reassignments(cluster)?;
     match record::read(cluster).map(|mut records| records.remove(&broker)) {
         Ok(Some(record)) => merge(&mut saved, record),
         Ok(None) if is_obsolete(&saved, &partitions(cluster)?, broker) => saved.orders.clear(),
@@ -55,7 +65,7 @@ pub fn drain(
     saved.brokers.insert(broker);
     let (mut is_saved, mut unrecorded) = (false, None);
     let led = loop {
-        let moving = cluster.reassignments_at(Route::Any, None)?;
+        let moving = reassignments(cluster)?;
         let mut led = partitions(cluster)?;
         let mut wanted = Assignment::new();
         for (name, partition) in led.iter().filter(|(name, _)| !moving.contains_key(name)) {
@@ -93,19 +103,25 @@ pub fn drain(
         };
         lines.push(format!("{} stays with broker {broker}: {why}.", shown(name)));
     }
-    let hidden_count = hidden_count(cluster, broker).unwrap_or_else(|error| {
-        lines.push(format!("Topics that ACLs may hide were not checked: {:.300}", error.message()));
-        0
-    });
-    if hidden_count > 0 {
-        lines.push(format!(
-            "Broker {broker} may still lead {hidden_count} partitions, because you are not authorized to describe \
+    let hidden_count = hidden_count(cluster, broker);
+    match &hidden_count {
+        Err(error) => lines.push(format!(
+            "Topics that ACLs may hide were not checked, so broker {broker} may still lead partitions: {:.300}",
+            error.message()
+        )),
+        Ok(0) => lines.extend(led.is_empty().then(|| format!("Broker {broker} leads nothing."))),
+        Ok(count) => lines.push(format!(
+            "Broker {broker} may still lead {count} partitions, because you are not authorized to describe \
              their topics. Run this again as a user who is."
-        ));
-    } else if led.is_empty() {
-        lines.push(format!("Broker {broker} leads nothing."));
+        )),
     }
-    Ok(Report { remaining_count: led.len() + hidden_count, lines, warning: unrecorded })
+    let is_complete = led.is_empty() && matches!(hidden_count, Ok(0));
+    Ok(Report {
+        remaining_count: led.len() + hidden_count.unwrap_or(0),
+        is_complete,
+        lines,
+        warning: unrecorded,
+    })
 }
 
 /// Restores the replica order that `file` or the cluster's record holds. Deletes both when that is done and
@@ -117,10 +133,12 @@ pub fn restore(
     end: Instant,
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
+    // The record must come from a broker with current metadata.
+    reassignments(cluster)?;
     let mut saved = load_for_restore(cluster, broker, file)?;
     let before = saved.orders.clone();
     loop {
-        let (moving, now) = (cluster.reassignments_at(Route::Any, None)?, partitions(cluster)?);
+        let (moving, now) = (reassignments(cluster)?, partitions(cluster)?);
         let mut wanted = before.clone();
         wanted.retain(|name, replicas| {
             now.get(name)
@@ -147,12 +165,12 @@ pub fn restore(
                     "{remaining_count} partitions are not restored, because you are not authorized to describe their \
                      topics. Their order stays in {file}. Run this again as a user who is."
                 ));
-                return Ok(Report { remaining_count, lines, warning });
+                return Ok(Report { remaining_count, is_complete: false, lines, warning });
             }
             let warning = delete(cluster, &saved, file)?;
             let count = now.values().filter(|partition| partition.leader == broker).count();
             lines.push(format!("Broker {broker} leads {count} partitions."));
-            return Ok(Report { remaining_count: 0, lines, warning });
+            return Ok(Report { remaining_count: 0, is_complete: true, lines, warning });
         }
         if Instant::now() > end {
             // A later run must not repeat what is done: another broker may be restored in between.
@@ -170,7 +188,12 @@ pub fn restore(
                 let names = pending.iter().map(shown).collect::<Vec<_>>().join(", ");
                 format!("Broker {broker} has not caught up with {names}. Run this again later.")
             };
-            return Ok(Report { remaining_count: pending.len(), lines: vec![line], warning });
+            return Ok(Report {
+                remaining_count: pending.len(),
+                is_complete: false,
+                lines: vec![line],
+                warning,
+            });
         }
         progress(pending.len());
         reorder(cluster, &wanted)?;
@@ -194,6 +217,20 @@ pub fn drained_brokers(
         drained.extend(is_drained.then_some(broker));
     }
     Ok(drained)
+}
+
+/// Lists the reassignments in flight. This leaves the client connected to a broker that reaches the
+/// controller; any other has stale metadata and cannot forward a change.
+fn reassignments(cluster: &mut Cluster) -> Result<BTreeMap<PartitionName, Reassignment>, Exception> {
+    // A retry can go only to brokers that are known.
+    cluster.nodes()?;
+    let half = cluster.timeout() / 2;
+    let list = |cluster: &mut Cluster| cluster.with_timeout(half, |it| it.reassignments_at(Route::Any, None));
+    match cluster.with_attempt_timeout(CONTROLLER_TIMEOUT, list) {
+        // The controller itself may be slow.
+        Err(error) if error.is("Timeout") => list(cluster),
+        result => result,
+    }
 }
 
 fn load_for_restore(cluster: &mut Cluster, broker: i32, file: &str) -> Result<DrainFile, Exception> {
@@ -296,10 +333,17 @@ fn delete(cluster: &mut Cluster, saved: &DrainFile, file: &str) -> Result<Option
 /// topics.
 fn hidden_count(cluster: &mut Cluster, broker: i32) -> Result<usize, Exception> {
     // The broker may have stopped during the drain.
-    if !cluster.nodes()?.iter().any(|node| node.id == broker) {
+    let is_listed =
+        |cluster: &mut Cluster| cluster.nodes().map(|all| all.iter().any(|node| node.id == broker));
+    if !is_listed(cluster)? {
         return Ok(0);
     }
-    let (dirs, visible) = (describe_log_dirs(cluster, broker)?.results, partitions(cluster)?);
+    let dirs = match describe_log_dirs(cluster, broker) {
+        Ok(response) => response.results,
+        Err(_) if !is_listed(cluster)? => return Ok(0),
+        Err(error) => return Err(error),
+    };
+    let visible = partitions(cluster)?;
     let mut unlisted = Assignment::new();
     for topic in dirs.iter().flat_map(|dir| &dir.topics) {
         let names = topic.partitions.iter().map(|row| (topic.name.to_string(), row.partition_index));
@@ -344,7 +388,7 @@ fn needs_restore(now: &Partition, before: &[i32], broker: i32) -> bool {
 /// Reassigns the replica orders and elects the preferred leaders. The metadata shows the result a moment
 /// later.
 fn reorder(cluster: &mut Cluster, wanted: &Assignment) -> Result<(), Exception> {
-    balance::reorder(cluster, wanted)?;
+    cluster.through_one_broker(|cluster| balance::reorder(cluster, wanted))?;
     std::thread::sleep(Duration::from_millis(200));
     Ok(())
 }

@@ -79,5 +79,5 @@ fn print(report: &Report, streams: &mut Streams<'_>) -> Outcome {
         kafka_client::warning::warn(warning);
     }
     report.lines.iter().try_for_each(|line| writeln!(streams.out, "{line}"))?;
-    Ok(u8::from(report.remaining_count > 0))
+    Ok(u8::from(!report.is_complete))
 }

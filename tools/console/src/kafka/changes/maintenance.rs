@@ -167,7 +167,7 @@ impl Task {
             return;
         };
         self.set_remaining(report.remaining_count);
-        self.stage = if report.remaining_count == 0 { Stage::Done } else { Stage::Failed };
+        self.stage = if report.is_complete { Stage::Done } else { Stage::Failed };
         self.messages =
             report.lines.iter().take(MESSAGES_COUNT_MAX).map(|line| format!("{line:.1000}")).collect();
         if report.lines.len() > MESSAGES_COUNT_MAX {
