@@ -4,12 +4,15 @@
 //! placement, and evens out replicas and then preferred leaders, each per topic and then in all.
 //!
 //! Invariants:
-//! - no move changes a replication factor, lowers a partition's number of racks or fills a disk past the
-//!   limit;
+//! - no move changes a replication factor or fills a disk past the limit;
+//! - a replica moves only to a rack that then has no more of its partition's replicas than its own had, unless
+//!   its broker is emptied (see `racks`);
 //! - only active brokers that stay get replicas, and only in log dirs without a cordon;
 //! - a partition that is offline or has a move in flight is left alone;
 //! - every stage gets closer to one goal at no cost to a more urgent one, so planning ends, and the plan for
 //!   the result of a complete plan is empty.
+
+#![forbid(unsafe_code)]
 
 mod cluster;
 mod disks;
@@ -17,6 +20,7 @@ mod even;
 mod model;
 mod placement;
 mod plan;
+mod racks;
 mod repair;
 #[cfg(test)]
 mod tests;

@@ -114,28 +114,9 @@ impl<'a> Model<'a> {
         model
     }
 
-    pub fn racks_count(&self, slots: &[Slot]) -> usize {
-        self.count_racks(slots.len(), |position| slots[position].node)
-    }
-
-    /// The partition's number of racks if the replica of `from` were on `to`.
-    pub fn racks_after(&self, partition: usize, from: usize, to: usize) -> usize {
-        let slots = &self.placements[partition].slots;
-        self.count_racks(slots.len(), |at| if slots[at].node == from { to } else { slots[at].node })
-    }
-
     /// Whether the replica of `from` may go to `to`, space apart.
     pub fn suits(&self, partition: usize, from: usize, to: usize) -> bool {
         self.placements[partition].position(to).is_none() && self.keeps_racks(partition, from, to)
-    }
-
-    /// Whether the replica of `from` may go to the rack of `to`, which is registered.
-    pub fn keeps_racks(&self, partition: usize, from: usize, to: usize) -> bool {
-        let (placement, rack) = (&self.placements[partition], self.nodes[to].rack);
-        self.nodes[from].rack == rack
-            || placement.slots.iter().all(|slot| self.nodes[slot.node].rack != rack)
-            || (placement.racks_min < placement.slots.len()
-                && self.racks_after(partition, from, to) >= placement.racks_min)
     }
 
     pub fn has_space(&self, partition: usize, node: usize, limit: Limit) -> bool {
@@ -198,7 +179,6 @@ impl<'a> Model<'a> {
             }
             placement.slots[..=std::mem::take(&mut placement.leader)].rotate_right(1);
             moves.push(self.describe(&self.placements[partition]));
-            let racks_count = self.racks_count(&self.placements[partition].slots);
             let placement = &mut self.placements[partition];
             for deleted in placement.origin.iter().filter(|slot| !placement.slots.contains(slot)) {
                 if let Some(disk) = deleted.disk {
@@ -206,7 +186,6 @@ impl<'a> Model<'a> {
                 }
             }
             placement.origin.clone_from(&placement.slots);
-            placement.racks_min = racks_count;
             placement.reason = None;
         }
         moves.sort_by_key(|planned| planned.reason);
@@ -252,13 +231,6 @@ impl<'a> Model<'a> {
         }
     }
 
-    fn count_racks(&self, count: usize, node_at: impl Fn(usize) -> usize) -> usize {
-        let rack = |position| self.nodes[node_at(position)].rack;
-        (0..count)
-            .filter(|&at| rack(at).is_some() && (0..at).all(|earlier| rack(earlier) != rack(at)))
-            .count()
-    }
-
     fn add_partition(&mut self, topic: usize, partition: &Partition) {
         let size_bytes = partition.replicas.iter().map(|replica| replica.size_bytes).max().unwrap_or(0);
         let mut slots: Vec<Slot> = Vec::with_capacity(partition.replicas.len());
@@ -276,7 +248,6 @@ impl<'a> Model<'a> {
             topic,
             index: partition.index,
             size_bytes,
-            racks_min: self.racks_count(&slots),
             origin: slots.clone(),
             slots,
             leader: 0,

@@ -21,8 +21,6 @@ pub(crate) struct Placement {
     pub slots: Vec<Slot>,
     /// The position of the preferred leader.
     pub leader: usize,
-    /// No move may leave it with fewer racks.
-    pub racks_min: usize,
     /// Why it cannot move.
     pub frozen: Option<Obstacle>,
     /// The first repair that has changed it in this stage.

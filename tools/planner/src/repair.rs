@@ -2,6 +2,7 @@
 //!
 //! Each takes the target with the fewest replicas. Evening out may redirect the move afterwards at no cost.
 
+use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -76,7 +77,7 @@ pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
     }
     replicas.sort_unstable();
     for (_, _, partition, from, reason) in replicas {
-        match choose_target(model, partition, from, model.placements[partition].racks_min, Limit::Max) {
+        match choose_evacuation_target(model, partition, from) {
             Ok(slot) => relocate(model, partition, from, slot, reason),
             Err(Obstacle::TooFewRacks | Obstacle::NoSpace) if lacks_brokers(model, partition, reason) => {
                 findings.add_unreachable(reason, Obstacle::TooFewBrokers, partition);
@@ -84,6 +85,23 @@ pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
             Err(obstacle) => findings.add_unreachable(reason, obstacle, partition),
         }
     }
+}
+
+/// A lost replica is rebuilt wherever there is space. A live one keeps the number of racks, and makes them
+/// less even only as far as the remaining brokers force it to.
+fn choose_evacuation_target(model: &Model, partition: usize, from: usize) -> Result<Slot, Obstacle> {
+    if matches!(model.nodes[from].state, BrokerState::Fenced { .. }) {
+        return choose_target(model, partition, from, Limit::Max, |_| true);
+    }
+    let keeps_count = |to: usize| !model.loses_rack(partition, from, to);
+    let staying = |to: usize| model.staying_in_rack(partition, from, to);
+    let least = OnceCell::new();
+    let least = || {
+        *least.get_or_init(|| candidates(model, partition).filter(|&to| keeps_count(to)).map(staying).min())
+    };
+    let suits =
+        |to| model.keeps_racks(partition, from, to) || (keeps_count(to) && Some(staying(to)) == least());
+    choose_target(model, partition, from, Limit::Max, suits)
 }
 
 /// Whether more replicas must move for this kind of reason than there are brokers to take them.
@@ -153,7 +171,7 @@ fn relieve(model: &mut Model, node: usize, disk: usize, replicas: &mut Vec<(u64,
         let local = model.new_slot(partition, node, limit);
         let target = match local.disk {
             Some(_) if model.nodes[node].takes_replicas() => Ok(local),
-            _ => choose_target(model, partition, node, model.placements[partition].racks_min, limit),
+            _ => choose_target(model, partition, node, limit, |to| model.keeps_racks(partition, node, to)),
         };
         match target {
             Ok(slot) => relocate(model, partition, node, slot, Reason::FullDisk(model.nodes[node].id)),
@@ -166,24 +184,31 @@ fn relieve(model: &mut Model, node: usize, disk: usize, replicas: &mut Vec<(u64,
 /// How many small replicas are added up to see whether a large one has to move anyway.
 const LOOKAHEAD_COUNT: usize = 256;
 
+/// Moves replicas out of a partition's fullest racks while a rack with two fewer has a broker for one.
 pub(crate) fn repair_racks(model: &mut Model, findings: &mut Findings) {
-    let targets = model.nodes.iter().filter(|node| node.takes_replicas());
-    let racks: BTreeSet<usize> = targets.filter_map(|node| node.rack).collect();
+    let mut racks: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for (index, node) in model.nodes.iter().enumerate().filter(|(_, node)| node.takes_replicas()) {
+        racks.entry(node.rack.unwrap_or(NO_RACK)).or_default().push(index);
+    }
     // While `broker.rack` is rolled out, the first broker with a rack would get a replica of everything.
-    if racks.contains(&NO_RACK) {
+    if racks.contains_key(&NO_RACK) {
         return;
     }
     for partition in 0..model.placements.len() {
         while let placement = &model.placements[partition]
             && placement.frozen.is_none()
-            && placement.racks_min < racks.len().min(placement.slots.len())
         {
-            let rack = |slot: &Slot| model.nodes[slot.node].rack;
-            let shares_rack =
-                |slot: &&Slot| placement.slots.iter().filter(|other| rack(other) == rack(slot)).count() > 1;
-            let sources = placement.slots.iter().filter(shares_rack).map(|slot| slot.node);
-            let Some(from) = sources.max_by_key(|&node| load(model, partition, node)) else { break };
-            match choose_target(model, partition, from, placement.racks_min + 1, Limit::Max) {
+            let nodes = placement.slots.iter().map(|slot| slot.node);
+            let rank = |&node: &usize| (model.in_rack(partition, node), load(model, partition, node));
+            let Some(from) = nodes.max_by_key(rank) else { break };
+            let improves = |to: usize| model.improves_racks(partition, from, to);
+            let has_target = |nodes: &Vec<usize>| {
+                improves(nodes[0]) && nodes.iter().any(|&to| placement.position(to).is_none())
+            };
+            if model.in_rack(partition, from) < 2 || !racks.values().any(has_target) {
+                break;
+            }
+            match choose_target(model, partition, from, Limit::Max, improves) {
                 Ok(slot) => relocate(model, partition, from, slot, Reason::Racks),
                 Err(obstacle) => {
                     findings.add_unreachable(Reason::Racks, obstacle, partition);
@@ -194,12 +219,13 @@ pub(crate) fn repair_racks(model: &mut Model, findings: &mut Findings) {
     }
 }
 
+/// Prefers the rack with the fewest replicas of the partition, among the nodes whose rack `suits`.
 fn choose_target(
     model: &Model,
     partition: usize,
     from: usize,
-    racks_min: usize,
     limit: Limit,
+    suits: impl Fn(usize) -> bool,
 ) -> Result<Slot, Obstacle> {
     let placement = &model.placements[partition];
     if let Some(obstacle) = placement.frozen {
@@ -211,12 +237,19 @@ fn choose_target(
         if !has_space && obstacle == Obstacle::NoSpace {
             return None;
         }
-        let racks_count = model.racks_after(partition, from, to);
-        obstacle =
-            obstacle.max(if racks_count < racks_min { Obstacle::TooFewRacks } else { Obstacle::NoSpace });
-        (racks_count >= racks_min && has_space).then(|| {
+        let suits = suits(to);
+        obstacle = obstacle.max(if suits { Obstacle::NoSpace } else { Obstacle::TooFewRacks });
+        (suits && has_space).then(|| {
+            let is_same_rack = model.nodes[to].rack == model.nodes[from].rack;
+            let others_count = model.in_rack(partition, to) - usize::from(is_same_rack);
             let is_tight = !model.has_space(partition, to, Limit::Target);
-            (Reverse(racks_count), is_tight, load(model, partition, to), to)
+            (
+                model.staying_in_rack(partition, from, to),
+                others_count,
+                is_tight,
+                load(model, partition, to),
+                to,
+            )
         })
     });
     ranked.min().map(|(.., to)| model.slot_on(partition, to, limit)).ok_or(obstacle)
@@ -229,8 +262,5 @@ fn load(model: &Model, partition: usize, node: usize) -> (u32, u32) {
 
 fn relocate(model: &mut Model, partition: usize, from: usize, slot: Slot, reason: Reason) {
     model.replace(partition, from, slot);
-    let racks_count = model.racks_count(&model.placements[partition].slots);
-    let placement = &mut model.placements[partition];
-    placement.racks_min = racks_count;
-    placement.reason.get_or_insert(reason);
+    model.placements[partition].reason.get_or_insert(reason);
 }

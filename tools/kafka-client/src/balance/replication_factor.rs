@@ -7,9 +7,9 @@ use crate::admin::reassignment_plan::Assignment;
 use crate::failure::Exception;
 use std::collections::BTreeMap;
 
-/// The new replicas of the partitions that change, for `admin::replicas::reassign`. They are spread over as
-/// many racks as possible, then evenly over the brokers. Out-of-sync replicas are removed first. Disk space
-/// and `min.insync.replicas` are not considered.
+/// The new replicas of the partitions that change, for `admin::replicas::reassign`. They are spread
+/// evenly over the racks, then over the brokers. Offline replicas are removed first, and lagging ones first
+/// among equally full racks. Disk space and `min.insync.replicas` are not considered.
 pub fn with_replication_factor(
     snapshot: &Snapshot,
     topic: &str,
@@ -43,7 +43,7 @@ pub fn with_replication_factor(
         if now.leader < 0 {
             return Err(Exception::kafka("LeaderNotAvailable", format!("{topic}-{} is offline.", now.index)));
         }
-        let mut replicas = now.replicas.clone();
+        let (name, mut replicas) = ((topic.to_owned(), now.index), now.replicas.clone());
         while replicas.len() < factor {
             let candidates = totals.keys().copied().filter(|id| !replicas.contains(id));
             let best = candidates.min_by_key(|id| (in_rack(&replicas, id), counts[id], totals[id]));
@@ -54,12 +54,14 @@ pub fn with_replication_factor(
         }
         while replicas.len() > factor {
             let rank = |id: &i32| {
-                (*id != now.leader, !now.isr.contains(id), !accepts(id), in_rack(&replicas, id), counts[id])
+                let lags = !now.isr.contains(id);
+                let is_offline = lags && snapshot.log(*id, &name).is_none();
+                (*id != now.leader, is_offline, !accepts(id), in_rack(&replicas, id), lags, counts[id])
             };
             let worst = (0..replicas.len()).max_by_key(|at| rank(&replicas[*at])).unwrap_or(0);
             *counts.entry(replicas.remove(worst)).or_default() -= 1;
         }
-        assignment.insert((topic.to_owned(), now.index), replicas);
+        assignment.insert(name, replicas);
     }
     Ok(assignment)
 }

@@ -121,6 +121,28 @@ fn racks_are_repaired_once_every_broker_has_one() {
 }
 
 #[test]
+fn three_replicas_in_one_of_two_racks_are_repaired_if_the_other_has_a_broker() {
+    check(&cluster("aaab", &[(&[0, 1, 2, 3], 1)]), &Goals::default(), &[]);
+    let mut cluster = cluster("aaabb", &[(&[0, 1, 2, 3], 10)]);
+    check(&cluster, &Goals::default(), &["t-0 to [0, 1, 4, 3]: repair rack placement"]);
+    cluster.brokers[4].dirs = vec![dir("/a", 75, 100)];
+    let cannot = "cannot repair rack placement: no suitable broker has enough disk space (t-0)";
+    check(&cluster, &Goals::default(), &[cannot]);
+}
+
+#[test]
+fn only_a_lost_replica_makes_the_racks_uneven_for_lack_of_space() {
+    let mut cluster = cluster("aabbab", &[(&[0, 1, 2, 3], 10)]);
+    cluster.brokers[0].dirs = vec![dir("/a", 85, 100)];
+    cluster.brokers[4].dirs = vec![dir("/a", 75, 100)];
+    check(&cluster, &Goals::default(), &["/a on broker 0 stays 85% full: no more replicas can move off it"]);
+    let goals = Goals { scope: Scope::Evacuate, ..leaving(0) };
+    check(&cluster, &goals, &["cannot empty broker 0: no suitable broker has enough disk space (t-0)"]);
+    fence(&mut cluster, 0);
+    check(&cluster, &goals, &["t-0 to [5, 1, 2, 3]: empty broker 0"]);
+}
+
+#[test]
 fn cordoned_broker_takes_leaderships_and_drained_broker_does_not() {
     let mut cluster = cluster("--", &[(&[0, 1], 1), (&[0], 1), (&[0], 1)]);
     cluster.brokers[1].dirs = vec![dir("/a", 1, 100)];

@@ -4,8 +4,10 @@ use protocol::Rng;
 
 use super::clusters::{brokers, for_seeds, partitions, topics, troubled};
 use super::optimum::least_bytes;
-use super::rules::{assert_within_one, balance, carry_out, find, ids, racks_count};
-use crate::{BrokerId, Cluster, FutureReplica, Goals, Move, Problem, Reason, Replica, Scope, plan};
+use super::rules::{assert_within_one, balance, carry_out, find, ids, rack_squares, racks_count};
+use crate::{
+    BrokerId, BrokerState, Cluster, FutureReplica, Goals, Move, Problem, Reason, Replica, Scope, plan,
+};
 
 #[test]
 fn plans_keep_the_rules_and_reach_or_report_each_goal() {
@@ -76,6 +78,45 @@ fn unequal_racks_are_repaired_and_even_within() {
         }
         assert_within_one(&cluster, &[1, 2], usize::MAX);
         assert_within_one(&cluster, &[3, 4, 5, 6], usize::MAX);
+    });
+}
+
+/// Checks each partition against every set of `usable` brokers.
+fn assert_racks_are_optimal(cluster: &Cluster, usable: &[BrokerId]) {
+    for partition in partitions(cluster) {
+        let subsets =
+            (0_u32..1 << usable.len()).filter(|bits| bits.count_ones() as usize == partition.replicas.len());
+        let squares = subsets.map(|bits| {
+            let chosen = usable.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+            rack_squares(cluster, &Vec::from_iter(chosen.map(|(_, id)| *id)))
+        });
+        assert_eq!(Some(rack_squares(cluster, &ids(partition))), squares.min(), "{:?}", ids(partition));
+    }
+}
+
+#[test]
+fn racks_are_as_even_as_their_live_brokers_allow_after_every_kind_of_move() {
+    for_seeds(60, |rng| {
+        let racks = ["aabbaabb", "ababbbab", "abbbbbab", "abcabcab", "aabbccca"][rng.below(5) as usize];
+        let mut all: Vec<BrokerId> = (0..8).collect();
+        let mut cluster = Cluster { brokers: brokers(racks), topics: topics(rng, 3, 6, &[2, 3, 4, 4, 5, 6]) };
+        assert_eq!(balance(&mut cluster, &Goals::default()).problems, []);
+        assert_racks_are_optimal(&cluster, &all);
+
+        // Every rack has two brokers or more, so one that leaves does not take its rack along.
+        let leaving = all.remove(rng.below(8) as usize);
+        let mut goals = Goals { leaving: vec![leaving], scope: Scope::Evacuate, ..Goals::default() };
+        assert_eq!(balance(&mut cluster, &goals).problems, []);
+        assert_racks_are_optimal(&cluster, &all);
+
+        let dead = all.remove(rng.below(7) as usize);
+        cluster.brokers[dead as usize].state = BrokerState::Fenced { for_ms: 1 };
+        for partition in cluster.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            partition.replicas.iter_mut().for_each(|replica| replica.in_sync = replica.broker != dead);
+        }
+        goals.replace_fenced_after_ms = Some(0);
+        assert_eq!(balance(&mut cluster, &goals).problems, []);
+        assert_racks_are_optimal(&cluster, &all);
     });
 }
 

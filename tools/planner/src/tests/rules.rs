@@ -68,6 +68,12 @@ pub fn racks_count(cluster: &Cluster, brokers: &[BrokerId]) -> usize {
     brokers.iter().map(|&id| &cluster.brokers[id as usize].rack).collect::<BTreeSet<_>>().len()
 }
 
+/// The sum of the squared replica counts per rack, which is least if the racks are even.
+pub fn rack_squares(cluster: &Cluster, brokers: &[BrokerId]) -> usize {
+    let rack = |id: &BrokerId| &cluster.brokers[*id as usize].rack;
+    brokers.iter().map(|id| brokers.iter().filter(|other| rack(other) == rack(id)).count()).sum()
+}
+
 /// Over the first `depth` replicas of each partition, so 1 is for preferred leaders.
 pub fn assert_within_one(cluster: &Cluster, brokers: &[BrokerId], depth: usize) {
     let each = cluster.topics.iter().map(|topic| topic.partitions.iter().collect::<Vec<_>>());
@@ -87,7 +93,13 @@ fn check(cluster: &Cluster, goals: &Goals, planned: &Move, old: &Partition) {
     assert!(planned.from != planned.to || !planned.dirs.is_empty());
     assert_eq!(planned.to.len(), planned.from.len());
     assert_eq!(planned.to.iter().collect::<BTreeSet<_>>().len(), planned.from.len());
-    assert!(racks_count(cluster, &planned.to) >= racks_count(cluster, &planned.from));
+    let removed = || planned.from.iter().filter(|id| !planned.to.contains(id));
+    let is_lost = |id: &BrokerId| matches!(cluster.brokers[*id as usize].state, BrokerState::Fenced { .. });
+    let (before, after) = (rack_squares(cluster, &planned.from), rack_squares(cluster, &planned.to));
+    if !removed().any(is_lost) {
+        assert!(racks_count(cluster, &planned.to) >= racks_count(cluster, &planned.from));
+        assert!(after <= before || removed().any(|id| goals.leaving.contains(id)), "{planned:?}");
+    }
     assert!(old.leader.is_some() && old.adding.is_empty() && old.removing.is_empty());
     assert!(old.replicas.iter().all(|replica| replica.future.is_none()));
     if planned.to[0] != planned.from[0] {
@@ -102,7 +114,7 @@ fn check(cluster: &Cluster, goals: &Goals, planned: &Move, old: &Partition) {
             assert!(for_ms >= goals.replace_fenced_after_ms.unwrap() && !planned.to.contains(&id));
         }
         Reason::FullDisk(_) => assert_eq!(goals.scope, Scope::All),
-        Reason::Racks => assert!(racks_count(cluster, &planned.to) > racks_count(cluster, &planned.from)),
+        Reason::Racks => assert!(after < before),
         Reason::Replicas => assert_ne!(goals.scope, Scope::Evacuate),
         Reason::Leaders => assert!(old.replicas.iter().all(|replica| replica.in_sync)),
     }

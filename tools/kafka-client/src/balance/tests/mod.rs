@@ -553,3 +553,19 @@ fn a_new_replication_factor_keeps_the_leader_and_spreads_over_racks() {
     assert_eq!(Vec::from_iter(plan(2).unwrap().into_values()), [[1, 4], [3, 2], [1, 3]]);
     assert!([0, 5].into_iter().all(|factor| plan(factor).unwrap_err().is("InvalidReplicationFactor")));
 }
+
+#[test]
+fn a_lower_replication_factor_keeps_racks_even_unless_a_replica_is_offline() {
+    let mut fake = Fake::new(4);
+    fake.create("t", [vec![1, 2, 3]]);
+    let plan = |fake: &mut Fake| {
+        fake.image.brokers.values_mut().for_each(|broker| broker.rack = Some((broker.id > 2).to_string()));
+        fake.tick();
+        fake.applied.topics.get_mut("t").unwrap().partitions[0].isr = vec![1, 2];
+        let snapshot = Snapshot::read(fake).unwrap();
+        Vec::from_iter(with_replication_factor(&snapshot, "t", 2).unwrap().into_values())
+    };
+    assert_eq!(plan(&mut fake), [[1, 3]]);
+    fake.set_running(3, false);
+    assert_eq!(plan(&mut fake), [[1, 2]]);
+}
