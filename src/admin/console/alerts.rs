@@ -156,7 +156,7 @@ const RULES: &[Rule] = &[
         condition: Condition::Above(0.0),
         title: "cannot balance the cluster",
         cause: "A move cannot finish, a goal is out of reach, or a setting is invalid. Its log says which.",
-        manual: "balancer.md#states",
+        manual: "balancing.md#states",
     },
     Rule {
         kind: "certificate_expiring",

@@ -211,7 +211,7 @@ export interface BalancerMove {
 
 /** `GET node/balancer`: the automatic balancer. Needs Describe on the cluster, and omits topics that ACLs hide. */
 export interface Balancer {
-  /** On this node. `docs/balancer.md` explains each. */
+  /** On this node. `docs/balancing.md` explains each. */
   state: "off" | "standby" | "balanced" | "moving" | "waiting" | "stalled";
   /** The broker that runs it. Only that broker has the moves and figures. Always null on a controller-only node. */
   activeBroker: number | null;
