@@ -51,12 +51,12 @@ fn report(dir: &Path) -> io::Result<(String, u8)> {
     let log_dir = if is_partition { dir.parent().unwrap_or(&dir) } else { &dir };
     let found = open_log_dir(&StdDisk, log_dir)?;
     if found.partitions.is_empty() && matches!(MetaProperties::read(log_dir), Ok(None)) {
-        return Err(io::Error::other("neither meta.properties nor partitions: it is no log directory"));
+        return Err(io::Error::other("neither meta.properties nor partitions: it is not a log directory"));
     }
     let image = shards::examine::image(&StdDisk, log_dir);
     let mut out = String::new();
     if LogDirs::is_in_use(log_dir) {
-        out += "A broker runs on it: what it is writing may look like damage.\n";
+        out += "A broker runs on it: writes in flight may look like corruption.\n";
     }
     let is_corrupt = if is_partition {
         let partition = found.partitions.iter().find(|partition| partition.path == dir);
@@ -125,18 +125,18 @@ impl LogScan {
         }
         if let Some((from, bytes)) = self.whole.cut {
             faults.push(format!(
-                "{bytes} bytes at the end, from offset {from} on, are an unfinished or damaged batch"
+                "{bytes} bytes at the end, from offset {from} on, are an incomplete or corrupt batch"
             ));
         }
         if !self.sidecars.distrusted.is_empty() {
             let segments: Vec<String> = self.sidecars.distrusted.iter().map(ToString::to_string).collect();
             faults.push(format!(
-                "indexes that do not fit, of the segments {}: a start makes them anew",
+                "invalid indexes of the segments {}: a start rebuilds them",
                 segments.join(" ")
             ));
         }
         if self.whole.epochs_rebuilt {
-            faults.push("leader-epoch-checkpoint cannot be read: a start makes it anew".to_owned());
+            faults.push("leader-epoch-checkpoint cannot be read: a start rebuilds it".to_owned());
         }
         faults
     }
@@ -153,7 +153,7 @@ fn quorum_faults(partition: &PartitionDir) -> Vec<String> {
         if name == "quorum-state" && raft::quorum_state::read(&bytes()).is_err() {
             faults.push(format!("{name} cannot be read"));
         } else if name.ends_with(raft::snapshot::SUFFIX) && raft::snapshot::read(&bytes()).is_err() {
-            faults.push(format!("the snapshot {name} is damaged"));
+            faults.push(format!("the snapshot {name} is corrupt"));
         }
     }
     faults
@@ -182,7 +182,7 @@ fn of(offsets: &Option<Vec<PartitionOffset>>, name: &DirName) -> Option<Offset> 
 fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String) -> bool {
     let identity = match MetaProperties::read(dir) {
         Ok(Some(meta)) => meta.summary(),
-        Ok(None) => "no meta.properties: nobody has formatted it".to_owned(),
+        Ok(None) => "no meta.properties: it is not formatted".to_owned(),
         Err(why) => why,
     };
     let stop = match found.clean_shutdown {
@@ -192,13 +192,13 @@ fn describe_log_dir(dir: &Path, found: &LogDir, image: &Image, out: &mut String)
     let _ = writeln!(out, "{}: {identity}; {stop}", dir.display());
     let mut is_corrupt = false;
     for file in found.unreadable() {
-        let _ = writeln!(out, "  {} cannot be read: a start begins it anew", file.file_name());
+        let _ = writeln!(out, "  {} cannot be read: a start recreates it", file.file_name());
         is_corrupt = true;
     }
     for name in &found.odd {
         let _ = writeln!(
             out,
-            "  {name}: no partition's directory; a start leaves it alone, and Kafka does not start"
+            "  {name}: not a partition directory; a start ignores it, and Kafka does not start"
         );
     }
     let name_of = |partition: &PartitionDir| {

@@ -70,12 +70,8 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
         if LogDirs::is_in_use(dir) {
             found.errors.push(format!("{}: a broker runs on it; stop it first", dir.display()));
         }
-        let none = || {
-            format!(
-                "{}: no meta.properties; nobody has formatted it, or it is no log directory",
-                dir.display()
-            )
-        };
+        let none =
+            || format!("{}: no meta.properties; it is not formatted, or not a log directory", dir.display());
         let meta = MetaProperties::read(dir)?.ok_or_else(none)?;
         let first = first.get_or_insert_with(|| meta.clone());
         meta.verify(dir, &first.cluster_id, first.node_id)?;
@@ -173,9 +169,10 @@ fn missing(image: &Image, node_id: i32, dirs: &[LogDir], found: &mut Findings) {
     };
     for (topic, index, partition) in image.partitions() {
         if partition.replicas.iter().any(|replica| replica.0 == node_id) && !is_here(&topic.name, index) {
-            found
-                .changes
-                .push(format!("{}-{index}: lies in none of these directories, and begins anew", topic.name));
+            found.changes.push(format!(
+                "{}-{index}: is in none of these directories, and is created empty",
+                topic.name
+            ));
         }
     }
 }
@@ -190,11 +187,11 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
     for partition in &found.partitions {
         let name = &partition.name;
         for fault in quorum_faults(partition) {
-            add_line(partition, fault + "; a start does without it");
+            add_line(partition, fault + "; a start ignores it");
         }
         match name.kind {
             DirKind::Delete => {
-                add_line(partition, "deleted already, is removed".to_owned());
+                add_line(partition, "marked for deletion, and is removed".to_owned());
                 continue;
             }
             DirKind::Current if name.topic != names::METADATA_TOPIC => {}
@@ -210,8 +207,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         if !is_placed {
             add_line(
                 partition,
-                "the metadata places no such partition here: set aside as a stray, its records are kept"
-                    .to_owned(),
+                "the metadata has no such partition: renamed as a stray, its records are kept".to_owned(),
             );
             continue;
         }
@@ -264,7 +260,10 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         out.changes.push(format!("{}: {whole} partitions keep every record ({how})", dir.display()));
     }
     if leftovers > 0 {
-        out.changes.push(format!("{}: {leftovers} files that Kafka has given up are removed", dir.display()));
+        out.changes.push(format!(
+            "{}: {leftovers} files that Kafka has marked for deletion are removed",
+            dir.display()
+        ));
     }
 }
 
@@ -289,7 +288,7 @@ fn truncations(
         lines.push(format!("all records: the log start offset {} is above the log end", loaded.log_start));
     } else if let Some((from, end)) = report.unconfirmed_start {
         lines.push(format!(
-            "offsets {from} to {}, which only {} calls deleted",
+            "offsets {from} to {}, which are deleted only according to {}",
             end.0 - 1,
             names::LOG_STARTS
         ));

@@ -287,7 +287,7 @@ fn inspect_takeover_rejects_an_invalid_metadata_record() {
 fn inspect_accepts_untrimmed_indexes_after_a_crash() {
     let node = unpacked("static-killed-3");
     let (_, text) = inspect(&[&node.folder().join("data")]);
-    assert!(text.contains("no clean stop") && !text.contains("indexes that do not fit"), "{text}");
+    assert!(text.contains("no clean stop") && !text.contains("invalid indexes"), "{text}");
 }
 
 #[test]

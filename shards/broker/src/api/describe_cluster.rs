@@ -44,7 +44,7 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     }
     if here == CONTROLLERS && !cx.client.allows_cluster(cx.node, AclOperation::Alter) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        let error_message = Some("Only who may alter the cluster is told of its controllers.".into());
+        let error_message = Some("Describing the controllers needs ALTER on the cluster.".into());
         return cx.respond(DescribeClusterResponse { error_code, error_message, ..Default::default() });
     }
     if let Err(rejection) = check(here, version, request.endpoint_type) {
