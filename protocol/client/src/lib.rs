@@ -3,6 +3,8 @@
 //! It has one socket with ordered requests and responses, and no retries, metadata cache, leader discovery or
 //! background threads. Tests can send malformed requests with `send_frame` and `send_bytes`.
 
+#![forbid(unsafe_code)]
+
 mod connection;
 mod error;
 mod records;
