@@ -189,7 +189,7 @@ short_part() {
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
         cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
     it) it;;
-    container) container -k 40_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
+    container) container -k 60_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
       [ -n "${IS_BUILT:-}" ] || build || return

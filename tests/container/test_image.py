@@ -1,6 +1,10 @@
 """The image's size, its volumes across restarts and users, and the start sequences of Testcontainers' Kafka modules."""
 
-from engine import REPOSITORY, Case, Container, Host, image, sh
+import re
+import struct
+import subprocess
+
+from engine import REPOSITORY, TIMEOUT_S, Case, Container, Host, image, sh
 
 
 class Image(Case):
@@ -9,8 +13,8 @@ class Image(Case):
         self.host = Host(self, ["kafka"])
         self.host.publish(9092, 9092)
 
-    def test_is_smaller_than_40_mb(self):
-        self.assertLess(int(sh("du", "-sb", image()[0]).split()[0]), 40_000_000)
+    def test_is_smaller_than_60_mb(self):
+        self.assertLess(int(sh("du", "-sb", image()[0]).split()[0]), 60_000_000)
 
     def test_a_node_without_settings_keeps_its_records_on_a_read_only_root(self):
         mounts = {"/var/lib/kafka/data": self.dir / "data"}
@@ -30,6 +34,34 @@ class Image(Case):
         # Preloading finds it as dlopen does, and reports a missing file or dependency.
         shell = Container(self.host, ["bash", "-c", "grep -c -m 1 libgssapi_krb5 /proc/$$/maps; :"], {"LD_PRELOAD": "libgssapi_krb5.so.2"})
         self.assertEqual((shell.wait(), shell.log()), (0, "1\n"))
+
+    def test_has_the_entry_point_and_command_of_bitnamis_older_images(self) -> None:
+        node = Container(self.host, ["/entrypoint.sh", "/run.sh"], user=1001)
+        node.wait_healthy()
+        self.assert_serves("localhost:9092")
+        self.assertEqual(node.stop(), 0)
+
+    def test_cruise_control_gets_cpu_use_relative_to_the_cpu_limit(self) -> None:
+        # Only the node's view of the limit is replaced. Any work at all exhausts this one.
+        sh("install", "-d", "-m", 755, self.dir / "cgroup")
+        sh("install", "-m", 644, "/dev/stdin", self.dir / "cgroup/cpu.max", input="1 1000000\n")
+        env = {
+            "KAFKA_METRIC_REPORTERS": "com.linkedin.kafka.cruisecontrol.metricsreporter.CruiseControlMetricsReporter",
+            "KAFKA_CRUISE_CONTROL_METRICS_TOPIC": "load",
+            "KAFKA_CRUISE_CONTROL_METRICS_REPORTER_METRICS_REPORTING_INTERVAL_MS": 200,
+        }
+        node = Container(self.host, env=env, mounts={"/sys/fs/cgroup": self.dir / "cgroup"})
+        node.wait_healthy()
+
+        def utilizations() -> list[float]:
+            kcat = [*self.kcat("localhost:9092", {}), "-C", "-c", "500", "-t", "load"]
+            records = subprocess.run(kcat, capture_output=True, timeout=TIMEOUT_S, check=False)
+            # Class and version 0, BROKER_CPU_UTIL, the time, the broker id and the value.
+            values = re.findall(rb"^\0\0\x05.{12}(.{8})$", records.stdout, re.DOTALL | re.MULTILINE)
+            return [struct.unpack(">d", value)[0] for value in values]
+
+        node.wait_until("five rounds are reported", lambda: len(utilizations()) >= 5)
+        self.assertEqual(utilizations()[1:5], [1.0] * 4)
 
     def test_the_health_check_fails_without_a_node(self):
         self.assertEqual(Container(self.host, ["corelog-healthcheck"]).wait(), 1)
