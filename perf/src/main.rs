@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use perf::generator::endpoint::Endpoint;
 use perf::measurements::beside::{self, Pace, Run};
 use perf::measurements::cluster::{controllers, failover, replicated, trouble};
-use perf::measurements::headline::{self, ROWS, Row, keyed, pages, results::Results};
+use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
     compaction, console, cores, groups, growth, idle, many, planning, recovery, runtimes, scrape, search,
@@ -15,6 +15,7 @@ use perf::measurements::{
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
+use perf::rig::results::Results;
 use perf::rig::servers::{self, Server};
 use perf::rig::workload::{self, Shape, Workload};
 use perf::rig::{self, Setup};
@@ -227,7 +228,7 @@ impl<'a> Options<'a> {
     }
 
     /// Removes the run's data, then prints and saves its report.
-    fn conclude(&self, setup: &Setup, report: io::Result<impl Report>) -> io::Result<()> {
+    fn conclude(&self, setup: &Setup, report: io::Result<Report>) -> io::Result<()> {
         let removed = std::fs::remove_dir_all(&setup.dir);
         let report = report?;
         removed?;

@@ -75,6 +75,11 @@ impl Outcome {
         self.latencies.value_at_quantile(quantile)
     }
 
+    #[must_use]
+    pub fn quantile_ms(&self, quantile: f64) -> f64 {
+        self.quantile(quantile) as f64 / 1e3
+    }
+
     /// Whether an open loop reached 99 % of its rate. Below that, its latencies are meaningless.
     #[must_use]
     pub fn held_rate(&self) -> bool {

@@ -41,6 +41,37 @@ pub struct ProduceLoad {
     pub until: Until,
 }
 
+impl Until {
+    /// Measures for `seconds`, after a warm-up of a quarter of that.
+    #[must_use]
+    pub fn seconds(seconds: f64) -> Self {
+        let counted = (seconds * SECOND as f64) as u64;
+        Self::Time { warm: counted / 4, counted }
+    }
+}
+
+impl ProduceLoad {
+    /// A closed loop with a connection for each partition, and five requests in flight as in Kafka's producer.
+    pub fn new(at: impl Into<Endpoint>, topic: Topic, batch: Batch, until: Until) -> Self {
+        let connections = topic.partitions as usize;
+        Self {
+            at: at.into(),
+            topic,
+            batch,
+            connections,
+            in_flight: 5,
+            producers: Vec::new(),
+            rate: None,
+            until,
+        }
+    }
+}
+
+/// Appends `count` batches to every partition.
+pub fn fill(at: impl Into<Endpoint>, topic: &Topic, batch: Batch, count: usize) -> io::Result<()> {
+    run(&ProduceLoad::new(at, topic.clone(), batch, Until::Count(count as u64))).map(drop)
+}
+
 impl Frame for ProduceFrame {
     fn bytes(&self) -> &[u8] {
         ProduceFrame::bytes(self)

@@ -5,7 +5,6 @@
 //! segment. Invariant: every server gets byte-identical records.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -17,16 +16,17 @@ use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProdu
 use protocol::compress::{Codec, Compression};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Rng, Timestamp};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::clock::{self, SECOND};
-use crate::generator::template::{self, Batch, PRODUCE_VERSION, Topic};
+use crate::generator::template::{self, PRODUCE_VERSION, Topic};
 use crate::measurements::beside::load::{self, MixedLoad};
-use crate::rig::baseline::{Baseline, WarmUp};
+use crate::rig::baseline::Baseline;
 use crate::rig::machine::{CpuTime, PageCache};
-use crate::rig::report::{self, RunInfo};
-use crate::rig::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION, Plan, RunningServer, Server};
-use crate::rig::table::{Table, cells};
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::report::{self, Against, Report};
+use crate::rig::results::{cpu_shares, push};
+use crate::rig::servers::{Plan, RunningServer, Server};
 use crate::rig::workload::{self, Shape, Workload, connect, create_topic, wait_for_end};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time};
 use crate::sys::{self, Cpus};
@@ -69,25 +69,6 @@ pub struct Compacted {
     pub cpu: f64,
 }
 
-#[derive(Clone, Debug)]
-pub struct Measurement {
-    pub server: Server,
-    pub compacted: Vec<Compacted>,
-    /// Small produces while nothing else happens, and while a log is compacted.
-    pub quiet: (load::Measurement, CpuTime),
-    pub beside: (load::Measurement, CpuTime),
-    /// The share of the `beside` measurement in which the cleaner was running.
-    pub covered: f64,
-    pub warm_up: Option<WarmUp>,
-}
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    results: Vec<Measurement>,
-}
-
 /// A short backoff, so that the log cleaner starts at once.
 pub(crate) const BACKOFF: (&str, &str) = ("log.cleaner.backoff.ms", "100");
 /// Corelog writes the cleaner checkpoint, which shows the end of a compaction, together with the high
@@ -108,25 +89,33 @@ const IN_FLIGHT: usize = 5;
 const TIMEOUT: u64 = 120 * SECOND;
 /// A fixed record timestamp keeps the input byte-identical.
 const TIME: Timestamp = Timestamp(1_790_596_800_000);
-/// The goal for the p99 during compaction, as a multiple of the quiet p99.
-const P99_TIMES_MAX: f64 = 2.0;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
     let setup = &run.setup;
-    let info = setup.begin()?;
-    let mut report = Report { info, run: run.clone(), results: Vec::new() };
-    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    let method = format!(
+        "{} MiB of records (before compression) in batches of {} KiB, {VERSION_COUNT} for each key on average, in {SEGMENT_COUNT} \
+         segments; then the topic's policy becomes `compact`. Server on CPU 0. The bytes are those of the closed segments, and the \
+         CPU time is that of the whole process. Then {RATE} produces of one small record a second run alone, and while a log is \
+         compacted on the same CPU for `covered_percent` of their time. *Undisturbed* leaves out those that were in flight while \
+         the host had taken a CPU away for 3 ms or more.",
+        run.mib,
+        BATCH_SIZE >> 10
+    );
+    let mut report = setup.begin("compaction", "Compaction", &method)?;
+    report.baseline = Some(run.baseline);
+    report.fields["seen"] = json!([]);
+    report.goal("beside", "undisturbed_p99_ms", Against::Row("quiet"), AtMost(2.0));
+    report.goal("beside", "covered_percent", Against::Nothing, AtLeast(100.0));
+    let mut cache = setup.page_cache()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in setup.brokers() {
         let mut plan = setup.plan(server.name(), Some(SERVER_CPU))?;
-        plan.settings = [BACKOFF, CHECKPOINTS].map(|(key, value)| (key, value.to_owned())).to_vec();
+        plan.set([BACKOFF, CHECKPOINTS]);
         run.baseline.tune(&mut plan);
-        let result = measure_server(run, server, &plan, cache.as_mut());
+        let result = measure_server(run, server, &plan, cache.as_mut(), &mut report);
         fs::remove_dir_all(&plan.dir)?;
-        let result = result?;
-        println!("{}", result.lines());
-        report.results.push(result);
+        result?;
     }
     Ok(report)
 }
@@ -136,7 +125,8 @@ fn measure_server(
     server: Server,
     plan: &Plan,
     cache: Option<&mut PageCache>,
-) -> io::Result<Measurement> {
+    report: &mut Report,
+) -> io::Result<()> {
     let running = server.start(plan)?;
     let mut warmed = run.baseline.warm_on(&[&running], || {
         for input in INPUTS {
@@ -163,14 +153,8 @@ fn measure_server(
     let compacted = warmed.during(|| compacted.collect::<io::Result<Vec<_>>>())?;
 
     let topic = create_topic(&mut connection, "produced", 4)?;
-    let small = |seconds: f64| MixedLoad {
-        at: running.at,
-        small: (topic.clone(), Batch::new(1, 100)),
-        rate: RATE,
-        readers: None,
-        filler: None,
-        stuck_count: 0,
-        time: (SECOND / 4, (seconds * SECOND as f64) as u64),
+    let small = |seconds: f64| {
+        MixedLoad::small(running.at, topic.clone(), RATE, (SECOND / 4, (seconds * SECOND as f64) as u64))
     };
     // The measurement must end before the compaction does, which now shares its CPU with the produces.
     let seconds = run.seconds.min(0.8 * LONG_COUNT as f64 * compacted[0].took - 0.5).max(0.5);
@@ -187,7 +171,22 @@ fn measure_server(
     })?;
     long.wait()?;
     let covered = ((long.last_change()? - begin) / (end - begin)).clamp(0.0, 1.0);
-    Ok(Measurement { server, compacted, quiet, beside, covered, warm_up: warmed.warm_up() })
+    let mut seen = json!({ "server": server.name(), "covered": covered });
+    for log @ Compacted { input, before, after, took, cpu } in &compacted {
+        let sizes = [("before_mb", *before as f64 / 1e6), ("after_mb", *after as f64 / 1e6)];
+        let figures = [("mb_per_cpu_s", log.rate()), ("took_s", *took), ("cpu_s", *cpu)];
+        report.add(input.title, server, &[&sizes[..], &figures].concat());
+        let log = json!({ "input": input.title, "before": before, "after": after, "seconds": took, "cpu_seconds": cpu });
+        push(&mut seen["compacted"], log);
+    }
+    for (row, (result, cpu)) in [("quiet", quiet), ("beside", beside)] {
+        report.add(row, server, &[result.figures(), cpu_shares(&result.small, &cpu)].concat());
+        seen[row] = report::sample(&result.small, &cpu);
+    }
+    report.add("beside", server, &[("covered_percent", 100.0 * covered)]);
+    report.push("seen", seen);
+    report.warm_ups.extend(warmed.warm_up());
+    Ok(())
 }
 
 /// Writes a new log and has it compacted, between `on_window(false)` and `on_window(true)`. All CPU time of
@@ -348,161 +347,5 @@ impl Compacted {
     /// MB (10^6 bytes) compacted per CPU second.
     pub(crate) fn rate(&self) -> f64 {
         self.before as f64 / 1e6 / self.cpu.max(0.01)
-    }
-}
-
-impl Measurement {
-    /// The p99 during compaction divided by the quiet p99.
-    fn times(&self) -> f64 {
-        let p99 = |result: &load::Measurement| result.undisturbed.quantile(0.99).max(1) as f64;
-        p99(&self.beside.0) / p99(&self.quiet.0)
-    }
-
-    #[must_use]
-    pub fn lines(&self) -> String {
-        let mut text = String::new();
-        for one in &self.compacted {
-            text += &format!(
-                "{:<8} {:<22} {:.0} MB to {:.0} MB in {:.1} s, {:.0} MB/s of CPU time\n",
-                self.server.name(),
-                one.input.title,
-                one.before as f64 / 1e6,
-                one.after as f64 / 1e6,
-                one.took,
-                one.rate(),
-            );
-        }
-        text += &format!("{:<8} quiet                  {}\n", self.server.name(), self.quiet.0.small.line());
-        text + &format!("{:<8} beside a compaction    {}", self.server.name(), self.beside.0.small.line())
-    }
-}
-
-impl Report {
-    fn warm_up(&self) -> Option<WarmUp> {
-        self.results.iter().find_map(|result| result.warm_up)
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Compaction";
-    const FILE_STEM: &'static str = "compaction";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "{} MiB of records (before compression) in batches of {} KiB, of each key {VERSION_COUNT} on average, in {SEGMENT_COUNT} \
-             segments; then the topic's policy becomes `compact`. Server on CPU 0. A rate is that of the bytes in closed segments to \
-             the CPU time that the whole process takes for them. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP}, `{KAFKA_OPTIONS}`) \
-             is warmed on such logs.\n",
-            self.run.mib,
-            BATCH_SIZE >> 10,
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "records",
-                "server",
-                "MB before",
-                "MB after",
-                "seconds",
-                "CPU seconds",
-                "MB/s per core",
-                "of Kafka's"
-            ],
-        );
-        let kafka = self.results.iter().find(|result| result.server == Server::Kafka);
-        for (number, input) in INPUTS.iter().enumerate() {
-            for result in &self.results {
-                let one = &result.compacted[number];
-                table.push(cells![
-                    input.title,
-                    result.server.name(),
-                    format!("{:.1}", one.before as f64 / 1e6),
-                    format!("{:.1}", one.after as f64 / 1e6),
-                    format!("{:.1}", one.took),
-                    format!("{:.2}", one.cpu),
-                    format!("{:.0}", one.rate()),
-                    kafka.map_or(String::new(), |kafka| format!(
-                        "{:.1}",
-                        one.rate() / kafka.compacted[number].rate()
-                    ))
-                ]);
-            }
-        }
-        writeln!(
-            out,
-            "\n{RATE} produces of one small record a second, alone and while a log is compacted on the same CPU. Those that were \
-             in flight while the host had taken a CPU away for 3 ms and more are left out:\n"
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "server",
-                "p50 quiet, us",
-                "p50 beside",
-                "p99 quiet",
-                "p99 beside",
-                "times",
-                "wanted",
-                "met?",
-                "max beside",
-                "left out",
-                "compacted meanwhile",
-                "steal"
-            ],
-        );
-        for result in &self.results {
-            let (quiet, beside) = (&result.quiet.0, &result.beside.0);
-            let held =
-                if quiet.small.held_rate() && beside.small.held_rate() { "" } else { ", rate not held" };
-            let met = match result.server {
-                Server::Kafka => "",
-                _ if held.is_empty() && result.covered == 1.0 && result.times() <= P99_TIMES_MAX => "yes",
-                _ => "no",
-            };
-            table.push(cells![
-                result.server.name(),
-                quiet.undisturbed.quantile(0.5),
-                beside.undisturbed.quantile(0.5),
-                quiet.undisturbed.quantile(0.99),
-                beside.undisturbed.quantile(0.99),
-                format!("{:.1}", result.times()),
-                format!("at most {P99_TIMES_MAX}"),
-                met,
-                format!("{}{held}", beside.undisturbed.latencies.max()),
-                format!("{:.1} %", 100.0 * beside.disturbed_share()),
-                format!("{:.0} %", 100.0 * result.covered),
-                format!("{:.1} %", 100.0 * result.beside.1.steal_share())
-            ]);
-        }
-        self.run.baseline.put_section(out, self.warm_up().as_slice())
-    }
-
-    fn figures(&self) -> Option<Value> {
-        let results = self.results.iter().map(|result| {
-            let compacted = result.compacted.iter().map(|one| {
-                json!({
-                    "input": one.input.title,
-                    "before": one.before,
-                    "after": one.after,
-                    "seconds": one.took,
-                    "cpu_seconds": one.cpu,
-                })
-            });
-            json!({
-                "server": result.server.name(),
-                "compacted": compacted.collect::<Vec<_>>(),
-                "quiet": report::figures(&result.quiet.0.small, &result.quiet.1),
-                "beside": report::figures(&result.beside.0.small, &result.beside.1),
-                "covered": result.covered,
-            })
-        });
-        Some(
-            json!({ "seen": results.collect::<Vec<_>>(), "baseline": self.run.baseline.figures(self.warm_up().as_slice()) }),
-        )
     }
 }

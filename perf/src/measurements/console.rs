@@ -5,31 +5,24 @@
 //! without a console and with one page open. The turn without it lets the console's caches expire, so each
 //! page opens cold.
 
-use std::fmt::Write as _;
-use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::clock::{self, SECOND};
 use crate::generator::outcome::Outcome;
-use crate::generator::template::{Batch, Topic};
+use crate::generator::template::Topic;
 use crate::measurements::beside::load::{self, MixedLoad};
 use crate::measurements::groups::offsets;
 use crate::measurements::many::{create_large_topic, produce_to_all};
 use crate::rig::machine::CpuUsage;
-use crate::rig::report::{self, RunInfo, met};
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
+use crate::rig::results::Figures;
 use crate::rig::servers::Server;
-use crate::rig::table::{Table, cells};
 use crate::rig::workload::{connect, create_topic};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, http_get};
 use crate::sys::{self, Cpus};
-
-pub struct Report {
-    info: RunInfo,
-    rounds: usize,
-    /// In the order of `PAGES`.
-    pages: Vec<Measured>,
-}
 
 /// The results of one page over all rounds.
 #[derive(Default)]
@@ -62,42 +55,46 @@ const PRODUCE_RATE: f64 = 5000.0;
 const TURN_SECONDS: u64 = 5;
 /// The wait for the first checkpoints of the new partitions.
 const SETTLE: Duration = Duration::from_secs(6);
-const WAIT_MAX: u64 = SECOND;
-const P99_RATIO_MAX: f64 = 1.1;
 
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
-    let info = setup.begin()?;
+    let method = format!(
+        "{TOPICS_COUNT} topics of {PARTITIONS_COUNT} partitions, and for each a group with offsets and no members. One shard shares \
+         CPU 0 with the console. A client on CPU 1 sends {PRODUCE_RATE} produces of 100 B a second: {TURN_SECONDS} s without a \
+         console, then {TURN_SECONDS} s while a page's routes are polled. Each figure is of all {rounds} rounds. The browser's own \
+         time is not included. Produces are left out while the host has taken the virtual machine's CPUs."
+    );
+    let mut report = setup.begin("console", "The web console", &method)?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let mut plan = setup.plan("console", Some(SERVER_CPU))?;
-    let admin = SocketAddr::from(([127, 0, 0, 1], free_port()?));
-    plan.settings.push(("corelog.admin.listener", admin.to_string()));
+    let admin = plan.add_admin_listener()?;
     let running = Server::Corelog.start(&plan)?;
     let produced = populate(running.at)?;
     sys::sync_filesystem(&std::fs::File::open(&plan.dir)?)?;
     std::thread::sleep(SETTLE);
-    let load = MixedLoad {
-        at: running.at,
-        small: (produced.clone(), Batch::new(1, 100)),
-        rate: PRODUCE_RATE,
-        readers: None,
-        filler: None,
-        stuck_count: 0,
-        time: (0, TURN_SECONDS * SECOND),
-    };
+    let load = MixedLoad::small(running.at, produced, PRODUCE_RATE, (0, TURN_SECONDS * SECOND));
+    let mut all = Measured::default();
     let mut pages: Vec<Measured> = PAGES.iter().map(|_| Measured::default()).collect();
     for _ in 0..rounds {
         for ((_, routes), page) in PAGES.iter().zip(&mut pages) {
             for (side, routes) in [&[][..], routes].into_iter().enumerate() {
                 let before = CpuUsage::of(running.pid, "shard");
                 let (result, wait_max) = turn(&load, admin, routes)?;
-                page.shard[side] += CpuUsage::of(running.pid, "shard").since(before).nanos;
-                page.produces[side].add(&result.undisturbed);
-                page.wait_max = page.wait_max.max(wait_max);
+                let nanos = CpuUsage::of(running.pid, "shard").since(before).nanos;
+                for (page, count) in [(&mut *page, 1), (&mut all, PAGES.len() as u64)] {
+                    page.shard[side] += nanos / count;
+                    page.produces[side].add(&result.undisturbed);
+                    page.wait_max = page.wait_max.max(wait_max);
+                }
             }
         }
     }
     running.kill()?;
-    Ok(Report { info, rounds, pages })
+    for (title, page) in PAGES.iter().map(|(title, _)| *title).zip(&pages).chain([("All pages", &all)]) {
+        report.add(title, Server::Corelog, &page.figures(rounds as u64 * TURN_SECONDS));
+        report.goal(title, "p99_ms", Against::Own("quiet_p99_ms"), AtMost(1.1));
+    }
+    report.goal("All pages", "longest_response_ms", Against::Nothing, AtMost(1000.0));
+    Ok(report)
 }
 
 /// Creates the topics and the groups. Returns another topic, for the produces.
@@ -136,89 +133,22 @@ fn poll(admin: SocketAddr, route: &str, interval_seconds: u64) -> io::Result<u64
     for second in (0..TURN_SECONDS).step_by(interval_seconds as usize) {
         std::thread::sleep(Duration::from_nanos((start + second * SECOND).saturating_sub(clock::now())));
         let begin = clock::now();
-        get(admin, route)?;
+        http_get(admin, &format!("/console/api/{route}"))?;
         wait_max = wait_max.max(clock::now() - begin);
     }
     Ok(wait_max)
 }
 
-/// Returns the body of the response to one of the console's routes.
-pub(super) fn get(admin: SocketAddr, route: &str) -> io::Result<String> {
-    let (mut stream, mut response) = (TcpStream::connect(admin)?, String::new());
-    stream.write_all(format!("GET /console/api/{route} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes())?;
-    stream.read_to_string(&mut response)?;
-    match response.split_once("\r\n\r\n") {
-        Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(body.to_owned()),
-        _ => Err(io::Error::other(format!("{route}: {response}"))),
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "The web console";
-    const FILE_STEM: &'static str = "console";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "{TOPICS_COUNT} topics of {PARTITIONS_COUNT} partitions, and for each a group with offsets and no members. One shard \
-             shares CPU 0 with the console. A client on CPU 1 sends {PRODUCE_RATE} produces of 100 B a second: {TURN_SECONDS} s \
-             without a console, then {TURN_SECONDS} s while a page's routes are polled, in {} rounds. The browser's own time is not \
-             included. Produces are left out while the host has taken the virtual machine's CPUs.\n",
-            self.rounds
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "Page",
-                "Longest response, ms",
-                "Added time of the shard, ms a second",
-                "p99 without, us",
-                "p99 with, us",
-                "Ratio",
-                "p99.9 without, us",
-                "p99.9 with, us"
-            ],
-        );
-        let mut all = Measured::default();
-        for page in &self.pages {
-            all.wait_max = all.wait_max.max(page.wait_max);
-            for side in 0..2 {
-                all.shard[side] += page.shard[side] / self.pages.len() as u64;
-                all.produces[side].add(&page.produces[side]);
-            }
-        }
-        let titles = PAGES.iter().map(|(title, _)| *title).chain(["All pages"]);
-        for (title, page) in titles.zip(self.pages.iter().chain([&all])) {
-            let added_ms = (page.shard[1] as f64 - page.shard[0] as f64) / 1e6;
-            let [without, with] = &page.produces;
-            table.push(cells![
-                title,
-                page.wait_max / 1_000_000,
-                format!("{:.1}", added_ms / (self.rounds as u64 * TURN_SECONDS) as f64),
-                without.quantile(0.99),
-                with.quantile(0.99),
-                format!("{:.2}", page.p99_ratio()),
-                without.quantile(0.999),
-                with.quantile(0.999)
-            ]);
-        }
-        writeln!(
-            out,
-            "\nEvery response within a second: {}. The p99 rises by at most 10 % over all pages: {}; with each page: {}.",
-            met(all.wait_max <= WAIT_MAX),
-            met(all.p99_ratio() <= P99_RATIO_MAX),
-            met(self.pages.iter().all(|page| page.p99_ratio() <= P99_RATIO_MAX)),
-        )
-    }
-}
-
 impl Measured {
-    fn p99_ratio(&self) -> f64 {
-        let [without, with] = self.produces.each_ref().map(|it| it.quantile(0.99).max(1) as f64);
-        with / without
+    fn figures(&self, seconds: u64) -> Figures {
+        let [without, with] = &self.produces;
+        vec![
+            ("longest_response_ms", self.wait_max as f64 / 1e6),
+            ("added_shard_ms_per_s", (self.shard[1] as f64 - self.shard[0] as f64) / 1e6 / seconds as f64),
+            ("quiet_p99_ms", without.quantile_ms(0.99)),
+            ("p99_ms", with.quantile_ms(0.99)),
+            ("quiet_p999_ms", without.quantile_ms(0.999)),
+            ("p999_ms", with.quantile_ms(0.999)),
+        ]
     }
 }

@@ -6,8 +6,6 @@
 //! on the clock. The two nodes take turns round by round, so that a change in the machine's speed affects
 //! both.
 
-use std::fmt::Write;
-use std::fs;
 use std::io;
 use std::path::Path;
 
@@ -33,9 +31,9 @@ use crate::generator::template::Topic;
 use crate::measurements::transactions::{check_code, retry};
 use crate::rig::Setup;
 use crate::rig::machine::CpuUsage;
-use crate::rig::report::{self, RunInfo};
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
 use crate::rig::servers::{Plan, RunningServer, Server};
-use crate::rig::table::{Table, cells};
 use crate::rig::workload::{connect, create_topic, wait_for_end};
 
 const FACTOR: usize = 10;
@@ -88,85 +86,50 @@ const LOADS: [Load; 4] = [
     },
 ];
 
-/// The node's cost for one round.
-#[derive(Clone, Copy, Debug)]
-struct Cost {
-    cpu_ms: f64,
-    bytes: f64,
-}
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    rounds: usize,
-    /// For each load, at the smaller size and at the larger.
-    costs: Vec<[Cost; 2]>,
-}
-
 /// Runs all loads at both sizes.
 pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
-    let mut report = Report { info: setup.begin()?, rounds: rounds.max(1), costs: Vec::new() };
+    let rounds = rounds.max(1);
+    let legend = LOADS.map(|load| format!("- {} (shards: {}): {}.", load.title, load.shards, load.round));
+    let method = format!(
+        "One node for each size; they take turns for {rounds} rounds. The figures are the CPU time of all of the node's threads, \
+         and the bytes that it appends to its logs. One round:\n\n{}",
+        legend.join("\n")
+    );
+    let mut report = setup.begin("growth", "Growth at ten times the size", &method)?;
     for load in &LOADS {
-        let sizes = [load.size, load.size * FACTOR];
-        let mut runs = [Run::start(setup, load, sizes[0])?, Run::start(setup, load, sizes[1])?];
-        for _ in 0..report.rounds {
-            runs.iter_mut().try_for_each(Run::measure_round)?;
+        let mut nodes = [start(setup, load, load.size)?, start(setup, load, load.size * FACTOR)?];
+        let row = &format!("{} and {} {}", load.size, load.size * FACTOR, load.title);
+        let (small, large) = (["small_cpu_ms", "small_bytes"], ["cpu_ms", "bytes"]);
+        for _ in 0..rounds {
+            for ((node, round), [cpu_name, bytes_name]) in nodes.iter_mut().zip([small, large]) {
+                let (size, usage) = (logs_size(&node.data())?, CpuUsage::of(node.pid, ""));
+                let other_bytes = round()?;
+                let cpu_ms = CpuUsage::of(node.pid, "").since(usage).nanos as f64 / 1e6;
+                let bytes = (logs_size(&node.data())? - size) as f64 + other_bytes as f64;
+                report.add(row, Server::Corelog, &[(cpu_name, cpu_ms), (bytes_name, bytes)]);
+            }
         }
-        let [small, large] = runs;
-        let costs = [small.finish()?, large.finish()?];
-        for (size, cost) in sizes.iter().zip(&costs) {
-            println!("{size:>6} {}: {:.1} ms, {:.0} bytes", load.title, cost.cpu_ms, cost.bytes);
+        for (large, small) in large.into_iter().zip(small) {
+            report.goal(row, large, Against::Own(small), AtMost(RATIO_MAX));
         }
-        report.costs.push(costs);
+        nodes.into_iter().try_for_each(|(node, _)| node.discard())?;
     }
     Ok(report)
 }
 
-/// One load at one size, on its own node.
-struct Run {
-    plan: Plan,
-    node: RunningServer,
-    round: Round,
-    costs: Vec<Cost>,
-}
-
-impl Run {
-    /// Starts the node, and runs a first round that does not count.
-    fn start(setup: &Setup, load: &Load, size: usize) -> io::Result<Self> {
-        let mut plan = setup.plan(&format!("corelog-{size}"), None)?;
-        plan.settings = [
-            ("corelog.shards", load.shards),
-            ("offsets.topic.num.partitions", "1"),
-            ("transaction.state.log.num.partitions", "1"),
-            // All members join one generation.
-            ("group.initial.rebalance.delay.ms", "300"),
-        ]
-        .map(|(key, value)| (key, value.to_owned()))
-        .to_vec();
-        let (node, mut round) = (load.start)(&plan, size)?;
-        round()?;
-        Ok(Self { plan, node, round, costs: Vec::new() })
-    }
-
-    fn measure_round(&mut self) -> io::Result<()> {
-        let data = self.plan.dir.join("data");
-        let (size, usage) = (logs_size(&data)?, CpuUsage::of(self.node.pid, ""));
-        let other_bytes = (self.round)()?;
-        let cpu_ms = CpuUsage::of(self.node.pid, "").since(usage).nanos as f64 / 1e6;
-        self.costs.push(Cost { cpu_ms, bytes: (logs_size(&data)? - size) as f64 + other_bytes as f64 });
-        Ok(())
-    }
-
-    /// Removes the node, and returns the median cost of a round.
-    fn finish(self) -> io::Result<Cost> {
-        self.node.kill()?;
-        fs::remove_dir_all(&self.plan.dir)?;
-        let median = |of: fn(&Cost) -> f64| {
-            let values: Vec<f64> = self.costs.iter().map(of).collect();
-            report::median(&report::sorted(values)).expect("there is at least one round")
-        };
-        Ok(Cost { cpu_ms: median(|cost| cost.cpu_ms), bytes: median(|cost| cost.bytes) })
-    }
+/// Starts the node of one load at one size, and runs a first round that does not count.
+fn start(setup: &Setup, load: &Load, size: usize) -> io::Result<(RunningServer, Round)> {
+    let mut plan = setup.plan(&format!("corelog-{size}"), None)?;
+    plan.set([
+        ("corelog.shards", load.shards),
+        ("offsets.topic.num.partitions", "1"),
+        ("transaction.state.log.num.partitions", "1"),
+        // All members join one generation.
+        ("group.initial.rebalance.delay.ms", "300"),
+    ]);
+    let (node, mut round) = (load.start)(&plan, size)?;
+    round()?;
+    Ok((node, round))
 }
 
 /// The size of all segments but those of the metadata log, which grows with time.
@@ -424,43 +387,5 @@ impl Producer {
             check_code(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
         })?;
         Ok(())
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Growth at ten times the size";
-    const FILE_STEM: &'static str = "growth";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "One node for each size; they take turns. Each figure is the median of {} rounds: the CPU time of all of the node's \
-             threads, and the bytes that it appends to its logs. The goal is that neither grows more than {RATIO_MAX} times.\n",
-            self.rounds
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells!["load", "sizes", "CPU, ms", "CPU ratio", "bytes", "bytes ratio", "goal met"],
-        );
-        for (load, [small, large]) in LOADS.iter().zip(&self.costs) {
-            let (cpu, bytes) = (large.cpu_ms / small.cpu_ms, large.bytes / small.bytes);
-            table.push(cells![
-                load.title,
-                format!("{}, {}", load.size, load.size * FACTOR),
-                format!("{:.1}, {:.1}", small.cpu_ms, large.cpu_ms),
-                format!("{cpu:.1}"),
-                format!("{:.0}, {:.0}", small.bytes, large.bytes),
-                format!("{bytes:.1}"),
-                report::met(cpu <= RATIO_MAX && bytes <= RATIO_MAX)
-            ]);
-        }
-        writeln!(out, "\nOne round:\n")?;
-        LOADS
-            .iter()
-            .try_for_each(|load| writeln!(out, "- {} (shards: {}): {}.", load.title, load.shards, load.round))
     }
 }

@@ -5,7 +5,6 @@
 //! so that nodes do not evict each other's CPU caches. Heartbeats are spread evenly, so that each wakes the
 //! node.
 
-use std::fmt::Write;
 use std::io;
 use std::time::Duration;
 
@@ -16,20 +15,10 @@ use crate::measurements::groups::members::{Members, Protocol};
 use crate::measurements::groups::offsets;
 use crate::rig::Setup;
 use crate::rig::machine::CpuUsage;
-use crate::rig::report::{self, RunInfo};
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
 use crate::rig::servers::{RunningServer, Server};
-use crate::rig::table::{Table, cells};
 use crate::rig::workload::{connect, create_topic};
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    seconds: f64,
-    /// One entry for each of [`CASES`].
-    usage: Vec<CpuUsage>,
-    /// The bare server gets requests at the rate of the heartbeats, which shows this machine's wake-up cost.
-    bare: CpuUsage,
-}
 
 /// Consecutive measurements, after `warm` nanoseconds that do not count.
 #[derive(Clone, Copy)]
@@ -46,16 +35,6 @@ struct TestedBroker {
     running: RunningServer,
 }
 
-/// The group protocol and the shard count. A heartbeat causes one wake-up, or three wake-ups on two shards if
-/// its group is on another shard.
-const CASES: [(Option<Protocol>, usize); 6] = [
-    (None, 1),
-    (Some(Protocol::Classic), 1),
-    (Some(Protocol::Consumer), 1),
-    (None, 2),
-    (Some(Protocol::Classic), 2),
-    (Some(Protocol::Consumer), 2),
-];
 const SILENT_COUNT: usize = 1000;
 const GROUPS_COUNT: usize = 200;
 const HEARTBEAT_INTERVAL: u64 = 3 * SECOND;
@@ -66,14 +45,32 @@ const PERCENT_MAX: f64 = 0.5;
 
 /// Measures each case for `seconds`.
 pub fn measure(setup: &Setup, seconds: f64) -> io::Result<Report> {
-    let info = setup.begin()?;
+    let method = format!(
+        "{SILENT_COUNT} silent connections and {GROUPS_COUNT} groups of one member with a heartbeat every {} s, evenly spread, \
+         against a node without clients. Processor time of all threads over {seconds} s; one node at a time, with all CPUs. The \
+         bare server answers as many empty Metadata requests, which shows this machine's wake-up cost.",
+        HEARTBEAT_INTERVAL / SECOND
+    );
+    let mut report = setup.begin("idle", "Idle clients", &method)?;
     bench::raise_open_files_limit();
-    let mut usage = Vec::new();
-    for (protocol, shards) in CASES {
-        usage.extend(node_cost(setup, protocol, shards, Windows { count: 1, seconds, warm: WARM })?);
+    let windows = Windows { count: 1, seconds, warm: WARM };
+    let figures = |usage: CpuUsage| {
+        vec![("cpu_percent", usage.percent_of(seconds)), ("wake_ups_per_s", usage.count as f64 / seconds)]
+    };
+    // A heartbeat causes one wake-up, or three wake-ups on two shards if its group is on another shard.
+    for shards in [1, 2] {
+        let row = |protocol| format!("shards: {shards}, groups: {}", name_of(protocol));
+        let empty = node_cost(setup, None, shards, windows)?[0];
+        report.add(row(None), Server::Corelog, &figures(empty));
+        for protocol in [Some(Protocol::Classic), Some(Protocol::Consumer)] {
+            let usage = node_cost(setup, protocol, shards, windows)?[0];
+            let above = ("above_idle_percent", usage.percent_of(seconds) - empty.percent_of(seconds));
+            report.add(row(protocol), Server::Corelog, &[figures(usage), vec![above]].concat());
+            report.goal(row(protocol), above.0, Against::Nothing, AtMost(PERCENT_MAX));
+        }
     }
-    let bare = bare_cost(setup, Windows { count: 1, seconds, warm: WARM })?[0];
-    Ok(Report { info, seconds, usage, bare })
+    report.add("Metadata requests", Server::Bare, &figures(bare_cost(setup, windows)?[0]));
+    Ok(report)
 }
 
 /// Returns a new node's CPU time in each window, with the clients of `protocol` or without clients.
@@ -154,52 +151,5 @@ impl TestedBroker {
             subject.groups.push(members);
         }
         Ok(subject)
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Idle clients";
-    const FILE_STEM: &'static str = "idle";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "{SILENT_COUNT} silent connections and {GROUPS_COUNT} groups of one member with a heartbeat every {} s, evenly spread, \
-             against a node without clients. Processor time of all threads over {:.0} s; one node at a time, with all CPUs.\n",
-            HEARTBEAT_INTERVAL / SECOND,
-            self.seconds
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "shards",
-                "groups",
-                "threads run a second",
-                "% of one CPU",
-                format!("above the idle node, at most {PERCENT_MAX}"),
-                "met?"
-            ],
-        );
-        let mut idle = 0.0;
-        for ((protocol, shards), usage) in CASES.into_iter().zip(&self.usage) {
-            let percent = usage.percent_of(self.seconds);
-            let wake_ups = format!("{:.0}", usage.count as f64 / self.seconds);
-            let mut row = cells![shards, name_of(protocol), wake_ups, format!("{percent:.3}")];
-            let above = percent - idle;
-            match protocol {
-                Some(_) => row.extend(cells![format!("{above:.3}"), report::met(above <= PERCENT_MAX)]),
-                None => idle = percent,
-            }
-            table.push(row);
-        }
-        let bare = self.bare.percent_of(self.seconds);
-        writeln!(
-            out,
-            "\nThe bare server, one thread that answers as many empty Metadata requests: {bare:.3} %."
-        )
     }
 }

@@ -6,7 +6,6 @@
 //! latency changes within minutes.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -23,11 +22,10 @@ use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
 use crate::rig::Setup;
-use crate::rig::baseline::{Baseline, WarmUp};
+use crate::rig::baseline::Baseline;
 use crate::rig::machine::CpuUsage;
-use crate::rig::report::{self, RunInfo};
+use crate::rig::report::Report;
 use crate::rig::servers::{RunningServer, Server};
-use crate::rig::table::Table;
 use crate::rig::workload::{connect, create_topic};
 use crate::sys;
 
@@ -48,56 +46,31 @@ pub struct Run {
     pub rounds: usize,
 }
 
-/// The results of one server. Times are in seconds.
-#[derive(Clone, Debug)]
-pub struct Measurement {
-    pub server: Server,
-    /// The time that the file system alone takes to create and sync the directories.
-    pub bare: f64,
-    /// The time from the first CreateTopics request to the last response.
-    pub created: f64,
-    /// For each topic in order, the time from the first CreateTopics until all its partitions have accepted a
-    /// record.
-    pub accepted: Vec<f64>,
-    /// The share of one CPU that the server uses without requests.
-    pub idle: f64,
-    /// Small produces at a steady rate on a server with sixteen partitions, round by round.
-    pub few: Vec<Outcome>,
-    /// Small produces to a large topic on the server with many partitions, round by round.
-    pub many: Vec<Outcome>,
-    pub stop: f64,
-    /// The time from process start to the first acknowledged record.
-    pub start: f64,
-    pub warm_up: Option<WarmUp>,
-}
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    results: Vec<Measurement>,
-}
-
 const RATE: f64 = 1000.0;
 const IDLE: Duration = Duration::from_secs(20);
 const TIMEOUT: u64 = 300 * SECOND;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let setup = &run.setup;
-    let info = setup.begin()?;
-    let mut report = Report { info, run: run.clone(), results: Vec::new() };
+    let Run { setup, topics, partitions, rounds, .. } = run;
+    let method = format!(
+        "{topics} topics of {partitions} partitions, one after the other; Kafka gets at most {} topics. *Bare* is the file system \
+         alone: the same directories with the same files, made and synced together, in the same minute. A start lasts until the \
+         first record. The steady loads of {RATE} produces a second have {rounds} rounds, taken in turn on this server and on one \
+         of the same kind with 16 partitions (*few*). Kafka is warmed for those; its other figures are of a new JVM.",
+        run.kafka_topics
+    );
+    let mut report = setup.begin("many", "Many partitions", &method)?;
+    report.baseline = Some(run.baseline);
     for server in setup.brokers() {
-        let result = measure_server(run, server);
+        let result = measure_server(run, server, &mut report);
         fs::remove_dir_all(setup.dir.join(server.name()))?;
-        let result = result?;
-        println!("{}", result.line());
-        report.results.push(result);
+        result?;
     }
     Ok(report)
 }
 
-fn measure_server(run: &Run, server: Server) -> io::Result<Measurement> {
+fn measure_server(run: &Run, server: Server, report: &mut Report) -> io::Result<()> {
     let [plan_of_few, plan] =
         ["few", "many"].map(|name| run.setup.plan(&format!("{}/{name}", server.name()), None));
     let (mut plan_of_few, mut plan) = (plan_of_few?, plan?);
@@ -114,15 +87,24 @@ fn measure_server(run: &Run, server: Server) -> io::Result<Measurement> {
         topics.push(Topic { id, name: name.clone(), partitions: run.partitions });
     }
     let created = seconds_since(begin);
-    let mut accepted = Vec::new();
     for name in &names {
         produce_to_all(&mut connection, name, run.partitions)?;
-        accepted.push(seconds_since(begin));
+        report.add("topic by topic", server, &[("accepted_s", seconds_since(begin))]);
     }
+    let accepted = seconds_since(begin);
     let bare = bare(&plan.dir.join("data"), &plan.dir.join("bare"), "many-")?;
     let before = CpuUsage::of(running.pid, "");
     std::thread::sleep(IDLE);
-    let idle = CpuUsage::of(running.pid, "").since(before).percent_of(IDLE.as_secs_f64()) / 100.0;
+    let idle = CpuUsage::of(running.pid, "").since(before).percent_of(IDLE.as_secs_f64());
+    let count = names.len() as f64 * f64::from(run.partitions);
+    let figures = [
+        ("partitions", count),
+        ("bare_s", bare),
+        ("created_s", created),
+        ("accepted_s", accepted),
+        ("idle_percent", idle),
+    ];
+    report.add("node", server, &figures);
 
     let beside = server.start(&plan_of_few)?;
     let few_topic = create_topic(&mut connect(beside.at)?, "few", 16)?;
@@ -135,10 +117,13 @@ fn measure_server(run: &Run, server: Server) -> io::Result<Measurement> {
         }
         Ok(())
     })?;
-    let (mut few, mut many) = (Vec::new(), Vec::new());
     for _ in 0..run.rounds {
-        few.push(warmed.during(|| produce_small(&beside, &few_topic, Some(RATE), run.seconds))?);
-        many.push(warmed.during(|| produce_small(&running, &many_topic, Some(RATE), run.seconds))?);
+        for (quantity, node, topic) in
+            [("few_p999_ms", &beside, &few_topic), ("p999_ms", &running, &many_topic)]
+        {
+            let outcome = warmed.during(|| produce_small(node, topic, Some(RATE), run.seconds))?;
+            report.add("steady", server, &[(quantity, outcome.quantile_ms(0.999))]);
+        }
     }
     beside.stop()?;
 
@@ -146,19 +131,9 @@ fn measure_server(run: &Run, server: Server) -> io::Result<Measurement> {
     running.stop()?;
     let stop = seconds_since(begin);
     let running = server.start_until(&plan, |at| produce_to_all(&mut connect(at)?, &names[0], 1))?;
-    let start = running.first_use as f64 / 1e9;
-    Ok(Measurement {
-        server,
-        bare,
-        created,
-        accepted,
-        idle,
-        few,
-        many,
-        stop,
-        start,
-        warm_up: warmed.warm_up(),
-    })
+    report.add("node", server, &[("stop_s", stop), ("start_s", running.first_use as f64 / 1e9)]);
+    report.warm_ups.extend(warmed.warm_up());
+    Ok(())
 }
 
 impl Run {
@@ -173,17 +148,8 @@ fn produce_small(
     rate: Option<f64>,
     seconds: f64,
 ) -> io::Result<Outcome> {
-    let counted = (seconds * SECOND as f64) as u64;
-    produce::run(&ProduceLoad {
-        at: running.at.into(),
-        topic: topic.clone(),
-        batch: Batch::new(1, 100),
-        connections: 4,
-        in_flight: 5,
-        producers: Vec::new(),
-        rate,
-        until: Until::Time { warm: counted / 4, counted },
-    })
+    let load = ProduceLoad::new(running.at, topic.clone(), Batch::new(1, 100), Until::seconds(seconds));
+    produce::run(&ProduceLoad { connections: 4, rate, ..load })
 }
 
 pub(crate) fn create_large_topic(
@@ -264,91 +230,4 @@ fn bare(data: &Path, copy: &Path, begin_of_name: &str) -> io::Result<f64> {
     }
     sys::sync_filesystem(&fs::File::open(copy)?)?;
     Ok(seconds_since(begin))
-}
-
-/// The median of the p99.9s, in microseconds.
-fn p999(rounds: &[Outcome]) -> u64 {
-    let mut each: Vec<u64> = rounds.iter().map(|outcome| outcome.quantile(0.999)).collect();
-    each.sort_unstable();
-    each.get(each.len() / 2).copied().unwrap_or_default()
-}
-
-impl Measurement {
-    fn accepted_all(&self) -> f64 {
-        self.accepted.iter().copied().fold(self.created, f64::max)
-    }
-
-    #[must_use]
-    pub fn line(&self) -> String {
-        format!(
-            "{:<8} bare {:.2} s, answered {:.2} s, accepted {:.2} s, idle {:.2} %, p99.9 {} us of {} us, stop {:.2} s, start {:.2} s",
-            self.server.name(),
-            self.bare,
-            self.created,
-            self.accepted_all(),
-            100.0 * self.idle,
-            p999(&self.many),
-            p999(&self.few),
-            self.stop,
-            self.start,
-        )
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Many partitions";
-    const FILE_STEM: &'static str = "many";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { topics, partitions, rounds, .. } = &self.run;
-        writeln!(
-            out,
-            "{topics} topics of {partitions} partitions, one after the other. *Bare* is the filesystem alone: the same directories \
-             with the same files, made and synced together, in the same minute. In brackets what part of that. The steady loads \
-             are medians of {rounds} rounds, taken in turn on this server and on one of the same kind with 16 partitions. \
-             Kafka is warmed for those; its other figures are of a new JVM.\n"
-        )?;
-        if self.results.iter().any(|result| self.run.topics_of(result.server) < *topics) {
-            let count = self.run.topics_of(Server::Kafka);
-            writeln!(out, "Kafka has {count} of the topics: with all of them it takes over ten minutes.\n")?;
-        }
-        let row = |title: &str, cell: &dyn Fn(&Measurement) -> String| -> Vec<String> {
-            std::iter::once(title.to_owned()).chain(self.results.iter().map(cell)).collect()
-        };
-        let mut table = Table::begin(out, row("", &|result| result.server.name().to_owned()));
-        type Time = fn(&Measurement) -> f64;
-        let times: [(&str, Time); 5] = [
-            ("bare", |result| result.bare),
-            ("all topics made", |result| result.created),
-            ("all partitions take records", Measurement::accepted_all),
-            ("a clean stop", |result| result.stop),
-            ("a start to the first record", |result| result.start),
-        ];
-        for (title, time) in times {
-            table.push(row(title, &|result| {
-                format!("{:.2} s ({:.2})", time(result), time(result) / result.bare)
-            }));
-        }
-        table.push(row("topic by topic", &|result| {
-            let times: Vec<String> = result.accepted.iter().map(|time| format!("{time:.1}")).collect();
-            format!("{} s", times.join(" "))
-        }));
-        table.push(row("idle, of one CPU", &|result| format!("{:.2} %", 100.0 * result.idle)));
-        let title = format!("p99.9 of {RATE} produces a second, with 16 partitions");
-        table.push(row(&title, &|result| format!("{} us", p999(&result.few))));
-        table.push(row(&format!("the same over {partitions}, with all"), &|result| {
-            let (few, many) = (p999(&result.few), p999(&result.many));
-            format!("{many} us ({:.2})", many as f64 / few.max(1) as f64)
-        }));
-        table.push(row("round by round, with 16 and with all", &|result| {
-            let pairs = result.few.iter().zip(&result.many);
-            let pairs = pairs.map(|(few, many)| format!("{}/{}", few.quantile(0.999), many.quantile(0.999)));
-            format!("{} us", pairs.collect::<Vec<_>>().join(" "))
-        }));
-        self.run.baseline.put_section(out, self.results.iter().find_map(|result| result.warm_up).as_slice())
-    }
 }

@@ -1,6 +1,5 @@
 //! `perf planning`: how long the balancer's planner takes for a large cluster, and for a tenth of it.
 
-use std::fmt::Write;
 use std::io;
 
 use planner::{Broker, Cluster, Goals, LogDir, Partition, Replica, Topic};
@@ -8,22 +7,8 @@ use protocol::Rng;
 
 use crate::clock;
 use crate::rig::Setup;
-use crate::rig::report::{Report, RunInfo, median, met, range, sorted};
-use crate::rig::table::{Table, cells};
-
-pub struct Planning {
-    info: RunInfo,
-    replicas_count: usize,
-    rounds: usize,
-    /// For each of `CASES`: a tenth of the replicas, then all.
-    timings: Vec<[Timing; 2]>,
-}
-
-struct Timing {
-    moves_count: usize,
-    /// Sorted.
-    ms: Vec<f64>,
-}
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
 
 struct Case {
     name: &'static str,
@@ -62,28 +47,37 @@ const CASES: [Case; 9] = [
     Case { name: "all disks 66-85 % full, random placement", new_count: 0, is_random: true, ..FULL },
 ];
 
-pub fn measure(setup: &Setup, replicas_count: usize, rounds: usize) -> io::Result<Planning> {
-    let info = setup.begin()?;
-    let both =
-        |case: &Case| Ok([case.time(replicas_count / 10, rounds)?, case.time(replicas_count, rounds)?]);
-    Ok(Planning { info, replicas_count, rounds, timings: CASES.iter().map(both).collect::<io::Result<_>>()? })
+pub fn measure(setup: &Setup, replicas_count: usize, rounds: usize) -> io::Result<Report> {
+    let method = format!(
+        "{replicas_count} replicas of up to 1 GiB on {BROKERS_COUNT} brokers with two log dirs, and a tenth of them, planned on one \
+         thread in {rounds} rounds. Unless the row says otherwise, there are three racks, and topics have 50 partitions of \
+         {REPLICATION_FACTOR} replicas."
+    );
+    let mut report = setup.begin("planning", "The time to plan a balanced cluster", &method)?;
+    for case in &CASES {
+        for _ in 0..rounds {
+            let ((tenth_ms, _), (ms, moves)) = (case.time(replicas_count / 10)?, case.time(replicas_count)?);
+            let figures =
+                [("moves", moves as f64), ("plan_ms", ms), ("tenth_ms", tenth_ms), ("ratio", ms / tenth_ms)];
+            report.add(case.name, "corelog", &figures);
+        }
+        report.goal(case.name, "plan_ms", Against::Nothing, AtMost(GOAL_MS));
+    }
+    Ok(report)
 }
 
 impl Case {
-    fn time(&self, replicas_count: usize, rounds: usize) -> io::Result<Timing> {
+    /// Returns the milliseconds of one plan, and its number of moves.
+    fn time(&self, replicas_count: usize) -> io::Result<(f64, usize)> {
         let cluster = self.cluster(replicas_count.div_ceil(REPLICATION_FACTOR));
         let goals = Goals { leaving: (0..self.leaving_count).collect(), ..Goals::default() };
-        let (mut moves_count, mut ms) = (0, Vec::new());
-        for _ in 0..rounds {
-            let begin = clock::now();
-            let plan = planner::plan(&cluster, &goals);
-            ms.push(1e3 * clock::seconds_since(begin));
-            if let Some(problem) = plan.problems.first().filter(|_| !self.has_full_disks) {
-                return Err(io::Error::other(format!("{}: {problem}", self.name)));
-            }
-            moves_count = plan.moves.len() + plan.later.len();
+        let begin = clock::now();
+        let plan = planner::plan(&cluster, &goals);
+        let ms = 1e3 * clock::seconds_since(begin);
+        match plan.problems.first().filter(|_| !self.has_full_disks) {
+            Some(problem) => Err(io::Error::other(format!("{}: {problem}", self.name))),
+            None => Ok((ms, plan.moves.len() + plan.later.len())),
         }
-        Ok(Timing { moves_count, ms: sorted(ms) })
     }
 
     fn cluster(&self, partitions_count: usize) -> Cluster {
@@ -142,41 +136,5 @@ fn shrink_disks(cluster: &mut Cluster, rng: &mut Rng) {
     for (dir, &used_bytes) in dirs.zip(used.as_flattened()).filter(|(_, bytes)| **bytes > 0) {
         dir.total_bytes = used_bytes * 100 / (66 + rng.below(20));
         dir.usable_bytes = dir.total_bytes - used_bytes;
-    }
-}
-
-impl Report for Planning {
-    const TITLE: &'static str = "The time to plan a balanced cluster";
-    const FILE_STEM: &'static str = "planning";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "{} replicas of up to 1 GiB on {BROKERS_COUNT} brokers with two log dirs, planned on one thread. Unless the \
-             row says otherwise,\nthere are three racks, and topics have 50 partitions of {REPLICATION_FACTOR} replicas. \
-             Median (min..max) of {} rounds.\n",
-            self.replicas_count, self.rounds
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells!["", "moves", "ms", "under 5 s?", "ms for a tenth of the replicas", "ratio"],
-        );
-        for (case, [tenth, all]) in CASES.iter().zip(&self.timings) {
-            let [tenth_ms, ms] = [tenth, all].map(|timing| median(&timing.ms).unwrap_or(f64::NAN));
-            let ratio = format!("{:.1}", ms / tenth_ms);
-            table.push(cells![
-                case.name,
-                all.moves_count,
-                range(&all.ms),
-                met(ms < GOAL_MS),
-                range(&tenth.ms),
-                ratio
-            ]);
-        }
-        Ok(())
     }
 }

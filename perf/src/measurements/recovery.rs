@@ -4,7 +4,6 @@
 //! Both servers recover the same directory, which idempotent producers have filled. The recovery points and
 //! producer snapshots of the previous recovery are removed before each start.
 
-use std::fmt::Write;
 use std::fs;
 use std::io::{self, Read};
 use std::path::PathBuf;
@@ -13,9 +12,9 @@ use crate::clock;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
 use crate::rig::machine::PageCache;
-use crate::rig::report::{self, RunInfo, median, range, sorted};
-use crate::rig::servers::{KAFKA_VERSION, Plan, Server};
-use crate::rig::table::{Table, cells};
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
+use crate::rig::servers::{Plan, Server};
 use crate::rig::workload::{connect, create_topic, producer_id, wait_for_end};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::sys::{self, Cpus};
@@ -31,24 +30,6 @@ pub struct Run {
     pub kafka_rounds: usize,
 }
 
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    samples: Vec<Sample>,
-}
-
-/// The timings of one broker startup with log recovery, in seconds.
-#[derive(Clone, Copy, Debug)]
-struct Sample {
-    server: Server,
-    is_cold: bool,
-    scan: f64,
-    recovery: f64,
-    /// The time from process start until ListOffsets returns every log end offset.
-    start: f64,
-}
-
 /// The directory of a node that was killed.
 struct Killed {
     plan: Plan,
@@ -62,9 +43,19 @@ const SCAN_READ_SIZE: usize = 1 << 20;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let setup = &run.setup;
-    let mut report = Report { info: setup.begin()?, run: run.clone(), samples: Vec::new() };
-    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    let Run { setup, partitions, batch_size, rounds, kafka_rounds } = run;
+    let method = format!(
+        "{partitions} partitions of {SEGMENT_MIB} MiB above the recovery point, in idempotent batches of {batch_size} bytes, after \
+         kill -9; on one CPU. All of it is written back before: what is not costs its sync as well. Cold is evicted with \
+         `POSIX_FADV_DONTNEED`. The raw scan, right before each start, reads 1 MiB at a time and computes the checksums. Of Corelog \
+         the whole start counts, until every partition names its end; of Kafka only what its log says that loading the logs took. \
+         {rounds} rounds, and {kafka_rounds} of Kafka."
+    );
+    let mut report = setup.begin("recovery", "Recovery", &method)?;
+    report.goal("warm", "of_scan_ratio", Against::Nothing, AtMost(2.0));
+    report.goal("cold", "of_scan_ratio", Against::Nothing, AtMost(1.3));
+    let gib = f64::from(*partitions) * SEGMENT_MIB as f64 / 1024.0;
+    let mut cache = setup.page_cache()?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let killed = Killed::fill(run)?;
     for server in setup.brokers() {
@@ -75,10 +66,13 @@ pub fn compare(run: &Run) -> io::Result<Report> {
                 let scan = killed.scan(run.batch_size)?;
                 killed.reset(is_cold, cache.as_mut())?;
                 let (recovery, start) = killed.recover(server)?;
-                let sample = Sample { server, is_cold, scan, recovery, start };
-                let cache = if is_cold { "cold" } else { "warm" };
-                println!("{:<8} {cache} scan {scan:.3} s, recovery {recovery:.3} s", server.name());
-                report.samples.push(sample);
+                let figures = [
+                    ("s_per_gib", recovery / gib),
+                    ("scan_s_per_gib", scan / gib),
+                    ("of_scan_ratio", recovery / scan),
+                    ("start_s", start),
+                ];
+                report.add(if is_cold { "cold" } else { "warm" }, server, &figures);
             }
         }
     }
@@ -94,18 +88,11 @@ impl Killed {
         let running = Server::Corelog.start(&plan)?;
         let mut connection = connect(running.at)?;
         let topic = create_topic(&mut connection, "recovered", run.partitions)?;
-        let filled = produce::run(&ProduceLoad {
-            at: running.at.into(),
-            topic: topic.clone(),
-            batch: Batch::of_size(run.batch_size),
-            connections: run.partitions as usize,
-            in_flight: 5,
-            producers: (0..run.partitions)
-                .map(|_| producer_id(&mut connection))
-                .collect::<io::Result<_>>()?,
-            rate: None,
-            until: Until::Count(((SEGMENT_MIB << 20) / run.batch_size) as u64),
-        })?;
+        let until = Until::Count(((SEGMENT_MIB << 20) / run.batch_size) as u64);
+        let load = ProduceLoad::new(running.at, topic.clone(), Batch::of_size(run.batch_size), until);
+        let producers =
+            (0..run.partitions).map(|_| producer_id(&mut connection)).collect::<io::Result<_>>()?;
+        let filled = produce::run(&ProduceLoad { producers, ..load })?;
         running.kill()?;
         Ok(Self { plan, topic, end: filled.records as i64 / i64::from(run.partitions) })
     }
@@ -167,68 +154,5 @@ impl Killed {
             return Err(io::Error::other(format!("{} has not recovered every log", server.name())));
         }
         Ok((recovery, start))
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Recovery";
-    const FILE_STEM: &'static str = "recovery";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { partitions, batch_size, .. } = self.run;
-        writeln!(
-            out,
-            "{partitions} partitions of {SEGMENT_MIB} MiB above the recovery point, in idempotent batches of {batch_size} bytes, after \
-             kill -9; on one CPU. All of it is written back before: what is not costs its sync as well. Cold is evicted with \
-             `POSIX_FADV_DONTNEED`. The raw scan, right before each start, reads 1 MiB at a time and computes the checksums. Of Corelog \
-             the whole start counts, until every partition names its end; of Kafka {KAFKA_VERSION} only what its log says that loading \
-             the logs took. Median and range.\n"
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "",
-                "server",
-                "rounds",
-                "recovery, ms per GiB",
-                "raw scan, ms per GiB",
-                "whole start, ms",
-                "of the scan",
-                "at most",
-                "met?"
-            ],
-        );
-        let gib = f64::from(partitions) * SEGMENT_MIB as f64 / 1024.0;
-        for (title, is_cold, ratio_max) in [("warm", false, 2.0), ("cold", true, 1.3)] {
-            for server in [Server::Corelog, Server::Kafka] {
-                let samples = self.samples.iter().filter(|it| it.server == server && it.is_cold == is_cold);
-                let all = |value: &dyn Fn(&Sample) -> f64| sorted(samples.clone().map(value).collect());
-                let Some(ratio) = median(&all(&|it| it.recovery / it.scan)) else { continue };
-                let times = [
-                    all(&|it| 1e3 * it.recovery / gib),
-                    all(&|it| 1e3 * it.scan / gib),
-                    all(&|it| 1e3 * it.start),
-                ];
-                let [recovery, scan, start] = times.map(|values| range(&values));
-                let mut row = cells![
-                    title,
-                    server.name(),
-                    samples.count(),
-                    recovery,
-                    scan,
-                    start,
-                    format!("{ratio:.2}")
-                ];
-                if server == Server::Corelog {
-                    row.extend(cells![ratio_max, report::met(ratio <= ratio_max)]);
-                }
-                table.push(row);
-            }
-        }
-        Ok(())
     }
 }

@@ -6,7 +6,6 @@
 //!
 //! Invariant: a search that reaches the end of the topic has found exactly the one record with its text.
 
-use std::fmt::Write as _;
 use std::fs::File;
 use std::io;
 use std::net::SocketAddr;
@@ -21,15 +20,14 @@ use serde_json::Value;
 
 use crate::clock::{self, SECOND};
 use crate::generator::outcome::Outcome;
-use crate::generator::template::{self, Batch};
+use crate::generator::template;
 use crate::measurements::beside::load::{self, MixedLoad};
-use crate::measurements::console;
 use crate::measurements::groups::offsets;
-use crate::rig::report::{self, RunInfo, median, met, range, sorted};
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::report::{Against, Report};
 use crate::rig::servers::{self, Server};
-use crate::rig::table::{Table, cells};
 use crate::rig::workload::{connect, create_topic};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port, machine};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, http_get, machine};
 use crate::sys::{self, Cpus};
 
 #[derive(Clone, Copy, Debug)]
@@ -42,31 +40,14 @@ pub struct Scale {
     pub rate: f64,
 }
 
-pub struct Report {
-    info: RunInfo,
-    scale: Scale,
-    topics: Vec<Searched>,
-    /// The node's resident memory before the first search, and its peak during any of them.
-    memory_kib: [u64; 2],
-}
-
 /// A topic and its results.
 #[derive(Default)]
 struct Searched {
     name: String,
     value_size: usize,
     record_count: usize,
-    /// Records per second, for each round.
-    consumer_rates: Vec<f64>,
-    searches: [Measured; SEARCHES.len()],
-}
-
-#[derive(Default)]
-struct Measured {
-    /// Records per second, for each round.
-    rates: Vec<f64>,
-    /// The produce latencies: without the search, and with it.
-    produces: [Outcome; 2],
+    /// For each search, the produce latencies of all rounds: without the search, and with it.
+    produces: [[Outcome; 2]; SEARCHES.len()],
 }
 
 const SEARCHES: [(&str, &str); 3] = [
@@ -80,50 +61,61 @@ const TEXT: &str = "backfilled";
 /// The values of one batch, which is close to the producer's default `batch.size`.
 const BATCH_VALUES_SIZE: usize = 15_000;
 const PARTITIONS_COUNT: i32 = 4;
-const SPEED_RATIO_MIN: f64 = 0.5;
-const P99_RATIO_MAX: f64 = 1.5;
 
 pub fn measure(setup: &Setup, scale: Scale) -> io::Result<Report> {
-    let info = setup.begin()?;
+    let Scale { rounds, seconds, topic_mib, rate } = scale;
+    let method = format!(
+        "Each topic has {topic_mib} MiB of uncompressed text in {PARTITIONS_COUNT} partitions, in the page cache. One shard shares \
+         CPU 0 with the console. A client on CPU 1 sends {rate} produces of 100 B a second: {seconds} s without a search, then \
+         {seconds} s during one, in {rounds} rounds. `corelog consumer-perf-test` runs alone on CPU 1, and its time to join the group \
+         is left out. No browser takes part. Produces are left out while the host has taken the virtual machine's CPUs."
+    );
+    let mut report = setup.begin("search", "A search in the web console", &method)?;
     Cpus::one(GENERATOR_CPU).enter()?;
     let mut plan = setup.plan("search", Some(SERVER_CPU))?;
-    let admin = SocketAddr::from(([127, 0, 0, 1], free_port()?));
-    plan.settings.push(("corelog.admin.listener", admin.to_string()));
+    let admin = plan.add_admin_listener()?;
     plan.settings.push(("group.initial.rebalance.delay.ms", "0".to_owned()));
     let running = Server::Corelog.start(&plan)?;
     let mut connection = connect(running.at)?;
     offsets::find_coordinator(&mut connection)?;
     let topics = VALUE_SIZES.iter().map(|size| fill(&mut connection, *size, scale.topic_mib));
     let mut topics = topics.collect::<io::Result<Vec<_>>>()?;
-    let load = MixedLoad {
-        at: running.at,
-        small: (create_topic(&mut connection, "produced", PARTITIONS_COUNT)?, Batch::new(1, 100)),
-        rate: scale.rate,
-        readers: None,
-        filler: None,
-        stuck_count: 0,
-        time: (SECOND / 10, (scale.seconds * SECOND as f64) as u64),
-    };
+    let produced = create_topic(&mut connection, "produced", PARTITIONS_COUNT)?;
+    let load = MixedLoad::small(running.at, produced, rate, (SECOND / 10, (seconds * SECOND as f64) as u64));
     sys::sync_filesystem(&File::open(&plan.dir)?)?;
-    let mut memory_kib = [machine::resident_kib(running.pid), 0];
-    for _ in 0..scale.rounds {
+    let (before_kib, mut peak_kib) = (machine::resident_kib(running.pid), 0);
+    let row = |value_size: usize, title: &str| format!("{title}, values of {value_size} B");
+    for _ in 0..rounds {
         for topic in &mut topics {
             read_into_page_cache(&running.data(), &topic.name)?;
-            topic.consumer_rates.push(consume(setup, running.at, topic)?);
+            let value_mb = topic.value_size as f64 / 1e6;
+            let consumed = ("consumer_mb_per_s", value_mb * consume(setup, running.at, topic)?);
             machine::reset_peak(running.pid)?;
-            for ((_, query), measured) in SEARCHES.iter().zip(&mut topic.searches) {
+            for ((title, query), produces) in SEARCHES.iter().zip(&mut topic.produces) {
                 read_into_page_cache(&running.data(), &topic.name)?;
-                measured.add_round(
-                    &load,
-                    admin,
-                    &format!("records?topic={}&text={TEXT}&{query}", topic.name),
-                )?;
+                let route = format!("/console/api/records?topic={}&text={TEXT}&{query}", topic.name);
+                let searched = ("mb_per_s", value_mb * round(&load, admin, &route, produces)?);
+                report.add(row(topic.value_size, title), Server::Corelog, &[consumed, searched]);
             }
-            memory_kib[1] = memory_kib[1].max(machine::peak_kib(running.pid));
+            peak_kib = peak_kib.max(machine::peak_kib(running.pid));
         }
     }
     running.kill()?;
-    Ok(Report { info, scale, topics, memory_kib })
+    for topic in &topics {
+        for ((title, _), [without, with]) in SEARCHES.iter().zip(&topic.produces) {
+            let row = &row(topic.value_size, title);
+            report.add(
+                row,
+                Server::Corelog,
+                &[("quiet_p99_ms", without.quantile_ms(0.99)), ("p99_ms", with.quantile_ms(0.99))],
+            );
+            report.goal(row, "mb_per_s", Against::Own("consumer_mb_per_s"), AtLeast(0.5));
+            report.goal(row, "p99_ms", Against::Own("quiet_p99_ms"), AtMost(1.5));
+        }
+    }
+    let memory = [("before_mib", before_kib as f64 / 1024.0), ("peak_mib", peak_kib as f64 / 1024.0)];
+    report.add("The node's resident memory", Server::Corelog, &memory);
+    Ok(report)
 }
 
 /// Creates a topic of text records. One in the middle has `TEXT`.
@@ -172,7 +164,7 @@ fn consume(setup: &Setup, at: SocketAddr, topic: &Searched) -> io::Result<f64> {
 fn search(admin: SocketAddr, route: &str, is_over: &AtomicBool) -> io::Result<f64> {
     let (begin, mut cursor, mut passed, mut found) = (clock::now(), String::new(), 0, 0);
     while !is_over.load(Ordering::Relaxed) {
-        let page: Value = serde_json::from_str(&console::get(admin, &format!("{route}{cursor}"))?)?;
+        let page: Value = serde_json::from_str(&http_get(admin, &format!("{route}{cursor}"))?)?;
         passed += page["passedOffsets"].as_u64().unwrap_or(0);
         found += page["entries"].as_array().map_or(0, Vec::len);
         cursor = page["cursor"].as_str().map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
@@ -183,83 +175,15 @@ fn search(admin: SocketAddr, route: &str, is_over: &AtomicBool) -> io::Result<f6
     Ok(passed as f64 * SECOND as f64 / (clock::now() - begin) as f64)
 }
 
-impl Measured {
-    /// Produces for one turn without the search, and for one with it.
-    fn add_round(&mut self, load: &MixedLoad, admin: SocketAddr, route: &str) -> io::Result<()> {
-        self.produces[0].add(&load::run_with_window(load, &mut |_| {})?.undisturbed);
-        let is_over = AtomicBool::new(false);
-        std::thread::scope(|scope| {
-            let search = scope.spawn(|| search(admin, route, &is_over));
-            let result = load::run_with_window(load, &mut |_| {});
-            is_over.store(true, Ordering::Relaxed);
-            self.rates.push(search.join().expect("a search does not panic")?);
-            self.produces[1].add(&result?.undisturbed);
-            Ok(())
-        })
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "A search in the web console";
-    const FILE_STEM: &'static str = "search";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Scale { rounds, seconds, topic_mib, rate } = self.scale;
-        writeln!(
-            out,
-            "Each topic has {topic_mib} MiB of uncompressed text in {PARTITIONS_COUNT} partitions, in the page cache. One shard \
-             shares CPU 0 with the console. A client on CPU 1 sends {rate} produces of 100 B a second: {seconds} s without a \
-             search, then {seconds} s during one, in {rounds} rounds. `corelog consumer-perf-test` runs alone on CPU 1, and its \
-             time to join the group is left out. Speeds are medians with their ranges, without a browser. Produces are left out \
-             while the host has taken the virtual machine's CPUs.\n"
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "Value, B",
-                "Search",
-                "Consumer, MB/s",
-                "Search, MB/s",
-                "Ratio",
-                "p99 without, us",
-                "p99 with, us",
-                "Ratio"
-            ],
-        );
-        let (mut is_fast, mut is_paced) = (true, true);
-        for topic in &self.topics {
-            for ((title, _), measured) in SEARCHES.iter().zip(&topic.searches) {
-                let [consumer, search] = [&topic.consumer_rates, &measured.rates].map(|rates| {
-                    sorted(rates.iter().map(|rate| rate * topic.value_size as f64 / 1e6).collect())
-                });
-                let speed_ratio = median(&search).unwrap_or(0.0) / median(&consumer).unwrap_or(1.0);
-                let [without, with] = measured.produces.each_ref().map(|it| it.quantile(0.99));
-                let p99_ratio = with as f64 / without as f64;
-                is_fast &= speed_ratio >= SPEED_RATIO_MIN;
-                is_paced &= p99_ratio <= P99_RATIO_MAX;
-                table.push(cells![
-                    topic.value_size,
-                    title,
-                    range(&consumer),
-                    range(&search),
-                    format!("{speed_ratio:.2}"),
-                    without,
-                    with,
-                    format!("{p99_ratio:.2}")
-                ]);
-            }
-        }
-        let [before, peak] = self.memory_kib.map(|kib| kib >> 10);
-        writeln!(
-            out,
-            "\nEvery search has at least half the consumer's speed: {}. None raises the p99 by more than half: {}. The node's \
-             resident memory is {before} MiB before the searches, and at most {peak} MiB during them.",
-            met(is_fast),
-            met(is_paced),
-        )
-    }
+/// Produces for one turn without the search, and for one with it. Returns the search's records per second.
+fn round(load: &MixedLoad, admin: SocketAddr, route: &str, produces: &mut [Outcome; 2]) -> io::Result<f64> {
+    produces[0].add(&load::run_with_window(load, &mut |_| {})?.undisturbed);
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let search = scope.spawn(|| search(admin, route, &is_over));
+        let result = load::run_with_window(load, &mut |_| {});
+        is_over.store(true, Ordering::Relaxed);
+        produces[1].add(&result?.undisturbed);
+        search.join().expect("a search does not panic")
+    })
 }

@@ -81,7 +81,7 @@ pub(crate) const REMOVAL: Duration = Duration::from_millis(1500);
 
 impl Baseline {
     pub fn tune(&self, plan: &mut Plan) {
-        plan.settings.extend(self.tuning.iter().map(|(key, value)| (*key, (*value).to_owned())));
+        plan.set(self.tuning.iter().copied());
     }
 
     /// How long each of `count` workloads runs in a pass.

@@ -30,6 +30,13 @@ pub fn environment(dir: &Path) -> Value {
     })
 }
 
+/// The number and the model of the processors in an [`environment`].
+#[must_use]
+pub fn cpus(environment: &Value) -> Option<String> {
+    let model = environment["cpu"].as_str()?.replace("(R)", "").replace("(TM)", "").replace(" Processor", "");
+    Some(format!("{} × {model}", environment["cpus"]))
+}
+
 /// Returns the file system, options and device number of the mount that contains `dir`.
 fn mount_of(dir: &Path) -> Option<(String, String, String)> {
     let dir = dir.canonicalize().ok()?;

@@ -5,16 +5,18 @@ pub mod baseline;
 pub mod machine;
 pub mod pauses;
 pub mod report;
+pub mod results;
 pub mod servers;
 pub(crate) mod table;
 pub mod workload;
 
-use std::io;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use crate::rig::machine::CpuTime;
-use crate::rig::report::RunInfo;
+use crate::rig::machine::{CpuTime, PageCache};
+use crate::rig::report::Report;
 use crate::rig::servers::{Plan, RunningServer, Server};
 
 /// The servers, binaries and directory of a measurement.
@@ -39,10 +41,15 @@ impl Setup {
         self.servers.iter().copied().filter(|server| *server != Server::Bare)
     }
 
-    /// Creates the data directory, and records the time and the machine.
-    pub fn begin(&self) -> io::Result<RunInfo> {
+    /// Creates the data directory, and begins a report whose files are named `stem`.
+    pub fn begin(&self, stem: &'static str, title: &str, method: &str) -> io::Result<Report> {
         std::fs::create_dir_all(&self.dir)?;
-        Ok(RunInfo::new(&self.dir, &self.note))
+        Ok(Report::new(stem, title, method, &self.dir, &self.note))
+    }
+
+    /// `None` with `--no-preheat`.
+    pub fn page_cache(&self) -> io::Result<Option<PageCache>> {
+        self.preheat.then(|| PageCache::new(&self.dir)).transpose()
     }
 
     /// Plans a server with its data in the subfolder `name`, pinned to `cpu` if that is given.
@@ -65,6 +72,25 @@ impl Setup {
 /// The server's CPU and the generator's.
 pub(crate) const SERVER_CPU: usize = 0;
 pub(crate) const GENERATOR_CPU: usize = 1;
+
+/// Each side with the number of its round, in an order that is reversed from round to round.
+pub(crate) fn alternating<T: Copy>(rounds: usize, sides: &[T]) -> impl Iterator<Item = (usize, T)> {
+    let index = |round: usize, at: usize| if round % 2 == 1 { sides.len() - 1 - at } else { at };
+    (0..rounds).flat_map(move |round| (0..sides.len()).map(move |at| (round, sides[index(round, at)])))
+}
+
+/// Returns the body of the response to a GET from a node's admin listener.
+pub(crate) fn http_get(admin: SocketAddr, path: &str) -> io::Result<String> {
+    let (mut stream, mut response) = (TcpStream::connect(admin)?, String::new());
+    stream.write_all(
+        format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").as_bytes(),
+    )?;
+    stream.read_to_string(&mut response)?;
+    match response.find("\r\n\r\n") {
+        Some(end) if response.starts_with("HTTP/1.1 200") => Ok(response.split_off(end + 4)),
+        _ => Err(io::Error::other(format!("{path}: {response}"))),
+    }
+}
 
 /// Runs `load`, and returns its result with the CPU time of its measurement window. The load calls its
 /// argument with `false` when the window begins and with `true` when it ends.

@@ -1,6 +1,8 @@
-//! The parts common to all reports: the run's time and machine, Markdown tables, JSON figures, and saving.
+//! The report of a command that measures in one go: its rounds, its goals, and its files.
+//!
+//! A command adds the figures of each round and names its goals. The tables follow from those.
 
-use std::fmt::Write;
+use std::fmt::{self, Display, Write};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,86 +11,234 @@ use serde_json::{Value, json};
 
 use crate::clock;
 use crate::generator::outcome::Outcome;
+use crate::rig::baseline::{Baseline, WarmUp};
 use crate::rig::machine::{self, CpuTime};
+use crate::rig::results::{self, Results, median, number, sorted};
 use crate::rig::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION};
+use crate::rig::table::{Table, cells, text};
 
-/// When and on which machine a run was made.
-#[derive(Clone, Debug)]
-pub struct RunInfo {
-    began_ms: i64,
-    environment: Value,
-    note: String,
-}
-
-impl RunInfo {
-    /// Describes a run that begins now, with its data in `dir`.
-    #[must_use]
-    pub fn new(dir: &Path, note: &str) -> Self {
-        Self { began_ms: clock::wall_ms(), environment: machine::environment(dir), note: note.to_owned() }
-    }
-}
-
-pub trait Report {
-    const TITLE: &'static str;
+#[derive(Default)]
+pub struct Report {
     /// The name of the report's files, without the extension.
-    const FILE_STEM: &'static str;
-
-    fn info(&self) -> &RunInfo;
-
-    /// Writes the report's body: the method and the tables.
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result;
-
-    /// The JSON result; `None` if the tables have all figures.
-    fn figures(&self) -> Option<Value> {
-        None
-    }
-
+    stem: &'static str,
+    /// The title and the method.
+    head: String,
+    results: Results,
+    /// Each row with each of its quantities, and the sides, in the order of their first figures.
+    lines: Vec<(String, String)>,
+    sides: Vec<String>,
+    goals: Vec<Goal>,
+    notes: Vec<String>,
+    /// The JSON's fields beside `result`.
+    pub fields: Value,
+    pub baseline: Option<Baseline>,
+    /// One for each start of Kafka.
+    pub warm_ups: Vec<WarmUp>,
     /// An SVG to save beside the tables.
-    fn plot(&self) -> Option<String> {
-        None
-    }
+    pub plot: Option<String>,
+}
 
-    fn markdown(&self) -> String {
-        let mut text = String::new();
-        self.put_markdown(&mut text).expect("writing to a string does not fail");
-        text
-    }
+/// A bound on Corelog's median, divided by the median that it is held against.
+struct Goal {
+    row: String,
+    quantity: &'static str,
+    against: Against,
+    bound: Bound,
+}
 
-    fn put_markdown(&self, out: &mut String) -> std::fmt::Result {
-        let RunInfo { environment, note, .. } = self.info();
-        writeln!(out, "# {}\n", Self::TITLE)?;
-        if !note.is_empty() {
-            writeln!(out, "{note}\n")?;
+#[derive(Clone, Copy)]
+pub enum Against {
+    /// The bound is on the figure itself.
+    Nothing,
+    Kafka,
+    /// Corelog's same quantity in another row.
+    Row(&'static str),
+    /// Another quantity of Corelog in the same row.
+    Own(&'static str),
+}
+
+#[derive(Clone, Copy)]
+pub enum Bound {
+    AtLeast(f64),
+    AtMost(f64),
+}
+
+impl Bound {
+    #[must_use]
+    pub fn holds(self, value: f64) -> bool {
+        match self {
+            Self::AtLeast(limit) => value >= limit,
+            Self::AtMost(limit) => value <= limit,
         }
-        self.put_tables(out)?;
-        writeln!(out, "\n## The machine\n\n```json\n{environment:#}\n```")
+    }
+}
+
+impl Report {
+    /// Describes a run that begins now, with its data in `dir`.
+    pub(crate) fn new(stem: &'static str, title: &str, method: &str, dir: &Path, note: &str) -> Self {
+        let fields = json!({
+            "began_ms": clock::wall_ms(),
+            "note": note,
+            "environment": machine::environment(dir),
+            "kafka": { "version": KAFKA_VERSION, "heap": KAFKA_HEAP, "options": KAFKA_OPTIONS },
+        });
+        let head = format!("# {title}\n\n{note}{}{method}", if note.is_empty() { "" } else { "\n\n" });
+        Self { stem, head, fields, ..Self::default() }
+    }
+
+    /// Adds the figures of one round.
+    pub fn add(&mut self, row: impl Display, side: impl Display, figures: &[(&str, f64)]) {
+        self.results.add_round(&row, &side, figures);
+        insert(&mut self.sides, side.to_string());
+        for (quantity, _) in figures {
+            insert(&mut self.lines, (row.to_string(), (*quantity).to_owned()));
+        }
+    }
+
+    /// A goal whose figures were not measured is left out of the report.
+    pub fn goal(&mut self, row: impl Display, quantity: &'static str, against: Against, bound: Bound) {
+        self.goals.push(Goal { row: row.to_string(), quantity, against, bound });
+    }
+
+    /// Adds a paragraph below the tables, unless it is there already.
+    pub fn note(&mut self, text: impl Display) {
+        insert(&mut self.notes, text.to_string());
+    }
+
+    /// Appends to a list among the JSON's fields.
+    pub fn push(&mut self, field: &str, value: Value) {
+        results::push(&mut self.fields[field], value);
+    }
+
+    /// Returns the values of a series, sorted.
+    pub fn values(&self, row: impl Display, side: impl Display, quantity: &str) -> Vec<f64> {
+        sorted(self.results.values(row, &format!("{side}.{quantity}")))
+    }
+
+    pub fn median(&self, row: impl Display, side: impl Display, quantity: &str) -> Option<f64> {
+        median(&self.values(row, side, quantity))
+    }
+
+    #[must_use]
+    pub fn markdown(&self) -> String {
+        text(|out| {
+            writeln!(out, "{}\n", self.head)?;
+            self.put_figures(out)?;
+            self.put_goals(out)?;
+            self.notes.iter().try_for_each(|note| writeln!(out, "\n{note}"))?;
+            self.baseline.iter().try_for_each(|baseline| baseline.put_section(out, &self.warm_ups))?;
+            writeln!(out, "\n## The machine\n\n```json\n{:#}\n```", self.fields["environment"])
+        })
     }
 
     /// Replaces the files of the previous run. Returns the path of the tables.
-    fn save(&self, folder: &Path) -> io::Result<PathBuf> {
+    pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
-        let RunInfo { began_ms, environment, note } = self.info();
-        let stem = Self::FILE_STEM;
-        if let Some(mut figures) = self.figures() {
-            figures["began_ms"] = json!(began_ms);
-            figures["note"] = json!(note);
-            figures["environment"] = environment.clone();
-            figures["kafka"] =
-                json!({ "version": KAFKA_VERSION, "heap": KAFKA_HEAP, "options": KAFKA_OPTIONS });
-            fs::write(folder.join(format!("{stem}.json")), format!("{figures}\n"))?;
+        let (path, mut json) = (folder.join(format!("{}.md", self.stem)), self.fields.clone());
+        json["result"] = self.results.0.clone();
+        if let Some(baseline) = self.baseline {
+            json["baseline"] = baseline.figures(&self.warm_ups);
         }
-        if let Some(plot) = self.plot() {
-            fs::write(folder.join(format!("{stem}.svg")), plot)?;
+        fs::write(path.with_extension("json"), format!("{json}\n"))?;
+        self.plot.iter().try_for_each(|plot| fs::write(path.with_extension("svg"), plot))?;
+        fs::write(&path, self.markdown()).map(|()| path)
+    }
+
+    /// With several sides, the table also has Corelog's median, or the first side's, divided by each other.
+    fn put_figures(&self, out: &mut String) -> fmt::Result {
+        let Some(first) = self.sides.iter().find(|side| *side == "corelog").or(self.sides.first()) else {
+            return Ok(());
+        };
+        let others = self.sides.iter().filter(|side| *side != first);
+        let ratios = others.clone().map(|side| format!("{first} / {side}")).collect();
+        let mut table =
+            Table::begin(out, [cells!["", "median (range)"], self.sides.clone(), ratios].concat());
+        let mut lines: Vec<_> = self.lines.iter().collect();
+        lines.sort_by_key(|(row, _)| self.lines.iter().position(|line| line.0 == *row));
+        let mut above = "";
+        for (row, quantity) in lines {
+            let is_repeated = std::mem::replace(&mut above, row) == row;
+            let mut cells = cells![if is_repeated { "" } else { row }, format!("`{quantity}`")];
+            cells.extend(self.sides.iter().map(|side| range(&self.values(row, side, quantity))));
+            let ratio = |side| Some(self.median(row, first, quantity)? / self.median(row, side, quantity)?);
+            cells.extend(
+                others
+                    .clone()
+                    .map(|side| ratio(side).filter(|it| it.is_finite()).map(number).unwrap_or_default()),
+            );
+            table.push(cells);
         }
-        let path = folder.join(format!("{stem}.md"));
-        fs::write(&path, self.markdown())?;
-        Ok(path)
+        if self.sides.iter().any(|side| side == "kafka") {
+            writeln!(
+                out,
+                "\nKafka {KAFKA_VERSION} has a heap of {KAFKA_HEAP}, and `{KAFKA_OPTIONS}` if it has one CPU."
+            )?;
+        }
+        Ok(())
+    }
+
+    fn put_goals(&self, out: &mut String) -> fmt::Result {
+        let rows: Vec<_> = self.goals.iter().filter_map(|goal| self.judge(goal)).collect();
+        if !rows.is_empty() {
+            writeln!(out, "\n## Goals\n")?;
+            let mut table = Table::begin(out, cells!["", "figure", "measured", "goal", "met?"]);
+            rows.into_iter().for_each(|row| table.push(row));
+        }
+        Ok(())
+    }
+
+    fn judge(&self, goal: &Goal) -> Option<Vec<String>> {
+        let own = (goal.row.as_str(), "corelog", goal.quantity);
+        let (other, name) = match goal.against {
+            Against::Nothing => (None, String::new()),
+            Against::Kafka => (Some((own.0, "kafka", own.2)), " / Kafka's".to_owned()),
+            Against::Row(row) => (Some((row, own.1, own.2)), format!(" / that of {row}")),
+            Against::Own(quantity) => (Some((own.0, own.1, quantity)), format!(" / `{quantity}`")),
+        };
+        let values = |(row, side, quantity)| self.values(row, side, quantity);
+        let (ours, theirs) = (values(own), other.map_or(vec![1.0], values));
+        let measured = median(&ours)? / median(&theirs)?;
+        let held =
+            other.into_iter().chain([own]).flat_map(|(row, side, _)| values((row, side, "held_percent")));
+        let is_of_kafka = matches!(goal.against, Against::Kafka);
+        let verdict = match goal.bound.holds(measured) {
+            _ if held.fold(100.0, f64::min) < 99.0 => "a rate was not held",
+            _ if is_of_kafka && ours.last() >= theirs.first() && theirs.last() >= ours.first() => {
+                "ranges overlap"
+            }
+            false => "no",
+            true if is_of_kafka && !self.warm_ups.iter().all(WarmUp::is_complete) => {
+                "Kafka was not fully warmed"
+            }
+            true => "yes",
+        };
+        let bound = match goal.bound {
+            Bound::AtLeast(limit) => format!("at least {}", number(limit)),
+            Bound::AtMost(limit) => format!("at most {}", number(limit)),
+        };
+        Some(cells![goal.row, format!("`{}`{name}", goal.quantity), number(measured), bound, verdict])
+    }
+}
+
+fn insert<T: PartialEq>(list: &mut Vec<T>, item: T) {
+    if !list.contains(&item) {
+        list.push(item);
+    }
+}
+
+/// Formats sorted values as `median (min..max)`.
+fn range(values: &[f64]) -> String {
+    match (median(values), values) {
+        (Some(middle), [low, .., high]) => {
+            format!("{} ({}..{})", number(middle), number(*low), number(*high))
+        }
+        (middle, _) => middle.map(number).unwrap_or_default(),
     }
 }
 
 /// Converts a load's outcome and CPU time to JSON.
 #[must_use]
-pub fn figures(outcome: &Outcome, cpu: &CpuTime) -> Value {
+pub fn sample(outcome: &Outcome, cpu: &CpuTime) -> Value {
     let steps = outcome.latencies.iter_quantiles(2);
     let quantiles = steps.map(|step| json!([step.quantile_iterated_to(), step.value_iterated_to()]));
     json!({
@@ -106,32 +256,64 @@ pub fn figures(outcome: &Outcome, cpu: &CpuTime) -> Value {
     })
 }
 
-#[must_use]
-pub fn sorted(mut values: Vec<f64>) -> Vec<f64> {
-    values.sort_by(f64::total_cmp);
-    values
-}
+#[cfg(test)]
+mod tests {
+    use super::Bound::{AtLeast, AtMost};
+    use super::*;
 
-/// `values` must be sorted.
-#[must_use]
-pub fn median(values: &[f64]) -> Option<f64> {
-    let upper = *values.get(values.len() / 2)?;
-    let lower = *values.get((values.len() - 1) / 2)?;
-    Some((lower + upper) / 2.0)
-}
+    #[track_caller]
+    fn check(report: &Report, expected: &str) {
+        assert!(report.markdown().contains(expected), "{expected}\n{}", report.markdown());
+    }
 
-/// Formats sorted values as `median (min..max)`.
-#[must_use]
-pub fn range(values: &[f64]) -> String {
-    let (Some(middle), Some(&low), Some(&high)) = (median(values), values.first(), values.last()) else {
-        return String::new();
-    };
-    let show = |value: f64| if value < 100.0 { format!("{value:.1}") } else { format!("{value:.0}") };
-    if values.len() == 1 { show(middle) } else { format!("{} ({}..{})", show(middle), show(low), show(high)) }
-}
+    fn large_produces() -> Report {
+        let mut report = Report::default();
+        for (side, rate) in [("corelog", 500.0), ("corelog", 700.0), ("kafka", 200.0), ("kafka", 220.0)] {
+            report.add("large", side, &[("mb_per_s", rate)]);
+        }
+        report.goal("large", "mb_per_s", Against::Kafka, AtLeast(2.4));
+        report
+    }
 
-/// For the column that says whether a target is met.
-#[must_use]
-pub fn met(is_met: bool) -> &'static str {
-    if is_met { "yes" } else { "no" }
+    #[test]
+    fn goal_is_met_only_if_the_ranges_do_not_overlap() {
+        let mut report = large_produces();
+        check(&report, "| large | `mb_per_s` | 600 (500..700) | 210 (200..220) | 2.86 |");
+        check(&report, "| large | `mb_per_s` / Kafka's | 2.86 | at least 2.4 | yes |");
+        report.add("large", "kafka", &[("mb_per_s", 600.0)]);
+        check(&report, "| ranges overlap |");
+    }
+
+    #[test]
+    fn goals_are_met_only_against_a_warm_kafka_and_at_the_full_rate() {
+        let mut report = large_produces();
+        report.warm_ups.push(WarmUp {
+            seconds: 60.0,
+            passes: 6,
+            compiler_percent: 20.0,
+            measured_compiler_percent: 1.0,
+        });
+        check(&report, "| 2.86 | at least 2.4 | Kafka was not fully warmed |");
+        for (row, p99, held) in [("quiet", 0.1, 100.0), ("held", 0.2, 100.0), ("behind", 0.15, 80.0)] {
+            report.add(row, "corelog", &[("p99_ms", p99), ("held_percent", held)]);
+            report.goal(row, "p99_ms", Against::Row("quiet"), AtMost(2.0));
+        }
+        check(&report, "| 2 | at most 2 | yes |");
+        check(&report, "| 1.5 | at most 2 | a rate was not held |");
+        report.add("idle", "corelog", &[("kib", 17.0)]);
+        report.goal("idle", "kib", Against::Nothing, AtMost(16.0));
+        check(&report, "| idle | `kib` | 17 | at most 16 | no |");
+    }
+
+    #[test]
+    fn saved_report_has_every_round_beside_the_fields_of_its_command() {
+        let mut report = Report { stem: "report", ..large_produces() };
+        report.push("samples", json!(1));
+        let dir = std::env::temp_dir().join(format!("perf-report-{}", std::process::id()));
+        let file = report.save(&dir).unwrap().with_extension("json");
+        let saved: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+        fs::remove_dir_all(dir).unwrap();
+        assert_eq!(saved["samples"], json!([1]));
+        assert_eq!(Results(saved["result"].clone()).values("large", "kafka.mb_per_s"), [200.0, 220.0]);
+    }
 }

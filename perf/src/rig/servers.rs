@@ -4,6 +4,7 @@
 //! Corelog and Kafka are given the same `server.properties` and are formatted by the tool of each. Invariant:
 //! a server that was started is stopped when its handle is dropped.
 
+use std::fmt;
 use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::net::SocketAddr;
@@ -53,6 +54,17 @@ pub struct Plan {
 }
 
 impl Plan {
+    pub fn set<'a>(&mut self, settings: impl IntoIterator<Item = (&'static str, &'a str)>) {
+        self.settings.extend(settings.into_iter().map(|(key, value)| (key, value.to_owned())));
+    }
+
+    /// Gives the node an admin listener, and returns its address.
+    pub fn add_admin_listener(&mut self) -> io::Result<SocketAddr> {
+        let admin = SocketAddr::from(([127, 0, 0, 1], super::free_port()?));
+        self.settings.push(("corelog.admin.listener", admin.to_string()));
+        Ok(admin)
+    }
+
     /// The broker listener, or the controller listener of a node that is no broker.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
@@ -87,6 +99,12 @@ pub const KAFKA_VERSION: &str = "4.4.0";
 /// Kafka's heap size and other JVM options.
 pub const KAFKA_HEAP: &str = "1g";
 pub const KAFKA_OPTIONS: &str = "-XX:ActiveProcessorCount=1";
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
 
 impl Server {
     /// The name on the command line.
@@ -348,6 +366,13 @@ impl RunningServer {
             std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
+    }
+
+    /// Kills the server and removes its folder.
+    pub fn discard(self) -> io::Result<()> {
+        let dir = self.plan.dir.clone();
+        self.kill()?;
+        fs::remove_dir_all(dir)
     }
 
     /// Parses the number after `before` in the last log line that contains `line` and then `before`.

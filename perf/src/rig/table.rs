@@ -2,6 +2,8 @@
 //!
 //! Invariant: every row has as many cells as the header.
 
+use std::fmt;
+
 /// Appends a table to a report, row by row.
 pub(crate) struct Table<'a> {
     out: &'a mut String,
@@ -29,6 +31,12 @@ impl<'a> Table<'a> {
         let padding = " |".repeat(self.columns_count - cells.len());
         self.out.push_str(&format!("| {} |{padding}\n", cells.join(" | ")));
     }
+}
+
+pub(crate) fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
+    let mut text = String::new();
+    put(&mut text).expect("writing to a string does not fail");
+    text
 }
 
 #[cfg(test)]

@@ -89,6 +89,12 @@ impl Workload {
         }
     }
 
+    /// Lists the names of `workloads` with their titles.
+    #[must_use]
+    pub fn legend(workloads: &[Self]) -> String {
+        workloads.iter().map(|it| format!("- `{}`: {}", it.name(), it.title())).collect::<Vec<_>>().join("\n")
+    }
+
     fn defaults(self) -> Shape {
         let shape = Shape { connections: 4, in_flight: 5, partitions: 4, records: 60, ..Shape::default() };
         match self {
@@ -143,17 +149,7 @@ impl Workload {
             Self::Fetch => {
                 let (batch, batches) = (Batch::of_size(FETCH_BATCH_SIZE), FETCH_SIZE / FETCH_BATCH_SIZE);
                 let responses_count = FETCHED_SIZE / FETCH_SIZE;
-                let fill = ProduceLoad {
-                    at: at.clone(),
-                    topic: topic.clone(),
-                    batch: batch.clone(),
-                    connections: shape.partitions as usize,
-                    in_flight: 2,
-                    producers: Vec::new(),
-                    rate: None,
-                    until: Until::Count((responses_count * batches) as u64),
-                };
-                produce::run(&fill)?;
+                produce::fill(at.clone(), &topic, batch.clone(), responses_count * batches)?;
                 wait_for_end(
                     &mut connection,
                     &topic,

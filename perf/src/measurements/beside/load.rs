@@ -19,6 +19,7 @@ use crate::generator::pipe::Pipe;
 use crate::generator::produce;
 use crate::generator::template::{self, Batch, FetchFrame, Patch, ProduceFrame, Topic};
 use crate::rig::pauses::{self, PauseProbe};
+use crate::rig::results::{Figures, latencies};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU};
 use crate::sys::{self, Epoll, Ready};
 
@@ -69,7 +70,39 @@ pub struct Measurement {
     pub fill_rate: f64,
 }
 
+impl MixedLoad {
+    /// Produces of one small record, with nothing beside them.
+    #[must_use]
+    pub fn small(at: SocketAddr, topic: Topic, rate: f64, time: (u64, u64)) -> Self {
+        Self {
+            at,
+            small: (topic, Batch::new(1, 100)),
+            rate,
+            readers: None,
+            filler: None,
+            stuck_count: 0,
+            time,
+        }
+    }
+}
+
 impl Measurement {
+    /// The latencies of all small produces, and of those that met no host pause.
+    #[must_use]
+    pub fn figures(&self) -> Figures {
+        let mut figures = latencies(&self.small);
+        figures.extend([
+            ("disturbed_percent", 100.0 * self.disturbed_share()),
+            ("undisturbed_p50_ms", self.undisturbed.quantile_ms(0.5)),
+            ("undisturbed_p99_ms", self.undisturbed.quantile_ms(0.99)),
+            ("undisturbed_max_ms", self.undisturbed.quantile_ms(1.0)),
+            ("unqueued_p99_ms", self.unqueued.quantile_ms(0.99)),
+            ("send_delay_p99_ms", self.send_delays.quantile_ms(0.99)),
+        ]);
+        figures.extend(self.probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)));
+        figures
+    }
+
     /// The share of the small produces that were in flight during a host pause.
     #[must_use]
     pub fn disturbed_share(&self) -> f64 {

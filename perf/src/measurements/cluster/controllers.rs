@@ -4,7 +4,6 @@
 //! Every partition has a replica on every broker, so losing a broker changes all partitions and moves at
 //! least a third of the leaders.
 
-use std::fmt::Write;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,42 +11,42 @@ use std::time::Duration;
 use super::fake_broker::FakeBroker;
 use super::{Cluster, NODES_COUNT, until};
 use crate::clock::{self, seconds_since};
-use crate::rig::Setup;
-use crate::rig::machine;
-use crate::rig::report::{self, RunInfo};
-use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
-use crate::rig::table::{Table, cells};
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
 use crate::rig::workload::connect;
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    topics: usize,
-    /// A figure for each of [`ROWS`].
-    results: Vec<(Server, [f64; ROWS.len()])>,
-}
+use crate::rig::{Setup, machine};
 
 /// Partitions per topic.
 const PARTITIONS: i32 = 1000;
 /// The pause between two steps, in which followers catch up and snapshots are written.
 const PAUSE: Duration = Duration::from_secs(2);
-/// The label and the goal of each figure.
-const ROWS: [(&str, Option<f64>); 6] = [
-    ("all topics made, s", None),
-    ("kill -9 of the active controller to the next committed change, s", Some(1.0)),
-    ("start of all three after kill -9 to the first committed change, s", Some(3.0)),
-    ("crash of a broker until the changes of all partitions are committed, s", Some(3.0)),
-    ("the same for a second one that asks to be fenced, s", Some(3.0)),
-    ("the most that a controller had resident, GiB", Some(1.0)),
+/// The label, the unit and the goal of each figure.
+const ROWS: [(&str, &str, Option<f64>); 6] = [
+    ("all topics made", "s", None),
+    ("kill -9 of the active controller to the next committed change", "s", Some(1.0)),
+    ("start of all three after kill -9 to the first committed change", "s", Some(3.0)),
+    (BROKER_CRASH, "s", Some(3.0)),
+    ("the same for a second one that asks to be fenced", "s", Some(3.0)),
+    ("the most that a controller had resident", "gib", Some(1.0)),
 ];
+pub(crate) const BROKER_CRASH: &str = "crash of a broker until the changes of all partitions are committed";
 
 /// Measures each selected broker with `topics` topics.
 pub fn compare(setup: &Setup, topics: usize) -> io::Result<Report> {
-    let mut report = Report { info: setup.begin()?, topics, results: Vec::new() };
+    let method = format!(
+        "{topics} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; \
+         three played brokers register and send heartbeats, and fetch no metadata. Kafka learns of a crash by the end of the \
+         session, 9 s; a fencing request does not wait for that. Each step once, on JVMs that have just started and are not warmed."
+    );
+    let mut report = setup.begin("controllers", "Controllers of many partitions", &method)?;
+    for (row, unit, limit) in ROWS {
+        limit.into_iter().for_each(|limit| report.goal(row, unit, Against::Nothing, AtMost(limit)));
+    }
     for server in setup.brokers() {
         let figures = measure(&mut Cluster::start(setup, server, false)?, topics)?;
-        println!("{:<8}{figures:.2?}", server.name());
-        report.results.push((server, figures));
+        for ((row, unit, _), value) in ROWS.into_iter().zip(figures) {
+            report.add(row, server, &[(unit, value)]);
+        }
     }
     Ok(report)
 }
@@ -108,34 +107,4 @@ fn time_broker_loss(
         cluster.quorum().ok().filter(|(_, committed)| *committed > before + partitions)
     })?;
     Ok(seconds_since(begin))
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Controllers of many partitions";
-    const FILE_STEM: &'static str = "controllers";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "{} topics of {PARTITIONS} partitions with three replicas. Three controllers with default timeouts share all CPUs; three \
-             played brokers register and send heartbeats, and fetch no metadata. Kafka {KAFKA_VERSION} (heap {KAFKA_HEAP} each) learns \
-             of a crash by the end of the session, 9 s; a fencing request does not wait for that. Each step once, on \
-             JVMs that have just started and are not warmed.\n",
-            self.topics
-        )?;
-        let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "goal", "met?"]);
-        for (row, (title, goal)) in ROWS.into_iter().enumerate() {
-            let of =
-                |server| self.results.iter().find(|(of, _)| *of == server).map(|(_, figures)| figures[row]);
-            let [corelog, kafka, bound] = [of(Server::Corelog), of(Server::Kafka), goal]
-                .map(|cell| cell.map_or(String::new(), |it| format!("{it:.2}")));
-            let met = of(Server::Corelog).zip(goal).map_or("", |(result, goal)| report::met(result <= goal));
-            table.push(cells![title, corelog, kafka, bound, met]);
-        }
-        Ok(())
-    }
 }

@@ -4,7 +4,6 @@
 //! The client polls a surviving broker for Metadata every few milliseconds; a real client adds its own
 //! backoff. Every second fault hits the active controller.
 
-use std::fmt::Write;
 use std::io;
 
 use client::ProduceOptions;
@@ -13,9 +12,9 @@ use super::{Cluster, NODES_COUNT, leaders, until};
 use crate::clock;
 use crate::generator::template::{Batch, Topic};
 use crate::rig::Setup;
-use crate::rig::report::{self, RunInfo, range, sorted};
-use crate::rig::servers::{KAFKA_VERSION, Server};
-use crate::rig::table::{Table, cells};
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{Against, Report};
+use crate::rig::servers::Server;
 use crate::rig::workload::connect;
 use crate::sys;
 
@@ -29,16 +28,8 @@ pub struct Run {
     pub freezes: usize,
 }
 
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    /// Each fault with its failover time in milliseconds.
-    samples: Vec<(Fault, f64)>,
-}
-
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Fault {
-    server: Server,
     signal: i32,
     hits_controller: bool,
 }
@@ -50,7 +41,12 @@ const FREEZE_MS_MAX: f64 = 9500.0;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let mut report = Report { info: run.setup.begin()?, samples: Vec::new() };
+    let method = format!(
+        "Three nodes of both roles with default timeouts and no other load. From the signal until each of {PARTITIONS} partitions, \
+         of which the node led a third, has acknowledged a record with `acks=all`. The client tries again every 5 ms. A machine \
+         that vanishes refuses no connection, and is like a frozen node."
+    );
+    let mut report = run.setup.begin("failover", "Fail-over", &method)?;
     for server in run.setup.brokers() {
         let mut cluster = Cluster::start(&run.setup, server, true)?;
         let (kills, freezes) =
@@ -62,16 +58,31 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             let (topic, _) = cluster.topic(PARTITIONS)?;
             before.replace(topic.clone()).map_or(Ok(()), |topic| cluster.delete(&topic))?;
             let signal = if number < kills { libc::SIGKILL } else { libc::SIGSTOP };
-            let fault = Fault { server, signal, hits_controller: number % 2 == 1 };
+            let fault = Fault { signal, hits_controller: number % 2 == 1 };
             let ms = fault.inject(&mut cluster, &topic)?;
-            println!("{fault:?}: {ms:.0} ms");
-            report.samples.push((fault, ms));
+            report.add(fault.row(), server, &[("ms", ms)]);
+        }
+    }
+    for (signal, ms_max) in [(libc::SIGKILL, CRASH_MS_MAX), (libc::SIGSTOP, FREEZE_MS_MAX)] {
+        for row in [false, true].map(|hits_controller| Fault { signal, hits_controller }.row()) {
+            for server in run.setup.brokers() {
+                let times = report.values(&row, server, "ms");
+                if let Some(index) = (times.len() * 99).div_ceil(100).checked_sub(1) {
+                    report.add(&row, server, &[("times", times.len() as f64), ("p99_ms", times[index])]);
+                }
+            }
+            report.goal(row, "p99_ms", Against::Nothing, AtMost(ms_max));
         }
     }
     Ok(report)
 }
 
 impl Fault {
+    fn row(self) -> String {
+        let name = if self.signal == libc::SIGKILL { "kill -9" } else { "SIGSTOP" };
+        format!("{name} of {}", if self.hits_controller { "the active controller" } else { "a broker" })
+    }
+
     /// Returns the milliseconds until the other nodes have taken over. The victim is dead afterwards.
     fn inject(self, cluster: &mut Cluster, topic: &Topic) -> io::Result<f64> {
         let led_by = produce_to_all(cluster, topic, None)?;
@@ -102,54 +113,4 @@ pub(super) fn produce_to_all(
         connection.produce(&topic.name, partition, batch.bytes(), &options).ok().map(|_| leader)
     };
     (0..topic.partitions).map(|partition| until("a record is acknowledged", || produce(partition))).collect()
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Fail-over";
-    const FILE_STEM: &'static str = "failover";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(
-            out,
-            "Three nodes of both roles with default timeouts and no other load; Kafka is {KAFKA_VERSION}. From the signal until each of \
-             {PARTITIONS} partitions, of which the node led a third, has acknowledged a record with `acks=all`. The client tries again \
-             every 5 ms. A machine that vanishes refuses no connection, and is like a frozen node.\n"
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "server",
-                "fault",
-                "the node is",
-                "times",
-                "ms, median and range",
-                "p99",
-                "at most",
-                "met?"
-            ],
-        );
-        let mut shown = Vec::new();
-        for (fault, _) in &self.samples {
-            if shown.contains(fault) {
-                continue;
-            }
-            shown.push(*fault);
-            let times =
-                sorted(self.samples.iter().filter(|(of, _)| of == fault).map(|(_, ms)| *ms).collect());
-            let p99 = times[(times.len() * 99).div_ceil(100) - 1];
-            let (name, max) = if fault.signal == libc::SIGKILL {
-                ("kill -9", CRASH_MS_MAX)
-            } else {
-                ("SIGSTOP", FREEZE_MS_MAX)
-            };
-            let role = if fault.hits_controller { "the active controller" } else { "another one" };
-            let (server, count, met) = (fault.server.name(), times.len(), report::met(p99 <= max));
-            table.push(cells![server, name, role, count, range(&times), format!("{p99:.0}"), max, met]);
-        }
-        Ok(())
-    }
 }

@@ -2,19 +2,17 @@
 //!
 //! Invariant: a measurement counts only if it ends with all replicas in sync and the leaders unchanged.
 
-use std::fmt::Write;
 use std::io;
 
 use super::{Cluster, NODES_COUNT, leaders};
-use crate::clock::SECOND;
 use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::Batch;
-use crate::rig::baseline::{Baseline, WarmUp};
+use crate::rig::baseline::Baseline;
 use crate::rig::machine::{CpuTime, PageCache};
-use crate::rig::report::{self, RunInfo, median, range, sorted};
-use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
-use crate::rig::table::{Table, cells};
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::report::{Against, Report};
+use crate::rig::results::latencies;
 use crate::rig::{Setup, with_cpu_time};
 
 #[derive(Clone, Debug)]
@@ -24,14 +22,6 @@ pub struct Run {
     /// How long each load is measured.
     pub seconds: f64,
     pub baseline: Baseline,
-}
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    samples: Vec<(Server, Load, Outcome, CpuTime)>,
-    warm_up: Option<WarmUp>,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -69,9 +59,17 @@ const STEADY_TIMES: f64 = 3.0;
 
 /// Measures each selected broker.
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let setup = &run.setup;
-    let mut report = Report { info: setup.begin()?, run: run.clone(), samples: Vec::new(), warm_up: None };
-    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    let Run { setup, rounds, seconds, .. } = run;
+    let method = format!(
+        "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
+         CPUs and one disk. {rounds} rounds of {seconds} s ({STEADY_TIMES} times as long at the steady rate); no request is left out."
+    );
+    let mut report = setup.begin("replicated", "Three replicas", &method)?;
+    report.baseline = Some(run.baseline);
+    report.goal(LARGE.title, "mb_per_s", Against::Kafka, AtLeast(3.0));
+    report.goal(SMALL.title, "requests_per_s", Against::Kafka, AtLeast(3.0));
+    report.goal(STEADY.title, "p999_ms", Against::Kafka, AtMost(0.2));
+    let mut cache = setup.page_cache()?;
     for server in setup.brokers() {
         let cluster = Cluster::start_with(setup, server, |plan| run.baseline.tune(plan))?;
         let mut warmed = run.baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || {
@@ -87,8 +85,11 @@ pub fn compare(run: &Run) -> io::Result<Report> {
                 cache.as_mut().filter(|_| load == LARGE).map_or(Ok(()), PageCache::fill)?;
                 let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
                 let (outcome, cpu) = warmed.during(|| load.run(&cluster, seconds))?;
-                println!("{:<8}{}", server.name(), outcome.line());
-                report.samples.push((server, load, outcome, cpu));
+                let others = vec![
+                    ("mb_per_s", outcome.megabytes_per_second()),
+                    ("steal_percent", 100.0 * cpu.steal_share()),
+                ];
+                report.add(load.title, server, &[latencies(&outcome), others].concat());
                 // Only the large load is followed by topic deletion, so that no files are removed while the
                 // steady load is measured.
                 if load == LARGE {
@@ -96,7 +97,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
                 }
             }
         }
-        report.warm_up = report.warm_up.or(warmed.warm_up());
+        report.warm_ups.extend(warmed.warm_up());
     }
     Ok(report)
 }
@@ -106,17 +107,13 @@ impl Load {
     pub(crate) fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
         let (topic, led_by) = cluster.topic(PARTITIONS)?;
         let addresses: Vec<_> = led_by.iter().map(|id| cluster.plans[*id].address()).collect();
-        let counted = (seconds * SECOND as f64) as u64;
-        let load = ProduceLoad {
-            at: addresses[0].into(),
+        let load = ProduceLoad::new(
+            addresses[0],
             topic,
-            batch: Batch::new(self.records, self.value_size),
-            connections: self.connections,
-            in_flight: 5,
-            producers: Vec::new(),
-            rate: self.rate,
-            until: Until::Time { warm: counted / 4, counted },
-        };
+            Batch::new(self.records, self.value_size),
+            Until::seconds(seconds),
+        );
+        let load = ProduceLoad { connections: self.connections, rate: self.rate, ..load };
         // Followers may take a while to find a new partition.
         produce::run_on(&ProduceLoad { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
         let first = cluster.running().next().expect("no node was killed");
@@ -125,59 +122,5 @@ impl Load {
             return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
         }
         Ok(result)
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Three replicas";
-    const FILE_STEM: &'static str = "replicated";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { rounds, seconds, .. } = self.run;
-        writeln!(
-            out,
-            "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
-             CPUs and one disk. Kafka is {KAFKA_VERSION} (heap {KAFKA_HEAP} each). {rounds} rounds of \
-             {seconds} s ({STEADY_TIMES} times as long at the steady rate), median and range; no request is left out.\n"
-        )?;
-        let mut table =
-            Table::begin(out, cells!["work", "", "Corelog", "Kafka", "times better", "at least", "met?"]);
-        type Value = fn(&Outcome) -> f64;
-        let rows: [(Load, &str, Option<f64>, Value); 5] = [
-            (LARGE, "MB/s", Some(3.0), Outcome::megabytes_per_second),
-            (SMALL, "requests/s", Some(3.0), Outcome::requests_per_second),
-            (STEADY, "p50, us", None, |it| it.quantile(0.5) as f64),
-            (STEADY, "p99, us", None, |it| it.quantile(0.99) as f64),
-            (STEADY, "p99.9, us", Some(5.0), |it| it.quantile(0.999) as f64),
-        ];
-        for (load, unit, floor, value) in rows {
-            let [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|server| {
-                let samples = self.samples.iter().filter(|(of, under, ..)| (*of, *under) == (server, load));
-                sorted(samples.map(|(_, _, outcome, _)| value(outcome)).collect())
-            });
-            let ratio = median(&corelog).unwrap_or(f64::NAN) / median(&kafka).unwrap_or(f64::NAN);
-            let better = if load.rate.is_some() { ratio.recip() } else { ratio };
-            let mut row = cells![load.title, unit, range(&corelog), range(&kafka), format!("{better:.1}")];
-            if let Some(floor) = floor {
-                row.extend(cells![floor, report::met(better >= floor)]);
-            }
-            table.push(row);
-        }
-        writeln!(out, "\n## All figures\n\n```")?;
-        for (server, _, outcome, cpu) in &self.samples {
-            writeln!(
-                out,
-                "{:<8}{}, steal {:.1} %",
-                server.name(),
-                outcome.line(),
-                100.0 * cpu.steal_share()
-            )?;
-        }
-        writeln!(out, "```")?;
-        self.run.baseline.put_section(out, self.warm_up.as_slice())
     }
 }

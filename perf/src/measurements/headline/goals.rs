@@ -2,15 +2,17 @@
 
 use super::Row;
 use super::keyed::report::limits;
-use super::results::Results;
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::report::Bound;
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::results::{Results, number};
 
 #[derive(Clone, Copy)]
 pub(super) struct Goal {
     pub title: &'static str,
     pub row: Row,
     /// Corelog's series, without the server's name.
-    quantity: &'static str,
+    pub quantity: &'static str,
     unit: &'static str,
     pub reference: Reference,
     pub bound: Bound,
@@ -28,12 +30,6 @@ pub(super) enum Reference {
     Own(&'static str, &'static str),
 }
 
-#[derive(Clone, Copy)]
-pub(super) enum Bound {
-    AtLeast(f64),
-    AtMost(f64),
-}
-
 /// A goal with the figures of a result.
 pub(super) struct GoalResult {
     pub goal: Goal,
@@ -48,7 +44,6 @@ pub(super) struct GoalResult {
     pub is_skipped: bool,
 }
 
-use Bound::{AtLeast, AtMost};
 use Reference::{Bare, Kafka, Own, SteadyKafka};
 
 const fn goal(
@@ -218,8 +213,8 @@ impl GoalResult {
     }
 
     pub(super) fn is_met(&self) -> Option<bool> {
-        let (ratio, limit) = (self.ratio()?, self.goal.limit()?);
-        Some(if matches!(self.goal.bound, AtLeast(_)) { ratio >= limit } else { ratio <= limit })
+        let ratio = self.goal.limit().and(self.ratio())?;
+        Some(self.goal.bound.holds(ratio))
     }
 
     /// Formats Corelog's figure and the reference figure, with their unit.
@@ -227,24 +222,6 @@ impl GoalResult {
         [self.own, self.other]
             .map(|value| value.map_or(String::new(), |it| format!("{} {}", number(it), self.goal.unit)))
     }
-}
-
-/// Three significant digits, without trailing zeros.
-pub(crate) fn number(value: f64) -> String {
-    if !value.is_normal() {
-        return value.to_string();
-    }
-    let magnitude = value.abs().log10().floor() as i32;
-    if magnitude < 2 {
-        let text = format!("{value:.*}", (2 - magnitude) as usize);
-        return text.trim_end_matches('0').trim_end_matches('.').to_owned();
-    }
-    let step = 10_f64.powi(magnitude - 2);
-    let mut text = format!("{:.0}", (value / step).round() * step);
-    for at in (1 + usize::from(value < 0.0)..text.len().saturating_sub(2)).rev().step_by(3) {
-        text.insert(at, ',');
-    }
-    text
 }
 
 /// Formats a ratio, as a fraction if it is below 0.1.

@@ -10,9 +10,10 @@ pub(crate) mod loop_device;
 mod one_core;
 pub mod pages;
 mod plot;
-pub mod results;
+mod results;
 mod three_nodes;
 
+use std::fmt;
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
@@ -26,9 +27,10 @@ use crate::measurements::groups::members::Protocol;
 use crate::measurements::idle::{self, Windows};
 use crate::rig::Setup;
 use crate::rig::machine::{self, CpuUsage, PageCache};
+use crate::rig::results::Results;
 use crate::rig::servers::{DELETE_DELAY, Plan, Server};
 use crate::sys;
-use results::{Recorder, Results};
+use results::Recorder;
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -116,6 +118,12 @@ const THREE_NODES_WARM_SECONDS_MIN: f64 = 120.0;
 const WARM_SECONDS_MAX: f64 = 420.0;
 const DISK_SIZE_MAX: u64 = 12_000_000_000;
 
+impl fmt::Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.name())
+    }
+}
+
 impl Row {
     #[must_use]
     pub fn name(self) -> String {
@@ -193,7 +201,7 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
     results.write(&run.file)?;
     sys::adopt_orphans()?;
     signals::watch();
-    let mut cache = run.setup.preheat.then(|| PageCache::new(&run.setup.dir)).transpose()?;
+    let mut cache = run.setup.page_cache()?;
     let (mut failed, mut available_min) = (Vec::new(), available);
     for (index, (stage, timeout)) in STAGES.into_iter().enumerate() {
         let rows = run.rows_of(stage);
@@ -261,12 +269,11 @@ fn kill_descendants() {
 
 /// Makes a server remove deleted topics and expired segments promptly, even right after its start.
 pub(crate) fn hasten_deletion(plan: &mut Plan) {
-    let settings = [
+    plan.set([
         (DELETE_DELAY, "250"),
         ("log.initial.task.delay.ms", "1000"),
         ("log.retention.check.interval.ms", "5000"),
-    ];
-    plan.settings.extend(settings.map(|(key, value)| (key, value.to_owned())));
+    ]);
 }
 
 fn measure_idle(run: &Run, recorder: &mut Recorder) {

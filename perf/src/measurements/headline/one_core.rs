@@ -4,22 +4,21 @@
 //! topics are deleted after each round. Corelog and the bare server restart for each round, so that the disk
 //! holds the data of one round at a time.
 
-use std::fs;
 use std::io;
 use std::process::Command;
 use std::time::Duration;
 
 use protocol::compress::Codec;
 
-use super::results::{Figures, Recorder};
+use super::results::Recorder;
 use super::{Row, Run, Stage};
 use crate::clock;
 use crate::measurements::beside::{self, CASES, Pace};
-use crate::measurements::compaction;
 use crate::measurements::groups::offsets;
-use crate::measurements::transactions;
+use crate::measurements::{compaction, transactions};
 use crate::rig::baseline::{self, Baseline, Compiler, Tuning, Warmed};
 use crate::rig::machine::PageCache;
+use crate::rig::results::{Figures, load_figures};
 use crate::rig::servers::{self, RunningServer, Server};
 use crate::rig::workload::{self, Shape, Workload, connect, create_topic};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
@@ -50,7 +49,7 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
         true => Size { seconds: run.seconds, java_records: 5000, compacted_mib: 8, cold_mib: 512 },
         false => Size { seconds: run.seconds, java_records: 150_000, compacted_mib: 256, cold_mib: 4096 },
     };
-    let mut cache = run.setup.preheat.then(|| PageCache::new(&run.setup.dir)).transpose()?;
+    let mut cache = run.setup.page_cache()?;
     Cpus::one(GENERATOR_CPU).enter()?;
 
     let mut kafka_rows: Vec<Row> =
@@ -146,9 +145,8 @@ impl RowServers<'_> {
         }
         let checkpoints = (self.row == Row::Compaction).then_some(compaction::CHECKPOINTS);
         let running = start(self.run, server, &self.baseline, checkpoints)?;
-        let (result, dir) = (measure(&running), running.plan().dir.clone());
-        running.kill()?;
-        fs::remove_dir_all(dir)?;
+        let result = measure(&running);
+        running.discard()?;
         result
     }
 }
@@ -167,7 +165,7 @@ fn start(
         ("group.initial.rebalance.delay.ms", "0"),
         ("offsets.topic.num.partitions", "1"),
     ];
-    plan.settings.extend(settings.into_iter().chain(extra).map(|(key, value)| (key, value.to_owned())));
+    plan.set(settings.into_iter().chain(extra));
     server.start(&plan)
 }
 
@@ -252,22 +250,16 @@ fn round(
         Row::Zstd => (Workload::Large, Some(Codec::Zstd)),
         _ => (Workload::Large, None),
     };
-    let (outcome, cpu) = with_cpu_time(running, |on_cpu_window| {
+    let (mut outcome, cpu) = with_cpu_time(running, |on_cpu_window| {
         workload.run(running.at, size.seconds, &Shape { codec, ..Shape::default() }, &mut |is_end| {
             on_cpu_window(is_end);
             on_window(is_end);
         })
     })?;
-    let bytes = if codec.is_some() { outcome.records * VALUE_SIZE as u64 } else { outcome.bytes };
-    let percent = |seconds: f64| 1e11 * seconds / outcome.elapsed as f64;
-    Ok(vec![
-        ("mb_per_s", outcome.per_second(bytes) / 1e6),
-        ("requests_per_s", outcome.requests_per_second()),
-        ("cpu_s_per_gb", cpu.server * 1e9 / bytes as f64),
-        ("server_percent", percent(cpu.server)),
-        ("generator_percent", percent(cpu.generator)),
-        ("steal_percent", 100.0 * cpu.steal_share()),
-    ])
+    if codec.is_some() {
+        outcome.bytes = outcome.records * VALUE_SIZE as u64;
+    }
+    Ok(load_figures(&outcome, &cpu))
 }
 
 /// Kafka's own producer writes `records`, and then its consumer reads them; both with their default configs.
@@ -336,18 +328,14 @@ fn cold_rounds(
                     vec![("read_mb_per_s", beside.read_rate / 1e6), ("server_percent", 100.0 * busy_share)];
                 if server == Server::Corelog {
                     let (quiet, _) = case(CASES[0], None, on_window)?;
-                    figures.push(("quiet_p99_ms", quiet.small.quantile(0.99) as f64 / 1e3));
+                    figures.push(("quiet_p99_ms", quiet.small.quantile_ms(0.99)));
                     if kafka_rate.is_some() {
-                        figures.push(("unpaced_p99_ms", beside.small.quantile(0.99) as f64 / 1e3));
+                        figures.push(("unpaced_p99_ms", beside.small.quantile_ms(0.99)));
                         (beside, _) = case(CASES[2], kafka_rate, on_window)?;
                         figures.push(("paced_read_mb_per_s", beside.read_rate / 1e6));
                     }
                 }
-                figures.push(("p50_ms", beside.small.quantile(0.5) as f64 / 1e3));
-                figures.push(("send_delay_p99_ms", beside.send_delays.quantile(0.99) as f64 / 1e3));
-                figures.push(("p99_ms", beside.small.quantile(0.99) as f64 / 1e3));
-                figures.push(("requests_per_s", beside.small.requests_per_second()));
-                figures.extend(beside.probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)));
+                figures.extend(beside.figures());
                 Ok(figures)
             })
         });

@@ -10,11 +10,12 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::goals::{self, Bound, FETCH, GOALS, GoalResult, KEYED_GOALS, Reference, number};
-use super::results::Results;
+use super::goals::{self, FETCH, GOALS, GoalResult, KEYED_GOALS, Reference};
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
-use crate::rig::table::{Table, cells};
+use crate::rig::report::Bound;
+use crate::rig::results::{Results, number};
+use crate::rig::table::{Table, cells, text};
 
 const BEGIN: &str = "<!-- headline: begin -->\n";
 const END: &str = "<!-- headline: end -->\n";
@@ -56,12 +57,6 @@ pub fn publish(results: &Results, repository: &Path) -> io::Result<()> {
 fn replace(page: &str, figures: &str) -> Option<String> {
     let (before, rest) = page.split_once(BEGIN)?;
     Some(format!("{before}{BEGIN}\n{figures}\n{END}{}", rest.split_once(END)?.1))
-}
-
-pub(crate) fn text(put: impl FnOnce(&mut String) -> fmt::Result) -> String {
-    let mut text = String::new();
-    put(&mut text).expect("writing to a string does not fail");
-    text
 }
 
 /// Puts external text into a code span, in which Markdown and HTML have no effect.

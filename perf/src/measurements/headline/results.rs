@@ -1,5 +1,5 @@
-//! The JSON result of `perf headline`: for each row its state, and a list of values, one a round, for each
-//! server and quantity.
+//! The file of `perf headline` and `perf keyed`. Beside its series, each row has its state, its machine and
+//! its notes, so that it can be retaken alone.
 //!
 //! Invariant: the file is replaced as a whole after every change, so a run that dies keeps all that it has
 //! measured.
@@ -14,13 +14,9 @@ use serde_json::{Value, json};
 use super::{Row, Run};
 use crate::clock;
 use crate::rig::baseline::{Baseline, Warmed};
-use crate::rig::machine;
-use crate::rig::report::{median, sorted};
+use crate::rig::results::{Figures, Results, push};
 use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
-use crate::rig::{Setup, repository};
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Results(pub(super) Value);
+use crate::rig::{Setup, machine, repository};
 
 /// Saves a stage's measurements to the result file.
 pub(super) struct Recorder {
@@ -32,9 +28,6 @@ pub(super) struct Recorder {
     /// One entry for each attempt that failed.
     errors: Vec<(Row, Server)>,
 }
-
-/// The named figures of one round.
-pub(super) type Figures = Vec<(&'static str, f64)>;
 
 /// After this many failed attempts, a server is left out of the rest of a row.
 const ERRORS_COUNT_MAX: usize = 2;
@@ -125,10 +118,6 @@ impl Results {
         !has_failed
     }
 
-    pub(super) fn add(&mut self, row: Row, series: &str, value: f64) {
-        push(&mut self.row_mut(row)["series"][series], json!(value));
-    }
-
     pub(super) fn note(&mut self, row: Row, text: &str) {
         push(&mut self.row_mut(row)["notes"], json!(text));
     }
@@ -143,39 +132,13 @@ impl Results {
         self.note(row, &line.chars().take(200).collect::<String>());
     }
 
-    pub(super) fn row(&self, row: Row) -> &Value {
-        &self.0["rows"][row.name()]
-    }
-
-    pub(super) fn row_mut(&mut self, row: Row) -> &mut Value {
-        &mut self.0["rows"][row.name()]
-    }
-
     /// The processors that a row was measured on.
-    pub(super) fn cpus(&self, row: Row) -> Option<String> {
-        let machine = &self.row(row)["environment"];
-        let model = machine["cpu"].as_str()?.replace("(R)", "").replace("(TM)", "").replace(" Processor", "");
-        Some(format!("{} × {model}", machine["cpus"]))
-    }
-
-    /// Returns the values of a series in the order of the rounds.
-    pub(super) fn values(&self, row: Row, series: &str) -> Vec<f64> {
-        self.row(row)["series"][series].as_array().into_iter().flatten().filter_map(Value::as_f64).collect()
-    }
-
-    pub(super) fn median(&self, row: Row, series: &str) -> Option<f64> {
-        median(&sorted(self.values(row, series)))
+    pub(crate) fn cpus(&self, row: Row) -> Option<String> {
+        machine::cpus(&self.row(row)["environment"])
     }
 
     pub(super) fn notes(&self, row: Row) -> impl Iterator<Item = &str> {
         self.row(row)["notes"].as_array().into_iter().flatten().filter_map(Value::as_str)
-    }
-}
-
-fn push(list: &mut Value, value: Value) {
-    match list.as_array_mut() {
-        Some(list) => list.push(value),
-        None => *list = json!([value]),
     }
 }
 
@@ -210,12 +173,7 @@ impl Recorder {
     }
 
     pub(super) fn add(&mut self, row: Row, server: Server, figures: &[(&str, f64)]) {
-        let mut line = format!("{:<8} {:<12}", server.name(), row.name());
-        for (name, value) in figures {
-            self.results.add(row, &format!("{}.{name}", server.name()), *value);
-            line += &format!(" {name} {}", super::goals::number(*value));
-        }
-        println!("{line}");
+        self.results.add_round(row, server, figures);
         self.save();
     }
 

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 
 use super::loop_device::LoopDevice;
-use super::results::{Figures, Recorder};
+use super::results::Recorder;
 use super::{Row, Run, Stage};
 use crate::generator::outcome::Outcome;
 use crate::measurements::cluster::Cluster;
@@ -14,6 +14,7 @@ use crate::measurements::cluster::steady::{Steady, Window};
 use crate::rig::baseline::{self, Baseline, Compiler};
 use crate::rig::machine::PageCache;
 use crate::rig::pauses::PauseProbe;
+use crate::rig::results::{Figures, latencies};
 use crate::rig::servers::Server;
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::sys;
@@ -27,7 +28,7 @@ const QUICK_WINDOW_SECONDS: f64 = 1.0;
 pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder) -> io::Result<()> {
     let mut rows = run.rows_of(Stage::ThreeNodes);
     let baseline = baseline(run, warm_seconds_max);
-    let mut cache = run.setup.preheat.then(|| PageCache::new(&run.setup.dir)).transpose()?;
+    let mut cache = run.setup.page_cache()?;
     for server in [Server::Kafka, Server::Corelog] {
         rows.reverse();
         if !run.has(server) {
@@ -128,7 +129,7 @@ fn saturated(cluster: &Cluster, seconds: f64) -> io::Result<Figures> {
     with_compiler(cluster, || {
         let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
         let (outcome, cpu) = LARGE.run(cluster, seconds)?;
-        let mut figures = latencies(&outcome, probe.end().ok().map(|probed| probed.late_p99_us));
+        let mut figures = probed_latencies(&outcome, probe.end().ok().map(|probed| probed.late_p99_us));
         figures.extend([
             ("mb_per_s", outcome.megabytes_per_second()),
             ("steal_percent", 100.0 * cpu.steal_share()),
@@ -157,7 +158,7 @@ fn steady(
                 let Window { outcome, cpu, probe_p99_us, has_rolled } = steady.window()?;
                 has_always_rolled &= has_rolled;
                 whole.add(&outcome);
-                let mut figures = latencies(&outcome, probe_p99_us);
+                let mut figures = probed_latencies(&outcome, probe_p99_us);
                 figures.push(("cpu_percent", 1e11 * cpu.server / outcome.elapsed as f64));
                 figures.push(("steal_percent", 100.0 * cpu.steal_share()));
                 Ok(figures)
@@ -168,18 +169,16 @@ fn steady(
         recorder.note(row, &format!("{} rolled no segment in a window", server.name()));
     }
     if whole.requests > 0 {
-        recorder.add(row, server, &[("all_windows_p99_ms", whole.quantile(0.99) as f64 / 1e3)]);
+        recorder.add(row, server, &[("all_windows_p99_ms", whole.quantile_ms(0.99))]);
     }
     Ok(())
 }
 
-fn latencies(outcome: &Outcome, probe_p99_us: Option<u64>) -> Figures {
-    let quantiles = [("p50_ms", 0.5), ("p99_ms", 0.99), ("p999_ms", 0.999), ("max_ms", 1.0)];
-    let mut figures =
-        quantiles.map(|(name, quantile)| (name, outcome.quantile(quantile) as f64 / 1e3)).to_vec();
-    figures.push(("requests_per_s", outcome.requests_per_second()));
-    figures.extend(probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)));
-    figures
+fn probed_latencies(outcome: &Outcome, probe_p99_us: Option<u64>) -> Figures {
+    latencies(outcome)
+        .into_iter()
+        .chain(probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)))
+        .collect()
 }
 
 /// Adds the CPU share of the busiest JIT compiler among the Kafka nodes to the figures.

@@ -6,7 +6,6 @@
 //! the latencies.
 
 mod storm;
-mod tables;
 
 use std::fs;
 use std::io;
@@ -16,18 +15,21 @@ use std::time::Duration;
 
 use client::Connection;
 use metadata::config::Props;
+use serde_json::{Value, json};
 
 use crate::generator::endpoint::Endpoint;
 use crate::generator::produce;
 use crate::generator::template::{Batch, ProduceFrame};
-use crate::measurements::side_by_side::Sample;
-use crate::rig::baseline::{Baseline, REMOVAL, WarmUp, Warmed};
+use crate::measurements::side_by_side::add_workload;
+use crate::rig::baseline::{Baseline, REMOVAL, Warmed};
 use crate::rig::machine::{self, PageCache};
-use crate::rig::report::RunInfo;
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::report::{Against, Report};
 use crate::rig::servers::{self, RunningServer, Server};
-use crate::rig::workload::{self, Shape, Workload, create_topic};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port, with_cpu_time};
+use crate::rig::workload::{self, Workload, create_topic};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, free_port};
 use crate::sys::Cpus;
+use storm::{PROBE_CONNECTIONS, PROBE_RATE};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -39,25 +41,6 @@ pub struct Run {
     /// Full handshakes a second in the storm.
     pub handshake_rate: f64,
     pub idle_count: usize,
-}
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    /// `None` without Corelog.
-    idle: Option<IdleMemory>,
-    storms: Vec<storm::Sample>,
-    /// `None` without Kafka.
-    warm_up: Option<WarmUp>,
-    samples: Vec<Sample>,
-}
-
-/// The growth of the resident memory in KiB, per connection.
-#[derive(Clone, Copy, Debug)]
-struct IdleMemory {
-    after_handshake: f64,
-    after_produce: f64,
 }
 
 /// A broker with a TLS listener.
@@ -73,25 +56,41 @@ const WORKLOADS: [Workload; 2] = [Workload::Large, Workload::Fetch];
 const PROTOCOL: &str = "TLSv1.3";
 /// The cipher suite that both Kafka and Corelog prefer.
 const CIPHER_SUITE: &str = "TLS_AES_256_GCM_SHA384";
+/// From this percentage on, a CPU limits the throughput.
+const FULL_PERCENT: f64 = 90.0;
 const IDLE_PRODUCE_SIZE: usize = 64 << 10;
 /// This many clients connect and produce before the measurement, and stay connected. They fill the shard's
 /// pool of spare buffers, which does not grow with the number of connections.
 const IDLE_WARMING_COUNT: usize = 100;
 
 pub fn measure(run: &Run) -> io::Result<Report> {
-    let setup = &run.setup;
-    let info = setup.begin()?;
-    let mut report =
-        Report { info, run: run.clone(), idle: None, storms: Vec::new(), warm_up: None, samples: Vec::new() };
+    let Run { setup, rounds, seconds, handshake_rate, idle_count, .. } = run;
+    let method = format!(
+        "{PROTOCOL} with `{CIPHER_SUITE}` and an RSA key of 2,048 bits, no client certificates. Broker on CPU 0, generator on \
+         CPU 1, loopback. {rounds} rounds of {seconds} s in alternating order. Throughput per second of the broker's CPU time \
+         also holds where the generator is the limit.\n\n{}\n\
+         - `idle`: the growth of a new node's resident memory for each of {idle_count} connections beyond its first \
+         {IDLE_WARMING_COUNT}, after the handshake and after a produce of {} KiB. The kernel's sockets are not in it\n\
+         - The others: {PROBE_RATE} produces of one 100 B record a second over {PROBE_CONNECTIONS} established connections. \
+         Meanwhile {handshake_rate} clients a second make a full handshake, send ApiVersions and close. The other CPU is the \
+         generator's",
+        Workload::legend(&WORKLOADS),
+        IDLE_PRODUCE_SIZE >> 10
+    );
+    let mut report = setup.begin("security", "TLS", &method)?;
+    report.baseline = Some(run.baseline);
+    report.fields["seconds"] = json!(seconds);
+    report.fields["idle_connection_kib"] = Value::Null;
+    report.fields["storms"] = json!([]);
     let certificate = make_key_store(&setup.dir)?;
-    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    let mut cache = setup.page_cache()?;
     Cpus::one(GENERATOR_CPU).enter()?;
 
     let mut subjects = Vec::new();
     if setup.servers.contains(&Server::Corelog) {
         let corelog = TestedBroker::start(run, Server::Corelog, &certificate)?;
-        report.idle = Some(idle_memory(&corelog, run.idle_count)?);
-        report.storms = storm::measure(run, &corelog)?;
+        idle_memory(&corelog, run.idle_count, &mut report)?;
+        storm::measure(run, &corelog, &mut report)?;
         subjects.push(corelog);
     }
     if setup.servers.contains(&Server::Kafka) {
@@ -101,15 +100,9 @@ pub fn measure(run: &Run) -> io::Result<Report> {
     for round in 0..run.rounds {
         for subject in &mut subjects {
             let (running, at) = (&subject.running, subject.endpoint()?);
-            let server = running.server();
             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
             for workload in WORKLOADS {
-                let (outcome, cpu) = with_cpu_time(running, |on_window| {
-                    workload.run(&at, run.seconds, &Shape::default(), &mut subject.warmed.wrap(on_window))
-                })?;
-                let sample = Sample { server, workload, round, outcome, cpu };
-                println!("{}", sample.line());
-                report.samples.push(sample);
+                add_workload(&mut report, round, running, &mut subject.warmed, &at, workload, run.seconds)?;
             }
             workload::delete_topics(running)?;
             std::thread::sleep(REMOVAL);
@@ -117,10 +110,23 @@ pub fn measure(run: &Run) -> io::Result<Report> {
         subjects.reverse();
     }
     for TestedBroker { running, warmed, .. } in subjects {
-        report.warm_up = report.warm_up.or(warmed.warm_up());
+        report.warm_ups.extend(warmed.warm_up());
         running.kill()?;
     }
+    for workload in WORKLOADS {
+        report.goal(workload.name(), "mb_per_cpu_s", Against::Kafka, AtLeast(3.0));
+        note_limits(&mut report, workload.name());
+    }
     Ok(report)
+}
+
+/// The generator encrypts too, and can fill its CPU before the broker does.
+fn note_limits(report: &mut Report, row: &str) {
+    for server in [Server::Corelog, Server::Kafka] {
+        if report.median(row, server, "generator_percent") >= Some(FULL_PERCENT) {
+            report.note(format!("**The generator was the limit of `{row}` on {server}.**"));
+        }
+    }
 }
 
 /// Writes a new key and its self-signed certificate to `server.pem`, and returns the certificate.
@@ -163,7 +169,7 @@ impl TestedBroker {
     }
 }
 
-fn idle_memory(subject: &TestedBroker, count: usize) -> io::Result<IdleMemory> {
+fn idle_memory(subject: &TestedBroker, count: usize, report: &mut Report) -> io::Result<()> {
     bench::raise_open_files_limit();
     let topic = create_topic(&mut subject.endpoint()?.connect()?, "idle", 1)?;
     let request = ProduceFrame::new(&topic, 0, &Batch::of_size(IDLE_PRODUCE_SIZE));
@@ -183,8 +189,26 @@ fn idle_memory(subject: &TestedBroker, count: usize) -> io::Result<IdleMemory> {
     let after_handshake = (resident_kib() - before) / count as f64;
     connections.iter_mut().try_for_each(send)?;
     let after_produce = (resident_kib() - before) / count as f64;
-    println!(
-        "corelog  idle        {after_handshake:.1} KiB a connection, {after_produce:.1} KiB after a produce"
-    );
-    Ok(IdleMemory { after_handshake, after_produce })
+    report.fields["idle_connection_kib"] =
+        json!({ "after_handshake": after_handshake, "after_produce": after_produce });
+    for (quantity, kib) in [("after_handshake_kib", after_handshake), ("after_produce_kib", after_produce)] {
+        report.add("idle", Server::Corelog, &[(quantity, kib)]);
+        report.goal("idle", quantity, Against::Nothing, AtMost(16.0));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_says_where_the_generator_was_the_limit() {
+        let mut report = Report::default();
+        report.add("large", Server::Corelog, &[("generator_percent", 95.0)]);
+        report.add("large", Server::Kafka, &[("generator_percent", 40.0)]);
+        note_limits(&mut report, "large");
+        let text = report.markdown();
+        assert!(text.contains("limit of `large` on corelog") && !text.contains("on kafka"), "{text}");
+    }
 }

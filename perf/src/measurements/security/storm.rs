@@ -9,11 +9,16 @@ use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
 use super::{Run, TestedBroker};
+use serde_json::json;
+
 use crate::clock::{self, SECOND};
 use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::Batch;
-use crate::rig::machine::CpuTime;
+use crate::rig::report::Bound::AtMost;
+use crate::rig::report::{self, Against, Report};
+use crate::rig::results::{cpu_shares, latencies};
+use crate::rig::servers::Server;
 use crate::rig::workload::create_topic;
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
 use crate::sys::{self, Cpus};
@@ -25,17 +30,6 @@ pub enum Case {
     OtherCpu,
     /// The whole node has one CPU.
     SameCpu,
-}
-
-#[derive(Clone, Debug)]
-pub struct Sample {
-    pub case: Case,
-    pub probe: Outcome,
-    pub cpu: CpuTime,
-    /// From the time a connection was due to its ApiVersions response.
-    pub handshakes: Outcome,
-    /// Whether the probe was granted real-time priority.
-    pub has_priority: bool,
 }
 
 pub const CASES: [Case; 3] = [Case::Quiet, Case::OtherCpu, Case::SameCpu];
@@ -56,34 +50,32 @@ impl Case {
 }
 
 /// Measures the latencies. Afterwards all threads of the node are pinned to the server's CPU.
-pub(super) fn measure(run: &Run, subject: &TestedBroker) -> io::Result<Vec<Sample>> {
+pub(super) fn measure(run: &Run, subject: &TestedBroker, report: &mut Report) -> io::Result<()> {
     let at = subject.endpoint()?;
-    let counted = (run.seconds * SECOND as f64) as u64;
-    let load = ProduceLoad {
-        topic: create_topic(&mut at.connect()?, "probe", 4)?,
-        at,
-        batch: Batch::new(1, 100),
-        connections: PROBE_CONNECTIONS,
-        in_flight: 5,
-        producers: Vec::new(),
-        rate: Some(PROBE_RATE),
-        until: Until::Time { warm: counted / 4, counted },
-    };
-    let mut samples = Vec::new();
+    let topic = create_topic(&mut at.connect()?, "probe", 4)?;
+    let load = ProduceLoad::new(at, topic, Batch::new(1, 100), Until::seconds(run.seconds));
+    let load = ProduceLoad { connections: PROBE_CONNECTIONS, rate: Some(PROBE_RATE), ..load };
     for _ in 0..run.rounds {
         for case in CASES {
             let cpu = if case == Case::OtherCpu { GENERATOR_CPU } else { SERVER_CPU };
             Cpus::one(cpu).pin_threads(subject.running.pid, HANDSHAKE_THREAD)?;
-            let sample = sample(case, subject, &load, run.handshake_rate)?;
-            let rate = sample.handshakes.requests_per_second();
-            println!("corelog  {}, {rate:.0} handshakes/s: {}", case.name(), sample.probe.line());
-            samples.push(sample);
+            round(case, subject, &load, run.handshake_rate, report)?;
         }
     }
-    Ok(samples)
+    for case in [Case::OtherCpu, Case::SameCpu] {
+        report.goal(case.name(), "p99_ms", Against::Row(Case::Quiet.name()), AtMost(2.0));
+    }
+    Ok(())
 }
 
-fn sample(case: Case, subject: &TestedBroker, load: &ProduceLoad, rate: f64) -> io::Result<Sample> {
+/// A handshake counts from the time its connection was due to its ApiVersions response.
+fn round(
+    case: Case,
+    subject: &TestedBroker,
+    load: &ProduceLoad,
+    rate: f64,
+    report: &mut Report,
+) -> io::Result<()> {
     let clients_count = if case == Case::Quiet { 0 } else { CLIENTS_COUNT };
     let (begin, is_over) = (clock::now(), &AtomicBool::new(false));
     let client = move |first: usize| {
@@ -115,7 +107,26 @@ fn sample(case: Case, subject: &TestedBroker, load: &ProduceLoad, rate: f64) -> 
             handshakes.add(&join(client)?);
         }
         let (has_priority, (probe, cpu)) = probed?;
-        Ok(Sample { case, probe, cpu, handshakes, has_priority })
+        let (mut figures, reached) = (latencies(&probe), handshakes.requests_per_second());
+        if let Some(target) = target_rate {
+            // The round holds its rate only if both the probe and the handshakes do.
+            let held = figures.iter_mut().filter(|(name, _)| *name == "held_percent");
+            held.for_each(|(_, percent)| *percent = percent.min(100.0 * reached / target));
+            figures
+                .extend([("handshakes_per_s", reached), ("handshake_p99_ms", handshakes.quantile_ms(0.99))]);
+        }
+        report.add(case.name(), Server::Corelog, &[figures, cpu_shares(&probe, &cpu)].concat());
+        if !has_priority {
+            report.note(
+                "**The probe was denied real-time priority, so it also waited for the connecting clients.**",
+            );
+        }
+        let mut sample = report::sample(&probe, &cpu);
+        sample["case"] = json!(case.name());
+        sample["handshakes_per_second"] = json!(reached);
+        sample["probe_has_priority"] = json!(has_priority);
+        report.push("storms", sample);
+        Ok(())
     })
 }
 

@@ -6,27 +6,25 @@
 
 mod consumers;
 
-use std::fmt::Write;
-use std::fs;
 use std::io;
 
 use protocol::client::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
 use protocol::client::find_coordinator::FindCoordinatorRequest;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::clock::{self, SECOND};
-use crate::generator::produce::{self, ProduceLoad, Until};
+use crate::generator::produce;
 use crate::generator::template::{Batch, Topic};
 use crate::measurements::transactions::{check_code, retry};
-use crate::rig::baseline::{Baseline, WarmUp};
-use crate::rig::machine;
-use crate::rig::report::{self, RunInfo};
+use crate::rig::baseline::Baseline;
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::report::{Against, Report};
+use crate::rig::results::Figures;
 use crate::rig::servers::{RunningServer, Server};
-use crate::rig::table::{Table, cells};
 use crate::rig::workload::{connect, create_topic};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, machine};
 use crate::sys::{self, Cpus};
 use consumers::{Consumers, Shape};
 
@@ -42,38 +40,12 @@ pub struct Run {
     pub idle_groups_count: usize,
 }
 
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    samples: Vec<Sample>,
-    idle_bytes: Option<f64>,
-    warm_ups: Vec<WarmUp>,
-}
-
-/// One figure of one round.
-#[derive(Clone, Debug)]
-struct Sample {
-    server: Server,
-    name: String,
-    value: f64,
-    goal: Goal,
-}
-
-/// A bound on Corelog's median divided by Kafka's.
-#[derive(Clone, Copy, Debug)]
-enum Goal {
-    None,
-    AtLeast(f64),
-    AtMost(f64),
-}
-
 const VALUE_SIZE: usize = 100;
 const BATCH_RECORDS_COUNT: u64 = 100;
 /// Records per second in the latency measurement.
 const RATE: f64 = 1000.0;
 const IDLE_PARTITIONS_COUNT: i32 = 50;
-const IDLE_BYTES_MAX: f64 = 1024.0;
+const DELIVERY: &str = "produce to delivery";
 const DRAINS: [(&str, Shape); 3] = [
     ("1 consumer", Shape::DEFAULT),
     ("100 consumers", Shape { consumers: 100, ..Shape::DEFAULT }),
@@ -81,9 +53,16 @@ const DRAINS: [(&str, Shape); 3] = [
 ];
 
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let info = run.setup.begin()?;
-    let mut report =
-        Report { info, run: run.clone(), samples: Vec::new(), idle_bytes: None, warm_ups: Vec::new() };
+    let Run { rounds, seconds, backlog_batches_count, .. } = run;
+    let method = format!(
+        "The server has one CPU and the consumers the other. {rounds} rounds of {seconds} s. Consumers drain one partition with \
+         {backlog_batches_count} batches of {BATCH_RECORDS_COUNT} records of {VALUE_SIZE} bytes, 500 records a fetch unless \
+         stated, and accept them with their next fetch. Latency is that of one consumer behind a producer of {RATE} single \
+         records a second. Memory is that of each of {} idle share-partitions.",
+        run.idle_groups_count * IDLE_PARTITIONS_COUNT as usize
+    );
+    let mut report = run.setup.begin("share", "Share groups", &method)?;
+    report.baseline = Some(run.baseline);
     Cpus::one(GENERATOR_CPU).enter()?;
     for server in run.setup.brokers() {
         let running = start(run, server)?;
@@ -101,45 +80,54 @@ pub fn compare(run: &Run) -> io::Result<Report> {
                 .map(drop)
         })?;
         for _ in 0..run.rounds {
-            for sample in warmed.during(|| round(run, &running, &backlog, run.seconds))? {
-                println!("{:<8} {}: {:.0}", server.name(), sample.name, sample.value);
-                report.samples.push(sample);
+            for (row, figures) in warmed.during(|| round(run, &running, &backlog, run.seconds))? {
+                report.add(row, server, &figures);
             }
         }
         report.warm_ups.extend(warmed.warm_up());
-        discard(running)?;
+        running.discard()?;
         if server == Server::Corelog {
             // A new process has no freed memory that would hide the growth.
             let running = start(run, server)?;
-            report.idle_bytes = Some(idle_bytes(&running, run.idle_groups_count)?);
-            discard(running)?;
+            report.add("idle", server, &[("resident_bytes", idle_bytes(&running, run.idle_groups_count)?)]);
+            running.discard()?;
         }
     }
+    for (row, _) in DRAINS.into_iter().filter(|(_, shape)| !shape.is_exact) {
+        report.goal(row, "records_per_s", Against::Kafka, AtLeast(4.0));
+        report.goal(row, "records_per_cpu_s", Against::Kafka, AtLeast(4.0));
+    }
+    report.goal(DELIVERY, "p99_us", Against::Kafka, AtMost(0.2));
+    report.goal("idle", "resident_bytes", Against::Nothing, AtMost(1024.0));
+    add_fields(&mut report);
     Ok(report)
+}
+
+fn add_fields(report: &mut Report) {
+    let rates = DRAINS.map(|(row, _)| {
+        [(row, "records_per_s", "records/s"), (row, "records_per_cpu_s", "records per CPU second")]
+    });
+    let times = [(DELIVERY, "p50_us", "p50 in µs"), (DELIVERY, "p99_us", "p99 in µs")];
+    for (row, quantity, name) in rates.into_iter().flatten().chain(times) {
+        let [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|it| report.values(row, it, quantity));
+        report.push("rows", json!({ "name": format!("{row}, {name}"), "corelog": corelog, "kafka": kafka }));
+    }
+    report.fields["idle_share_partition_bytes"] =
+        json!(report.median("idle", Server::Corelog, "resident_bytes"));
 }
 
 fn start(run: &Run, server: Server) -> io::Result<RunningServer> {
     let mut plan = run.setup.plan(server.name(), Some(SERVER_CPU))?;
     run.baseline.tune(&mut plan);
     let keys = ["share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"];
-    plan.settings.extend(keys.map(|key| (key, "1".to_owned())));
+    plan.set(keys.map(|key| (key, "1")));
     server.start(&plan)
-}
-
-fn discard(running: RunningServer) -> io::Result<()> {
-    let dir = running.plan().dir.clone();
-    running.kill()?;
-    fs::remove_dir_all(dir)
 }
 
 /// Creates a topic with `batches_count` batches in each partition.
 fn fill(running: &RunningServer, partitions: i32, batch: Batch, batches_count: u64) -> io::Result<Topic> {
     let topic = create_topic(&mut connect(running.at)?, "share", partitions)?;
-    let (at, connections, until) = (running.at.into(), partitions as usize, Until::Count(batches_count));
-    let load =
-        ProduceLoad { at, topic, batch, connections, in_flight: 4, producers: Vec::new(), rate: None, until };
-    produce::run(&load)?;
-    Ok(load.topic)
+    produce::fill(running.at, &topic, batch, batches_count as usize).map(|()| topic)
 }
 
 /// A new group that starts at the beginning of the topic.
@@ -166,9 +154,13 @@ fn new_group(running: &RunningServer, topic: &Topic) -> io::Result<String> {
 }
 
 /// Runs every load once.
-fn round(run: &Run, running: &RunningServer, backlog: &Topic, seconds: f64) -> io::Result<Vec<Sample>> {
-    let (duration, mut samples) = ((seconds * SECOND as f64) as u64, Vec::new());
-    let mut add = |name, value, goal| samples.push(Sample { server: running.server(), name, value, goal });
+fn round(
+    run: &Run,
+    running: &RunningServer,
+    backlog: &Topic,
+    seconds: f64,
+) -> io::Result<Vec<(&'static str, Figures)>> {
+    let (duration, mut rows) = ((seconds * SECOND as f64) as u64, Vec::new());
     for (name, shape) in DRAINS {
         let (mut records, mut elapsed, mut cpu_seconds) = (0, 0, 0.0);
         // A server that drains the backlog early gets another group.
@@ -180,16 +172,17 @@ fn round(run: &Run, running: &RunningServer, backlog: &Topic, seconds: f64) -> i
             elapsed += clock::now() - begin;
             cpu_seconds += sys::cpu_seconds(running.pid)? - cpu_before;
         }
-        let goal = if shape.is_exact { Goal::None } else { Goal::AtLeast(4.0) };
-        add(format!("{name}, records/s"), records as f64 * SECOND as f64 / elapsed as f64, goal);
-        add(format!("{name}, records per CPU second"), records as f64 / cpu_seconds, goal);
+        let rate = records as f64 * SECOND as f64 / elapsed as f64;
+        rows.push((name, vec![("records_per_s", rate), ("records_per_cpu_s", records as f64 / cpu_seconds)]));
     }
     let topic = create_topic(&mut connect(running.at)?, "share", 1)?;
     let consumers = Consumers::connect(running.at, &new_group(running, &topic)?, &topic, Shape::DEFAULT)?;
     let outcome = consumers.follow(running.at, &topic, RATE, duration)?;
-    add("produce to delivery, p50 in µs".to_owned(), outcome.quantile(0.5) as f64, Goal::None);
-    add("produce to delivery, p99 in µs".to_owned(), outcome.quantile(0.99) as f64, Goal::AtMost(0.2));
-    Ok(samples)
+    rows.push((
+        DELIVERY,
+        vec![("p50_us", outcome.quantile(0.5) as f64), ("p99_us", outcome.quantile(0.99) as f64)],
+    ));
+    Ok(rows)
 }
 
 /// The growth of resident memory for each share-partition that has delivered a record, has had it accepted,
@@ -216,78 +209,4 @@ fn idle_bytes(running: &RunningServer, groups_count: usize) -> io::Result<f64> {
     }
     let grown_kib = machine::resident_kib(running.pid).saturating_sub(before_kib.unwrap_or(0));
     Ok(grown_kib as f64 * 1024.0 / (groups_count as f64 * f64::from(IDLE_PARTITIONS_COUNT)))
-}
-
-impl Report {
-    /// One sample of each figure, with the sorted values of Corelog and of Kafka.
-    fn rows(&self) -> impl Iterator<Item = (&Sample, [Vec<f64>; 2])> {
-        let is_first = |(index, sample): &(usize, &Sample)| {
-            self.samples[..*index].iter().all(|it| it.name != sample.name)
-        };
-        self.samples.iter().enumerate().filter(is_first).map(|(_, first)| {
-            let values = |server| {
-                let samples = self.samples.iter().filter(|it| it.server == server && it.name == first.name);
-                report::sorted(samples.map(|sample| sample.value).collect())
-            };
-            (first, [Server::Corelog, Server::Kafka].map(values))
-        })
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Share groups";
-    const FILE_STEM: &'static str = "share";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { rounds, seconds, backlog_batches_count, idle_groups_count, baseline, .. } = &self.run;
-        writeln!(
-            out,
-            "The server has one CPU and the consumers the other. Medians and ranges of {rounds} rounds of {seconds} s. Consumers drain \
-             one partition with {backlog_batches_count} batches of {BATCH_RECORDS_COUNT} records of {VALUE_SIZE} bytes, 500 records \
-             a fetch unless stated, and accept them with their next fetch. Latency is that of one consumer behind a producer of \
-             {RATE} single records a second.\n"
-        )?;
-        let mut table = Table::begin(out, cells!["", "Corelog", "Kafka", "ratio", "goal", "met?"]);
-        for (sample, [corelog, kafka]) in self.rows() {
-            let ratio =
-                report::median(&corelog).zip(report::median(&kafka)).map(|(ours, theirs)| ours / theirs);
-            let (goal, is_met) = match sample.goal {
-                Goal::None => (String::new(), None),
-                Goal::AtLeast(bound) => (format!("at least {bound}"), ratio.map(|ratio| ratio >= bound)),
-                Goal::AtMost(bound) => (format!("at most {bound}"), ratio.map(|ratio| ratio <= bound)),
-            };
-            let (ratio, met) =
-                (ratio.map_or(String::new(), |it| format!("{it:.2}")), is_met.map_or("", report::met));
-            let (corelog, kafka) = (report::range(&corelog), report::range(&kafka));
-            table.push(cells![sample.name, corelog, kafka, ratio, goal, met]);
-        }
-        if let Some(bytes) = self.idle_bytes {
-            let (count, met) =
-                (idle_groups_count * IDLE_PARTITIONS_COUNT as usize, report::met(bytes <= IDLE_BYTES_MAX));
-            table.push(cells![
-                format!("resident bytes for each of {count} idle share-partitions"),
-                format!("{bytes:.0}"),
-                "",
-                "",
-                format!("at most {IDLE_BYTES_MAX}"),
-                met
-            ]);
-        }
-        baseline.put_section(out, &self.warm_ups)
-    }
-
-    fn figures(&self) -> Option<Value> {
-        let rows = self.rows().map(
-            |(sample, [corelog, kafka])| json!({ "name": sample.name, "corelog": corelog, "kafka": kafka }),
-        );
-        Some(json!({
-            "rows": rows.collect::<Vec<_>>(),
-            "idle_share_partition_bytes": self.idle_bytes,
-            "baseline": self.run.baseline.figures(&self.warm_ups),
-        }))
-    }
 }

@@ -16,36 +16,20 @@ use storage::remote::{RemoteSegment, SegmentState};
 
 use super::bucket::{Bucket, PART_SIZE};
 use super::load::{self, LATEST_TIERED, PARTITIONS_COUNT, Tiered};
-use super::{CACHE_MIB, Run, local_store, tiering};
+use super::{Run, local_store, tiering};
 use crate::clock;
 use crate::generator::template::{Batch, Topic};
 use crate::measurements::cluster::{Cluster, leaders, until};
-use crate::rig::SERVER_CPU;
-use crate::rig::machine;
+use crate::rig::report::Report;
+use crate::rig::results::Figures;
 use crate::rig::servers::{RunningServer, Server};
 use crate::rig::workload::connect;
+use crate::rig::{SERVER_CPU, machine};
 
 pub const LATENCY_MS: u64 = 50;
 pub const READERS_COUNT: usize = 3;
 /// Records per batch when a log or the metadata topic is filled with a million records.
 const STEP: usize = 1000;
-
-#[derive(Clone, Debug)]
-pub struct OnS3 {
-    /// MB/s of each round.
-    pub without_latency: Vec<f64>,
-    pub with_latency: Vec<f64>,
-    /// The peak of resident memory above that of the idle node.
-    pub growth_mib: f64,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct NewReplica {
-    pub seconds: f64,
-    pub remote_bytes: u64,
-    pub leader_bytes: u64,
-    pub replica_bytes: u64,
-}
 
 /// Starts the node again, so that nothing is cached, and waits until it knows the topic's remote segments up
 /// to `last`.
@@ -56,7 +40,7 @@ fn restart(node: RunningServer, topic: &Topic, last: i64) -> io::Result<RunningS
     load::wait_for(node.at, topic, LATEST_TIERED, last).map(|()| node)
 }
 
-pub fn on_s3(run: &Run) -> io::Result<OnS3> {
+pub fn on_s3(run: &Run, report: &mut Report) -> io::Result<()> {
     let mut plan = run.setup.plan("s3", Some(SERVER_CPU))?;
     let bucket = Bucket::start(plan.dir.join("bucket"))?;
     run.baseline.tune(&mut plan);
@@ -70,7 +54,7 @@ pub fn on_s3(run: &Run) -> io::Result<OnS3> {
         ("rsm.config.storage.aws.access.key.id", "perf"),
         ("rsm.config.storage.aws.secret.access.key", "perf"),
     ];
-    plan.settings.extend(texts.map(|(key, value)| (key, value.to_owned())));
+    plan.set(texts);
     plan.settings.push(("rsm.config.storage.s3.endpoint.url", format!("http://127.0.0.1:{}", bucket.port)));
     plan.settings.push(("rsm.config.storage.s3.multipart.upload.part.size", PART_SIZE.to_string()));
     let mut node = Server::Corelog.start(&plan)?;
@@ -78,14 +62,12 @@ pub fn on_s3(run: &Run) -> io::Result<OnS3> {
     let tiered = Tiered::fill(run, node.at, topic, 2 * run.segments_count)?;
     let backlog = load::backlog(run, node.at)?;
     crate::sys::sync_filesystem(&fs::File::open(&plan.dir)?)?;
-    let (mut without_latency, mut with_latency) = (Vec::new(), Vec::new());
     for _ in 0..run.rounds {
-        for (latency_ms, speeds) in [(0, &mut without_latency), (LATENCY_MS, &mut with_latency)] {
+        for (latency_ms, quantity) in [(0, "mb_per_s"), (LATENCY_MS, "delayed_mb_per_s")] {
             node = restart(node, &tiered.topic, tiered.remote_end - 1)?;
             bucket.set_latency_ms(latency_ms);
             let speed = tiered.catch_up(node.at, |_| true)?.megabytes_per_second();
-            println!("corelog  catch-up from S3 with {latency_ms} ms: {speed:.0} MB/s");
-            speeds.push(speed);
+            report.add("s3", Server::Corelog, &[(quantity, speed)]);
         }
     }
 
@@ -114,10 +96,9 @@ pub fn on_s3(run: &Run) -> io::Result<OnS3> {
     })?;
     load::wait_until_copied(run, at, &backlog)?;
     let growth_mib = machine::peak_kib(node.pid).saturating_sub(idle_kib) as f64 / 1024.0;
-    println!("corelog  memory with a cache of {CACHE_MIB} MiB: {growth_mib:.0} MiB above the idle node");
+    report.add("s3", Server::Corelog, &[("memory_mib", growth_mib)]);
     node.stop()?;
-    fs::remove_dir_all(&plan.dir)?;
-    Ok(OnS3 { without_latency, with_latency, growth_mib })
+    fs::remove_dir_all(&plan.dir)
 }
 
 /// Measures the resident bytes per remote segment, after a node has loaded the metadata of many segments.
@@ -154,14 +135,13 @@ pub fn bytes_per_segment(run: &Run) -> io::Result<f64> {
     }
     let node = restart(node, &topic, end - 1)?;
     let bytes = (machine::resident_kib(node.pid).saturating_sub(before_kib) * 1024) as f64 / end as f64;
-    println!("corelog  {end} remote segments: {bytes:.0} bytes each");
     node.stop()?;
     fs::remove_dir_all(&plan.dir)?;
     Ok(bytes)
 }
 
 /// Adds a second replica to a tiered partition.
-pub fn new_replica(run: &Run) -> io::Result<NewReplica> {
+pub fn new_replica(run: &Run) -> io::Result<Figures> {
     let cluster = Cluster::start_with(&run.setup, Server::Corelog, |plan| {
         tiering(plan);
         local_store(plan, &run.setup.dir.join("store"));
@@ -192,11 +172,11 @@ pub fn new_replica(run: &Run) -> io::Result<NewReplica> {
         let logs = files.filter(|file| file.file_name().to_string_lossy().ends_with(names::LOG));
         Ok(logs.flat_map(|file| file.metadata()).map(|file| file.len()).sum())
     };
-    let remote_bytes = (run.segments_count * run.segment_size) as u64;
-    Ok(NewReplica {
-        seconds,
-        remote_bytes,
-        leader_bytes: log_bytes(nodes[leader])?,
-        replica_bytes: log_bytes(nodes[follower])?,
-    })
+    let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
+    Ok(vec![
+        ("in_sync_s", seconds),
+        ("remote_mib", mib((run.segments_count * run.segment_size) as u64)),
+        ("leader_local_mib", mib(log_bytes(nodes[leader])?)),
+        ("copied_mib", mib(log_bytes(nodes[follower])?)),
+    ])
 }

@@ -16,6 +16,7 @@ use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, FETCH_VERSION, Topic};
 use crate::measurements::cluster::until;
+use crate::rig::results::Figures;
 use crate::rig::servers::RunningServer;
 use crate::rig::workload::{self, TOPIC, connect};
 use crate::sys;
@@ -41,16 +42,6 @@ pub struct Tiered {
     pub remote_end: i64,
 }
 
-/// Small produces on a quiet broker, and beside copies and a remote reader.
-pub struct ProduceLatencies {
-    pub quiet: Outcome,
-    pub busy: Outcome,
-    /// Whether the producer had real-time priority.
-    pub has_priority: bool,
-    pub read_bytes_per_second: f64,
-    pub copied_bytes: f64,
-}
-
 fn batch() -> Batch {
     Batch::of_size(BATCH_SIZE)
 }
@@ -65,16 +56,7 @@ pub fn create_topic(at: SocketAddr, partitions: i32, configs: &[(&str, &str)]) -
 pub fn fill(at: SocketAddr, topic: &Topic, batch: Batch, count: usize) -> io::Result<i64> {
     workload::wait_for_end(&mut connect(at)?, topic, 0)?;
     let end = count as i64 * i64::from(batch.record_count());
-    produce::run(&ProduceLoad {
-        at: at.into(),
-        topic: topic.clone(),
-        batch,
-        connections: topic.partitions as usize,
-        in_flight: 4,
-        producers: Vec::new(),
-        rate: None,
-        until: Until::Count(count as u64),
-    })?;
+    produce::fill(at, topic, batch, count)?;
     workload::wait_for_end(&mut connect(at)?, topic, end).map(|()| end)
 }
 
@@ -193,22 +175,18 @@ impl Tiered {
         Ok(total as f64 / clock::seconds_since(began))
     }
 
-    pub fn beside(&self, run: &Run, broker: &RunningServer, seconds: f64) -> io::Result<ProduceLatencies> {
+    /// Measures small produces on a quiet broker, and beside copies and a remote reader. Also returns whether
+    /// the producer had real-time priority.
+    pub fn beside(&self, run: &Run, broker: &RunningServer, seconds: f64) -> io::Result<(Figures, bool)> {
         let at = broker.at;
         let backlog = backlog(run, at)?;
         sys::sync_filesystem(&File::open(broker.data())?)?;
         let counted = (seconds * SECOND as f64) as u64;
         let mut connection = connect(at)?;
-        let mut small = ProduceLoad {
-            at: at.into(),
-            topic: workload::create_topic(&mut connection, "small", PARTITIONS_COUNT)?,
-            batch: Batch::new(1, 100),
-            connections: PARTITIONS_COUNT as usize,
-            in_flight: 5,
-            producers: Vec::new(),
-            rate: Some(PRODUCES_PER_SECOND),
-            until: Until::Time { warm: counted / 8, counted },
-        };
+        let topic = workload::create_topic(&mut connection, "small", PARTITIONS_COUNT)?;
+        let mut small =
+            ProduceLoad::new(at, topic, Batch::new(1, 100), Until::Time { warm: counted / 8, counted });
+        small.rate = Some(PRODUCES_PER_SECOND);
         let (quiet, has_priority) = probe(&small)?;
         small.until = Until::Time { warm: counted / 30, counted };
         start_copying(at, &backlog)?;
@@ -226,13 +204,15 @@ impl Tiered {
         for topic in [&backlog, &small.topic] {
             connection.delete_topic(&topic.name).map_err(io::Error::other)?;
         }
-        Ok(ProduceLatencies {
-            quiet,
-            busy: busy?.0,
-            has_priority,
-            read_bytes_per_second: read?,
-            copied_bytes,
-        })
+        let (quiet, busy) = (quiet.quantile_ms(0.99), busy?.0.quantile_ms(0.99));
+        let figures = vec![
+            ("quiet_p99_ms", quiet),
+            ("p99_ms", busy),
+            ("p99_ratio", busy / quiet),
+            ("read_mb_per_s", read? / 1e6),
+            ("copied_mb", copied_bytes / 1e6),
+        ];
+        Ok((figures, has_priority))
     }
 }
 

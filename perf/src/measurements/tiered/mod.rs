@@ -8,19 +8,18 @@ mod alone;
 mod bucket;
 mod load;
 
-use std::fmt::Write;
 use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use crate::rig::baseline::{Baseline, WarmUp};
-use crate::rig::report::{self, RunInfo, median, met, range, sorted};
+use crate::rig::baseline::Baseline;
+use crate::rig::report::Bound::{AtLeast, AtMost};
+use crate::rig::report::{Against, Report};
 use crate::rig::servers::{self, KAFKA_VERSION, Plan, Server};
-use crate::rig::table::{Table, cells};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::sys::{self, Cpus};
-use alone::{LATENCY_MS, NewReplica, OnS3, READERS_COUNT};
+use alone::{LATENCY_MS, READERS_COUNT};
 use load::{BATCH_SIZE, PARTITIONS_COUNT, PRODUCES_PER_SECOND, READ_BYTES_PER_SECOND, Tiered};
 
 const CACHE_MIB: u64 = 256;
@@ -39,32 +38,30 @@ pub struct Run {
     pub metadata_segments_count: usize,
 }
 
-/// The measurements of one round on one broker.
-#[derive(Clone, Copy, Debug)]
-struct Sample {
-    server: Server,
-    catch_up_mb_per_second: f64,
-    quiet_p99_us: f64,
-    busy_p99_us: f64,
-    has_priority: bool,
-    read_mb_per_second: f64,
-    copied_mb: f64,
-}
-
-#[derive(Clone, Debug)]
-pub struct Report {
-    info: RunInfo,
-    run: Run,
-    samples: Vec<Sample>,
-    warm_ups: Vec<WarmUp>,
-    /// The second value is the memory per remote segment, in bytes. `None` without Corelog.
-    alone: Option<(OnS3, f64, NewReplica)>,
-}
-
 pub fn compare(run: &Run) -> io::Result<Report> {
-    let info = run.setup.begin()?;
-    let mut report =
-        Report { info, run: run.clone(), samples: Vec::new(), warm_ups: Vec::new(), alone: None };
+    let Run { rounds, seconds, segments_count, metadata_segments_count, .. } = run;
+    let method = format!(
+        "Both brokers on `LocalTieredStorage` in the page cache; broker on one CPU, generator on the other; {rounds} rounds. In \
+         alternating order, one consumer catches up on {PARTITIONS_COUNT} partitions of {segments_count} remote segments of {} MiB, \
+         with batches of {} KiB and 1 MiB for each partition in a Fetch. Then {PRODUCES_PER_SECOND} small produces a second run for \
+         {seconds} s alone, and again while another topic is copied and that consumer is held to {} MB/s.\n\n\
+         `s3` is Aiven's layout, without compression or encryption, on a server inside the generator that can delay every response \
+         by {LATENCY_MS} ms. The topic has twice as many segments, and the node is restarted before each catch-up. Memory is the \
+         peak above the idle node, with a cache of {CACHE_MIB} MiB, while {READERS_COUNT} consumers read at different offsets and \
+         a topic is copied. The {metadata_segments_count} remote segments have one leader epoch and no custom metadata.",
+        run.segment_size >> 20,
+        BATCH_SIZE >> 10,
+        READ_BYTES_PER_SECOND / 1e6
+    );
+    let mut report = run.setup.begin("tiered", "Tiered storage", &method)?;
+    report.baseline = Some(run.baseline);
+    report.goal("catch-up", "mb_per_s", Against::Kafka, AtLeast(1.5));
+    report.goal("produces", "p99_ratio", Against::Nothing, AtMost(2.0));
+    report.goal("s3", "delayed_mb_per_s", Against::Own("mb_per_s"), AtLeast(0.8));
+    report.goal("s3", "memory_mib", Against::Nothing, AtMost((CACHE_MIB + 64) as f64));
+    report.goal("remote segment", "resident_bytes", Against::Nothing, AtMost(300.0));
+    // A new replica copies only the local tail.
+    report.goal("new replica", "copied_mib", Against::Own("leader_local_mib"), AtMost(1.0));
     let (own, store) = (Cpus::current()?, run.setup.dir.join("store"));
     let mut brokers = Vec::new();
     for server in run.setup.brokers() {
@@ -86,13 +83,11 @@ pub fn compare(run: &Run) -> io::Result<Report> {
         brokers.push((running, tiered, warmed));
     }
     Cpus::one(GENERATOR_CPU).enter()?;
-    let mut speeds: Vec<(Server, f64)> = Vec::new();
     for _ in 0..run.rounds {
         for (running, tiered, warmed) in &mut brokers {
             sys::sync_filesystem(&fs::File::open(&store)?)?;
             let speed = warmed.during(|| tiered.catch_up(running.at, |_| true))?.megabytes_per_second();
-            println!("{:<8} catch-up: {speed:.0} MB/s", running.server().name());
-            speeds.push((running.server(), speed));
+            report.add("catch-up", running.server(), &[("mb_per_s", speed)]);
         }
         brokers.reverse();
     }
@@ -100,31 +95,22 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     // broker's p99.
     brokers.sort_by_key(|(running, ..)| running.server() != Server::Kafka);
     for (running, tiered, mut warmed) in brokers {
-        for &(server, catch_up_mb_per_second) in speeds.iter().filter(|it| it.0 == running.server()) {
-            let beside = warmed.during(|| tiered.beside(run, &running, run.seconds))?;
-            let sample = Sample {
-                server,
-                catch_up_mb_per_second,
-                quiet_p99_us: beside.quiet.quantile(0.99) as f64,
-                busy_p99_us: beside.busy.quantile(0.99) as f64,
-                has_priority: beside.has_priority,
-                read_mb_per_second: beside.read_bytes_per_second / 1e6,
-                copied_mb: beside.copied_bytes / 1e6,
-            };
-            let Sample { quiet_p99_us, busy_p99_us, .. } = sample;
-            println!("{:<8} produce p99: {quiet_p99_us} us quiet, {busy_p99_us} us busy", server.name());
-            report.samples.push(sample);
+        for _ in 0..run.rounds {
+            let (figures, has_priority) = warmed.during(|| tiered.beside(run, &running, run.seconds))?;
+            report.add("produces", running.server(), &figures);
+            if !has_priority {
+                report.note("**The producer was denied real-time priority, so its p99 includes waiting for the generator's CPU.**");
+            }
         }
         report.warm_ups.extend(warmed.warm_up());
-        let dir = running.plan().dir.clone();
-        running.kill()?;
-        fs::remove_dir_all(dir)?;
+        running.discard()?;
     }
     if run.setup.servers.contains(&Server::Corelog) {
         fs::remove_dir_all(&store)?;
-        let on_s3 = alone::on_s3(run)?;
+        alone::on_s3(run, &mut report)?;
         own.enter()?;
-        report.alone = Some((on_s3, alone::bytes_per_segment(run)?, alone::new_replica(run)?));
+        report.add("remote segment", Server::Corelog, &[("resident_bytes", alone::bytes_per_segment(run)?)]);
+        report.add("new replica", Server::Corelog, &alone::new_replica(run)?);
     }
     own.enter()?;
     Ok(report)
@@ -142,7 +128,7 @@ fn tiering(plan: &mut Plan) {
         ("log.retention.check.interval.ms", "300"),
         ("log.initial.task.delay.ms", "100"),
     ];
-    plan.settings.extend(settings.map(|(key, value)| (key, value.to_owned())));
+    plan.set(settings);
     plan.settings.push(("rsm.config.fetch.chunk.cache.size", (CACHE_MIB << 20).to_string()));
 }
 
@@ -157,127 +143,4 @@ fn local_store(plan: &mut Plan, dir: &Path) {
 fn kafka_store_jar(script: &Path) -> io::Result<String> {
     let folder = servers::output(Command::new(script.with_file_name("kafka-tests/run")).arg("libs"))?;
     Ok(format!("{}/kafka-storage-{KAFKA_VERSION}-test-fixtures.jar", folder.trim()))
-}
-
-impl Report {
-    fn values(&self, server: Server, of: fn(&Sample) -> f64) -> Vec<f64> {
-        sorted(self.samples.iter().filter(|sample| sample.server == server).map(of).collect())
-    }
-
-    fn put_goals(&self, out: &mut String) -> std::fmt::Result {
-        writeln!(out)?;
-        let mut table = Table::begin(out, cells!["goal", "measured", "met?"]);
-        let middle = |server, of: fn(&Sample) -> f64| median(&self.values(server, of));
-        let speed = |server| middle(server, |sample| sample.catch_up_mb_per_second);
-        if let Some((ours, theirs)) = speed(Server::Corelog).zip(speed(Server::Kafka)) {
-            let ratio = ours / theirs;
-            table.push(cells![
-                "catch-up at least 1.5 times as fast as Kafka's",
-                format!("{ratio:.2} x"),
-                met(ratio >= 1.5)
-            ]);
-        }
-        if let Some(ratio) = middle(Server::Corelog, |sample| sample.busy_p99_us / sample.quiet_p99_us) {
-            table.push(cells![
-                "p99 of produces at most twice its quiet value",
-                format!("{ratio:.2} x"),
-                met(ratio <= 2.0)
-            ]);
-        }
-        let Some((on_s3, segment_bytes, replica)) = &self.alone else { return Ok(()) };
-        let [without, with] =
-            [&on_s3.without_latency, &on_s3.with_latency].map(|speeds| sorted(speeds.clone()));
-        let percent = 100.0 * median(&with).unwrap_or(0.0) / median(&without).unwrap_or(1.0);
-        table.push(cells![
-            format!("with {LATENCY_MS} ms of store latency at least 80 % of the speed"),
-            format!("{percent:.0} %: {} of {} MB/s", range(&with), range(&without)),
-            met(percent >= 80.0)
-        ]);
-        let growth = on_s3.growth_mib;
-        let is_met = met(growth <= (CACHE_MIB + 64) as f64);
-        table.push(cells![
-            format!("memory within the cache of {CACHE_MIB} MiB plus 64 MiB"),
-            format!("{growth:.0} MiB"),
-            is_met
-        ]);
-        let (count, is_met) = (self.run.metadata_segments_count, met(*segment_bytes <= 300.0));
-        table.push(cells![
-            format!("at most 300 bytes for each of {count} remote segments"),
-            format!("{segment_bytes:.0} bytes"),
-            is_met
-        ]);
-        let NewReplica { seconds, remote_bytes, leader_bytes, replica_bytes } = *replica;
-        let [remote, leader, copied] = [remote_bytes, leader_bytes, replica_bytes].map(|bytes| bytes >> 20);
-        let measured = format!(
-            "in sync after {seconds:.2} s with {copied} MiB; the leader has {leader} MiB local and \
-             {remote} MiB remote"
-        );
-        table.push(cells![
-            "a new replica copies only the local tail",
-            measured,
-            met(replica_bytes <= leader_bytes)
-        ]);
-        Ok(())
-    }
-}
-
-impl report::Report for Report {
-    const TITLE: &'static str = "Tiered storage";
-    const FILE_STEM: &'static str = "tiered";
-
-    fn info(&self) -> &RunInfo {
-        &self.info
-    }
-
-    fn put_tables(&self, out: &mut String) -> std::fmt::Result {
-        let Run { rounds, seconds, segment_size, segments_count, .. } = &self.run;
-        writeln!(
-            out,
-            "Both brokers on `LocalTieredStorage` in the page cache; broker on one CPU, generator on the other; medians of {rounds} rounds. \
-             In alternating order, one consumer catches up on {PARTITIONS_COUNT} partitions of {segments_count} remote segments of {} MiB, \
-             with batches of {} KiB and 1 MiB for each partition in a Fetch. Then {PRODUCES_PER_SECOND} small produces a second run for \
-             {seconds} s alone, and again while another topic is copied and that consumer is held to {} MB/s.\n",
-            segment_size >> 20,
-            BATCH_SIZE >> 10,
-            READ_BYTES_PER_SECOND / 1e6
-        )?;
-        let mut table = Table::begin(
-            out,
-            cells![
-                "server",
-                "catch-up, MB/s",
-                "quiet p99, us",
-                "busy p99, us",
-                "read meanwhile, MB/s",
-                "copied meanwhile, MB"
-            ],
-        );
-        let columns: [fn(&Sample) -> f64; 5] = [
-            |sample| sample.catch_up_mb_per_second,
-            |sample| sample.quiet_p99_us,
-            |sample| sample.busy_p99_us,
-            |sample| sample.read_mb_per_second,
-            |sample| sample.copied_mb,
-        ];
-        for server in self.run.setup.brokers() {
-            let mut row = cells![server.name()];
-            row.extend(columns.map(|of| range(&self.values(server, of))));
-            table.push(row);
-        }
-        self.put_goals(out)?;
-        if self.samples.iter().any(|sample| !sample.has_priority) {
-            writeln!(
-                out,
-                "\n**The producer was denied real-time priority, so its p99 includes waiting for the generator's CPU.**"
-            )?;
-        }
-        writeln!(
-            out,
-            "\nLatency and memory are measured in Aiven's layout, without compression or encryption, on an S3 server inside the generator \
-             that delays every response. The topic has twice as many segments, and the node is restarted before each catch-up. Memory is \
-             the peak above the idle node while {READERS_COUNT} consumers read at different offsets and a topic is copied. The remote \
-             segments that are counted have one leader epoch and no custom metadata."
-        )?;
-        self.run.baseline.put_section(out, &self.warm_ups)
-    }
 }

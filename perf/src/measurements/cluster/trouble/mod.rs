@@ -115,7 +115,7 @@ pub fn measure(run: &Run, results: &mut Results) -> io::Result<Vec<String>> {
     if let Ok(Err(error)) = device.as_ref().map(LoopDevice::bypass_page_cache) {
         eprintln!("perf: the loop device has no direct I/O: {error}");
     }
-    let cache = run.setup.preheat.then(|| PageCache::new(&run.setup.dir)).transpose()?;
+    let cache = run.setup.page_cache()?;
     let mut rig = Rig { run, results, producer: None, device, cache, failed: Vec::new() };
     let result = run.setup.brokers().try_for_each(|server| match server {
         Server::Kafka => rig.measure_kafka(),

@@ -10,11 +10,10 @@ use std::{fs, io};
 use serde_json::{Map, Value};
 
 use super::{EVENTS, Event, plot};
-use crate::measurements::headline::goals::number;
-use crate::measurements::headline::pages::{quoted, text};
-use crate::rig::report::{median, sorted};
+use crate::measurements::headline::pages::quoted;
+use crate::rig::results::{median, number, sorted};
 use crate::rig::servers::Server;
-use crate::rig::table::{Table, cells};
+use crate::rig::table::{Table, cells, text};
 
 #[derive(Default)]
 pub struct Results(Map<String, Value>);

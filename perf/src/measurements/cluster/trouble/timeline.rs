@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use crate::measurements::cluster::replicated::PARTITIONS;
-use crate::rig::report::sorted;
+use crate::rig::results::sorted;
 
 #[derive(Default)]
 pub struct Timeline {

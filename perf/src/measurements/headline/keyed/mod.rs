@@ -16,14 +16,13 @@ use kafka_client::signals;
 use serde_json::json;
 
 use super::Row;
-use super::goals::number;
-use super::results::{Figures, Results};
 use crate::measurements::cluster::replicated::PARTITIONS;
 use crate::measurements::security::make_key_store;
 use crate::rig::Setup;
 use crate::rig::bare::replicated::BareCluster;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::PageCache;
+use crate::rig::results::{Figures, Results};
 use crate::rig::servers::{self, Server};
 use crate::sys;
 use clients::{Client, Library, Load};
@@ -91,7 +90,7 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
             rig.client(load(row).library)?;
         }
     }
-    let mut cache = setup.preheat.then(|| PageCache::new(&setup.dir)).transpose()?;
+    let mut cache = setup.page_cache()?;
     cache.as_mut().map_or(Ok(()), PageCache::fill)?;
     let rows: Vec<Row> = KAFKA_ROWS.into_iter().filter(|row| run.rows.contains(row)).collect();
     if setup.servers.contains(&Server::Kafka) && !rows.is_empty() {
@@ -108,11 +107,6 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
     let mut failed = run.rows.clone();
     failed.retain(|row| !rig.results.conclude(*row, "not all rounds were measured", earlier));
     Ok((rig.results, failed))
-}
-
-fn print_round(side: &str, row: Row, figures: &[(&str, f64)]) {
-    let figures: Vec<_> = figures.iter().map(|(name, value)| format!("{name} {}", number(*value))).collect();
-    println!("{side:<13}{:<11} {}", row.name(), figures.join(" "));
 }
 
 fn load(row: Row) -> Load {
@@ -160,7 +154,7 @@ impl Rig<'_> {
                     Err(error) => {
                         self.results.report(row, &format!("in Kafka's warm-up: {error}"), &setup.dir)
                     }
-                    Ok(figures) => print_round("warm-up", row, &figures),
+                    Ok(figures) => Results::default().add_round(row, "warm-up", &figures),
                 }
             }
             Ok(())
@@ -235,10 +229,7 @@ impl Rig<'_> {
                 // An unmeasured round warms the restarted client, and consumes the backlog.
                 measure(rig).and_then(|_| measure(rig))
             })?;
-            print_round(name, row, &figures);
-            for (quantity, value) in figures {
-                rig.results.add(row, &format!("{side}{quantity}"), value);
-            }
+            rig.results.add_round(row, name, &figures);
             Ok(())
         });
     }

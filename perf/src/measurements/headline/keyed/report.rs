@@ -5,10 +5,10 @@ use std::path::Path;
 use std::{fs, io};
 
 use super::ROWS;
-use crate::measurements::headline::goals::{KEYED_GOALS, number};
-use crate::measurements::headline::results::Results;
+use crate::measurements::headline::goals::KEYED_GOALS;
 use crate::measurements::headline::{Row, pages};
-use crate::rig::table::{Table, cells};
+use crate::rig::results::{Results, number};
+use crate::rig::table::{Table, cells, text};
 
 const SIDES: [&str; 6] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", "bare"];
 const SATURATED_PERCENT: f64 = 90.0;
@@ -23,7 +23,7 @@ pub fn save(results: &Results, file: &Path) -> io::Result<()> {
 
 #[must_use]
 pub fn markdown(results: &Results) -> String {
-    pages::text(|out| {
+    text(|out| {
         writeln!(out, "# Keyed records through real clients\n")?;
         let goals = KEYED_GOALS.into_iter().filter(|goal| !results.row(goal.row).is_null());
         pages::put_goals(out, &goals.map(|goal| goal.evaluate(results)).collect::<Vec<_>>())?;
