@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, replicated, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, groups, growth, idle, many, planning, recovery, runtimes, scrape, search,
-    security, share, tiered, transactions,
+    compaction, console, cores, groups, growth, idle, manual, many, planning, recovery, runtimes, scrape,
+    search, security, share, tiered, transactions,
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
@@ -24,16 +24,16 @@ use perf::sys::Cpus;
 const HELP: &str = "\
 perf headline [--quick] [--only ROW,...] [--render] [--servers bare,corelog,kafka] [--rounds N] [--seconds S]
                   [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--out DIR] [--no-preheat] [--note TEXT]
-        all goals in 30 minutes; writes perf/results/headline.* and the figures in docs/performance.md and both READMEs.
+        all goals in 30 minutes; writes perf/results/headline.* and the figures in docs/performance.md and the README.
         --only retakes rows and keeps the others: idle, large, small, fetch, lz4, zstd, java, compaction, transactions,
-        cold, ext4, xfs, saturated, steady. --render measures nothing and writes from the saved result. With --out the
+        cold, ext4, xfs, saturated, steady. --render measures nothing and writes from the saved results. With --out the
         result goes to DIR and no page changes; --quick is a trial whose result goes to a temporary folder
 perf keyed [--quick] [--only ROW,...] [--servers bare,corelog,kafka] [--rounds N] [--seconds S] [--warm-seconds S]
                   [--binary FILE] [--baseline FILE] [--no-tuning] [--dir DIR] [--out DIR] [--no-preheat] [--no-save]
                   [--note TEXT]
         keyed records on three replicas through the Java clients and librdkafka. Rows: keyed, librdkafka, tls, syscalls,
         busy, shards, partitions, replicated. --baseline is a second binary of Corelog, measured in alternating rounds.
-        Three rounds or more of all servers, without --quick, are saved as perf/results/keyed.* and head the README's
+        Three rounds or more of all servers, without --quick, are saved as perf/results/keyed.* and head the manual's
         table. With --out any result goes to DIR and no page changes
 perf cores [--shards-max N] [--rounds N] [--seconds S] [--records N] [--value-size N] [--binary FILE] [--dir DIR]
                   [--out DIR] [--no-preheat] [--no-save] [--note TEXT]
@@ -227,14 +227,22 @@ impl<'a> Options<'a> {
         })
     }
 
-    /// Removes the run's data, then prints and saves its report.
+    /// Removes the run's data, then prints and saves its report, and updates the manual.
     fn conclude(&self, setup: &Setup, report: io::Result<Report>) -> io::Result<()> {
         let removed = std::fs::remove_dir_all(&setup.dir);
-        let report = report?;
+        let mut report = report?;
         removed?;
         println!("\n{}", report.markdown());
-        if !self.has("--no-save") {
-            println!("saved as {}", report.save(&self.results_dir()?)?.display());
+        if self.has("--no-save") {
+            return Ok(());
+        }
+        report.fields["quick"] = self.has("--quick").into();
+        println!("saved as {}", report.save(&self.results_dir()?)?.display());
+        // The measurement has succeeded, whatever becomes of the pages.
+        if !self.has("--out")
+            && let Err(error) = manual::publish(rig::repository())
+        {
+            eprintln!("perf: the manual is not updated: {error}");
         }
         Ok(())
     }
@@ -338,7 +346,7 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
     println!("\n{}\nsaved as {}", pages::figures(&results), file.display());
     pages::save(&results, &file)?;
     if out.is_none() {
-        pages::publish(&results, rig::repository())?;
+        manual::publish(rig::repository())?;
     }
     check_rows(failed)
 }
@@ -370,7 +378,7 @@ fn keyed(options: &Options<'_>) -> io::Result<()> {
         let file = file.with_file_name("headline.json");
         let results = Results::read(&file)?.with_keyed(&results);
         pages::save(&results, &file)?;
-        pages::publish(&results, rig::repository())?;
+        manual::publish(rig::repository())?;
     }
     removed.and(check_rows(failed))
 }
@@ -617,7 +625,7 @@ fn trouble(options: &Options<'_>) -> io::Result<()> {
         results.save(&folder)?;
         println!("saved in {}", folder.display());
         if !options.has("--out") {
-            results.publish(rig::repository())?;
+            manual::publish(rig::repository())?;
         }
     }
     match failed?.join("\n  ") {

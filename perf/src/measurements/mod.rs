@@ -9,6 +9,7 @@ pub mod groups;
 pub mod growth;
 pub mod headline;
 pub mod idle;
+pub mod manual;
 pub mod many;
 pub mod planning;
 pub mod recovery;

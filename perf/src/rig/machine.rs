@@ -34,7 +34,7 @@ pub fn environment(dir: &Path) -> Value {
 #[must_use]
 pub fn cpus(environment: &Value) -> Option<String> {
     let model = environment["cpu"].as_str()?.replace("(R)", "").replace("(TM)", "").replace(" Processor", "");
-    Some(format!("{} × {model}", environment["cpus"]))
+    Some(format!("{} CPUs ({model})", environment["cpus"]))
 }
 
 /// Returns the file system, options and device number of the mount that contains `dir`.

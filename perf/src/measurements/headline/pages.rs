@@ -1,7 +1,4 @@
-//! Renders a headline result: the tables in the docs, the plot, and the list of all rounds.
-//!
-//! Invariant: only the text between the two markers of a page is replaced, and a `--quick` result reaches no
-//! page.
+//! Renders a headline result: the comparison for users, the goals, the plot, and the list of all rounds.
 
 use std::fmt::{self, Write};
 use std::fs;
@@ -17,10 +14,6 @@ use crate::rig::report::Bound;
 use crate::rig::results::{Results, number};
 use crate::rig::table::{Table, cells, text};
 
-const BEGIN: &str = "<!-- headline: begin -->\n";
-const END: &str = "<!-- headline: end -->\n";
-const PLOT: &str =
-    "![How many times better than Kafka Corelog is in each workload](perf/results/headline.svg)";
 pub const ROUNDS_MIN: usize = 3;
 
 /// Renders the table of goals, with the probe, the warm-ups and any failures.
@@ -29,34 +22,10 @@ pub fn figures(results: &Results) -> String {
     text(|out| put_figures(out, results))
 }
 
-/// Writes the plot and the table of all rounds beside the JSON `file`.
+/// Writes the plot, the goals and all rounds beside the JSON `file`.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
     fs::write(file.with_extension("svg"), text(|out| plot::put_svg(out, &against_kafka(results))))?;
     fs::write(file.with_extension("md"), text(|out| put_rounds(out, results)))
-}
-
-/// Replaces the figures in the pages of a repository.
-pub fn publish(results: &Results, repository: &Path) -> io::Result<()> {
-    if results.0["quick"] == true {
-        return Err(io::Error::other("the figures of a --quick run are not published"));
-    }
-    let comparison = text(|out| put_comparison(out, results));
-    for (page, figures) in [
-        ("README.md", format!("{PLOT}\n\n{comparison}")),
-        ("docs/performance.md", comparison),
-        ("perf/README.md", figures(results)),
-    ] {
-        let path = repository.join(page);
-        let text = replace(&fs::read_to_string(&path)?, &figures);
-        let missing = || io::Error::other(format!("{page} lacks {} or {}", BEGIN.trim(), END.trim()));
-        fs::write(&path, text.ok_or_else(missing)?)?;
-    }
-    Ok(())
-}
-
-fn replace(page: &str, figures: &str) -> Option<String> {
-    let (before, rest) = page.split_once(BEGIN)?;
-    Some(format!("{before}{BEGIN}\n{figures}\n{END}{}", rest.split_once(END)?.1))
 }
 
 /// Puts external text into a code span, in which Markdown and HTML have no effect.
@@ -215,47 +184,52 @@ fn grouped(
     rows: &[Row],
     describe: impl Fn(&Value) -> Option<String>,
 ) -> Vec<(String, String)> {
-    let mut groups: Vec<(Vec<String>, String)> = Vec::new();
-    for &row in rows {
-        let Some(description) = describe(results.row(row)) else { continue };
-        let name = format!("`{}`", row.name());
-        match groups.iter_mut().find(|(_, known)| *known == description) {
-            Some((names, _)) => names.push(name),
-            None => groups.push((vec![name], description)),
-        }
-    }
+    let groups = group(rows.iter().filter_map(|row| Some((format!("`{row}`"), describe(results.row(row))?))));
     let list =
         |names: Vec<String>| if names.len() == rows.len() { "all rows".to_owned() } else { names.join(", ") };
     groups.into_iter().map(|(names, description)| (list(names), description)).collect()
 }
 
-/// Writes the table for users. It has the same rows and ratios as the plot.
-fn put_comparison(out: &mut String, results: &Results) -> fmt::Result {
-    let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Times better", "CPUs"]);
-    let goal_results = against_kafka(results);
-    for result in &goal_results {
-        let Some((_, label)) = result.times_better() else { continue };
-        let [own, other] = result.figures();
-        table.push(cells![
-            result.goal.title,
-            own,
-            other,
-            label,
-            results.cpus(result.goal.row).unwrap_or_default()
-        ]);
+/// Returns each description, in the order of its first use, with the names that have it.
+pub(crate) fn group(named: impl Iterator<Item = (String, String)>) -> Vec<(Vec<String>, String)> {
+    let mut groups: Vec<(Vec<String>, String)> = Vec::new();
+    for (name, description) in named {
+        match groups.iter_mut().find(|(_, known)| *known == description) {
+            Some((names, _)) if names.contains(&name) => {}
+            Some((names, _)) => names.push(name),
+            None => groups.push((vec![name], description)),
+        }
     }
-    put_footnotes(out, &goal_results)
+    groups
+}
+
+/// The rows of [`comparison`].
+pub(crate) fn compared_rows() -> impl Iterator<Item = Row> {
+    against_kafka(&Results::default()).into_iter().map(|result| result.goal.row)
+}
+
+/// Renders the table for users: the plot's ratios, for the rows and quantities that are `wanted`.
+pub(crate) fn comparison(results: &Results, wanted: impl Fn(Row, &'static str) -> bool) -> String {
+    let mut goal_results = against_kafka(results);
+    goal_results.retain(|result| wanted(result.goal.row, result.goal.quantity));
+    text(|out| {
+        let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Times better"]);
+        for result in &goal_results {
+            let Some((_, label)) = result.times_better() else { continue };
+            let [own, other] = result.figures();
+            table.push(cells![result.goal.title, own, other, label]);
+        }
+        put_footnotes(out, &goal_results)
+    })
 }
 
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
-    writeln!(out, "# Headline figures, round by round\n")?;
-    writeln!(out, "`perf/README.md` has the medians, the goals and the method.")?;
+    writeln!(out, "# Headline figures\n\n[The method](../README.md#method). The goals compare medians.\n")?;
+    writeln!(out, "![How many times better than Kafka Corelog is in each workload](headline.svg)\n")?;
+    put_figures(out, results)?;
     for row in ROWS {
         let Some(series) = results.row(row)["series"].as_object() else { continue };
         writeln!(out, "\n## {}\n", row.name())?;
-        if let Some(cpus) = results.cpus(row) {
-            writeln!(out, "Measured on {cpus}.\n")?;
-        }
         if let Some(tuning) = results.row(row)["baseline"]["tuning"].as_array().filter(|it| !it.is_empty()) {
             let settings: Vec<_> = tuning.iter().filter_map(Value::as_str).map(quoted).collect();
             writeln!(out, "Both brokers have {}.\n", settings.join(", "))?;
@@ -274,7 +248,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::rig::repository;
 
     fn results() -> Results {
         let mut results = Results::default();
@@ -337,20 +310,8 @@ mod tests {
     }
 
     #[test]
-    fn only_the_text_between_the_markers_of_the_real_pages_is_replaced() {
-        for page in ["README.md", "docs/performance.md", "perf/README.md"] {
-            let page = fs::read_to_string(repository().join(page)).unwrap();
-            let once = replace(&page, "figures\n").unwrap();
-            let (before, after) = once.split_once("\nfigures\n\n").unwrap();
-            assert!(page.starts_with(before) && page.ends_with(after));
-            assert_eq!(replace(&once, "figures\n"), Some(once));
-        }
-        assert_eq!(replace(BEGIN, ""), None);
-    }
-
-    #[test]
     fn comparison_table_has_the_rows_and_ratios_of_the_plot() {
-        let table = text(|out| put_comparison(out, &results()));
+        let table = comparison(&results(), |_, _| true);
         let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
         let lines = table.lines().skip(2).take_while(|line| !line.is_empty());
         let rows: Vec<Vec<&str>> = lines.map(|line| line.split('|').map(str::trim).collect()).collect();
@@ -368,10 +329,10 @@ mod tests {
             keyed.add(row, "kafka.p99_ms", 500.0);
             keyed.row_mut(row)["state"] = json!(state);
         }
-        let table = text(|out| put_comparison(out, &results().with_keyed(&keyed)));
+        let table = comparison(&results().with_keyed(&keyed), |_, _| true);
         assert_eq!(
             table.lines().nth(2),
-            Some("| Keyed, 10,000 a second: end-to-end p99 | 10 ms | 500 ms | 50 |  |")
+            Some("| Keyed, 10,000 a second: end-to-end p99 | 10 ms | 500 ms | 50 |")
         );
     }
 
@@ -390,21 +351,19 @@ mod tests {
             results.add(row, "corelog.p99_ms", 2.0);
         }
         results.add(Row::Cold, "kafka.p99_ms", 6.0);
-        let pages = figures(&results) + &text(|out| put_comparison(out, &results));
+        assert_eq!(
+            [Row::Steady, Row::Cold].map(|row| results.cpus(row).unwrap()),
+            ["2 CPUs (Old)", "2 CPUs (New)"]
+        );
+        let pages = figures(&results) + &comparison(&results, |_, _| true);
         for expected in [
             "- Machine for `steady`: 2 CPUs (Old)",
             "- Machine for `cold`, `xfs`: 2 CPUs (New(R))",
-            "| 1 ms | 8 ms | 8 | 2 × Old |",
-            "| 2 ms | 6 ms | 3 | 2 × New |",
+            "| 1 ms | 8 ms | 8 |",
+            "| 2 ms | 6 ms | 3 |",
             "on XFS: p99 | 2 ms | Kafka, as above |  | ≤ 1/100 | not measured |",
         ] {
             assert!(pages.contains(expected), "{expected}\n\n{pages}");
         }
-    }
-
-    #[test]
-    fn quick_figures_are_not_published() {
-        let error = publish(&Results(json!({ "quick": true })), Path::new("none")).unwrap_err();
-        assert_eq!(error.to_string(), "the figures of a --quick run are not published");
     }
 }

@@ -1,4 +1,4 @@
-//! The README's plot: how many times better than Kafka each workload is, as one SVG that needs no font,
+//! The plot of `perf headline`: how many times better than Kafka each workload is, as one SVG that needs no font,
 //! script or style sheet.
 
 use std::fmt::{self, Write};

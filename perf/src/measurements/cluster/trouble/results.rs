@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{EVENTS, Event, plot};
 use crate::measurements::headline::pages::quoted;
+use crate::rig::machine;
 use crate::rig::results::{median, number, sorted};
 use crate::rig::servers::Server;
 use crate::rig::table::{Table, cells, text};
@@ -23,10 +24,6 @@ pub(super) struct Side<'a>(&'a Value);
 
 /// The flags of a round that qualify its figures.
 const MARKS: [&str; 2] = ["capped", "overloaded"];
-const PAGE: &str = "docs/performance.md";
-const BEGIN: &str = "<!-- trouble: begin -->\n";
-const END: &str = "<!-- trouble: end -->\n";
-const PLOT: &str = "![Produce latency over time in each event](../perf/results/trouble.svg)";
 
 impl Results {
     /// Empty if the folder has no results yet.
@@ -52,17 +49,36 @@ impl Results {
         fs::write(folder.join("trouble.svg"), text(|out| plot::put_svg(out, self)))
     }
 
-    pub fn publish(&self, repository: &Path) -> io::Result<()> {
-        let page = fs::read_to_string(repository.join(PAGE))?;
-        let parts = page.split_once(BEGIN).and_then(|(before, rest)| Some((before, rest.split_once(END)?.1)));
-        let (before, after) = parts
-            .ok_or_else(|| io::Error::other(format!("{PAGE} lacks {} or {}", BEGIN.trim(), END.trim())))?;
-        fs::write(
-            repository.join(PAGE),
-            format!("{before}{BEGIN}\n{PLOT}\n\n{}\n{END}{after}", self.markdown()),
-        )
+    /// The table for users: without the goals, the machine and the builds.
+    pub(crate) fn manual(&self) -> String {
+        let mut out = String::new();
+        let mut table = Table::begin(&mut out, cells!["Event", "Figure", "Corelog", "Kafka"]);
+        EVENTS.into_iter().for_each(|event| table.push(self.cells(event)));
+        let sides = || self.0.values().map(Side);
+        let rounds = sides().map(|side| side.rounds().count()).min().unwrap_or(0);
+        let is_cold = sides().any(|side| side.0["baseline"]["warm_ups"][0]["hit_cap"] == true);
+        let cold = if is_cold { " Kafka was not fully warmed, which favours Corelog." } else { "" };
+        format!("{out}\nRounds per event: {rounds}.{cold}\n")
     }
 
+    /// The processors of each side.
+    pub(crate) fn machines(&self) -> impl Iterator<Item = (String, String)> {
+        self.0.values().filter_map(|side| Some(("trouble".to_owned(), machine::cpus(&side["environment"])?)))
+    }
+
+    /// One of Corelog's figures.
+    pub(crate) fn figure(&self, event: Event, name: &str) -> Option<f64> {
+        Some(self.side(event, Server::Corelog)?.figure(name))
+    }
+
+    /// The event, the label of its figures, and Corelog's and Kafka's figures.
+    fn cells(&self, event: Event) -> Vec<String> {
+        let (label, names, _) = columns(event);
+        let cell = |server| self.side(event, server).map_or(String::new(), |side| side.cell(names));
+        cells![self.title(event), label, cell(Server::Corelog), cell(Server::Kafka)]
+    }
+
+    /// The table with the goals, for the terminal.
     #[must_use]
     pub fn markdown(&self) -> String {
         let (mut out, mut notes) = (String::new(), BTreeSet::new());
@@ -70,15 +86,13 @@ impl Results {
             Table::begin(&mut out, cells!["Event", "Figure", "Corelog", "Kafka", "Goal", "Result"]);
         for event in EVENTS {
             let sides @ [corelog, kafka] = [Server::Corelog, Server::Kafka].map(|it| self.side(event, it));
-            let (label, names, goal) = columns(event);
-            let [ours, theirs] = sides.map(|side| side.map_or(String::new(), |side| side.cell(names)));
             let result = match corelog.map(|corelog| is_met(event, corelog, kafka)) {
                 None => "not measured",
                 Some(None) => "",
                 Some(Some(true)) => "met",
                 Some(Some(false)) => "**missed**",
             };
-            table.push(cells![self.title(event), label, ours, theirs, goal, result]);
+            table.push([self.cells(event), cells![columns(event).2, result]].concat());
             notes.extend(sides.into_iter().flatten().map(Side::note));
         }
         out + "\n" + &String::from_iter(notes)
@@ -170,7 +184,7 @@ pub(super) fn line(round: &Value) -> String {
     figures.collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn duration(ms: f64) -> String {
+pub(crate) fn duration(ms: f64) -> String {
     if ms < 1000.0 { format!("{} ms", number(ms)) } else { format!("{} s", number(ms / 1e3)) }
 }
 
