@@ -51,7 +51,7 @@ impl Until {
 }
 
 impl ProduceLoad {
-    /// A closed loop with a connection for each partition, and five requests in flight as in Kafka's producer.
+    /// A closed loop with a connection for each partition, each with five requests in flight.
     pub fn new(at: impl Into<Endpoint>, topic: Topic, batch: Batch, until: Until) -> Self {
         let connections = topic.partitions as usize;
         Self {

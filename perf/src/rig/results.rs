@@ -1,7 +1,7 @@
 //! The one format of all results: for each row, a list of values, one a round, for each side and quantity.
 //!
-//! A *row* is a workload. A *side* is what runs it, usually a server. A series is named `side.quantity`, and a
-//! quantity ends with its unit.
+//! A *row* is a workload. A *side* is what runs it, usually a server. A series is named `side.quantity`,
+//! and a quantity ends with its unit.
 
 use std::fmt::Display;
 
@@ -69,7 +69,8 @@ pub fn latencies(outcome: &Outcome) -> Figures {
     figures
 }
 
-/// Who used the CPUs during a load. The server's and the generator's shares are of one CPU, the others of all.
+/// Who used the CPUs during a load. The server's and the generator's shares are of one CPU, the
+/// others of all.
 #[must_use]
 pub fn cpu_shares(outcome: &Outcome, cpu: &CpuTime) -> Figures {
     let percent = |seconds: f64| 1e11 * seconds / outcome.elapsed.max(1) as f64;

@@ -1,5 +1,5 @@
-//! The plot of `perf headline`: how many times better than Kafka each workload is, as one SVG that needs no font,
-//! script or style sheet.
+//! The plot of `perf headline`: how many times better than Kafka each workload is, as one SVG that needs no
+//! font, script or style sheet.
 
 use std::fmt::{self, Write};
 
