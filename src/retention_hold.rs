@@ -12,8 +12,8 @@ use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Reads the retention hold file. It must exist at startup, before any log is opened, and is followed until it
-/// is removed.
+/// Reads the retention hold file. It must exist at startup, before any log is opened, and is followed
+/// until it is removed.
 pub fn start() -> Result<RetentionHold, String> {
     let hold = RetentionHold::default();
     let path = PathBuf::from(std::env::var_os("CORELOG_RETENTION_HOLD_FILE").unwrap_or_default());

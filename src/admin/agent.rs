@@ -1,7 +1,7 @@
 //! The routes of Strimzi's agent: the broker state for the operator, and the pod's probes on loopback.
 //!
-//! They are served before the node starts, from a thread that touches no log dir and builds no scrape. The probes
-//! are served even before the pod's Secrets are read, which may take a while if the API server is busy.
+//! They are served before the node starts, from a thread that touches no log dir and builds no scrape.
+//! The probes are served even before the pod's Secrets are read, since a busy API server delays that.
 //!
 //! Invariants:
 //! - a node that works on its log dirs at startup is live and in RECOVERY, so that nothing restarts it;

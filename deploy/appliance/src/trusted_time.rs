@@ -5,9 +5,9 @@
 //!
 //! Invariants:
 //! - a step that is tolerated does not move the trusted time, so small steps and slewing add up to a hold;
-//! - one time server confirms nothing, not even together with the hardware clock, which the kernel sets from it;
-//! - a hold ends when the clock and the trusted time meet, or after a bounded running time. Only another large
-//!   step restarts that time, and a reboot does not.
+//! - one time server confirms nothing, not even with the hardware clock, which the kernel sets from it;
+//! - a hold ends when the clock and the trusted time meet, or after a bounded running time. Only another
+//!   large step restarts that time, and a reboot does not.
 
 use crate::last_run::LastRun;
 
@@ -72,8 +72,8 @@ impl TrustedTime {
         let last = last.map(|last| (seconds(last.time) - uptime, seconds(last.held_seconds)));
         let doubtful = last.filter(|(origin, held)| {
             let gap = (hardware.origin() - origin).abs();
-            // Without a time server nothing ends a hold early, so a night without power starts none. With one,
-            // a hardware clock that was in doubt may have got its lead from that server.
+            // Without a time server nothing ends a hold early, so a night without power starts none.
+            // With one, a hardware clock that was in doubt may have got its lead from that server.
             if has_time_server { gap > TOLERANCE || *held > 0 } else { gap > DAY }
         });
         let (origin, held) = doubtful.unwrap_or((hardware.origin(), 0));

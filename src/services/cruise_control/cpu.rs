@@ -18,8 +18,8 @@ pub fn capacity(cpus_count: usize) -> f64 {
     quota(&cgroups, read).unwrap_or(f64::INFINITY).min(cpus_count as f64)
 }
 
-/// The lowest CPU limit of the process's cgroup and its ancestors, under v2 or v1. A container usually has its
-/// own cgroup mounted at the root, whatever path `cgroups` gives.
+/// The lowest CPU limit of the process's cgroup and its ancestors, under v2 or v1. A container usually has
+/// its own cgroup mounted at the root, whatever path `cgroups` gives.
 fn quota(cgroups: &str, read: impl Fn(&Path) -> Option<String>) -> Option<f64> {
     let dirs = |controller: &str| {
         let mut entries = cgroups.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));

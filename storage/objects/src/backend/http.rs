@@ -39,8 +39,8 @@ const SOCKET_BUFFER_BYTES: usize = 128 << 10;
 #[derive(Clone, Debug)]
 pub struct Http {
     client: Client<HttpsConnector<TcpConnector>, HttpRequestBody>,
-    /// Whether uploads get `Content-MD5`, which `object_store` cannot send. The header is added after signing;
-    /// S3 requires a signature only of `Host` and `x-amz-*`.
+    /// Whether uploads get `Content-MD5`, which `object_store` cannot send. The header is added after
+    /// signing; S3 requires a signature only of `Host` and `x-amz-*`.
     sends_md5: bool,
 }
 
