@@ -3,7 +3,7 @@
 //! It runs on the quorum's core, which never waits for a disk, and reads only what the shards and the file
 //! threads publish (`node/moves.rs`, `node/activity.rs`). A replica leaves as an unwritable one does, by an
 //! assignment to the `LOST` directory. Its shard assigns it back, but keeps it *suspended* until the
-//! probation is over: it rejects `acks=1` and fetches no records.
+//! probation is over: it holds back `acks=1` responses and fetches no records.
 //!
 //! Invariants:
 //! - A stall is measured in samples, so a pause of the whole process adds at most one interval to it.

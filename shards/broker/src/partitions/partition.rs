@@ -439,17 +439,10 @@ impl Partition {
         self.produces[1] = produces;
     }
 
-    /// Fails the pending `acks=1` produces, whose records the next leader will not have.
-    pub(super) fn fail_leader_acks(&mut self, responses: &mut Responses) {
-        responses.extend(
-            self.produces[0].drain(..).map(|it| (it.requester, it.fail(ErrorCode::NotLeaderOrFollower))),
-        );
-    }
-
     /// Whether the batch satisfies `acks` and `flush.messages`.
     fn can_acknowledge(&self, produce: &Produce) -> bool {
         produce.end <= self.log.end()
-            && (produce.acks == Acks::Leader || produce.end <= self.hw())
+            && ((produce.acks == Acks::Leader && !self.isr.is_suspended) || produce.end <= self.hw())
             && produce.end.0 - self.log.synced_end().0 < self.log.config().flush_messages
     }
 
@@ -650,6 +643,10 @@ impl Partition {
             Role::Follower(..) => self.follow_leader(),
             Role::Offline => {}
         }
+        self.complete_produces(responses);
+    }
+
+    pub(super) fn complete_produces(&mut self, responses: &mut Responses) {
         for queue in 0..self.produces.len() {
             while self.produces[queue].front().is_some_and(|produce| self.can_acknowledge(produce)) {
                 let produce = self.produces[queue].pop_front().expect("the queue is not empty");

@@ -92,7 +92,7 @@ fn leader() -> Rig {
 }
 
 #[test]
-fn a_leader_that_the_watchdog_suspends_rejects_acks_1_until_it_is_reinstated() {
+fn a_leader_that_the_watchdog_suspends_neither_fails_nor_acknowledges_acks_1_until_it_is_reinstated() {
     let mut rig = leader();
     let set_suspended = |rig: &mut Rig, is_suspended| {
         let keys = vec![PartitionKey { topic: uuid(1), partition: PartitionIndex(0) }];
@@ -105,8 +105,10 @@ fn a_leader_that_the_watchdog_suspends_rejects_acks_1_until_it_is_reinstated() {
     let pending = send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["v"]);
     set_suspended(&mut rig, true);
     rig.release();
-    assert_eq!((code(&mut rig, pending), acks_1(&mut rig)), (NOT_LEADER, NOT_LEADER));
+    let new = send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["w"]);
+    assert_eq!([pending, new].map(|sent| code(&mut rig, sent)), [None; 2]);
     set_suspended(&mut rig, false);
+    assert_eq!([pending, new].map(|sent| code(&mut rig, sent)), [Some(0); 2]);
     assert_eq!(acks_1(&mut rig), Some(0));
 }
 

@@ -50,6 +50,9 @@ pub struct Isr {
     drain: Option<Drain>,
     /// The leader cannot write and gives up its leadership.
     is_resigning: bool,
+    /// The watchdog wants another leader, which the controller may never elect. `acks=1` then waits for the
+    /// high watermark: an error would have the record stored twice, and an acknowledgement might lose it.
+    pub(in crate::partitions) is_suspended: bool,
     /// The controller has reported a newer leader epoch, which the metadata does not show yet.
     is_replaced: bool,
     /// The pending proposal removes a slow follower.
@@ -308,7 +311,7 @@ impl Isr {
             return false;
         }
         // The follower could be elected right after joining.
-        if self.is_resigning && offset < context.planned_end {
+        if (self.is_resigning || self.is_suspended) && offset < context.planned_end {
             return false;
         }
         // Below `min.insync.replicas` the high watermark stands still, and a new replica may reach it far
@@ -441,7 +444,7 @@ impl Isr {
 
     /// Stops waiting for a follower on probation. Returns whether an ISR change was proposed.
     pub(super) fn maybe_drop_slow(&mut self, id: BrokerId, context: &IsrContext<'_>) -> bool {
-        if self.is_resigning || !self.can_spare(id, context.min_isr) {
+        if self.is_resigning || self.is_suspended || !self.can_spare(id, context.min_isr) {
             return false;
         }
         self.followers.iter_mut().filter(|it| it.id == id).for_each(|it| it.is_joining = false);

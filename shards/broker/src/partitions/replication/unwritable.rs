@@ -187,9 +187,6 @@ impl Partitions {
     pub fn set_suspended(&mut self, node: &Node, key: PartitionKey, is_suspended: bool) {
         let suspended = &mut self.replication.unwritable.suspended;
         _ = if is_suspended { suspended.insert(key) } else { suspended.remove(&key) };
-        if is_suspended && let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
-            partition.fail_leader_acks(&mut self.responses);
-        }
         self.apply_restrictions(node, key);
     }
 
@@ -200,9 +197,12 @@ impl Partitions {
         let (state, is_suspended) =
             (replicas.get(&key).map(|replica| replica.state), suspended.contains(&key));
         let image = node.image.partition(key.topic, key.partition);
-        let is_replaced = is_suspended && image.is_some_and(|image| has_successor(node, image, true));
+        let is_leaving = is_suspended && image.is_some_and(|image| has_successor(node, image, true));
         partition.is_unwritable = is_suspended || state.is_some();
-        partition.isr.set_resigning(is_replaced || state.is_some_and(|state| state != State::Staying));
+        partition.isr.set_resigning(state.is_some_and(|state| state != State::Staying));
+        if std::mem::replace(&mut partition.isr.is_suspended, is_leaving) && !is_leaving {
+            partition.complete_produces(&mut self.responses);
+        }
         partition.fire(&mut self.fired);
         self.replication.dirty.push(key);
     }
