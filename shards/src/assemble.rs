@@ -25,12 +25,12 @@ use storage::jobs::dir::LockedDir;
 
 use crate::cpus::Layout;
 use crate::event_loop::Notify;
-use crate::files::disk::{RealDisk, distinct_devices};
+use crate::files::disk::RealDisk;
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};
 use crate::observer::Observer;
 use crate::remote_store;
-use crate::setup::{CoreContext, Runtime, Setup, StartError};
+use crate::setup::{CoreContext, LogDirSetup, Runtime, Setup, StartError};
 use crate::sys;
 
 /// The inputs for starting a node.
@@ -194,10 +194,11 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let mut identity = identity.map_err(AssembleError::Dirs)?;
     identity.retention_hold = parts.retention_hold;
     identity.dirs.iter().for_each(|dir| real_disk.watch(&dir.path, &dir.activity));
-    // An inline append to a disk that hangs would take the shard's partitions on the other disks with it.
-    let usable_dirs = identity.dirs.iter().filter(|dir| !dir.is_lost());
-    let data_devices: Vec<u64> = usable_dirs.map(|dir| disk.device_of(&dir.path)).collect();
-    setup.may_write_inline = distinct_devices(&data_devices).len() == 1;
+    let log_dirs = identity.dirs.iter().map(|dir| LogDirSetup {
+        device: (!dir.is_lost()).then(|| disk.device_of(&dir.path)),
+        activity: Arc::clone(&dir.activity),
+    });
+    setup.log_dirs = log_dirs.collect();
     let identity = Arc::new(identity);
     let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
     let machine = move |context: CoreContext| {

@@ -4,6 +4,9 @@
 //! validation that a client waits for is never delayed by a sync, nor a failover by a compaction or a
 //! deletion. The threads of a *Sasl* or *Probe* queue start with its first job.
 //!
+//! If the log dirs are on several devices, each device has its own *File* threads and its own two pools, so that
+//! a disk that hangs delays only its own jobs. The common queues then keep the jobs that name no log dir.
+//!
 //! Invariants:
 //! - every job produces exactly one `JobDone`, which is empty if the job was cancelled before it started;
 //! - a queue with one thread runs its jobs in submission order;
@@ -14,10 +17,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use broker::messages::job::{Job, JobQueue};
+use broker::node::activity::{DirActivity, InFlight, Operation};
 use protocol::compress::Scratch;
 use storage::Disk;
 
 use crate::inbox::{Command, Inbox};
+use crate::setup::LogDirSetup;
 use crate::sys;
 use crate::workers::{Tasks, Workers};
 
@@ -35,6 +40,7 @@ struct QueuedJob {
     /// The core's epoch at submission. Cancelling bumps the epoch.
     epoch: u64,
     current: Arc<AtomicU64>,
+    in_flight: Option<InFlight>,
 }
 
 type Pool = Workers<QueuedJob>;
@@ -58,18 +64,42 @@ fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dy
 pub struct NodePools {
     /// The CPUs of the node; empty for all that the process may use.
     cpus: Vec<usize>,
+    common: SharedPools,
+    of_devices: Vec<SharedPools>,
+    /// For each log dir, its index in `of_devices`.
+    dirs: Vec<(Option<usize>, Arc<DirActivity>)>,
+}
+
+struct SharedPools {
     failover: Pool,
     long: Pool,
 }
 
 impl NodePools {
-    /// Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
-    pub fn start(disk: &Arc<dyn Disk>, cpus: Vec<usize>, cpus_count: usize) -> io::Result<Arc<Self>> {
-        Ok(Arc::new(Self {
-            failover: start_pool("jobs-failover", 1 + cpus_count.div_ceil(4), FILE_NICE, &cpus, disk)?,
-            long: start_pool("jobs-long", 1 + cpus_count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus, disk)?,
-            cpus,
-        }))
+    /// `devices` are those that get queues of their own. They divide the CPUs among them.
+    pub fn start(
+        disk: &Arc<dyn Disk>,
+        cpus: Vec<usize>,
+        cpus_count: usize,
+        log_dirs: &[LogDirSetup],
+        devices: &[u64],
+    ) -> io::Result<Arc<Self>> {
+        // Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
+        let start = |suffix: String, count: usize| {
+            let (failover, long) = (format!("jobs-failover{suffix}"), format!("jobs-long{suffix}"));
+            io::Result::Ok(SharedPools {
+                failover: start_pool(&failover, 1 + count.div_ceil(4), FILE_NICE, &cpus, disk)?,
+                long: start_pool(&long, 1 + count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus, disk)?,
+            })
+        };
+        let common = start(String::new(), cpus_count)?;
+        let of_devices =
+            (0..devices.len()).map(|index| start(format!("-{index}"), cpus_count.div_ceil(devices.len())));
+        let of_devices = of_devices.collect::<io::Result<_>>()?;
+        let dirs = log_dirs.iter().map(|dir| {
+            (devices.iter().position(|device| Some(*device) == dir.device), Arc::clone(&dir.activity))
+        });
+        Ok(Arc::new(Self { cpus, common, of_devices, dirs: dirs.collect() }))
     }
 }
 
@@ -77,6 +107,8 @@ impl NodePools {
 pub struct Jobs {
     compute: Pool,
     files: Pool,
+    /// In the order of `NodePools::of_devices`. Empty on the quorum's core.
+    files_of_devices: Vec<Pool>,
     node: Arc<NodePools>,
     on_demand: Vec<(JobQueue, Pool)>,
     disk: Arc<dyn Disk>,
@@ -89,11 +121,16 @@ impl Jobs {
     /// Starts a core's job threads. Job results go to `inbox`.
     pub fn start(
         core: u16,
+        is_shard: bool,
         disk: &Arc<dyn Disk>,
         inbox: Arc<Inbox>,
         node: Arc<NodePools>,
     ) -> io::Result<Self> {
+        let of_devices = (0..node.of_devices.len()).filter(|_| is_shard);
+        let of_devices =
+            of_devices.map(|index| start_pool(&format!("files-{core}-{index}"), 1, FILE_NICE, &[], disk));
         Ok(Self {
+            files_of_devices: of_devices.collect::<io::Result<_>>()?,
             compute: start_pool(&format!("compute-{core}"), 1, 0, &node.cpus, disk)?,
             files: start_pool(&format!("files-{core}"), 1, FILE_NICE, &[], disk)?,
             node,
@@ -105,16 +142,23 @@ impl Jobs {
         })
     }
 
-    pub fn run(&mut self, queue: JobQueue, job: Job) {
+    pub fn run(&mut self, queue: JobQueue, dir: Option<u16>, job: Job) {
         self.running += 1;
         let epoch = self.epoch.load(Ordering::Relaxed);
-        let queued =
-            QueuedJob { job, inbox: Arc::clone(&self.inbox), epoch, current: Arc::clone(&self.epoch) };
+        let dir = dir.and_then(|dir| self.node.dirs.get(usize::from(dir)));
+        let in_flight =
+            dir.filter(|_| queue == JobQueue::File).map(|(_, activity)| activity.begin(Operation::Job));
+        let (inbox, current) = (Arc::clone(&self.inbox), Arc::clone(&self.epoch));
+        let queued = QueuedJob { job, inbox, epoch, current, in_flight };
+        let device = dir.and_then(|(device, _)| *device);
+        let pools = device.map_or(&self.node.common, |device| &self.node.of_devices[device]);
         match queue {
-            JobQueue::Compute => self.compute.put(queued),
-            JobQueue::File => self.files.put(queued),
-            JobQueue::Failover => self.node.failover.put(queued),
-            JobQueue::Long => self.node.long.put(queued),
+            JobQueue::Compute if device.is_none() => self.compute.put(queued),
+            JobQueue::File => {
+                device.and_then(|it| self.files_of_devices.get(it)).unwrap_or(&self.files).put(queued)
+            }
+            JobQueue::Compute | JobQueue::Failover => pools.failover.put(queued),
+            JobQueue::Long => pools.long.put(queued),
             JobQueue::Sasl(_) | JobQueue::Probe(_) => {
                 if self.on_demand.iter().all(|(known, _)| *known != queue) {
                     let started = match queue {
@@ -124,7 +168,7 @@ impl Jobs {
                     self.on_demand.extend(started.map(|pool| (queue, pool)));
                 }
                 let pool = self.on_demand.iter().find(|(known, _)| *known == queue);
-                pool.map_or(&self.node.long, |(_, pool)| pool).put(queued);
+                pool.map_or(&self.node.common.long, |(_, pool)| pool).put(queued);
             }
         }
     }
@@ -175,9 +219,10 @@ fn work(tasks: Tasks<QueuedJob>, nice: i32, disk: &dyn Disk) {
         sys::thread::run_as_soon_as_awake();
     }
     let mut scratch = Scratch::new();
-    for QueuedJob { job, inbox, epoch, current } in tasks {
-        let is_current = current.load(Ordering::Relaxed) == epoch;
-        inbox.put(Command::JobDone(is_current.then(|| job(disk, &mut scratch))));
+    for QueuedJob { job, inbox, epoch, current, in_flight } in tasks {
+        let result = (current.load(Ordering::Relaxed) == epoch).then(|| job(disk, &mut scratch));
+        drop(in_flight);
+        inbox.put(Command::JobDone(result));
     }
 }
 
@@ -193,10 +238,41 @@ mod tests {
     use crate::files::disk::RealDisk;
 
     #[test]
+    fn jobs_that_hang_on_one_device_count_as_its_activity_and_delay_no_other_job() {
+        const QUEUES: [JobQueue; 4] = [JobQueue::Compute, JobQueue::File, JobQueue::Failover, JobQueue::Long];
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
+        let dirs = [7, 8].map(|device| LogDirSetup { device: Some(device), activity: Arc::default() });
+        let node = NodePools::start(&disk, Vec::new(), 2, &dirs, &[7, 8]).unwrap();
+        let mut jobs = Jobs::start(0, true, &disk, Inbox::new(Arc::new(Bell::new().unwrap())), node).unwrap();
+        let gate = Arc::new(RwLock::new(()));
+        let _closed = gate.write().unwrap();
+        for queue in QUEUES.repeat(10) {
+            let gate = Arc::clone(&gate);
+            let job = move |_: &dyn Disk, _: &mut Scratch| {
+                drop(gate.read());
+                JobResult::Untracked
+            };
+            jobs.run(queue, Some(0), Box::new(job));
+        }
+        assert_eq!(dirs[0].activity.in_flight_count(Operation::Job), 10);
+        for (queue, dir) in QUEUES.into_iter().flat_map(|queue| [(queue, Some(1)), (queue, None)]) {
+            let (ran, has_run) = mpsc::channel();
+            let job = move |_: &dyn Disk, _: &mut Scratch| {
+                let _ = ran.send(());
+                JobResult::Untracked
+            };
+            jobs.run(queue, dir, Box::new(job));
+            assert_eq!(has_run.recv_timeout(Duration::from_secs(60)), Ok(()), "{queue:?} {dir:?}");
+        }
+    }
+
+    #[test]
     fn concurrent_long_jobs_do_not_delay_a_failover_job() {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let inbox = Inbox::new(Arc::new(Bell::new().unwrap()));
-        let mut jobs = Jobs::start(0, &disk, inbox, NodePools::start(&disk, Vec::new(), 4).unwrap()).unwrap();
+        let mut jobs =
+            Jobs::start(0, true, &disk, inbox, NodePools::start(&disk, Vec::new(), 4, &[], &[]).unwrap())
+                .unwrap();
         let gate = Arc::new(RwLock::new(()));
         let _closed = gate.write().unwrap();
         let (began, begins) = mpsc::channel();
@@ -207,7 +283,7 @@ mod tests {
                 drop(gate.read());
                 JobResult::Untracked
             };
-            jobs.run(queue, Box::new(job));
+            jobs.run(queue, None, Box::new(job));
         };
         let next = || begins.recv_timeout(Duration::from_secs(60));
         (0..10).for_each(|_| run(JobQueue::Long));

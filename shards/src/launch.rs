@@ -195,8 +195,10 @@ where
     }
     let (shard_threads, quorum_threads) = match runtime {
         // With io_uring, the shards' pool is needed mainly to open files.
-        Runtime::Ring => (2 + usize::from(setup.shards / 8).min(FILE_THREADS_FOR_SHARDS_MAX), 1),
-        Runtime::Epoll | Runtime::Glommio => {
+        Runtime::Ring if setup.separate_devices().is_empty() => {
+            (2 + usize::from(setup.shards / 8).min(FILE_THREADS_FOR_SHARDS_MAX), 1)
+        }
+        Runtime::Ring | Runtime::Epoll | Runtime::Glommio => {
             let for_shards = usize::from(setup.shards).min(FILE_THREADS_FOR_SHARDS_MAX);
             (setup.tuning.file_threads.max(for_shards), QUORUM_FILE_THREADS)
         }
@@ -204,8 +206,14 @@ where
     let shard_pools = FilePools::new(&setup.devices, shard_threads).map_err(StartError::Thread)?;
     let quorum_pools = FilePools::new(&[], quorum_threads).map_err(StartError::Thread)?;
     let background = Background::start(&setup.devices).map_err(StartError::Thread)?;
-    let node_pools =
-        jobs::NodePools::start(&setup.disk, all_cpus, plan.cpus_count).map_err(StartError::Thread)?;
+    let node_pools = jobs::NodePools::start(
+        &setup.disk,
+        all_cpus,
+        plan.cpus_count,
+        &setup.log_dirs,
+        &setup.separate_devices(),
+    )
+    .map_err(StartError::Thread)?;
     if !setup.others.is_empty() {
         set_affinity(&setup.others);
     }
@@ -336,7 +344,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
             Arc::clone(if Some(core) == self.quorum { &self.quorum_pools } else { &self.shard_pools });
         match runtime {
             Runtime::Ring => {
-                let reserve = Reserve { pools, on_use: self.on_task_limit.clone() };
+                let takes_all = Some(core) != self.quorum && !setup.separate_devices().is_empty();
+                let reserve = Reserve { pools, takes_all, on_use: self.on_task_limit.clone() };
                 let ring = Ring::new(inputs.bell.clone(), self.ring, reserve);
                 self.drive(ring.map_err(|why| StartError::Ring(runtime, why)), inputs, Loop::run);
             }
@@ -353,7 +362,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
     fn drive<B: Backend>(&self, backend: Result<B, StartError>, inputs: CoreInputs, run: Run<M, B>) {
         let setup = &self.plan.setup;
         let jobs = || {
-            Jobs::start(inputs.core.0, &setup.disk, inputs.inbox.clone(), self.node_pools.clone())
+            let is_shard = Some(inputs.core) != self.quorum;
+            Jobs::start(inputs.core.0, is_shard, &setup.disk, inputs.inbox.clone(), self.node_pools.clone())
                 .map_err(StartError::Thread)
         };
         let resources = backend.and_then(|backend| Ok((backend, jobs()?)));
@@ -391,8 +401,9 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let notify = setup.notify.clone();
         let log = Box::new(move |line: LogLine| notify(core, line.into()));
         let mut files = Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log);
-        // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it.
-        files.may_write_inline = setup.may_write_inline && Some(core) != self.quorum;
+        // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it. Nor may one
+        // disk block a shard that has partitions on another.
+        files.may_write_inline = setup.separate_devices().is_empty() && Some(core) != self.quorum;
         let mut running = Loop::new(Parts {
             machine,
             backend,

@@ -99,7 +99,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     ranges.iter().map(|(file, position, len)| self.files.is_cached(file, *position, *len));
                 self.events.push(Event::CacheChecked { token, cached: cached.collect() });
             }
-            Effect::Job { queue: job_queue, job } => self.jobs.run(job_queue, job),
+            Effect::Job { queue, dir, job } => self.jobs.run(queue, dir, job),
             Effect::Store { token, request } => self.submit_to_store(token, *request, None),
             Effect::StoreRead { token, request, wait } => self.submit_to_store(token, *request, Some(wait)),
             Effect::Mesh { to, message } if to == self.channels.me() => {

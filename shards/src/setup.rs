@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use broker::messages::ids::{CoreId, ListenerId};
 use broker::messages::log::{Level, LogLine};
+use broker::node::activity::DirActivity;
 use protocol::Now;
 use storage::Disk;
 
 use crate::backend::ring::{RingSize, RingUnavailable};
 use crate::cpus;
 use crate::event_loop::Notify;
+use crate::files::disk::distinct_devices;
 use crate::files::stalls::StallThresholds;
 use crate::net::connection_quotas::ConnectionLimits;
 use crate::net::stores::Stores;
@@ -130,14 +132,29 @@ pub struct Setup {
     pub remote_store: Option<Arc<objects::Store>>,
     /// The devices of the log dirs, each of which gets its own file threads.
     pub devices: Vec<u64>,
-    /// Whether shards append on their own threads while that is quick.
-    pub may_write_inline: bool,
+    /// By their index in `log.dirs`.
+    pub log_dirs: Vec<LogDirSetup>,
     /// Receives log messages and lifecycle events. It runs on the cores, so it must be quick.
     pub notify: Notify,
     pub tuning: Tuning,
 }
 
+/// A log dir, as the job queues know it.
+#[derive(Clone)]
+pub struct LogDirSetup {
+    /// `None` if it was unusable at startup.
+    pub device: Option<u64>,
+    pub activity: Arc<DirActivity>,
+}
+
 impl Setup {
+    /// The devices of the log dirs if there are several, and otherwise none. No thread may then work for two
+    /// of them, since a disk that hangs would take the other with it.
+    pub(crate) fn separate_devices(&self) -> Vec<u64> {
+        let devices: Vec<u64> = self.log_dirs.iter().filter_map(|dir| dir.device).collect();
+        Some(distinct_devices(&devices)).filter(|devices| devices.len() > 1).unwrap_or_default()
+    }
+
     /// Creates a setup with one shard, no quorum, no listeners, and otherwise Kafka's defaults.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, notify: Notify) -> Self {
@@ -160,7 +177,7 @@ impl Setup {
             disk,
             remote_store: None,
             devices: Vec::new(),
-            may_write_inline: true,
+            log_dirs: Vec::new(),
             notify,
             tuning: Tuning::default(),
         }

@@ -110,6 +110,9 @@ impl RingSize {
 /// io_uring worker.
 pub struct Reserve {
     pub pools: Arc<FilePools>,
+    /// They perform all operations that may block. A ring has a few workers for each CPU and shares them among
+    /// devices, so one disk that hangs could occupy them all.
+    pub takes_all: bool,
     /// Called for each operation for which the kernel could not start an io_uring worker.
     pub on_use: Arc<dyn Fn() + Send + Sync>,
 }
@@ -357,7 +360,8 @@ impl Backend for Ring {
 
     fn start(&mut self, task: FileTask) {
         self.calls.file_ops += 1;
-        if matches!(task.op, FileOp::Open(_)) {
+        let may_block = !matches!(task.op, FileOp::Direct(_) | FileOp::Read { is_cached: true, .. });
+        if matches!(task.op, FileOp::Open(_)) || (self.reserve.takes_all && may_block) {
             return self.start_in_reserve(task);
         }
         let index = self.slot();
@@ -470,7 +474,11 @@ mod tests {
         Ring::probe().inspect_err(|error| skips::skipped(&format!("no io_uring: {error:?}"))).ok()?;
         let bell = Arc::new(Bell::new().expect("a descriptor"));
         let size = RingSize { submissions: 8, completions: 16 };
-        let reserve = Reserve { pools: FilePools::new(&[], 1).expect("a thread"), on_use: Arc::new(|| ()) };
+        let reserve = Reserve {
+            pools: FilePools::new(&[], 1).expect("a thread"),
+            takes_all: false,
+            on_use: Arc::new(|| ()),
+        };
         let mut ring = Ring::new(bell, size, reserve).expect("probed");
         let (here, there) = UnixStream::pair().expect("two descriptors");
         ring.watch(KEY, here.as_fd()).expect("the watch is registered");

@@ -5,13 +5,12 @@ use std::collections::BinaryHeap;
 
 use broker::messages::event::Event;
 use broker::messages::ids::Token;
-use broker::messages::job::JobQueue;
 use broker::messages::moves::MovedConnection;
 use bytes::BytesMut;
 use protocol::{Mono, Now, Timestamp};
 use storage::store::StoreRequest;
 
-use crate::node::files::FileOp;
+use crate::node::files::{FileOp, Lane};
 
 /// The wall clock at the start of every simulation.
 pub const WALL_BEGIN: i64 = 1_700_000_000_000;
@@ -27,7 +26,7 @@ pub enum SimEvent {
     /// A core gets an event.
     Deliver(u16, Event),
     /// A core's job resumes.
-    JobStep(u16, JobQueue),
+    JobStep(u16, Lane),
     /// A file operation is carried out.
     File(u16, FileOp),
     /// A core's request reaches the remote store.

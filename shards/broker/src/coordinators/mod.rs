@@ -561,7 +561,7 @@ impl Coordinators {
         match fetched.plan {
             Some(range) => {
                 let (generation, chunk) = (host.generation, load.chunk(range));
-                turn.effects.job(JobQueue::Failover, move |disk| {
+                turn.effects.dir_job(JobQueue::Failover, turn.partitions.dir_of_log(key), move |disk| {
                     JobResult::CoordinatorLoaded(Box::new(LoadedChunk {
                         key,
                         generation,

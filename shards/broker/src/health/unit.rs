@@ -39,8 +39,8 @@ pub(super) struct Unit {
     /// False while at most the syncs of a log dir stall.
     pub blocks_writes: bool,
     pub health: Health,
-    /// A shard's turn; or a log dir's writes and syncs.
-    stalls: [Stall; 2],
+    /// A shard's turn; or a log dir's writes, syncs and jobs.
+    stalls: [Stall; 3],
     /// The earliest time of the next probe; `NEVER` while one is in flight.
     pub probe_at: Mono,
 }
@@ -66,7 +66,7 @@ impl Unit {
     /// Returns whether the unit has become stuck, or has ceased to be.
     pub fn sample(&mut self, node: &Node, elapsed_ms: i64, timeout_ms: i64, effects: &mut Effects) -> bool {
         let was_stuck = self.is_stuck();
-        let [work, syncs] = &mut self.stalls;
+        let [work, syncs, jobs] = &mut self.stalls;
         self.pace = match self.subject {
             Subject::Shard(shard) => work.sample(
                 node.identity.loads.turn_began(shard).map(|began| began.0),
@@ -77,11 +77,13 @@ impl Unit {
                 let activity = &node.identity.dirs[usize::from(dir)].activity;
                 let progress = |operation| activity.progress(operation).filter(|_| !node.dirs.is_failed(dir));
                 let of_writes = work.sample(progress(Operation::Write), elapsed_ms, timeout_ms);
-                let of_syncs =
-                    syncs.sample(progress(Operation::Sync), elapsed_ms, timeout_ms.max(SYNC_TIMEOUT_MS_MIN));
+                let sync_timeout_ms = timeout_ms.max(SYNC_TIMEOUT_MS_MIN);
+                let of_syncs = syncs.sample(progress(Operation::Sync), elapsed_ms, sync_timeout_ms);
+                let of_jobs = jobs.sample(progress(Operation::Job), elapsed_ms, sync_timeout_ms);
+                let pace = of_writes.max(of_syncs).max(of_jobs);
                 self.blocks_writes = of_writes >= Pace::Suspect;
-                activity.set_suspect(of_writes.max(of_syncs) >= Pace::Suspect);
-                of_writes.max(of_syncs)
+                activity.set_suspect(pace >= Pace::Suspect);
+                pace
             }
         };
         if was_stuck == self.is_stuck() {

@@ -117,6 +117,8 @@ pub enum Effect {
     /// Runs on a worker thread; completes with `Event::Job`.
     Job {
         queue: JobQueue,
+        /// The log dir whose disk the job may wait for. Each device has queues of its own.
+        dir: Option<u16>,
         job: Job,
     },
     /// A request to the remote store; completes with `Event::Store`.
@@ -215,13 +217,23 @@ impl Effects {
     }
 
     pub fn job(&mut self, queue: JobQueue, job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static) {
-        self.list.push(Effect::Job { queue, job: Box::new(move |disk, _| job(disk)) });
+        self.dir_job(queue, None, job);
+    }
+
+    /// Adds a job on the files of a log dir. If that hangs, the job delays none of another disk.
+    pub fn dir_job(
+        &mut self,
+        queue: JobQueue,
+        dir: Option<u16>,
+        job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static,
+    ) {
+        self.list.push(Effect::Job { queue, dir, job: Box::new(move |disk, _| job(disk)) });
     }
 
     /// Adds a *Compute* job that decompresses with the codec state of its thread.
     pub fn codec_job(&mut self, job: impl FnOnce(&mut Scratch) -> JobResult + Send + 'static) {
         let job: Job = Box::new(move |_, scratch| job(scratch));
-        self.list.push(Effect::Job { queue: JobQueue::Compute, job });
+        self.list.push(Effect::Job { queue: JobQueue::Compute, dir: None, job });
     }
 
     /// Adds a log message. The caller's source file selects its loggers.

@@ -35,11 +35,11 @@ pub enum JobQueue {
     /// Validation, recompression and other computations for a pending request. One thread per core, at the
     /// core's priority.
     Compute,
-    /// File operations, in submission order. One thread per core.
+    /// File operations, in submission order. One thread per core and device.
     File,
-    /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per node.
+    /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per device.
     Failover,
-    /// Compaction, deletion, copying, large responses. One unordered pool per node. Work of more than a
+    /// Compaction, deletion, copying, large responses. One unordered pool per device. Work of more than a
     /// second is split into several jobs.
     Long,
     /// SASL steps that may wait for an identity provider or a KDC. A core has threads for each listener's

@@ -13,11 +13,13 @@ pub enum Operation {
     Write,
     /// Counted separately, since the page cache still takes writes when the device hangs.
     Sync,
+    /// A job in a *File* queue, from its submission on. It may wait behind an operation that is not counted.
+    Job,
 }
 
 #[derive(Default, Debug)]
 pub struct DirActivity {
-    counts: [Counts; 2],
+    counts: [Counts; 3],
     is_suspect: AtomicBool,
 }
 
@@ -39,8 +41,15 @@ impl DirActivity {
     /// A number that changes with every completion; `None` while no operation is in flight.
     #[must_use]
     pub fn progress(&self, operation: Operation) -> Option<u64> {
-        let counts = self.counts[operation as usize].0.load(Relaxed);
-        (counts as u32 > 0).then_some(counts >> 32)
+        let completed = |operation: Operation| self.counts[operation as usize].0.load(Relaxed) >> 32;
+        // A job may take long on a disk that works, which the watchdog's probe shows with a sync.
+        let of_others = if matches!(operation, Operation::Job) { completed(Operation::Sync) } else { 0 };
+        (self.in_flight_count(operation) > 0).then(|| completed(operation) + of_others)
+    }
+
+    #[must_use]
+    pub fn in_flight_count(&self, operation: Operation) -> u32 {
+        self.counts[operation as usize].0.load(Relaxed) as u32
     }
 
     /// Whether the disk may hang, so that no shard should append to it inline.

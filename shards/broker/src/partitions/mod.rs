@@ -404,14 +404,14 @@ impl Partitions {
             Step::Find(search, find) => {
                 let token = self.begin(node, key, Operation::Search(requester, search));
                 let job = move |disk: &dyn Disk| JobResult::RecordSearched(token, io_result(find.run(disk)));
-                self.finds.add(token, job, effects);
+                self.finds.add_to(self.dir_of_log(key), token, job, effects);
             }
             Step::CorruptionScan(stopped, scan) => {
                 let token =
                     self.begin(node, key, Operation::CorruptionScan(requester, stopped, scan.segment));
                 let replicated =
                     self.get(key).filter(|it| it.replica_count > 1).map(|it| it.log.dir().to_owned());
-                effects.job(JobQueue::File, move |disk| {
+                effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
                     let found = perform::scan_corruption(disk, &scan);
                     let marked = match (&found, &replicated) {
                         (Ok(Some(hole)), Some(dir)) => hole_marks::add(disk, dir, hole),

@@ -1,7 +1,7 @@
-//! Runs a shard's jobs of one kind one at a time, so other jobs in the same queue wait for at most one of
-//! them.
+//! Runs a shard's jobs of one kind one at a time in each log dir, so other jobs in the same queue wait for at
+//! most one of them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use storage::Disk;
 
@@ -11,45 +11,64 @@ use crate::messages::job::{Job, JobQueue, JobResult};
 
 pub struct SerialJobs {
     queue: JobQueue,
+    by_dir: BTreeMap<Option<u16>, Series>,
+}
+
+#[derive(Default)]
+struct Series {
     waiting: VecDeque<(Token, Job)>,
-    at: Option<Token>,
+    running: Option<Token>,
 }
 
 impl SerialJobs {
     pub fn of(queue: JobQueue) -> Self {
-        Self { queue, waiting: VecDeque::new(), at: None }
+        Self { queue, by_dir: BTreeMap::new() }
     }
 
-    /// Queues a job. Its result must carry `token`.
+    /// Queues a job that names no log dir.
     pub fn add(
         &mut self,
         token: Token,
         job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static,
         effects: &mut Effects,
     ) {
-        self.waiting.push_back((token, Box::new(move |disk, _| job(disk))));
-        if self.at.is_none() {
-            self.next(effects);
+        self.add_to(None, token, job, effects);
+    }
+
+    /// Queues a job. Its result must carry `token`.
+    pub fn add_to(
+        &mut self,
+        dir: Option<u16>,
+        token: Token,
+        job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static,
+        effects: &mut Effects,
+    ) {
+        let series = self.by_dir.entry(dir).or_default();
+        series.waiting.push_back((token, Box::new(move |disk, _| job(disk))));
+        if series.running.is_none() {
+            series.start_next(self.queue, dir, effects);
         }
     }
 
-    /// Starts the next job if `token` belongs to the running job.
+    /// Starts the next job if `token` belongs to a running job.
     pub fn on_completed(&mut self, token: Token, effects: &mut Effects) {
-        if self.at == Some(token) {
-            self.next(effects);
+        if let Some((dir, series)) = self.by_dir.iter_mut().find(|(_, it)| it.running == Some(token)) {
+            series.start_next(self.queue, *dir, effects);
         }
     }
 
     /// Cancels the jobs that have not started, and returns their tokens.
     pub fn cancel(&mut self) -> Vec<Token> {
-        self.waiting.drain(..).map(|(token, _)| token).collect()
+        self.by_dir.values_mut().flat_map(|it| it.waiting.drain(..)).map(|(token, _)| token).collect()
     }
+}
 
-    fn next(&mut self, effects: &mut Effects) {
+impl Series {
+    fn start_next(&mut self, queue: JobQueue, dir: Option<u16>, effects: &mut Effects) {
         let next = self.waiting.pop_front();
-        self.at = next.as_ref().map(|(token, _)| *token);
+        self.running = next.as_ref().map(|(token, _)| *token);
         if let Some((_, job)) = next {
-            effects.push(Effect::Job { queue: self.queue, job });
+            effects.push(Effect::Job { queue, dir, job });
         }
     }
 }

@@ -9,7 +9,7 @@ use storage::jobs::perform;
 use storage::names::DirName;
 use storage::work::{SyncPlan, Work};
 
-use super::lifecycle::Entry;
+use super::lifecycle::{Entry, ReplicaState};
 use super::maintenance::retention::Removal;
 use super::partition::{Partition, Role};
 use super::{Operation, Partitions, Retry};
@@ -30,6 +30,15 @@ const SPARE_MAX: usize = 256;
 const RETRY_BACKOFF_MS: i64 = 250;
 
 impl Partitions {
+    /// The log dir of a log that is open, or is being truncated or closed.
+    #[must_use]
+    pub fn dir_of_log(&self, key: PartitionKey) -> Option<u16> {
+        match &self.entries.get(&key)?.state {
+            ReplicaState::Open(it) | ReplicaState::Truncating(it) | ReplicaState::Closing(it) => Some(it.dir),
+            _ => None,
+        }
+    }
+
     pub fn on_appended(
         &mut self,
         now: Now,
@@ -129,7 +138,7 @@ impl Partitions {
             effects.push(Effect::Sync { token, file: std::sync::Arc::clone(file) });
             return;
         }
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
             JobResult::FileWork(token, sync_result(perform::sync(disk, &plan)))
         });
     }
@@ -189,7 +198,7 @@ impl Partitions {
     pub(super) fn work_on(&mut self, node: &mut Node, key: PartitionKey, work: Work, effects: &mut Effects) {
         let todo = work.clone();
         let token = self.begin(node, key, Operation::Work(Box::new(work)));
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
             JobResult::FileWork(token, io_result(perform::work(disk, &todo)))
         });
     }
@@ -240,8 +249,9 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let token = self.begin(node, key, Operation::Rollback(back.clone()));
-        effects
-            .job(queue, move |disk| JobResult::FileWork(token, io_result(perform::roll_back(disk, &back))));
+        effects.dir_job(queue, self.dir_of_log(key), move |disk| {
+            JobResult::FileWork(token, io_result(perform::roll_back(disk, &back)))
+        });
     }
 
     pub(super) fn on_rollback_completed(

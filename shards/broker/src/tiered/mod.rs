@@ -382,7 +382,7 @@ impl Tiered {
         let token = match step {
             Step::Check(check) => {
                 let token = turn.node.token(Issuer::Tiered);
-                turn.effects.job(JobQueue::Long, move |disk| {
+                turn.effects.dir_job(JobQueue::Long, turn.partitions.dir_of_log(key), move |disk| {
                     let checked = io_result(check.run(disk, CHECK_BYTES_MAX));
                     JobResult::Tiered(token, Box::new(TieredJobResult::Checked(checked)))
                 });
@@ -390,7 +390,7 @@ impl Tiered {
             }
             Step::Prepare(closed, segment) => {
                 let token = turn.node.token(Issuer::Tiered);
-                turn.effects.job(JobQueue::Long, move |disk| {
+                turn.effects.dir_job(JobQueue::Long, turn.partitions.dir_of_log(key), move |disk| {
                     let prepared = io_result(storage::jobs::copy::prepare(disk, closed, segment));
                     JobResult::Tiered(token, Box::new(TieredJobResult::Prepared(prepared)))
                 });

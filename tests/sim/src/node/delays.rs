@@ -1,7 +1,7 @@
 //! Hung and slow disks, and what the watchdog sees of them.
 //!
 //! As in the I/O layer, an inline append blocks its shard, and other operations count as in flight in their
-//! log dir. A job does not reveal which files it uses, so a shard's jobs wait only if all log dirs do.
+//! log dir. A shard's job that names no log dir waits only if all log dirs do.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +9,7 @@ use broker::messages::job::JobQueue;
 use broker::node::activity::{InFlight, Operation};
 
 use crate::node::RunningNode;
+use crate::node::files::Lane;
 
 /// A disk that delays its operations.
 pub struct DiskDelay {
@@ -43,14 +44,16 @@ impl RunningNode {
     }
 
     /// Like [`Self::delay`], for the next step of a job.
-    pub(super) fn delay_job(&mut self, now: u64, core: u16, queue: JobQueue) -> Option<u64> {
+    pub(super) fn delay_job(&mut self, now: u64, core: u16, lane: Lane) -> Option<u64> {
         let disk = self.delays.disk.as_ref()?;
         let operation = if disk.is_of_syncs_only { Operation::Sync } else { Operation::Write };
         let mut dirs: Vec<PathBuf> = self.identity.dirs.iter().map(|dir| dir.path.clone()).collect();
-        match queue {
-            JobQueue::Compute | JobQueue::Sasl(_) => return None,
-            JobQueue::Probe(Some(dir)) => dirs = vec![dirs.swap_remove(usize::from(dir))],
-            JobQueue::Probe(None) => {}
+        match lane {
+            (JobQueue::Compute | JobQueue::Sasl(_), None) => return None,
+            (JobQueue::Probe(Some(dir)), _) | (_, Some(dir)) => {
+                dirs = vec![dirs.swap_remove(usize::from(dir))]
+            }
+            (JobQueue::Probe(None), _) => {}
             _ if core == self.shards => dirs = vec![self.identity.metadata_dir.clone()],
             _ if dirs.iter().all(|dir| disk.dirs.contains(dir)) => {}
             _ => return None,

@@ -40,6 +40,9 @@ pub struct Append {
     pub(super) buffers: Vec<Bytes>,
 }
 
+/// A job queue, and the log dir if the job names one.
+pub type Lane = (JobQueue, Option<u16>);
+
 /// The queue of one job thread.
 #[derive(Default)]
 struct JobLane {
@@ -51,19 +54,21 @@ struct JobLane {
 /// A core's I/O in flight.
 #[derive(Default)]
 pub struct Files {
-    /// Indexed by [`JobQueue`]. Each queue runs serially, and concurrently with the others.
-    lanes: [JobLane; 5 + DIRS_MAX],
+    /// Indexed by [`Lane`]. Each queue runs serially, and concurrently with the others.
+    lanes: [JobLane; 5 + 3 * DIRS_MAX],
     /// For each file with slow-path appends: the write time and completion time of the last append.
     detours: Map<OsString, (u64, u64)>,
 }
 
-fn lane_index(lane: JobQueue) -> usize {
+fn lane_index(lane: Lane) -> usize {
     match lane {
-        JobQueue::Compute => 0,
-        JobQueue::File => 1,
-        JobQueue::Failover | JobQueue::Long => 2,
-        JobQueue::Sasl(_) => 3,
-        JobQueue::Probe(dir) => dir.map_or(4, |dir| 5 + usize::from(dir)),
+        (JobQueue::Compute, None) => 0,
+        (JobQueue::File, None) => 1,
+        (JobQueue::Failover | JobQueue::Long, None) => 2,
+        (JobQueue::Sasl(_), _) => 3,
+        (JobQueue::Probe(dir), _) => dir.map_or(4, |dir| 5 + usize::from(dir)),
+        (JobQueue::File, Some(dir)) => 5 + DIRS_MAX + usize::from(dir),
+        (_, Some(dir)) => 5 + 2 * DIRS_MAX + usize::from(dir),
     }
 }
 
@@ -226,11 +231,13 @@ impl RunningNode {
     }
 
     /// Queues a job for one of the core's job threads.
-    pub(super) fn job(&mut self, queue: &mut Queue, core: u16, lane: JobQueue, job: Job) {
+    pub(super) fn job(&mut self, queue: &mut Queue, core: u16, lane: Lane, job: Job) {
         if self.hold.jobs {
             self.held_jobs.push((core, job));
             return;
         }
+        // Each log dir is a device. A node with only one has no separate queues.
+        let lane = (lane.0, lane.1.filter(|_| self.identity.dirs.len() > 1));
         self.cores[usize::from(core)].files.lanes[lane_index(lane)].waiting.push_back(job);
         self.job_soon(queue, core, lane);
     }
@@ -248,7 +255,7 @@ impl RunningNode {
         queue.push_of(self.run, queue.now(), SimEvent::Deliver(core, Event::Job(done)));
     }
 
-    fn job_soon(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
+    fn job_soon(&mut self, queue: &mut Queue, core: u16, lane: Lane) {
         let at = queue.now() + self.file_delay();
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];
         if !entry.is_due && (entry.running.is_some() || !entry.waiting.is_empty()) {
@@ -259,7 +266,7 @@ impl RunningNode {
     }
 
     /// Resumes one of a core's job threads.
-    pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: JobQueue) {
+    pub fn job_step(&mut self, queue: &mut Queue, core: u16, lane: Lane) {
         self.disk.set_now(self.clock.shows(queue).wall);
         let entry = &mut self.cores[usize::from(core)].files.lanes[lane_index(lane)];
         entry.is_due = false;

@@ -587,7 +587,7 @@ impl RunningNode {
             Effect::CheckCache { token, ranges } => {
                 events.push(Event::CacheChecked { token, cached: vec![self.hold.evictions; ranges.len()] });
             }
-            Effect::Job { queue: lane, job } => self.job(queue, core, lane, job),
+            Effect::Job { queue: lane, dir, job } => self.job(queue, core, (lane, dir), job),
             Effect::Store { token, request } | Effect::StoreRead { token, request, .. } => {
                 self.remote.send(queue, &mut self.dice, (self.run, core), token, request)
             }

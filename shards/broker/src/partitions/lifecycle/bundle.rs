@@ -8,6 +8,7 @@ use super::Queue;
 use crate::messages::effect::Effects;
 use crate::messages::ids::Token;
 use crate::messages::job::{JobQueue, JobResult};
+use crate::node::{Identity, LogDir};
 
 /// Bounds a bundle, because its results are handled in one event, which must be short.
 const PARTITIONS_MAX: usize = 128;
@@ -36,6 +37,7 @@ impl<T: Send + 'static> Bundle<T> {
     pub fn submit<R: 'static>(
         &mut self,
         queue: &mut Queue,
+        dir: Option<u16>,
         effects: &mut Effects,
         work: impl FnOnce(&dyn Disk, Vec<T>) -> Vec<R> + Send + 'static,
         done: fn(Vec<(Token, R)>) -> JobResult,
@@ -45,13 +47,17 @@ impl<T: Send + 'static> Bundle<T> {
         }
         queue.in_flight += 1;
         let (tokens, partitions): (Vec<Token>, Vec<T>) = self.0.drain(..).unzip();
-        effects
-            .job(JobQueue::File, move |disk| done(tokens.into_iter().zip(work(disk, partitions)).collect()));
+        effects.dir_job(JobQueue::File, dir, move |disk| {
+            done(tokens.into_iter().zip(work(disk, partitions)).collect())
+        });
     }
 }
 
 impl Queue {
-    pub fn has_capacity(&self) -> bool {
+    /// The bundles in flight may wait for a disk that hangs, which must not keep logs on others from opening.
+    pub fn has_capacity(&self, identity: &Identity) -> bool {
+        let is_suspect = |dir: &LogDir| dir.activity.is_suspect();
         self.in_flight < IN_FLIGHT_MAX
+            || (identity.dirs.iter().any(is_suspect) && !identity.dirs.iter().all(is_suspect))
     }
 }

@@ -46,17 +46,17 @@ impl Partitions {
             logs.iter().map(|finish| io_result(perform::close(disk, finish))).collect()
         };
         let mut bundle = Bundle::default();
-        while self.lifecycle.queue.has_capacity()
+        while self.lifecycle.queue.has_capacity(&self.identity)
             && let Some(key) = self.lifecycle.queue.waiting.pop_front()
         {
             if let Some((token, finish)) = self.begin_to_close(node, key) {
                 bundle.push(token, finish);
             }
             if bundle.is_full() {
-                bundle.submit(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
+                bundle.submit(&mut self.lifecycle.queue, None, effects, close, JobResult::LogsClosed);
             }
         }
-        bundle.submit(&mut self.lifecycle.queue, effects, close, JobResult::LogsClosed);
+        bundle.submit(&mut self.lifecycle.queue, None, effects, close, JobResult::LogsClosed);
         self.maybe_closed(node);
     }
 

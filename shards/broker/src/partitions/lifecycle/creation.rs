@@ -71,6 +71,7 @@ impl Partitions {
         };
         new.bundles[usize::from(dir_index)].submit(
             &mut self.lifecycle.queue,
+            Some(dir_index),
             effects,
             make,
             JobResult::LogsOpened,

@@ -69,7 +69,8 @@ impl Partitions {
     /// Opens or creates the queued logs in bundles. A log that may need recovery gets its own job.
     pub(in crate::partitions) fn open_next(&mut self, now: Now, node: &mut Node, effects: &mut Effects) {
         let (mut clean_logs, mut new) = (Bundle::default(), Creations::default());
-        while self.lifecycle.queue.has_capacity() && self.lifecycle.queue.stage < Stage::Closing {
+        while self.lifecycle.queue.has_capacity(&self.identity) && self.lifecycle.queue.stage < Stage::Closing
+        {
             let Some(key) = self.lifecycle.queue.waiting.pop_front() else { break };
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             if !matches!(entry.state, ReplicaState::Waiting) {
@@ -176,10 +177,11 @@ impl Partitions {
             let bundle = if is_intact { &mut clean_logs } else { &mut alone };
             bundle.push(token, Opening { path, rules, directory });
             if !is_intact || bundle.is_full() {
-                bundle.submit(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
+                let dir = (!is_intact).then_some(dir_index);
+                bundle.submit(&mut self.lifecycle.queue, dir, effects, open_all, JobResult::LogsOpened);
             }
         }
-        clean_logs.submit(&mut self.lifecycle.queue, effects, open_all, JobResult::LogsOpened);
+        clean_logs.submit(&mut self.lifecycle.queue, None, effects, open_all, JobResult::LogsOpened);
         self.submit_remaining(now, new, effects);
     }
 

@@ -127,7 +127,13 @@ impl Partitions {
             };
             renamed.into_iter().map(|renamed| renamed.and(synced)).collect()
         };
-        bundle.submit(&mut self.lifecycle.queue, effects, rename, JobResult::DirsRenamed);
+        bundle.submit(
+            &mut self.lifecycle.queue,
+            Some(dir_index as u16),
+            effects,
+            rename,
+            JobResult::DirsRenamed,
+        );
     }
 
     pub fn on_dirs_renamed(

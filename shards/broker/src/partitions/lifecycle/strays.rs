@@ -49,7 +49,9 @@ impl Partitions {
                 let stray = DirName::marked(&kept.topic, index, self.random(), DirKind::Stray);
                 self.lifecycle.strays_in_flight += 1;
                 let set_aside = move |disk: &dyn Disk| dir::rename_partition(disk, &path, &stray).map(drop);
-                effects.job(JobQueue::File, move |disk| JobResult::SetAside(io_result(set_aside(disk))));
+                effects.dir_job(JobQueue::File, Some(*dir_index), move |disk| {
+                    JobResult::SetAside(io_result(set_aside(disk)))
+                });
             }
         }
     }
@@ -74,7 +76,9 @@ impl Partitions {
             Ok(stored_id) if copy.topic.is_some() && stored_id != copy.topic => Ok(()),
             _ => dir::rename_partition(disk, &path, &stray).map(drop),
         };
-        effects.job(JobQueue::File, move |disk| JobResult::SetAside(io_result(set_aside(disk))));
+        effects.dir_job(JobQueue::File, Some(copy.dir), move |disk| {
+            JobResult::SetAside(io_result(set_aside(disk)))
+        });
         let mut entries = CheckpointEntries::of(copy.dir);
         entries.remove(&Arc::from(topic), index);
         node.send(self.identity.dir_owner(copy.dir), Mesh::CheckpointRequest(Box::new(entries)));

@@ -283,7 +283,7 @@ impl Dirs {
         let table = std::mem::take(&mut files.table);
         let path = self.identity.dirs[usize::from(dir)].path.clone();
         let unsynced = std::mem::take(&mut files.unsynced);
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, Some(dir), move |disk| {
             let write = || -> io::Result<()> {
                 if let Some(epoch) = marker {
                     return dir::write_clean_shutdown(disk, &path, epoch.0);

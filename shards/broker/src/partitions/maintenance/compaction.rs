@@ -76,7 +76,7 @@ impl Cleaner {
     ) {
         let work = replacing.work.clone();
         let token = partitions.begin(node, key, Operation::Replace(replacing));
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, partitions.dir_of_log(key), move |disk| {
             JobResult::FileWork(token, io_result(replace::replace(disk, &work)))
         });
     }
@@ -166,7 +166,7 @@ impl Cleaner {
         effects: &mut Effects,
     ) {
         let token = partitions.begin(node, key, Operation::Clean);
-        effects.job(JobQueue::Long, move |disk| {
+        effects.dir_job(JobQueue::Long, partitions.dir_of_log(key), move |disk| {
             let result = cleaning.step(disk);
             JobResult::Cleaned(token, Box::new(CleanerStep { cleaning, result }))
         });
@@ -182,7 +182,7 @@ impl Cleaner {
         effects: &mut Effects,
     ) {
         let token = partitions.begin(node, key, Operation::Clean);
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, partitions.dir_of_log(key), move |disk| {
             let _ = cleaning.discard(disk);
             JobResult::FileWork(token, Ok(()))
         });

@@ -359,7 +359,7 @@ impl Schedule {
                 continue;
             }
             let path = partitions.identity.dirs[usize::from(dir)].path.clone();
-            effects.job(JobQueue::File, move |disk| {
+            effects.dir_job(JobQueue::File, Some(dir), move |disk| {
                 disk.refill_reserve(&path);
                 JobResult::FreeSpace(dir, io_result(disk.space(&path)))
             });

@@ -79,7 +79,7 @@ impl Moves {
         if is_named {
             // The future replica is incomplete, but Kafka would promote it because the metadata assigns its
             // log dir.
-            effects.job(JobQueue::File, move |disk| {
+            effects.dir_job(JobQueue::File, Some(to), move |disk| {
                 let result = dir::rename_partition(disk, &path, &removed).map(MoveProgress::Abandoned);
                 let result = result.map_err(CopyError::from);
                 JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result }))
@@ -91,7 +91,7 @@ impl Moves {
             let replica = FutureReplica::take_over(disk, path, key.topic);
             done(token, to, replica, |_| MoveProgress::Started)
         };
-        partitions.retention.removals.add(token, take_over, effects);
+        partitions.retention.removals.add_to(Some(to), token, take_over, effects);
     }
 
     /// The log dir to which the metadata assigns a partition.
@@ -199,7 +199,7 @@ impl Moves {
             let replica = FutureReplica::begin(disk, &root, &draft, &name, key.topic);
             done(token, to, replica, |_| MoveProgress::Started)
         };
-        partitions.moves.creations.add(token, begin, effects);
+        partitions.moves.creations.add_to(Some(to), token, begin, effects);
     }
 
     fn copy_log(partitions: &mut Partitions, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
@@ -252,6 +252,7 @@ impl Moves {
     ) {
         let Some((to, mut replica)) = partitions.moves.start_job(key) else { return };
         let token = partitions.begin(node, key, Operation::Move);
+        // It may wait for either disk, so it runs in the queue of neither.
         effects.job(queue, move |disk| {
             let result = work(disk, &mut replica);
             JobResult::Moved(token, Box::new(MoveStep { to, replica: Some(replica), result }))
@@ -284,7 +285,7 @@ impl Moves {
         let Some(topic) = partitions.entries.get(&key).map(|entry| Arc::clone(&entry.topic)) else { return };
         let name = DirName::marked(&topic, key.partition, partitions.random(), DirKind::Delete);
         let token = partitions.begin(node, key, Operation::Move);
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, Some(to), move |disk| {
             let result = dir::rename_partition(disk, replica.dir(), &name).map(MoveProgress::Abandoned);
             let result = result.map_err(CopyError::from);
             JobResult::Moved(token, Box::new(MoveStep { to, replica: None, result }))

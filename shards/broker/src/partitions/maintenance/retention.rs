@@ -101,6 +101,9 @@ impl Retention {
     fn start_job(&mut self, node: &mut Node, removal: Removal, is_retry: bool, effects: &mut Effects) {
         let token = node.token(Issuer::Partition);
         self.in_flight.insert(token, (removal.clone(), is_retry));
+        let dirs =
+            (0..).zip(&node.identity.dirs).filter(|(_, dir)| removal.path().parent() == Some(&dir.path));
+        let dir = dirs.map(|(index, _)| index).next();
         let remove = move |disk: &dyn Disk| {
             let result = match &removal {
                 Removal::Dir(path) | Removal::Deleted(_, path) | Removal::Marker(_, path) => {
@@ -113,7 +116,7 @@ impl Retention {
             disk.refill_reserve(removal.path());
             JobResult::FileWork(token, io_result(result))
         };
-        self.removals.add(token, remove, effects);
+        self.removals.add_to(dir, token, remove, effects);
     }
 
     /// Deletes the segments that retention no longer keeps.

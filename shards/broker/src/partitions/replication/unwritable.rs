@@ -388,7 +388,7 @@ impl Partitions {
             return;
         };
         let (path, core) = (self.identity.dirs[usize::from(dir)].path.clone(), self.core.0);
-        effects.job(JobQueue::File, move |disk| {
+        effects.dir_job(JobQueue::File, Some(dir), move |disk| {
             JobResult::Probed(dir, io_result(dir::probe(disk, &path, core, size_bytes)))
         });
     }
