@@ -129,6 +129,13 @@ pub fn info(message: &str, fields: &[Field]) {
     write(Level::Info, message, fields);
 }
 
+/// Writes at INFO whatever the log level is, since the operator has asked for it.
+pub fn requested(message: &str, fields: &[Field]) {
+    if let Some(log) = LOG.get() {
+        log.put(Level::Info, message, fields);
+    }
+}
+
 pub fn debug(message: &str, fields: &[Field]) {
     write(Level::Debug, message, fields);
 }
@@ -150,9 +157,15 @@ fn write(level: Level, message: &str, fields: &[Field]) {
     if level > log.level && level as u8 > RAISED.load(Ordering::Relaxed) {
         return;
     }
-    log.writer.put(line(log.format, now_ms(), level, message, fields));
-    if let Some(copy) = COPY.get() {
-        copy.put(line(Format::Kafka, now_ms(), level, message, fields));
+    log.put(level, message, fields);
+}
+
+impl Log {
+    fn put(&self, level: Level, message: &str, fields: &[Field]) {
+        self.writer.put(line(self.format, now_ms(), level, message, fields));
+        if let Some(copy) = COPY.get() {
+            copy.put(line(Format::Kafka, now_ms(), level, message, fields));
+        }
     }
 }
 

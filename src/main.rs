@@ -43,6 +43,7 @@ mod stop;
 mod storage_tool;
 mod strimzi;
 mod systemd;
+mod thread_dump;
 
 use cli::Command;
 use std::process::ExitCode;
@@ -59,6 +60,13 @@ fn main() -> ExitCode {
             return ExitCode::from(1);
         }
     };
+    if matches!(
+        command,
+        Command::Develop(_) | Command::Start { .. } | Command::StartFromEnv(_) | Command::Strimzi(_)
+    ) {
+        // Reading the settings and formatting may take a while.
+        os::block_quit();
+    }
     let code = match command {
         Command::Help(text) => output::print(&text, 0),
         Command::Version => {

@@ -70,6 +70,7 @@ pub fn run(
     };
     let services = services::enabled(settings);
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
+    crate::thread_dump::watch(observer.clone());
     let services = Host::new(services, observer.clone(), Facts::new(settings, &dirs.cluster_id));
     let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
     on_started(&observer, &lifecycle);

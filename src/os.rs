@@ -58,17 +58,28 @@ pub fn is_locked(file: &File) -> io::Result<bool> {
     Err(io::Error::last_os_error())
 }
 
-/// Blocks the termination signals in this thread and in threads that it starts later. An ignored SIGHUP
+/// Keeps SIGQUIT pending until [`wait_for_signal`] takes it.
+pub fn block_quit() {
+    // SAFETY: a zeroed set is what sigemptyset expects to initialise, and it outlives the calls.
+    unsafe {
+        let mut set: libc::sigset_t = std::mem::zeroed();
+        libc::sigemptyset(&raw mut set);
+        libc::sigaddset(&raw mut set, libc::SIGQUIT);
+        libc::pthread_sigmask(libc::SIG_BLOCK, &raw const set, std::ptr::null_mut());
+    }
+}
+
+/// Blocks the termination signals and SIGQUIT in this thread and in threads that it starts later. An ignored SIGHUP
 /// (`nohup`) stays ignored.
-pub fn block_end_signals() {
-    let set = end_signals();
+pub fn block_signals() {
+    let set = handled_signals();
     // SAFETY: `set` is initialised and outlives the call; the old mask is not requested.
     unsafe { libc::pthread_sigmask(libc::SIG_BLOCK, &raw const set, std::ptr::null_mut()) };
 }
 
-/// Waits for one of the signals that `block_end_signals` blocked, and returns its number.
-pub fn wait_for_end_signal() -> i32 {
-    let set = end_signals();
+/// Waits for one of the signals that `block_signals` blocked, and returns its number.
+pub fn wait_for_signal() -> i32 {
+    let set = handled_signals();
     let mut signal = 0;
     loop {
         // SAFETY: `set` is initialised and `signal` is valid for writes.
@@ -102,7 +113,7 @@ pub fn ignore_hangup(command: &mut std::process::Command) {
     }
 }
 
-fn end_signals() -> libc::sigset_t {
+fn handled_signals() -> libc::sigset_t {
     // SAFETY: zeroed sets are what sigemptyset expects to initialise; the calls get valid signal numbers; the
     // old action is read into a struct for which all zeros are valid.
     unsafe {
@@ -110,6 +121,7 @@ fn end_signals() -> libc::sigset_t {
         libc::sigemptyset(&raw mut set);
         libc::sigaddset(&raw mut set, libc::SIGTERM);
         libc::sigaddset(&raw mut set, libc::SIGINT);
+        libc::sigaddset(&raw mut set, libc::SIGQUIT);
         let mut hangup: libc::sigaction = std::mem::zeroed();
         libc::sigaction(libc::SIGHUP, std::ptr::null(), &raw mut hangup);
         if hangup.sa_sigaction != libc::SIG_IGN {
@@ -121,8 +133,12 @@ fn end_signals() -> libc::sigset_t {
 
 /// Sends SIGTERM.
 pub fn terminate(pid: i32) -> io::Result<()> {
+    send_signal(pid, libc::SIGTERM)
+}
+
+pub fn send_signal(pid: i32, signal: i32) -> io::Result<()> {
     // SAFETY: no memory is involved.
-    if unsafe { libc::kill(pid, libc::SIGTERM) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    if unsafe { libc::kill(pid, signal) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// The local time zone's UTC offset at that time.

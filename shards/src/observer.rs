@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError};
 
 use broker::messages::ids::CoreId;
 use broker::node::Identity;
+use broker::node::activity::Operation;
 use broker::report::{self, Report, ReportRequest};
 use metadata::image::Image;
 
@@ -134,6 +135,42 @@ impl Observer {
     #[must_use]
     pub fn remote_store(&self) -> Option<Arc<objects::Metrics>> {
         self.remote_store.clone()
+    }
+
+    /// A log message with its fields for each core and log dir. It does not wait for a stuck core.
+    #[must_use]
+    pub fn activity(&self) -> Vec<(&'static str, Vec<(&'static str, String)>)> {
+        let (identity, now) = (&self.identity, crate::clock::mono());
+        let cores = (0..).zip(self.stats()).map(|(core, stats)| {
+            let is_shard = core < identity.shards;
+            let mut fields = Vec::new();
+            if is_shard {
+                let began = identity.loads.turn_began(CoreId(core));
+                let state = match began {
+                    _ if self.inboxes[usize::from(core)].is_stuck() => "stuck",
+                    Some(_) => "busy",
+                    None => "idle",
+                };
+                fields.extend([("shard", core.to_string()), ("state", state.to_owned())]);
+                fields.extend(began.map(|began| ("turn_ms", now.since(began).as_millis().to_string())));
+            }
+            let counts = [
+                ("turns", stats.turns),
+                ("connections", stats.connections),
+                ("jobs", stats.jobs),
+                ("channel_backlog", stats.channel_backlog),
+            ];
+            fields.extend(counts.map(|(name, count)| (name, count.to_string())));
+            (if is_shard { "shard activity" } else { "quorum activity" }, fields)
+        });
+        let dirs = identity.dirs.iter().map(|dir| {
+            let in_flight =
+                [("writes", Operation::Write), ("syncs", Operation::Sync), ("jobs", Operation::Job)];
+            let mut fields = vec![("dir", dir.path.display().to_string())];
+            fields.extend(in_flight.map(|(name, it)| (name, dir.activity.in_flight_count(it).to_string())));
+            ("log dir activity", fields)
+        });
+        cores.chain(dirs).collect()
     }
 
     /// The published counters of each core.

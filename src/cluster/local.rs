@@ -65,14 +65,22 @@ pub fn run(spec: &ClusterOptions) -> Result<u8, String> {
     }
     signal::block();
     let (signal, signals) = channel();
-    std::thread::spawn(move || signal.send(os::wait_for_end_signal()));
+    std::thread::spawn(move || while signal.send(os::wait_for_signal()).is_ok() {});
     let folders = prepare(spec)?.into_iter();
     // Without the lock the cluster still runs, but no node can be added meanwhile.
     let _lock = File::open(&dir).inspect(|dir| drop(dir.try_lock()));
     let (client_file, security) = load_client(spec)?;
     let mut nodes = folders.map(|folder| Node::start(folder, spec)).collect::<Result<Vec<_>, _>>()?;
     let (count, mut is_ready, mut is_healthy) = (nodes.len(), false, true);
-    while is_healthy && signals.recv_timeout(POLL_INTERVAL).is_err() {
+    while is_healthy {
+        match signals.recv_timeout(POLL_INTERVAL) {
+            // Each node logs a thread dump. One that is still starting has inherited the signal mask.
+            Ok(libc::SIGQUIT) => {
+                nodes.iter().for_each(|node| drop(os::send_signal(node.process.id() as i32, libc::SIGQUIT)));
+            }
+            Ok(_) => break,
+            Err(_) => {}
+        }
         nodes.retain_mut(Node::is_running);
         is_healthy = if is_ready { !nodes.is_empty() } else { nodes.len() == count };
         let sees_all = |node: &Node| broker_ids(&node.address, &security).len() == count;

@@ -179,6 +179,21 @@ fn simultaneous_signals_cause_one_clean_shutdown() {
 }
 
 #[test]
+fn sigquit_logs_a_thread_dump_at_any_log_level_and_the_node_goes_on() {
+    let mut node = Node::format("quit", &[("corelog.shards", "1")]);
+    node.start_with(|command| _ = command.env("CORELOG_LOG", "error"));
+    node.wait_until_it_serves();
+    for count in [1, 2] {
+        node.signal("QUIT");
+        node.wait_until("the dump is complete", |node| node.times_logged("thread dump ends") == count);
+    }
+    for words in ["shard activity", "quorum activity", "log dir activity", "name=shard-0", "name=files-0"] {
+        assert_eq!(node.times_logged(words), 2, "{words}: {}", node.log());
+    }
+    assert!(node.stop().success(), "{}", node.log());
+}
+
+#[test]
 fn repeated_signal_forces_exit_during_shutdown() {
     let mut node = Node::up("forced", &[]);
     // The lease blocks the last step of shutdown, which writes the clean shutdown marker.

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use client::{Connection, ProduceOptions};
-use it::cluster::{BOTH, Cluster, Voters, connect, partitions, wait_until};
+use it::cluster::{BOTH, Cluster, Voters, connect, eventually, partitions, wait_until};
 use it::node::{Node, free_ports};
 use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
@@ -43,6 +43,7 @@ fn produces_wait_for_a_stalled_disk_if_no_other_broker_can_take_over() {
         return it::skipped("no ext4 image can be mounted here");
     };
     node.start();
+    node.wait_until_it_serves();
     let (address, mut connection) = (node.address(), patient(node.address()));
     connection.create_topic("t", 1, 1, &[]).expect("the node runs");
     node.wait_for_leaders("t", 1);
@@ -52,6 +53,9 @@ fn produces_wait_for_a_stalled_disk_if_no_other_broker_can_take_over() {
     let pending = std::thread::spawn(move || produce(&mut connection, "t", 0, 1));
     wait_until_stuck(&node);
     let of_new_connection = std::thread::spawn(move || produce(&mut patient(address), "t", 0, 1));
+    node.signal("QUIT");
+    wait_until("the thread dump is complete", || node.times_logged("thread dump ends") > 0);
+    assert!(node.times_logged("state=blocked") > 0, "{}", node.log());
     std::thread::sleep(Duration::from_millis(500));
     drop(frozen);
     assert_eq!([pending, of_new_connection].map(|it| it.join().ok().flatten()), [Some(1), Some(2)]);
@@ -80,14 +84,22 @@ fn stuck_shard_keeps_the_connection_of_a_partition_that_cannot_move() {
     assert_eq!(produce(&mut of_replicated, "t", replicated, 1), Some(1));
 
     let frozen = disk.freeze();
-    let pending = std::thread::spawn(move || produce(&mut of_both, "alone", alone, 1));
+    let pending = std::thread::spawn(move || [(); 2].map(|()| produce(&mut of_both, "alone", alone, 1)));
+    // The shard blocks in that write, so the next request stays in its socket.
+    std::thread::sleep(Duration::from_secs(1));
     assert_eq!(produce(&mut of_replicated, "t", replicated, 1), None);
     wait_until("the partition has moved", || {
         partitions(cluster[2].address(), "t").is_some_and(|all| all.iter().all(|it| it.leader != 1))
     });
     drop(frozen);
-    assert_eq!(pending.join().ok().flatten(), Some(1));
-    assert_eq!(produce(&mut patient(cluster[1].address()), "alone", alone, 1), Some(2));
+    assert_eq!(pending.join().ok(), Some([Some(1), Some(2)]));
+    let follows = || {
+        let (log, name) = (cluster[1].log(), format!("partition=t-{replicated} "));
+        log.lines().find(|line| line.contains("became follower") && line.contains(&name)).map(str::to_owned)
+    };
+    let line = eventually("node 1 follows the new leader", follows);
+    let was_stuck = cluster[1].times_logged("shard is stuck") > 0;
+    assert!(!was_stuck || line.contains(" end=2 "), "the closed connection's request was executed: {line}");
 }
 
 #[test]
@@ -130,4 +142,40 @@ fn node_with_a_hung_disk_gives_up_its_partitions_and_rejoins_after_the_thaw() {
     drop(frozen);
     load.check(&cluster);
     assert_eq!(["logdirectorystuck", "shardstuck", "suspendedreplicas"].map(metric), [0.0; 3]);
+}
+
+#[test]
+fn log_dir_beside_a_hung_one_takes_writes_rolls_and_new_topics() {
+    let mut node = Node::format("jbod", &[("corelog.shards", "1")]);
+    let (healthy, hung) = (node.data(), node.data().with_file_name("hung"));
+    let meta = std::fs::read_to_string(healthy.join("meta.properties")).expect("it is formatted");
+    let meta: Vec<&str> = meta.lines().filter(|line| !line.starts_with("directory.id")).collect();
+    std::fs::create_dir(&hung).expect("a writable folder");
+    std::fs::write(hung.join("meta.properties"), meta.join("\n")).expect("a writable folder");
+    let Some(disk) = Tmpfs::ext4_under(&hung, 256) else {
+        return it::skipped("no ext4 image can be mounted here");
+    };
+    crate::set(&node, &[&format!("log.dirs={},{}", healthy.display(), hung.display())]);
+    node.start();
+    node.wait_until_it_serves();
+    let (address, mut connection) = (node.address(), patient(node.address()));
+    let configs = [("flush.messages", "1"), ("segment.bytes", "1048576")];
+    connection.create_topic("t", 2, 1, &configs).expect("the node runs");
+    node.wait_for_leaders("t", 2);
+    (0..2).for_each(|partition| assert_eq!(produce(&mut connection, "t", partition, 600_000), Some(0)));
+    let in_hung = i32::from(hung.join("t-1").exists());
+
+    let frozen = disk.freeze();
+    // Each of these records rolls a segment.
+    let pending = std::thread::spawn(move || produce(&mut patient(address), "t", in_hung, 600_000));
+    for offset in 1..4 {
+        std::thread::sleep(Duration::from_millis(200));
+        assert_eq!(produce(&mut connection, "t", 1 - in_hung, 600_000), Some(offset));
+    }
+    connection.create_topic("new", 2, 1, &[]).expect("the node runs");
+    wait_until("a new log opens", || (0..2).any(|it| healthy.join(format!("new-{it}")).exists()));
+    assert!(!pending.is_finished());
+    drop(frozen);
+    assert_eq!(pending.join().ok().flatten(), Some(1));
+    assert!(node.stop().success());
 }
