@@ -14,6 +14,7 @@
 mod handover;
 pub mod metadata_log;
 pub mod replica;
+pub mod slow_broker;
 mod successors;
 mod unit;
 pub mod watchdog;
@@ -52,6 +53,13 @@ pub struct Probation {
     pub includes_fault: bool,
 }
 
+impl Probation {
+    /// The length of the probation that follows one of `last_ms`.
+    fn next_ms(&self, last_ms: i64, is_relapse: bool) -> i64 {
+        if is_relapse { (2 * last_ms).min(self.ms_max) } else { self.first_ms }
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Health {
     state: State,
@@ -80,8 +88,7 @@ impl Health {
             (State::Healthy | State::Suspect, Finding::Working) => State::Healthy,
             (State::Healthy | State::Suspect, Finding::Failing) => State::Suspect,
             (State::Healthy | State::Suspect | State::Probation { .. }, Finding::Unfit) => {
-                let doubled_ms = (2 * self.probation_ms).min(probation.ms_max);
-                self.probation_ms = if now < self.stable_at { doubled_ms } else { probation.first_ms };
+                self.probation_ms = probation.next_ms(self.probation_ms, now < self.stable_at);
                 (self.resigned_at, self.stable_at) = (now, Mono::NEVER);
                 State::Resigned
             }

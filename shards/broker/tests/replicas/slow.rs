@@ -48,7 +48,7 @@ fn on_probation(rig: &Rig) -> Option<i32> {
 }
 
 fn impose(rig: &Rig, id: i32) {
-    rig.running().identity.probation.impose(rig.now().mono, BrokerId(id));
+    broker::health::slow_broker::impose(&rig.running().identity.probation, rig.now().mono, BrokerId(id));
 }
 
 #[test]

@@ -19,6 +19,7 @@ use metadata::config::topic::is_throttled;
 use protocol::{BrokerId, Mono, Now, Offset};
 
 use crate::health::replica::is_online;
+use crate::health::slow_broker;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::log::Level;
@@ -174,7 +175,7 @@ impl SlowReplicas {
 
     fn impose_probation(&mut self, now: Mono, node: &mut Node, id: BrokerId, effects: &mut Effects) {
         self.scores_ms.remove(&id);
-        let Some(ms) = node.identity.probation.impose(now, id) else { return };
+        let Some(ms) = slow_broker::impose(&node.identity.probation, now, id) else { return };
         let message = if id == node.identity.id {
             node.metrics.replication.slow_leader_probations += 1;
             "this broker is much slower than its followers; handing over its leaderships"
