@@ -52,8 +52,11 @@ impl SlowBroker {
             self.stalled_fetches_count.fetch_add(1, Relaxed);
         } else if wait_ms == PROBATION_FETCH_WAIT_MS {
             // Two brokers that both find themselves slow would pass their leaderships back and forth.
-            if follower < own && self.broker(now) == Some(own) {
-                self.slot.store(0, Relaxed);
+            let slot = self.slot.load(Relaxed);
+            let (holder, until) = unpack(slot);
+            if follower < own && holder == own && now < until {
+                // Another shard may have given the slot to another follower meanwhile.
+                _ = self.slot.compare_exchange(slot, 0, Relaxed, Relaxed);
             }
             if self.claim(now, follower, SIGNAL_MS).is_some_and(|until| until.is_none()) {
                 self.set_length_ms(0);
