@@ -79,6 +79,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
     ("history", &[]),
+    ("races", &["protocol"]),
     ("skips", &[]),
     ("planner", &[]),
     ("schema-registry", &["tls", "decode"]),
@@ -140,6 +141,30 @@ const PURE: &[&str] = &[
     "shards/broker/src",
     "shards/coordinator/src",
     "tools/planner/src",
+];
+
+/// The files of the pure crates that may name an atomic. The simulator never interleaves shards, so a
+/// protocol that orders several atomic steps needs a test in `tests/races`.
+const ATOMICS: &[&str] = &[
+    "shards/broker/src/api/fetch/session.rs",
+    "shards/broker/src/api/fetch/stream.rs",
+    "shards/broker/src/messages/idle.rs",
+    "shards/broker/src/messages/meter.rs",
+    "shards/broker/src/messages/mod.rs",
+    "shards/broker/src/messages/share_session.rs",
+    "shards/broker/src/messages/usage.rs",
+    "shards/broker/src/node/activity.rs",
+    "shards/broker/src/node/bucket.rs",
+    "shards/broker/src/node/mod.rs",
+    "shards/broker/src/node/moves.rs",
+    "shards/broker/src/node/owners.rs",
+    "shards/broker/src/node/recovery_progress.rs",
+    "shards/broker/src/node/replica_counts.rs",
+    "shards/broker/src/node/retention_hold.rs",
+    "shards/broker/src/node/slow_broker.rs",
+    "shards/broker/src/share/sessions.rs",
+    "shards/broker/src/share/waits.rs",
+    "storage/src/file.rs",
 ];
 
 /// Where sockets and clocks may appear.
@@ -567,6 +592,25 @@ fn pure_crates_hold_no_locks_and_print_nothing() {
         }
     }
     report("locks, printing, threads or chance in a deciding crate", found);
+}
+
+#[test]
+fn only_the_listed_files_of_the_pure_crates_name_an_atomic() {
+    let mut found = Vec::new();
+    let mut unused = ATOMICS.to_vec();
+    for (name, text) in files(".rs") {
+        if !under(&name, PURE) || is_test_module(&name) || under(&name, &["storage/src/jobs"]) {
+            continue;
+        }
+        let names_one = |code: &str| code.contains("Atomic") || has_word(code, "atomic");
+        let Some((line, code)) = code_lines(&text).find(|(_, code)| names_one(code)) else { continue };
+        unused.retain(|listed| *listed != name);
+        if !ATOMICS.contains(&name.as_str()) {
+            found.push(format!("{name}:{line}: {}", code.trim()));
+        }
+    }
+    found.extend(unused.iter().map(|name| format!("{name}: listed in ATOMICS, but names none")));
+    report("atomics in the pure crates", found);
 }
 
 #[test]

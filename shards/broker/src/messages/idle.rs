@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
 use protocol::{LeaderEpoch, Offset};
 
+use super::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use super::ids::{CoreId, PartitionKey};
 
 /// Followers and consumers have separate snapshots, since an append concerns only followers.
@@ -88,6 +88,12 @@ impl IdleSnapshot {
 
     pub fn mark_stale(&self) {
         self.is_stale.store(true, Release);
+    }
+
+    /// Marks the snapshot stale, and then counts a notification for each of `shards`.
+    pub fn invalidate(&self, counts: &StaleCounts, shards: &[CoreId]) {
+        self.mark_stale();
+        shards.iter().for_each(|shard| counts.on_sent(*shard, self.key));
     }
 }
 

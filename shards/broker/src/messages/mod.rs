@@ -35,3 +35,6 @@ pub mod telemetry;
 pub mod tiered;
 pub mod timer;
 pub mod usage;
+
+// `tests/races` compiles `idle` and `share_session` with loom's atomics in place of these.
+use std::sync::atomic;

@@ -11,11 +11,11 @@
 //!   looks for a waiting fetch. So at least one of them sees the other.
 
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU16, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Weak};
 
 use protocol::Mono;
 
+use super::atomic::{AtomicBool, AtomicI32, AtomicU16, AtomicU64, AtomicUsize};
 use super::ids::{CoreId, PartitionKey};
 
 /// No request continues a session with this epoch.
@@ -117,8 +117,10 @@ impl ShardStatus {
         self.idle_until.store(until.0, SeqCst);
     }
 
-    pub fn set_waiter(&self, shard: CoreId) {
+    /// Registers a fetch on `shard` as waiting, and then returns `idle_until`.
+    pub fn wait(&self, shard: CoreId) -> Mono {
         self.waiter.store(shard.0, SeqCst);
+        self.idle_until()
     }
 
     pub fn has_waiter(&self) -> bool {

@@ -28,6 +28,8 @@ pub mod token_credentials;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
+// `tests/races` compiles `slow_broker` with loom's atomics in place of these.
+use std::sync::atomic;
 
 pub use coordinator::settings::Slices;
 use metadata::authorizer::AclIndex;

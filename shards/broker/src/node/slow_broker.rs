@@ -7,9 +7,10 @@
 //! Invariant: at most one broker is on probation at a time.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64};
 
 use protocol::{BrokerId, Mono};
+
+use super::atomic::{AtomicI64, AtomicU32, AtomicU64};
 
 /// The `MaxWaitMs` of a follower that was paused or slow to write a moment ago.
 pub const STALLED_FETCH_WAIT_MS: i32 = 47;

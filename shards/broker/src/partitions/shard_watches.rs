@@ -33,9 +33,8 @@ pub(super) struct ShardWatch {
 
 impl ShardWatch {
     pub(super) fn fire(&mut self, fired: &mut Vec<Fired>) {
-        self.snapshot.mark_stale();
+        self.snapshot.invalidate(&self.counts, &self.shards);
         for shard in self.shards.drain(..) {
-            self.counts.on_sent(shard, self.snapshot.key);
             let awaited = self.snapshot.is_awaited_by(shard).then_some(self.snapshot.state.hw);
             fired.push(Fired::Shard(shard, self.snapshot.key, awaited));
         }

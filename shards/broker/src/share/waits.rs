@@ -29,8 +29,7 @@ impl Shares {
         }
         let mut timer_at = request.deadline;
         for status in request.shards.iter().map(|shard| session.status(*shard)) {
-            status.set_waiter(turn.node.core);
-            timer_at = timer_at.min(status.idle_until());
+            timer_at = timer_at.min(status.wait(turn.node.core));
         }
         turn.node.timers.insert(timer_at, Timer::ShareWait(holder));
         self.waits.insert(holder, PendingWait { requester, request, timer_at });
