@@ -204,7 +204,8 @@ impl SharePartition {
         let remote = source.as_ref().and_then(FetchResult::remote_records).cloned();
         let source = source.and_then(|result| result.plan);
         let queue = if source.is_some() { JobQueue::File } else { JobQueue::Compute };
-        turn.effects.job(queue, move |disk| {
+        let dir = turn.partitions.dir_of_log(key).filter(|_| source.is_some());
+        turn.effects.dir_job(queue, dir, move |disk| {
             let valid = source.as_ref().and_then(|range| valid_batches(disk, range, from).ok());
             let result = match (source, valid) {
                 // As the first batch of a later read, one with a lowered base offset could pass.

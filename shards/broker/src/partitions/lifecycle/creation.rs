@@ -79,8 +79,8 @@ impl Partitions {
     }
 
     /// Chooses the log dir that AlterReplicaLogDirs has requested, or that the metadata assigns, unless it has
-    /// failed. Otherwise chooses the one with the fewest of this broker's replicas. A cordoned or full dir is
-    /// the last resort.
+    /// failed. Otherwise chooses the one with the fewest of this broker's replicas. A cordoned, full or hung
+    /// dir is the last resort.
     fn choose_dir(&mut self, node: &Node, key: PartitionKey, topic: &TopicEntry) -> u16 {
         let is_online = |dir_index: &u16| !node.dirs.is_failed(*dir_index);
         let wanted = self.moves.take_preferred(&topic.name, key);
@@ -92,7 +92,8 @@ impl Partitions {
         chosen.unwrap_or_else(|| {
             let dir_index = self.identity.replica_counts.add_to_emptiest(|dir_index| {
                 let is_full = node.dirs.condition(dir_index) == Condition::Full;
-                (node.dirs.is_failed(dir_index), node.is_cordoned(dir_index), is_full)
+                let may_hang = self.identity.dirs[usize::from(dir_index)].activity.is_suspect();
+                (node.dirs.is_failed(dir_index), node.is_cordoned(dir_index), is_full || may_hang)
             });
             self.entries.entry(key).and_modify(|entry| entry.counted_dir = Some(dir_index));
             dir_index
