@@ -73,6 +73,8 @@ pub struct FetchPartitionEntry<'a> {
     pub diverging_epoch: fetch::EpochEndOffset,
     pub current_leader: fetch::LeaderIdAndEpoch,
     pub snapshot_id: fetch::SnapshotId,
+    /// Corelog only: the leader has lost the records from the fetch offset up to this offset.
+    pub hole_end: i64,
     pub aborted_transactions: Option<&'a [fetch::AbortedTransaction]>,
     pub preferred_read_replica: i32,
 }
@@ -88,6 +90,7 @@ impl Default for FetchPartitionEntry<'_> {
             diverging_epoch: fetch::EpochEndOffset::default(),
             current_leader: fetch::LeaderIdAndEpoch::default(),
             snapshot_id: fetch::SnapshotId::default(),
+            hole_end: -1,
             aborted_transactions: Some(&[]),
             preferred_read_replica: -1,
         }
@@ -180,6 +183,12 @@ impl FetchResponseWriter {
             }
             if partition.snapshot_id != fetch::SnapshotId::default() {
                 tags.put(out, 2, |out| partition.snapshot_id.encode(out, self.version))?;
+            }
+            if partition.hole_end != -1 {
+                tags.put(out, 10_000, |out| {
+                    put_i64(out, partition.hole_end);
+                    Ok(())
+                })?;
             }
         }
         self.remaining.end_partition(out);

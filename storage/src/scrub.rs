@@ -41,6 +41,8 @@ pub struct ScrubRange {
     pub cursor: Cursor,
     /// The segment's known holes, which are not read.
     pub holes: Vec<Hole>,
+    /// Whether corrupt batches may be written again from the page cache. Otherwise the step only reads.
+    pub may_rewrite: bool,
 }
 
 impl ScrubRange {

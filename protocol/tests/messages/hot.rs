@@ -119,6 +119,7 @@ fn fetch_writer_writes_what_full_encoding_writes() {
                         diverging_epoch: partition.diverging_epoch,
                         current_leader: partition.current_leader,
                         snapshot_id: partition.snapshot_id,
+                        hole_end: partition.hole_end,
                         aborted_transactions: partition.aborted_transactions.as_deref(),
                         preferred_read_replica: partition.preferred_read_replica,
                     };

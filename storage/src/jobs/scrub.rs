@@ -68,7 +68,7 @@ pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Resul
             let (position_end, end) =
                 found.map_or((size, range.segment_end), |(at, it)| (at as u32, it.base));
             let hole = Hole { from: next, end, segment: range.segment.base, position, position_end };
-            let is_rewritten = maybe_rewrite(disk, &range.path, hole)?;
+            let is_rewritten = range.may_rewrite && maybe_rewrite(disk, &range.path, hole)?;
             corruption =
                 Some(if is_rewritten { Corruption::Rewritten(hole) } else { Corruption::Lost(hole) });
             (position_end, end)

@@ -58,6 +58,27 @@ pub fn truncate_log(
     Ok((loaded, report))
 }
 
+/// Continues the log in `dir`, which ends at `from`, at `end`: the leader has lost the records in between. They
+/// become a hole, which is marked before any later offset exists. Otherwise like [`truncate_log`].
+pub fn skip_hole(
+    disk: &dyn Disk,
+    dir: &Path,
+    from: Offset,
+    end: Offset,
+    options: &OpenRules,
+) -> io::Result<(Loaded, OpenReport)> {
+    let (before, _) = truncate_log(disk, dir, from, options)?;
+    let last = before.segments.last().expect("a loaded log has a segment").base;
+    let file = disk.open(&names::segment_path(dir, last, names::LOG), OpenMode::Write)?;
+    file.sync_all().map_err(never_retried)?;
+    for (offset, suffix) in [(before.end, names::LOST), (end, names::LOG)] {
+        disk.open(&names::segment_path(dir, offset, suffix), OpenMode::Create)?;
+        disk.sync_dir(dir)?;
+    }
+    let (recovery_point, log_start) = (before.end, Some(before.log_start));
+    open_log(disk, dir, &OpenRules { clean: true, recovery_point, log_start, ..options.clone() })
+}
+
 /// Deletes all segments and restarts the log at `start`.
 pub fn restart_log(
     disk: &dyn Disk,

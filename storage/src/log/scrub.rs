@@ -33,6 +33,7 @@ impl Log {
             segment_end,
             cursor: if resumed.is_some() { cursor } else { start },
             holes: self.holes.iter().filter(|hole| hole.segment == segment.base).copied().collect(),
+            may_rewrite: true,
         })
     }
 

@@ -763,6 +763,8 @@ pub struct PartitionData<'a> {
     pub current_leader: LeaderIdAndEpoch,
     /// From version 12.
     pub snapshot_id: SnapshotId,
+    /// From version 12.
+    pub hole_end: i64,
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// From version 11.
     pub preferred_read_replica: i32,
@@ -779,6 +781,7 @@ impl Default for PartitionData<'_> {
             diverging_epoch: EpochEndOffset::default(),
             current_leader: LeaderIdAndEpoch::default(),
             snapshot_id: SnapshotId::default(),
+            hole_end: -1,
             aborted_transactions: Some(Vec::new()),
             preferred_read_replica: -1,
             records: None,
@@ -808,6 +811,7 @@ impl<'a> PartitionData<'a> {
                     0 => x.diverging_epoch = EpochEndOffset::decode(r, v)?,
                     1 => x.current_leader = LeaderIdAndEpoch::decode(r, v)?,
                     2 => x.snapshot_id = SnapshotId::decode(r, v)?,
+                    10000 => x.hole_end = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -853,6 +857,12 @@ impl<'a> PartitionData<'a> {
             if self.snapshot_id != SnapshotId::default() {
                 tags.put(out, 2, |out| self.snapshot_id.encode(out, v))?;
             }
+            if self.hole_end != -1 {
+                tags.put(out, 10000, |out| {
+                    put_i64(out, self.hole_end);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -867,6 +877,7 @@ impl<'a> PartitionData<'a> {
             diverging_epoch: self.diverging_epoch,
             current_leader: self.current_leader,
             snapshot_id: self.snapshot_id,
+            hole_end: self.hole_end,
             aborted_transactions: self.aborted_transactions,
             preferred_read_replica: self.preferred_read_replica,
             records: self.records.map(own),

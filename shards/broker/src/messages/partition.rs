@@ -317,6 +317,8 @@ pub enum Alternative {
     RemoteRecords(Bytes),
     /// With KAFKA_STORAGE_ERROR: neither the log nor remote storage has intact records below this offset.
     Corrupt(Offset),
+    /// For a follower, also beside a plan: the leader has a hole from the fetch offset up to this offset.
+    AfterHole(Offset),
 }
 
 /// A copy of a range of a segment file, from the shard's cache of recent writes (`partitions/tail.rs`).

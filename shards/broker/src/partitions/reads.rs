@@ -138,16 +138,12 @@ impl Partition {
             return FetchStep::Done(result);
         }
         let limit = self.end_for(params.end());
-        let mut offset = params.offset;
-        if params.end() == ReadEnd::LogEnd {
-            let behind = self.skip_holes(offset);
-            if offset < behind {
-                let may_skip = behind < limit && self.isr.maybe_skip_hole(behind);
-                if let Some(error) = self.error_for_repair(params, may_skip) {
-                    return FetchStep::Done(FetchResult { error, ..self.empty_result(false) });
-                }
-                offset = if may_skip { behind } else { offset };
-            }
+        let offset = params.offset;
+        if params.end() == ReadEnd::LogEnd
+            && offset < self.skip_holes(offset)
+            && let Some(step) = self.fetch_at_hole(params, self.skip_holes(offset), unknown_end)
+        {
+            return step;
         }
         if offset >= limit {
             return FetchStep::Done(self.empty_result(params.committed));

@@ -6,6 +6,7 @@ mod consumers;
 mod events;
 mod follower;
 mod leader;
+mod leaders_hole;
 mod repair;
 mod resigning;
 mod script;

@@ -3,12 +3,14 @@
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use protocol::client::fetch::{FetchRequest, ReplicaState};
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
+use sim::rig::Rig;
 use sim::rig::records::{feature, partition_in};
 
-use crate::script::{Pair, batches, fetch, isr, log, proposed, row, set, write};
+use crate::script::{Pair, batches, broker_of, fenced, fetch, isr, log, proposed, row, set, write};
 
 const FIRST: &str = "t-0/00000000000000000000.log";
 const MARK: &str = "t-0/00000000000000000001.hole.deleted";
@@ -151,4 +153,56 @@ fn a_hole_is_repaired_while_its_log_moves_to_another_log_dir() {
         pair.agree_on(ALL);
         assert_eq!(pair.two.lines("found corrupt batches"), 1);
     }
+}
+
+#[test]
+fn a_truncation_does_not_wait_for_a_queued_scrub_step() {
+    let mut pair = Pair::new(&[SCRUB]);
+    pair.apply(&[set("internal.segment.bytes", "100")]);
+    write(&mut pair.one, "a b");
+    pair.pass(0);
+    pair.elect(2, 6);
+    write(&mut pair.two, "x y");
+    pair.two.pass(500);
+    pair.two.hold().jobs = true;
+    pair.two.pass(500);
+    assert_eq!(pair.two.running().held_jobs(), 1, "the scrubber's");
+    pair.elect(1, 7);
+    write(&mut pair.one, "c");
+    for _ in 0..50 {
+        pair.pass(10);
+        while pair.two.running().held_jobs() > 1 {
+            pair.two.run_job(1);
+        }
+    }
+    assert_eq!(batches(&log(&pair.two)), "0@5 1@5 2@7");
+    let passes =
+        |pair: &Pair| pair.two.running().shard(0).expect("it runs").partitions().scrub_counts().passes;
+    let before = passes(&pair);
+    pair.two.hold().jobs = false;
+    pair.two.run_jobs();
+    pair.pass(1_000);
+    assert!(passes(&pair) > before, "scrubbing continues");
+}
+
+#[test]
+fn a_leader_at_min_isr_resigns_for_a_hole_only_if_that_blocks_a_follower() {
+    const RESIGNED: &str = "the log has corrupt batches";
+    let mut rig = broker_of(1, Shape::with(&[SCRUB]), &[1, 2, 3], 1);
+    rig.register();
+    rig.apply(&[set("internal.segment.bytes", "150"), set("min.insync.replicas", "2"), isr(&[1, 2])]);
+    write(&mut rig, "a b c");
+    let reach = |rig: &mut Rig, replica_id: i32, offset| {
+        let replica_state = ReplicaState { replica_id, replica_epoch: replica_id.into() };
+        row(rig, &FetchRequest { replica_state, ..fetch(offset) });
+    };
+    reach(&mut rig, 2, 3);
+    rig.apply(&[fenced(3, true)]);
+    rig.disk().rot(&rig.path(FIRST), |bytes| bytes[135] ^= 1);
+    rig.pass(2_000);
+    assert_eq!((rig.read(MARK).is_some(), rig.lines(RESIGNED)), (true, 0));
+    rig.apply(&[fenced(3, false)]);
+    reach(&mut rig, 3, 1);
+    rig.pass(500);
+    assert_eq!(rig.lines(RESIGNED), 1);
 }

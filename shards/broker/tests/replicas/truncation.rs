@@ -292,7 +292,6 @@ fn a_follower_skips_a_hole_only_if_no_isr_member_has_the_records() {
     assert_eq!(batches(&log(&pair.one)), "0@5", "broker 3 may have it");
     pair.apply(&[isr(&[2])]);
     pair.pass(2_000);
-    assert_eq!(pair.one.lines("leader has an offset gap"), 1);
     assert_eq!(batches(&log(&pair.one)), "0@5 2@5");
 }
 

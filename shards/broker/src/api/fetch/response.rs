@@ -211,8 +211,12 @@ fn put_row(
         preferred_read_replica: result.preferred.0,
         ..FetchPartitionEntry::default()
     };
-    if let Some(Alternative::Diverging(epoch, end_offset)) = result.alternative.as_deref() {
-        entry.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
+    match result.alternative.as_deref() {
+        Some(Alternative::Diverging(epoch, end_offset)) => {
+            entry.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
+        }
+        Some(Alternative::AfterHole(end)) => entry.hole_end = end.0,
+        _ => {}
     }
     let at = writer.partition(out, &entry, Some(len as usize))?;
     ranges.size += len as usize;

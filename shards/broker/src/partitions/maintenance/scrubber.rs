@@ -6,8 +6,10 @@
 //!
 //! Invariants:
 //! - A shard has at most one job in flight or one timer set, and neither while no pass is due.
-//! - A job is an operation on its partition, so a truncation, move or deletion waits for it. No job starts
-//!   while one of those is pending.
+//! - A job is an operation on its partition, so a move or deletion waits for it. No job starts while one of
+//!   those or a truncation is pending.
+//! - Produce requests may wait for a truncation, so it abandons a job, which may be queued behind long ones.
+//!   It waits only for the jobs that rewrite or mark corrupt batches.
 //! - Retention and compaction do not wait. A result counts only if its segment is still in place.
 //! - A checkpoint that cannot be read or written never stops a pass.
 //! - No error fails a log dir: a bad sector that no client reads must not stop a serving broker.
@@ -45,6 +47,8 @@ pub(in crate::partitions) struct Scrubber {
     queue: BTreeSet<(Option<Timestamp>, PartitionKey)>,
     /// A job is in flight, or the timer is set.
     is_running: bool,
+    /// The job in flight, unless it rewrites or marks corrupt batches.
+    abandonable: Option<(PartitionKey, Token)>,
     counts: ScrubCounts,
 }
 
@@ -64,6 +68,13 @@ impl Scrubber {
     pub fn forget(&mut self, key: PartitionKey) {
         self.dequeue(key);
         self.logs.remove(&key);
+    }
+
+    /// Lets a truncation of the log begin before the job in flight has ended. Its result is ignored.
+    pub fn abandon_job(partitions: &mut Partitions, key: PartitionKey) {
+        if let Some((_, token)) = partitions.scrubber.abandonable.take_if(|(other, _)| *other == key) {
+            partitions.end(token);
+        }
     }
 
     /// Queues a log if its pass is due or was interrupted.
@@ -119,11 +130,24 @@ impl Scrubber {
         if state.checkpoint_at <= now.mono {
             return Self::save(partitions, node, key, None, effects);
         }
-        let is_trusted = state.segment == Some(range.segment);
+        Self::check(partitions, node, key, ScrubRange { may_rewrite: false, ..range }, effects);
+    }
+
+    fn check(
+        partitions: &mut Partitions,
+        node: &mut Node,
+        key: PartitionKey,
+        range: ScrubRange,
+        effects: &mut Effects,
+    ) {
+        let is_trusted =
+            partitions.scrubber.logs.get(&key).is_some_and(|it| it.segment == Some(range.segment));
+        let may_rewrite = range.may_rewrite;
         start(partitions, node, key, effects, move |disk| {
             let result = io_result(scrub::check(disk, &range, is_trusted));
             ScrubStep::Checked(range, result)
         });
+        partitions.scrubber.abandonable.take_if(|_| may_rewrite);
     }
 
     /// Starts a job that writes the log's checkpoint, after the mark of a new hole.
@@ -143,6 +167,7 @@ impl Scrubber {
             let marked = hole.map_or(Ok(()), |hole| hole_marks::add(disk, &dir, &hole));
             ScrubStep::Saved(io_result(marked.and_then(|()| scrub::save(disk, &dir, progress))))
         });
+        partitions.scrubber.abandonable.take_if(|_| hole.is_some());
     }
 
     /// Advances the cursor. Returns a new hole that another replica may be able to fill.
@@ -225,7 +250,10 @@ impl Partitions {
         step: ScrubStep,
         effects: &mut Effects,
     ) {
-        let Some((key, _)) = self.end(token) else { return };
+        self.scrubber.abandonable = None;
+        let Some((key, _)) = self.end(token) else {
+            return node.timers.insert(node.identity.scrub.charge(now.mono, JOB_BYTES_MIN), Timer::Scrub);
+        };
         let (mut read_bytes, mut hole, mut warning) = (0, None, None);
         match step {
             ScrubStep::Loaded(result) if self.get(key).is_some() => {
@@ -241,6 +269,12 @@ impl Partitions {
             ScrubStep::Saved(result) => {
                 warning =
                     result.err().map(|it| ("failed to write scrub-checkpoint; scrubbing continues", it));
+            }
+            ScrubStep::Checked(range, Ok(Checked { corruption: Some(_), .. }))
+                if !range.may_rewrite
+                    && ready(&mut self.entries, key).is_some_and(|it| it.log.is_in_place(range.segment)) =>
+            {
+                return Scrubber::check(self, node, key, ScrubRange { may_rewrite: true, ..range }, effects);
             }
             ScrubStep::Checked(range, result) => {
                 read_bytes = result.map_or(0, |checked| checked.read_bytes);
@@ -277,5 +311,8 @@ fn start(
     job: impl FnOnce(&dyn storage::Disk) -> ScrubStep + Send + 'static,
 ) {
     let token = partitions.begin(node, key, Operation::Scrub);
-    effects.job(JobQueue::Long, move |disk| JobResult::Scrubbed(token, Box::new(job(disk))));
+    partitions.scrubber.abandonable = Some((key, token));
+    effects.dir_job(JobQueue::Long, partitions.dir_of_log(key), move |disk| {
+        JobResult::Scrubbed(token, Box::new(job(disk)))
+    });
 }

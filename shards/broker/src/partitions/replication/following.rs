@@ -20,13 +20,11 @@ use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 use raft::bugs;
 use storage::Placement;
 use storage::batch::{Broken, Header};
-use storage::names::DirName;
 
 use super::throttle::Side;
 use super::truncation::Truncation;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, Token};
-use crate::messages::log::Level;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::{Entry, ReplicaState, Stage};
@@ -244,15 +242,8 @@ impl Partitions {
             self.truncate(node, key, Truncation::restart_at(first.base, records.to_vec()), effects);
             return Ok(());
         }
-        if let Some(first) =
-            first.filter(|it| it.magic == 2 && it.base > requested.offset && !partition.log.config().has_gaps)
-        {
-            let fields = vec![
-                ("partition", DirName::current(&partition.topic, key.partition)),
-                ("from", requested.offset.0.to_string()),
-                ("end", first.base.0.to_string()),
-            ];
-            effects.log(Level::Warn, "leader has an offset gap in a topic that is not compacted", fields);
+        if entry.hole_end > requested.offset.0 {
+            return self.on_leaders_hole(node, key, Offset(entry.hole_end), records, effects);
         }
         let records = match &entry.records {
             Some(Cow::Borrowed(records)) if records.len() >= body.len() / SHARED_PART_MIN => {

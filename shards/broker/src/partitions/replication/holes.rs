@@ -9,6 +9,7 @@
 //! records that the follower has before its hole. The follower then widens the hole to its log start offset.
 //!
 //! A leader always keeps its holes: if it truncated there, its followers would discard their intact copies.
+//! A follower that it lets skip one learns that from the response's `HoleEnd`, and has the same hole.
 //!
 //! Invariants:
 //! - No electable replica discards a committed record.
@@ -32,10 +33,11 @@ use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::io::{IoResult, io_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
-use crate::messages::partition::{FetchParams, FetchedBy};
+use crate::messages::partition::{Alternative, FetchParams, FetchResult, FetchedBy};
 use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::{Partition, Role};
+use crate::partitions::reads::{FetchStep, UnknownEnd};
 use crate::partitions::{Operation, Partitions, hole_fields};
 
 /// The result of comparing the leader's batches with a log that has a hole.
@@ -71,7 +73,7 @@ impl Partitions {
             && let Some((dir, bytes)) = partition.log.maybe_begin_patch(hole, records)
         {
             let token = self.begin(node, key, Operation::Patch);
-            effects.job(JobQueue::File, move |disk| {
+            effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
                 JobResult::Patched(token, Box::new(hole), io_result(scrub::patch(disk, &dir, hole, &bytes)))
             });
             return Ok(());
@@ -81,12 +83,14 @@ impl Partitions {
         let (from, committed_end) = (partition.verified_end(hole), partition.log.end().min(leaders_end));
         // A fetch from a later hole may have joined the ISR, which then depends on the earlier records.
         let may_widen = hole.from < leaders_end && partition.may_widen(hole);
-        let comparison = match partition.skip_holes(from) {
-            _ if entry.error_code == 0 => partition.compare(hole, records, may_widen),
-            // Both replicas have lost these records, so a truncation at an earlier hole discards none.
-            end if end > from && from > hole.from && entry.error_code == ErrorCode::CorruptMessage.code() => {
-                Comparison::Upto(end)
-            }
+        let own_end = partition.skip_holes(from);
+        let both_end = if entry.hole_end > from.0 { own_end.min(Offset(entry.hole_end)) } else { own_end };
+        // A repair is pointless unless the leader has some of the records that this replica lacks.
+        let gains = from > hole.from || both_end < own_end;
+        let comparison = match ErrorCode::try_from(entry.error_code) {
+            Ok(ErrorCode::None) => partition.compare(hole, records, may_widen),
+            // Both replicas have lost these records, so a truncation discards none of them.
+            Ok(ErrorCode::CorruptMessage) if both_end > from && gains => Comparison::Upto(both_end),
             _ => Comparison::Lacks(from),
         };
         match comparison {
@@ -109,6 +113,28 @@ impl Partitions {
             }
         }
         Err(ReplicationFailure::Retry)
+    }
+
+    /// Handles a response whose `records` follow a hole of the leader that ends at `end`.
+    pub(super) fn on_leaders_hole(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        end: Offset,
+        records: &[u8],
+        effects: &mut Effects,
+    ) -> Result<(), ReplicationFailure> {
+        let partition = self.get(key).ok_or(ReplicationFailure::Retry)?;
+        // The next fetch needs the leader epoch of a batch after the hole, or it would seem to diverge.
+        let first = Header::parse(records).ok().filter(|first| first.size as usize <= records.len());
+        let Some(first) = first else { return Ok(()) };
+        if first.base < end || !first.crc_matches(&records[..first.size as usize]) {
+            return Err(ReplicationFailure::Corrupt);
+        }
+        partition.following.holes_from = end;
+        let truncation = Truncation::past_hole(partition.log.end(), end, records.to_vec());
+        self.truncate(node, key, truncation, effects);
+        Ok(())
     }
 
     pub fn on_patched(
@@ -202,15 +228,36 @@ impl Partitions {
 }
 
 impl Partition {
+    /// Handles the fetch of a follower or a debugging tool at a hole that ends at `end`.
+    #[cold]
+    pub(in crate::partitions) fn fetch_at_hole(
+        &mut self,
+        params: &FetchParams,
+        end: Offset,
+        unknown_end: UnknownEnd,
+    ) -> Option<FetchStep> {
+        let may_skip = end < self.log.end() && self.isr.maybe_skip_hole(end);
+        let mut step = match self.error_for_repair(params, may_skip) {
+            Some(error) => FetchStep::Done(FetchResult { error, ..self.empty_result(false) }),
+            None if may_skip => {
+                // The fetch was checked for divergence at its own offset.
+                let after = FetchParams { offset: end, last_fetched_epoch: LeaderEpoch::NONE, ..*params };
+                self.fetch(&after, unknown_end)
+            }
+            None => return None,
+        };
+        if let FetchStep::Done(result) = &mut step
+            && may_skip
+        {
+            result.alternative.get_or_insert(Box::new(Alternative::AfterHole(end)));
+        }
+        Some(step)
+    }
+
     /// The error that tells a repairing follower that its fetch offset is in a hole of this leader. Unlike
     /// other errors it comes with the high watermark. `may_skip` means that no electable replica has the
     /// records.
-    #[cold]
-    pub(in crate::partitions) fn error_for_repair(
-        &self,
-        params: &FetchParams,
-        may_skip: bool,
-    ) -> Option<ErrorCode> {
+    fn error_for_repair(&self, params: &FetchParams, may_skip: bool) -> Option<ErrorCode> {
         if !matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE) {
             return None;
         }
@@ -220,9 +267,14 @@ impl Partition {
         }
         // A follower that has these records rejoins the ISR, so that this leader can be spared and repaired.
         // One that lacks them too stays out at first, so that a third replica is elected.
-        let is_past_own_hole =
-            params.last_fetched_epoch == LeaderEpoch::NONE && params.offset > self.log.log_start();
-        (is_past_own_hole || self.has_resigned_for_hole).then_some(ErrorCode::KafkaStorageError)
+        (self.is_past_own_hole(params) || self.has_resigned_for_hole).then_some(ErrorCode::KafkaStorageError)
+    }
+
+    /// Whether a fetch is that of a repairing follower which has the records, and only compares them.
+    pub(super) fn is_past_own_hole(&self, params: &FetchParams) -> bool {
+        matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE)
+            && params.last_fetched_epoch == LeaderEpoch::NONE
+            && params.offset > self.log.log_start()
     }
 
     /// Whether this follower is repairing a hole, or has yet to repair one that may hide the marker of an

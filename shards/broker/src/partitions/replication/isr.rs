@@ -240,6 +240,12 @@ impl Isr {
         end <= self.skip_holes_before
     }
 
+    /// Every replica has shown that it lacks the records of the hole that ends at `end`, although some may be
+    /// past it.
+    pub fn on_records_lost(&mut self, end: Offset) {
+        self.skip_holes_before = self.skip_holes_before.max(end);
+    }
+
     /// Checks that a broker may fetch as a follower. A fetch with a leader epoch may reflect an assignment
     /// that this broker has not seen yet.
     pub fn admits(

@@ -1,5 +1,5 @@
 //! Truncates a follower's log to where it diverges from the leader's, or restarts it at the leader's log
-//! start offset.
+//! start offset. The same steps continue a log after a hole of its leader.
 //!
 //! ```text
 //! requested -> no operation in flight -> a job truncates the log -> checkpointed -> reopened
@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use protocol::{Now, Offset};
 use storage::jobs::open::OpenRules;
-use storage::jobs::truncate::{RemoteStart, restart_log, restart_tiered_log, truncate_log};
+use storage::jobs::truncate::{RemoteStart, restart_log, restart_tiered_log, skip_hole, truncate_log};
 use storage::names::DirName;
 use storage::work::Work;
 use storage::{Disk, Loaded};
@@ -36,6 +36,7 @@ use crate::partitions::lifecycle::{Entry, ReplicaState, is_wanted};
 use crate::partitions::maintenance::ScheduleState;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
+use crate::partitions::maintenance::scrubber::Scrubber;
 use crate::partitions::{Operation, Partitions, Retry, log_config};
 
 pub(in crate::partitions) struct Truncation {
@@ -46,19 +47,25 @@ pub(in crate::partitions) struct Truncation {
     /// Set if the records before `to` are in remote storage: the leader epochs and producer state at that
     /// offset.
     remote: Option<RemoteStart>,
+    /// Set if the leader has a hole at `to`, the log end offset: the hole's end, and the batches after it.
+    hole: Option<(Offset, Vec<u8>)>,
 }
 
 impl Truncation {
     pub fn back_to(to: Offset) -> Self {
-        Self { to, restart_with: None, remote: None }
+        Self { to, restart_with: None, remote: None, hole: None }
     }
 
     pub fn restart_at(to: Offset, records: Vec<u8>) -> Self {
-        Self { to, restart_with: Some(records), remote: None }
+        Self { restart_with: Some(records), ..Self::back_to(to) }
     }
 
     pub fn after_remote(to: Offset, start: RemoteStart) -> Self {
-        Self { to, restart_with: Some(Vec::new()), remote: Some(start) }
+        Self { remote: Some(start), ..Self::restart_at(to, Vec::new()) }
+    }
+
+    pub fn past_hole(from: Offset, end: Offset, records: Vec<u8>) -> Self {
+        Self { hole: Some((end, records)), ..Self::back_to(from) }
     }
 }
 
@@ -77,6 +84,9 @@ impl Partitions {
                 (Level::Info, "truncated log fully; restarting after a remote segment")
             }
             Some(_) => (Level::Info, "truncated log fully; restarting at the leader's log start offset"),
+            None if truncation.hole.is_some() => {
+                (Level::Error, "the leader's batches are corrupt; fetches of these offsets fail here too")
+            }
             None if partition.following.widened_hole.is_some() => {
                 (Level::Warn, "truncating log before a corrupt batch; fetching the leader's compacted log")
             }
@@ -93,17 +103,18 @@ impl Partitions {
             }
             None => (Level::Info, "truncating log to where it diverges from the leader"),
         };
-        let fields = vec![
-            ("partition", DirName::current(&partition.topic, key.partition)),
-            ("to", truncation.to.0.to_string()),
-            ("hw", partition.hw().0.to_string()),
-            ("end", partition.log.end().0.to_string()),
-            partition.epoch_field(),
-        ];
+        let offsets = match truncation.hole {
+            Some((end, _)) => vec![("from", truncation.to), ("end", end)],
+            None => vec![("to", truncation.to), ("hw", partition.hw()), ("end", partition.log.end())],
+        };
+        let mut fields = vec![("partition", DirName::current(&partition.topic, key.partition))];
+        fields.extend(offsets.into_iter().map(|(name, offset)| (name, offset.0.to_string())));
+        fields.push(partition.epoch_field());
         effects.log(level, what, fields);
         partition.following.truncation = Some(Box::new(truncation));
         partition.fire(&mut self.fired);
         Cleaner::forget_cleaning(self, node, Some(key), effects);
+        Scrubber::abandon_job(self, key);
         self.work(node, key, effects);
         self.step(node, key, effects);
     }
@@ -131,7 +142,7 @@ impl Partitions {
                 continue;
             };
             if let Some(partition) = entry.open()
-                && let Some(Truncation { to, restart_with: None, .. }) =
+                && let Some(Truncation { to, restart_with: None, hole: None, .. }) =
                     partition.following.truncation.as_deref()
                 && let Some(back) = partition.log.maybe_rewind(*to, now)
             {
@@ -158,7 +169,7 @@ impl Partitions {
                 truncation.restart_with.is_some() || truncation.to < log.log_start(),
                 log.dir().to_owned(),
             );
-            let remote = truncation.remote.clone();
+            let (remote, hole_end) = (truncation.remote.clone(), truncation.hole.as_ref().map(|it| it.0));
             let rules = OpenRules {
                 config: log.config().clone(),
                 now: now.wall,
@@ -177,10 +188,11 @@ impl Partitions {
             };
             let token = self.begin(node, key, Operation::Truncate);
             let job = move |disk: &dyn Disk| {
-                let opened = match &remote {
-                    Some(start) => restart_tiered_log(disk, &dir, to, start, &rules),
-                    None if is_restart => restart_log(disk, &dir, to, &rules),
-                    None => truncate_log(disk, &dir, to, &rules),
+                let opened = match (&remote, hole_end) {
+                    (Some(start), _) => restart_tiered_log(disk, &dir, to, start, &rules),
+                    (None, Some(end)) => skip_hole(disk, &dir, to, end, &rules),
+                    (None, None) if is_restart => restart_log(disk, &dir, to, &rules),
+                    (None, None) => truncate_log(disk, &dir, to, &rules),
                 };
                 JobResult::Truncated(token, io_result(opened).map(|(loaded, _)| Box::new(loaded)))
             };
@@ -272,7 +284,7 @@ impl Partitions {
             .following
             .truncation
             .take()
-            .and_then(|truncation| truncation.restart_with)
+            .and_then(|truncation| truncation.restart_with.or(truncation.hole.map(|(_, records)| records)))
             .unwrap_or_default();
         if records.is_empty() {
             partition.following = Following::default();
