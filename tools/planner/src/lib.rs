@@ -5,8 +5,8 @@
 //!
 //! Invariants:
 //! - no move changes a replication factor or fills a disk past the limit;
-//! - a replica moves only to a rack that then has no more of its partition's replicas than its own had, unless
-//!   its broker is emptied (see `racks`);
+//! - a replica moves only to a rack that then has no more of its partition's replicas than its own had,
+//!   unless its broker is emptied (see `racks`);
 //! - only active brokers that stay get replicas, and only in log dirs without a cordon;
 //! - a partition that is offline or has a move in flight is left alone;
 //! - every stage gets closer to one goal at no cost to a more urgent one, so planning ends, and the plan for

@@ -2,8 +2,8 @@
 //!
 //! The brokers without a rack count as one rack. A replica on a broker that is not registered is in none.
 //!
-//! Invariant: a move that [`Model::keeps_racks`] allows never raises the sum of the squared replica counts per
-//! rack, and never lowers the number of racks. Rack repair lowers that sum, so it ends.
+//! Invariant: a move that [`Model::keeps_racks`] allows never raises the sum of the squared replica counts
+//! per rack, and never lowers the number of racks. Rack repair lowers that sum, so it ends.
 
 use crate::model::Model;
 

@@ -8,7 +8,7 @@ use std::process::Command;
 const BUILDER: &str = "listener.name.external.principal.builder.class";
 const CLASS: &str = "com.example.Plugin";
 
-/// Appends a ConfigRecord for the broker `name` to a stopped node's log. Corelog's controller would reject it.
+/// Appends a ConfigRecord for the broker `name` to a stopped node's log. AlterConfigs would reject it.
 fn store(node: &Node, name: &str, key: &str, value: &str) {
     let path = node.data().join("__cluster_metadata-0/00000000000000000000.log");
     let mut log = std::fs::read(&path).expect("a segment");
@@ -71,7 +71,7 @@ fn any_other_dynamic_class_is_named_in_a_warning() {
     assert!(code == Some(0) && report.contains("dynamic config metric.reporters is ignored"), "{report}");
     node.start();
     node.wait_until_it_serves();
-    node.wait_until("a warning", |node| node.log().contains("ignoring it\" key=metric.reporters"));
+    node.wait_until("a warning", |node| node.times_logged("ignoring it\" key=metric.reporters") > 0);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_running_broker_stops_when_a_class_that_decides_access_arrives() {
     ];
     let mut broker = Node::format("stored-broker", &settings);
     broker.start();
-    broker.wait_until("it is ready", |node| node.log().contains("msg=ready"));
+    broker.wait_until("it is ready", |node| node.times_logged("msg=ready") > 0);
     controller.stop();
     store(&controller, "2", BUILDER, CLASS);
     controller.start();
