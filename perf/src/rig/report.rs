@@ -212,9 +212,10 @@ impl Report {
             }
             true => "yes",
         };
+        let exact = |limit: f64| if limit.fract() == 0.0 { limit.to_string() } else { number(limit) };
         let bound = match goal.bound {
-            Bound::AtLeast(limit) => format!("at least {}", number(limit)),
-            Bound::AtMost(limit) => format!("at most {}", number(limit)),
+            Bound::AtLeast(limit) => format!("at least {}", exact(limit)),
+            Bound::AtMost(limit) => format!("at most {}", exact(limit)),
         };
         Some(cells![goal.row, format!("`{}`{name}", goal.quantity), number(measured), bound, verdict])
     }
@@ -300,9 +301,9 @@ mod tests {
         }
         check(&report, "| 2 | at most 2 | yes |");
         check(&report, "| 1.5 | at most 2 | a rate was not held |");
-        report.add("idle", "corelog", &[("kib", 17.0)]);
-        report.goal("idle", "kib", Against::Nothing, AtMost(16.0));
-        check(&report, "| idle | `kib` | 17 | at most 16 | no |");
+        report.add("idle", "corelog", &[("bytes", 1100.0)]);
+        report.goal("idle", "bytes", Against::Nothing, AtMost(1024.0));
+        check(&report, "| idle | `bytes` | 1,100 | at most 1024 | no |");
     }
 
     #[test]
