@@ -9,13 +9,16 @@ use std::time::UNIX_EPOCH;
 
 const FILE: &str = "last-run";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LastRun {
     /// Seconds since 1970.
     pub time: u64,
     /// The running time, over all boots, for which the clock has been in doubt. It is at least 1 if the clock
     /// is ahead of `time`, even by too little for a hold.
     pub held_seconds: u64,
+    /// Whether a time server has put the clock ahead, and so the hardware clock too. It is stored as a `+`
+    /// before `held_seconds`, which 0.2.0 reads as a sign.
+    pub is_server_ahead: bool,
 }
 
 impl LastRun {
@@ -24,19 +27,21 @@ impl LastRun {
         let parse = |disk: &PathBuf| {
             let text = read(disk.join(FILE));
             let (time, held) = text.split_once(' ')?;
-            Some(LastRun { time: time.parse().ok()?, held_seconds: held.parse().ok()? })
+            let is_server_ahead = held.starts_with('+');
+            Some(LastRun { time: time.parse().ok()?, held_seconds: held.parse().ok()?, is_server_ahead })
         };
         // Release 7404ebe6 records nothing. File times are the second choice: a doubtful clock sets them too.
         disks.iter().filter_map(parse).max().or_else(|| {
             let time = disks.iter().filter_map(|disk| last_write(disk)).max()?;
-            Some(LastRun { time, held_seconds: 0 })
+            Some(LastRun { time, ..LastRun::default() })
         })
     }
 
     /// Overwrites the file in place, which takes one sector and no free space.
     pub fn write(self, disk: &Path) -> io::Result<()> {
         let mut file = File::options().write(true).create(true).truncate(false).open(disk.join(FILE))?;
-        file.write_all(format!("{:020} {:020}\n", self.time, self.held_seconds).as_bytes())?;
+        let sign = if self.is_server_ahead { '+' } else { '0' };
+        file.write_all(format!("{:020} {sign}{:019}\n", self.time, self.held_seconds).as_bytes())?;
         file.sync_all()
     }
 }
@@ -67,10 +72,11 @@ mod tests {
             let file = File::create(folder.join("a/metadata/__cluster_metadata-0").join(name)).unwrap();
             file.set_modified(UNIX_EPOCH + Duration::from_secs(time)).unwrap();
         }
-        assert_eq!(LastRun::read(&disks), Some(LastRun { time: 500, held_seconds: 0 }));
-        for time in [10_000, 400] {
-            LastRun { time, held_seconds: 7 }.write(&disks[1]).unwrap();
-            assert_eq!(LastRun::read(&disks), Some(LastRun { time, held_seconds: 7 }));
+        assert_eq!(LastRun::read(&disks), Some(LastRun { time: 500, ..LastRun::default() }));
+        for (time, is_server_ahead) in [(10_000, true), (400, false)] {
+            let record = LastRun { time, held_seconds: 7, is_server_ahead };
+            record.write(&disks[1]).unwrap();
+            assert_eq!(LastRun::read(&disks), Some(record));
         }
     }
 }

@@ -87,7 +87,7 @@ fn data_disk_of_0_2_0_names_the_offline_disk_and_the_last_run() {
     assert_eq!(inventory::check_none_lost(&root, offline), Ok(()));
     assert!(inventory::check_none_lost(&root, &both).unwrap_err().contains("[two]"));
     let last = LastRun::read(&[root]);
-    assert_eq!(last, Some(LastRun { time: 1_700_000_000, held_seconds: 90 }));
+    assert_eq!(last, Some(LastRun { time: 1_700_000_000, held_seconds: 90, is_server_ahead: false }));
     let ahead = Reading { time: 1_800_000_000, uptime: 5 };
     let mut time = TrustedTime::new(last, ahead, ahead.uptime, true, None);
     time.update(ahead);

@@ -7,7 +7,9 @@
 //! - a step that is tolerated does not move the trusted time, so small steps and slewing add up to a hold;
 //! - one time server confirms nothing, not even with the hardware clock, which the kernel sets from it;
 //! - a hold ends when the clock and the trusted time meet, or after a bounded running time. Only another
-//!   large step restarts that time, and a reboot does not.
+//!   large step restarts that time, and a reboot does not;
+//! - that bound does not apply to a lead that a time server has caused, since it may stay wrong for good. The
+//!   exceptions are a new machine and a trusted time that is certainly wrong, where nothing speaks against it.
 
 use crate::last_run::LastRun;
 
@@ -19,6 +21,8 @@ const TOLERANCE: i64 = HOUR;
 const AGREEMENT: i64 = 60;
 /// The trusted time follows the clock by one second in this many, which is more than an oscillator drifts.
 const DRIFT_INTERVAL: i64 = 1_000;
+/// The start of 2025. An earlier time comes from a hardware clock that was reset.
+const PLAUSIBLE_TIME_MIN: i64 = 1_735_689_600;
 /// Keeps the arithmetic on a corrupt record from overflowing.
 const SECONDS_MAX: u64 = 1 << 40;
 
@@ -34,6 +38,10 @@ pub struct Reading {
 pub struct TrustedTime {
     origin: i64,
     hardware_origin: i64,
+    /// The latest clock that does not rest on one time server alone.
+    acceptable_origin: i64,
+    /// Without a last run, the uptime until which one time server may correct the hardware clock.
+    new_until: i64,
     /// The system clock at the last update.
     clock_origin: i64,
     /// The uptime of the last update.
@@ -69,18 +77,21 @@ impl TrustedTime {
         hold_seconds: Option<u32>,
     ) -> Self {
         let seconds = |value: u64| value.min(SECONDS_MAX) as i64;
+        let is_server_ahead = last.is_some_and(|last| last.is_server_ahead);
         let last = last.map(|last| (seconds(last.time) - uptime, seconds(last.held_seconds)));
         let doubtful = last.filter(|(origin, held)| {
             let gap = (hardware.origin() - origin).abs();
             // Without a time server nothing ends a hold early, so a night without power starts none.
             // With one, a hardware clock that was in doubt may have got its lead from that server.
-            if has_time_server { gap > TOLERANCE || *held > 0 } else { gap > DAY }
+            is_server_ahead || if has_time_server { gap > TOLERANCE || *held > 0 } else { gap > DAY }
         });
         let (origin, held) = doubtful.unwrap_or((hardware.origin(), 0));
         let (hardware_origin, held_max) = (hardware.origin(), hold_seconds.map_or(DAY, i64::from));
         Self {
             origin,
             hardware_origin,
+            acceptable_origin: if is_server_ahead { origin } else { origin.max(hardware_origin) },
+            new_until: if last.is_none() { uptime + HOUR } else { 0 },
             clock_origin: hardware_origin,
             uptime,
             held,
@@ -111,18 +122,26 @@ impl TrustedTime {
             self.held += now.uptime - self.uptime;
         }
         (self.clock_origin, self.uptime) = (now.origin(), now.uptime);
+        let is_unfounded = self.uptime < self.new_until || self.origin + self.uptime < PLAUSIBLE_TIME_MIN;
+        let acceptable = if is_unfounded { self.clock_origin } else { self.origin };
+        self.acceptable_origin = self.acceptable_origin.max(acceptable);
         let lead = self.clock_origin - self.origin;
         let was_held = std::mem::take(&mut self.is_held);
         if lead.abs() <= TOLERANCE {
             (self.origin, self.held) = (self.origin + lead.clamp(-drift_max, drift_max), 0);
             was_held.then_some(Change::Resolved)
-        } else if self.held >= self.held_max {
+        } else if self.held >= self.held_max && !self.is_server_ahead() {
             (self.origin, self.held) = (self.clock_origin, 0);
             Some(Change::Accepted)
         } else {
             self.is_held = true;
             (!was_held).then_some(Change::Held)
         }
+    }
+
+    /// Whether the hold has no bound.
+    fn is_server_ahead(&self) -> bool {
+        self.clock_origin - self.acceptable_origin > TOLERANCE && self.held_max > 0
     }
 
     pub fn is_held(&self) -> bool {
@@ -140,12 +159,13 @@ impl TrustedTime {
         let is_in_doubt = self.is_held || self.clock_origin - self.origin > AGREEMENT;
         let (origin, held) =
             if is_in_doubt { (self.origin, self.held.max(1)) } else { (self.clock_origin, 0) };
-        LastRun { time: (origin + self.uptime).max(0) as u64, held_seconds: held as u64 }
+        let is_server_ahead = self.is_held && self.is_server_ahead();
+        LastRun { time: (origin + self.uptime).max(0) as u64, held_seconds: held as u64, is_server_ahead }
     }
 
     pub fn source(&self) -> &'static str {
         let is_stepped = (self.clock_origin - self.hardware_origin).abs() > AGREEMENT;
-        if is_stepped { "the time server's clock" } else { "the hardware clock" }
+        if is_stepped || self.is_server_ahead() { "the time server's clock" } else { "the hardware clock" }
     }
 
     pub fn warning(&self) -> String {
@@ -156,12 +176,16 @@ impl TrustedTime {
                 "{source} is {hours} h behind the last run, and no two time servers have confirmed it"
             );
         }
+        let duration = if self.is_server_ahead() {
+            "as long as that lasts".into()
+        } else {
+            format!("{} more minutes, then data expires by {source}", (self.held_max - self.held + 59) / 60)
+        };
         format!(
             "{source} is {hours} h past the last run, and no two time servers have confirmed it\n\
-             retention by time is on hold for {} more minutes, then data expires by {source}\n\
+             retention by time is on hold for {duration}\n\
              correct that clock, name several appliance.ntp.servers, or accept it with \
-             appliance.clock.hold.seconds=0",
-            (self.held_max - self.held + 59) / 60
+             appliance.clock.hold.seconds=0"
         )
     }
 }
@@ -170,9 +194,10 @@ impl TrustedTime {
 mod tests {
     use super::*;
 
-    const LAST: i64 = 1_000 * DAY;
+    const LAST: i64 = 21_000 * DAY;
     const MONTH: i64 = 30 * DAY;
-    const CLEAN: Option<LastRun> = Some(LastRun { time: LAST as u64, held_seconds: 0 });
+    const CLEAN: Option<LastRun> =
+        Some(LastRun { time: LAST as u64, held_seconds: 0, is_server_ahead: false });
 
     /// A clock that is `lead` ahead of the last run plus the uptime.
     fn at(uptime: i64, lead: i64) -> Reading {
@@ -268,25 +293,59 @@ mod tests {
     }
 
     #[test]
-    fn hold_is_bounded_by_total_uptime_across_reboots() {
-        let mut first = boot(CLEAN, 0, true);
-        first.update(at(0, MONTH));
+    fn hold_of_the_hardware_clock_is_bounded_by_total_uptime_across_reboots() {
+        let mut first = boot(CLEAN, MONTH, true);
         first.update(at(23 * HOUR, MONTH));
-        // The kernel has set the hardware clock from the server.
         let mut second = boot(Some(first.record()), MONTH + DAY, true);
         assert_eq!(second.expiry_time_max(), LAST + 23 * HOUR);
         assert!(second.warning().contains("60 more minutes"));
         assert_eq!(second.update(at(HOUR, MONTH + DAY)), Some(Change::Accepted));
-        assert_eq!(second.record(), LastRun { time: (LAST + MONTH + DAY + HOUR) as u64, held_seconds: 0 });
+        assert_eq!(
+            second.record(),
+            LastRun { time: (LAST + MONTH + DAY + HOUR) as u64, held_seconds: 0, is_server_ahead: false }
+        );
         for has_time_server in [false, true] {
             assert!(!boot(Some(first.record()), DAY, has_time_server).is_held(), "the clock was corrected");
         }
     }
 
     #[test]
+    fn one_server_that_stays_ahead_is_never_accepted() {
+        // The hardware clock is right, shows an outage, or was reset.
+        for hardware_lead in [0, 2 * HOUR, -9_000 * DAY] {
+            let mut time = boot(CLEAN, hardware_lead, true);
+            time.update(at(1, MONTH));
+            // The kernel has set the hardware clock from the server.
+            for mut time in
+                [true, false].map(|it| boot(Some(time.record()), MONTH, it)).into_iter().chain([time])
+            {
+                assert_eq!(time.update(at(9 * DAY, MONTH)), None);
+                assert!(time.expiry_time_max().abs_diff(LAST + 9 * DAY) <= 1);
+                assert!(time.warning().contains("on hold for as long as that lasts"));
+                let mut accepting = TrustedTime::new(Some(time.record()), at(0, MONTH), 0, true, Some(0));
+                assert_eq!(accepting.update(at(0, MONTH)), Some(Change::Accepted));
+                assert_eq!(time.update(at(9 * DAY, 0)), Some(Change::Resolved));
+                assert!(!time.record().is_server_ahead);
+            }
+        }
+    }
+
+    #[test]
+    fn one_server_corrects_a_new_machine_and_a_time_that_is_certainly_wrong() {
+        let after_a_day = |last, hardware_lead, stepped_at| {
+            let mut time = boot(last, hardware_lead, true);
+            time.update(at(stepped_at, 0));
+            time.update(at(stepped_at + DAY, 0))
+        };
+        assert_eq!(after_a_day(None, -MONTH, 60), Some(Change::Accepted));
+        assert_eq!(after_a_day(None, -MONTH, 2 * HOUR), None);
+        assert_eq!(after_a_day(Some(LastRun::default()), -LAST, 2 * HOUR), Some(Change::Accepted));
+    }
+
+    #[test]
     fn large_step_during_a_hold_gets_a_whole_hold() {
-        let mut time = boot(CLEAN, 2 * HOUR, true);
-        time.update(at(23 * HOUR, 2 * HOUR));
+        let mut time = boot(CLEAN, 2 * MONTH, true);
+        time.update(at(23 * HOUR, 2 * MONTH));
         time.update(at(23 * HOUR, MONTH));
         assert_eq!(time.update(at(46 * HOUR, MONTH)), None);
         assert_eq!(time.update(at(47 * HOUR, MONTH)), Some(Change::Accepted));
@@ -301,7 +360,8 @@ mod tests {
 
     #[test]
     fn corrupt_record_causes_no_overflow() {
-        let time = boot(Some(LastRun { time: u64::MAX, held_seconds: u64::MAX }), 0, true);
+        let time =
+            boot(Some(LastRun { time: u64::MAX, held_seconds: u64::MAX, is_server_ahead: false }), 0, true);
         assert_eq!(Some(time.record()), CLEAN);
     }
 }
