@@ -49,4 +49,4 @@ pub use observer::{Observation, Observer};
 pub use setup::{Configured, CoreContext, ListenerSetup, Notice, Runtime, Setup, StartError, Tuning};
 pub use stats::Snapshot;
 pub use sys::file::space as disk_space;
-pub use sys::thread::{is_pod_without_cpu_limit, run_in_background};
+pub use sys::thread::{cpu_quota, is_pod_without_cpu_limit, run_in_background};

@@ -98,7 +98,8 @@ pub fn interrupts(host: &Host, node: &Node) -> Finding {
     let siblings =
         usable.iter().filter_map(|cpu| list(&format!("{CPUS}/cpu{cpu}/topology/thread_siblings_list")));
     let siblings = siblings.collect();
-    let usable = Usable { time: usable.len(), is_assigned: usable != online, cpus: usable, siblings };
+    let is_assigned = usable != online && !node.is_pod_without_cpu_limit;
+    let usable = Usable { time: usable.len(), is_assigned, cpus: usable, siblings };
     let pinned = Layout::of(&usable, node.shards, node.cpus.as_deref()).unwrap_or_default().pinned;
     if pinned.is_empty() {
         return Finding::skipped(CHECK, "shards are not pinned");

@@ -54,6 +54,7 @@ struct Node {
     shards: Option<u16>,
     cpus: Option<Vec<usize>>,
     wants_epoll: bool,
+    is_pod_without_cpu_limit: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -179,8 +180,15 @@ fn read_node(options: &Options) -> Result<Node, String> {
     if let Some(file) = options.file.as_deref().or(packaged) {
         let settings = settings::load(file, &[])?;
         let wants_epoll = settings.runtime == Some(shards::Runtime::Epoll);
-        node = Node { dirs: settings.all_dirs(), shards: settings.shards, cpus: settings.cpus, wants_epoll };
+        node = Node {
+            dirs: settings.all_dirs(),
+            shards: settings.shards,
+            cpus: settings.cpus,
+            wants_epoll,
+            ..node
+        };
     }
+    node.is_pod_without_cpu_limit = shards::is_pod_without_cpu_limit();
     node.dirs.extend(options.dirs.iter().cloned());
     if node.dirs.is_empty() {
         node.dirs.push("data".into());

@@ -225,6 +225,8 @@ fn settings_that_do_not_matter_on_this_host_are_not_reported() {
     assert_eq!(fake.summary(), ("skipped io_uring, skipped memlock, skipped interrupts".to_owned(), 0));
     fake.write("/proc/self/status", "Cpus_allowed_list:\t2-7");
     assert!(fake.summary().0.ends_with("warning interrupts"), "a CPU set of its own pins the shards");
+    fake.node.is_pod_without_cpu_limit = true;
+    assert!(fake.summary().0.ends_with("skipped interrupts"), "such a pod shares its CPU set");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::mem;
+use std::path::Path;
 
 use super::check;
 use crate::cpus::{self, NUMBERS_END, Usable};
@@ -103,11 +104,15 @@ pub fn usable() -> Usable {
 /// kubelet's static policy gives all such pods the same shared pool.
 #[must_use]
 pub fn is_pod_without_cpu_limit() -> bool {
-    let quota = |name: &str| std::fs::read_to_string(format!("/sys/fs/cgroup/{name}"));
-    std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
-        && !quota("cpu.max")
-            .or_else(|_| quota("cpu/cpu.cfs_quota_us"))
-            .is_ok_and(|text| cpus::is_quota(&text))
+    std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && cpu_quota().is_none()
+}
+
+/// The CPU limit of the process's cgroup, in CPUs. A privileged container sees the host's cgroups, whose root
+/// has none.
+#[must_use]
+pub fn cpu_quota() -> Option<f64> {
+    let cgroups = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    cpus::quota(&cgroups, |path| std::fs::read_to_string(Path::new("/sys/fs/cgroup").join(path)).ok())
 }
 
 /// Keeps the calling thread, and those it starts from now on, on these CPUs.
