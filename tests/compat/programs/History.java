@@ -1,5 +1,6 @@
 // Producers with transactions, and readers of what is committed, which tell everything they do and see; see README.md.
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Properties;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -19,6 +20,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
 public class History {
     static String topic = "history";
     static final int WRITERS = 16, READERS = 2;
+    static boolean isLight;
+    static String[] racks = {};
     static int transactions, pauseMs;
     static volatile boolean isOver;
     static final AtomicInteger begun = new AtomicInteger(), failed = new AtomicInteger(), restarted = new AtomicInteger();
@@ -99,7 +102,9 @@ public class History {
             long value = (long) number << 32 | next++;
             int partition = random.nextInt(Rig.PARTITIONS);
             tell("write " + value + " " + partition + " " + number + " " + transaction);
-            producer.send(new ProducerRecord<>(topic, partition, null, "" + value), (meta, e) -> {
+            var record = new ProducerRecord<String, String>(topic, partition, null, "" + value);
+            if (isLight) record.headers().add("padding", new byte[4096]); // a write to a full disk fails only when it needs a new block
+            producer.send(record, (meta, e) -> {
                 if (e == null) tell("written " + value + " " + meta.offset());
             });
         }
@@ -129,8 +134,19 @@ public class History {
 
     static Thread reader(int number) {
         Thread reader = new Thread(() -> {
-            try (KafkaConsumer<String, String> consumer = Rig.reader(topic)) {
-                while (!isOver) tell("read " + number, consumer.poll(Duration.ofMillis(100)));
+            Properties p = Rig.client();
+            if (racks.length > 0) p.put("client.rack", racks[number]);
+            try (KafkaConsumer<String, String> consumer = Rig.reader(p, topic)) {
+                boolean needsFollower = racks.length > 0;
+                // An error from a leader in its rack would refresh the metadata, and so take the consumer off a stalled follower too.
+                if (needsFollower) consumer.assign(consumer.partitionsFor(topic).stream().filter(it -> !racks[number].equals(it.leader().rack()))
+                    .map(it -> new TopicPartition(topic, it.partition())).collect(Collectors.toList()));
+                while (!isOver) {
+                    tell("read " + number, consumer.poll(Duration.ofMillis(100)));
+                    needsFollower = needsFollower && consumer.metrics().values().stream()
+                        .noneMatch(m -> m.metricName().name().equals("preferred-read-replica") && ((Number) m.metricValue()).intValue() >= 0);
+                }
+                if (needsFollower) Rig.fail("the reader in " + racks[number] + " has never read from a follower");
             }
         });
         reader.start();
@@ -156,10 +172,11 @@ public class History {
         boolean isEndless = a[1].equals(Rig.ENDLESS);
         transactions = isEndless ? 1 << 20 : Integer.parseInt(a[1]) / WRITERS;
         pauseMs = isEndless ? 200 : 0;
-        boolean isLight = a.length > 2;
+        isLight = a.length > 2;
         if (isLight) topic = a[2];
+        if (isLight) racks = Arrays.copyOfRange(a, 3, a.length);
         Rig.ready(topic);
-        var readers = IntStream.range(0, isLight ? 1 : READERS).mapToObj(History::reader).collect(Collectors.toList());
+        var readers = IntStream.range(0, isLight ? Math.max(1, racks.length) : READERS).mapToObj(History::reader).collect(Collectors.toList());
         var writers = IntStream.range(0, isLight ? 1 : isEndless ? 4 : WRITERS).mapToObj(Writer::new).collect(Collectors.toList());
         if (isEndless) Rig.awaitEnd();
         for (Thread writer : writers) writer.join();

@@ -77,8 +77,9 @@ final class Rig {
         return feeder;
     }
 
-    static KafkaConsumer<String, String> reader(String... topics) {
-        Properties p = client();
+    static KafkaConsumer<String, String> reader(String... topics) { return reader(client(), topics); }
+
+    static KafkaConsumer<String, String> reader(Properties p, String... topics) {
         p.put("isolation.level", "read_committed");
         p.put("enable.auto.commit", "false");
         KafkaConsumer<String, String> consumer = new KafkaConsumer<>(p, new StringDeserializer(), new StringDeserializer());

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::{Event, Value, Violation, check};
+use crate::{Decision, Event, Value, Violation, check};
 
 /// The allowance for a client's retry backoffs and metadata refreshes, which the documented times exclude.
 const BACKOFF_MS: u64 = 3_000;
@@ -28,7 +28,7 @@ pub enum Mode {
 pub enum Waiter {
     /// From sending a record outside a transaction to its acknowledgement.
     Producer,
-    /// From sending such a record to its delivery, for each consumer of its partition.
+    /// From sending a record to its delivery to each consumer of its partition, unless it is never committed.
     Consumer,
     /// From the end of this producer's transaction to the end of its next one.
     Transactions(u32),
@@ -126,10 +126,13 @@ pub fn judge(events: &[Event], producer: u32, leader_epoch: impl Fn(u32, i64) ->
 pub fn waits(events: &[Event], times_ms: &[u64]) -> Vec<Wait> {
     assert_eq!(events.len(), times_ms.len(), "each event has a time");
     let mut readers: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
+    let mut committed = BTreeSet::new();
     for event in events {
-        if let Event::Read { reader, partition, .. } = event {
-            readers.entry(*partition).or_default().insert(*reader);
-        }
+        match *event {
+            Event::Read { reader, partition, .. } => readers.entry(partition).or_default().insert(reader),
+            Event::Ended { transaction, decision: Decision::Commit } => committed.insert(transaction),
+            _ => continue,
+        };
     }
     // When each open wait began, by its waiter, record and reader.
     let mut open: BTreeMap<(Waiter, Value, u32), u64> = BTreeMap::new();
@@ -149,15 +152,18 @@ pub fn waits(events: &[Event], times_ms: &[u64]) -> Vec<Wait> {
                     open.insert(key, now);
                 }
             }
-            Event::Write { producer, transaction: Some(transaction), .. } => {
-                let key = (Waiter::Transactions(producer), 0, 0);
-                producers.insert(transaction, key);
-                open.entry(key).or_insert(now);
-            }
-            Event::Write { value, partition, .. } => {
-                open.insert((Waiter::Producer, value, 0), now);
-                let readers = readers.get(&partition).into_iter().flatten();
-                open.extend(readers.map(|reader| ((Waiter::Consumer, value, *reader), now)));
+            Event::Write { value, partition, producer, transaction } => {
+                if let Some(transaction) = transaction {
+                    let key = (Waiter::Transactions(producer), 0, 0);
+                    producers.insert(transaction, key);
+                    open.entry(key).or_insert(now);
+                } else {
+                    open.insert((Waiter::Producer, value, 0), now);
+                }
+                if transaction.is_none_or(|it| committed.contains(&it)) {
+                    let readers = readers.get(&partition).into_iter().flatten();
+                    open.extend(readers.map(|reader| ((Waiter::Consumer, value, *reader), now)));
+                }
             }
             Event::End { .. } | Event::Drained { .. } => {}
         }
@@ -261,6 +267,15 @@ mod tests {
         let ended = |transaction| Event::Ended { transaction, decision: Commit };
         let waits = waits(&[write(1), ended(1), write(2), write(3), ended(3)], &[0, 50, 60, 700, 750]);
         assert_eq!(longest_waits_ms(&waits, &(100..800)), [(Waiter::Transactions(4), 700)].into());
+    }
+
+    #[test]
+    fn consumer_waits_only_for_transactions_that_commit() {
+        let write =
+            |n: u32| Event::Write { value: n.into(), partition: 0, producer: 4, transaction: Some(n) };
+        let read = Event::Read { reader: 1, partition: 0, records: vec![(2, 2)] };
+        let events = [write(1), write(2), Event::Ended { transaction: 2, decision: Commit }, read];
+        assert_eq!(longest_waits_ms(&waits(&events, &[0, 100, 150, 400]), &(0..900))[&Waiter::Consumer], 300);
     }
 
     #[test]

@@ -126,19 +126,23 @@ fn in_parallel<T: Sync, R: Send>(
 /// long.
 fn compare_waits(fault: &Fault, period_ms: &Range<u64>, outcomes: &[Vec<Outcome>]) -> Vec<String> {
     let (mut line, mut problems) = (format!("  {:<23} {:>5}", fault.name, fault.length_ms), Vec::new());
+    let off_waits_ms = outcomes[0].iter().flat_map(|it| longest_waits_ms(&it.waits, period_ms).into_values());
+    let slowest_off_ms = off_waits_ms.max().unwrap_or(0);
     for (index, (name, ..)) in CLIENTS.into_iter().enumerate() {
         let longest = Vec::from_iter(outcomes.iter().map(|it| longest_waits_ms(&it[index].waits, period_ms)));
         for (waiter, &off_ms) in &longest[0] {
-            let name = match waiter {
-                Waiter::Producer => "producer",
-                Waiter::Consumer => "consumers",
-                Waiter::Transactions(_) => name,
-            };
+            let name =
+                if *waiter == Waiter::Consumer { format!("{name} consumers") } else { name.to_owned() };
             // A program without a history has a problem of its own.
             let waits_ms = Vec::from_iter(longest.iter().map(|it| it.get(waiter).copied().unwrap_or(0)));
             line += &format!("  {name} {waits_ms:>5?}");
-            // No setting turns off the handling of a full disk.
-            let baseline_ms = (fault.kind != Kind::Full).then_some(off_ms);
+            let baseline_ms = match fault.kind {
+                Kind::Stall => Some(off_ms),
+                // A frozen node closes no connection, so chance decides which clients wait for it.
+                Kind::Freeze => Some(slowest_off_ms),
+                // No setting turns off the handling of a full disk.
+                Kind::Full => None,
+            };
             for (mode, wait_ms) in Mode::ALL.into_iter().zip(waits_ms) {
                 let limit_ms = mode.wait_ms_max(baseline_ms);
                 if wait_ms > limit_ms {
@@ -147,7 +151,7 @@ fn compare_waits(fault: &Fault, period_ms: &Range<u64>, outcomes: &[Vec<Outcome>
                 }
             }
             let is_missed =
-                fault.length_ms >= NOTICED_MS && baseline_ms.is_some_and(|ms| ms < NOTICED_MS / 2);
+                fault.kind != Kind::Full && fault.length_ms >= NOTICED_MS && off_ms < NOTICED_MS / 2;
             if is_missed && *waiter == Waiter::Producer {
                 problems.push(format!("{} delays no write with the mechanisms off", fault.name));
             }

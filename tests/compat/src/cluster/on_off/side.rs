@@ -33,10 +33,13 @@ const SETTINGS: [(&str, &str); 11] = [
 ];
 
 /// The name of each client, its program, and the arguments after the bootstrap servers.
+///
+/// The rack-aware consumers are Java's. If the follower that librdkafka 2.16 is just leaving is elected, a
+/// race in that library can keep the partition on the old leader for good.
 pub const CLIENTS: [(&str, &str, &[&str]); 3] = [
-    ("Java v2", "history", &["endless", "version-2"]),
+    ("Java v2", "history", &["endless", "version-2", "rack-1", "rack-2", "rack-3"]),
     ("Java v1", "history-3.9", &["endless", "version-1"]),
-    ("librdkafka", PLAIN, &["rack-1", "rack-2", "rack-3"]),
+    ("librdkafka", PLAIN, &[]),
 ];
 const PLAIN: &str = "history-plain";
 /// The number that `plain.py` gives its producer.
@@ -93,7 +96,7 @@ impl Side {
         Ok(side)
     }
 
-    /// Waits until every producer works again and every consumer has caught up.
+    /// Waits until every producer works again.
     pub fn await_progress(&self) -> Result<(), String> {
         let targets: Vec<u64> = self.clients.iter().map(|client| client.commits() + 2).collect();
         for ((client, target), (name, ..)) in self.clients.iter().zip(targets).zip(CLIENTS) {
@@ -113,7 +116,10 @@ impl Side {
         };
         poll(REJOIN_TIMEOUT, is_whole).ok_or_else(|| format!("no full ISR after {REJOIN_TIMEOUT:?}"))?;
         await_preferred_leaders(&self.cluster);
-        self.await_progress()
+        self.await_progress()?;
+        // A consumer's backoff after the election must not count towards the next fault.
+        sleep(Duration::from_secs(1));
+        Ok(())
     }
 
     /// `None` if node 1 does not respond.
