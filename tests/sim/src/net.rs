@@ -3,6 +3,9 @@
 //!
 //! A file range is read when it is sent, possibly long after it was queued. A short read breaks the
 //! connection. Bytes in flight during a crash arrive soon or never.
+//!
+//! As on Linux, a socket keeps the requests that arrived before it was closed, by the client or by the
+//! watchdog. The core reads them however late, and then the end of the input. Only a send fails.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -44,6 +47,10 @@ pub struct Conn {
     /// Whether the node may still get events for the connection.
     server_open: bool,
     client_open: bool,
+    /// It was closed while it may have had unread requests. Nothing more arrives, and a send breaks it.
+    is_shut_down: bool,
+    /// The core has been sent `InputClosed`.
+    is_input_closed: bool,
     paused: bool,
     /// The client has stopped reading, so responses stay in `out`.
     is_stalled: bool,
@@ -91,6 +98,8 @@ impl Net {
             run,
             server_open: true,
             client_open: true,
+            is_shut_down: false,
+            is_input_closed: false,
             paused: false,
             is_stalled: false,
             is_moving: false,
@@ -190,7 +199,7 @@ impl Net {
     /// Delivers a frame to its core, unless the connection is muted.
     pub fn arrived(&mut self, number: usize, frame: BytesMut) -> Option<(u16, Event)> {
         let conn = &mut self.conns[number];
-        if !conn.server_open || conn.closing {
+        if !conn.server_open || conn.closing || conn.is_shut_down {
             return None;
         }
         if conn.paused || conn.is_moving {
@@ -200,9 +209,13 @@ impl Net {
         Some((conn.core, Event::Frame { conn: conn.id, frame }))
     }
 
-    /// Delivers the client's close to the node.
-    pub fn hung_up(&mut self, number: usize) -> Option<(u16, Event)> {
+    /// Delivers a close to the node. A frozen core has not read the frames that were delivered to it.
+    pub fn hung_up(&mut self, number: usize, is_frozen: bool) -> Option<(u16, Event)> {
         let conn = &mut self.conns[number];
+        if conn.server_open && conn.out.is_empty() && (is_frozen || !conn.frames.is_empty()) {
+            conn.is_shut_down = true;
+            return self.close_input(number);
+        }
         if !std::mem::take(&mut conn.server_open) {
             return None;
         }
@@ -237,11 +250,18 @@ impl Net {
         events
     }
 
-    /// Delivers the client's half-close. The node may still respond.
+    /// Whether a core reads from the connection.
     #[must_use]
-    pub fn finished(&self, number: usize) -> Option<(u16, Event)> {
+    pub fn is_read(&self, number: usize) -> bool {
         let conn = &self.conns[number];
-        let is_read = conn.server_open && !conn.closing && !conn.paused && !conn.is_moving;
+        conn.server_open && !conn.closing && !conn.paused && !conn.is_moving && !conn.is_input_closed
+    }
+
+    /// Delivers the end of the input, if a core reads. The node may still respond.
+    pub fn close_input(&mut self, number: usize) -> Option<(u16, Event)> {
+        let is_read = self.is_read(number);
+        let conn = &mut self.conns[number];
+        conn.is_input_closed |= is_read;
         is_read.then_some((conn.core, Event::InputClosed { conn: conn.id }))
     }
 
@@ -253,7 +273,11 @@ impl Net {
             return Vec::new();
         }
         let id = conn.id;
-        conn.frames.drain(..).map(|frame| Event::Frame { conn: id, frame }).collect()
+        let mut events = Vec::from_iter(conn.frames.drain(..).map(|frame| Event::Frame { conn: id, frame }));
+        if conn.is_shut_down {
+            events.extend(self.close_input(number).map(|(_, event)| event));
+        }
+        events
     }
 
     /// Queues response data for the client.
@@ -286,11 +310,11 @@ impl Net {
         let mut share = if self.dice.is_script() { u64::MAX } else { 1 + self.dice.below(4) };
         let conn = &mut self.conns[number];
         conn.is_flushing = false;
-        if !conn.server_open || conn.is_stalled {
+        if !conn.server_open || (conn.is_stalled && !conn.is_shut_down) {
             return None;
         }
         let mut bytes = Vec::new();
-        let mut is_broken = false;
+        let mut is_broken = conn.is_shut_down;
         while share > 0 && !is_broken {
             let Some(piece) = conn.out.pop_front() else { break };
             share -= 1;
@@ -349,5 +373,39 @@ impl Net {
                 queue.push(at, SimEvent::Gone(number));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::Rng;
+
+    use super::*;
+
+    fn open() -> (Net, Queue, usize) {
+        let (mut net, mut queue) = (Net::new(Dice::new(Rng::new(1))), Queue::default());
+        let number = net.open(&mut queue, 0, 1, 0, 0);
+        (net, queue, number)
+    }
+
+    #[test]
+    fn muted_socket_keeps_the_requests_that_arrived_before_its_close() {
+        let (mut net, _, number) = open();
+        net.set_reading(number, false);
+        assert!(net.arrived(number, BytesMut::from("before")).is_none());
+        assert!(net.hung_up(number, false).is_none());
+        assert!(net.arrived(number, BytesMut::from("after")).is_none());
+        let events = net.set_reading(number, true);
+        assert!(
+            matches!(&events[..], [Event::Frame { frame, .. }, Event::InputClosed { .. }] if frame == "before")
+        );
+    }
+
+    #[test]
+    fn frozen_core_learns_of_a_close_only_when_it_sends() {
+        let (mut net, mut queue, number) = open();
+        assert!(matches!(net.hung_up(number, true), Some((_, Event::InputClosed { .. }))));
+        net.queue(&mut queue, number, Piece::Memory(vec![0]));
+        assert!(matches!(net.flush(&mut queue, number, &SimDisk::new(1)), Some((_, Event::Closed { .. }))));
     }
 }

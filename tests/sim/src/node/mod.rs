@@ -420,7 +420,10 @@ impl RunningNode {
                 None
             }
             SimEvent::Frame(conn, frame) => net.arrived(conn, frame),
-            SimEvent::Hangup(conn) => net.hung_up(conn),
+            SimEvent::Hangup(conn) => {
+                let core = &self.cores[usize::from(net.get(conn).core)];
+                net.hung_up(conn, queue.now() < core.frozen_until)
+            }
             SimEvent::Flush(conn) => net.flush(queue, conn, &self.disk),
             _ => None,
         };

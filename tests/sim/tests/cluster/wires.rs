@@ -185,7 +185,10 @@ impl Cluster {
             }
             SimEvent::Gone(_) => self.close(conn),
             SimEvent::Hangup(_) => {
-                if let Some((core, event)) = self.net.finished(conn).filter(|_| self.rng.one_in(2)) {
+                if self.net.is_read(conn)
+                    && self.rng.one_in(2)
+                    && let Some((core, event)) = self.net.close_input(conn)
+                {
                     self.happens(run, SimEvent::Deliver(core, event));
                 }
                 self.happens(run, thing);
