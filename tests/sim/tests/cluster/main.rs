@@ -17,6 +17,7 @@ mod faults;
 mod full_days;
 mod full_disks;
 mod hung_disks;
+mod on_off;
 mod openings;
 mod outages;
 mod plan;

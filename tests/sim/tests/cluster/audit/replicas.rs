@@ -117,6 +117,10 @@ impl Known {
     /// Checks the producer epoch and sequence of a committed batch or transaction marker.
     fn follow_producer(&mut self, entry: Entry) {
         let (id, epoch) = entry.producer;
+        // The producer is not idempotent.
+        if id < 0 {
+            return;
+        }
         let (last_epoch, next) = self.producers.get(&id).copied().unwrap_or((epoch, 0));
         assert!(epoch >= last_epoch, "T5 a fenced producer has written: {entry:?} behind epoch {last_epoch}");
         let mut next = if epoch == last_epoch { next } else { 0 };

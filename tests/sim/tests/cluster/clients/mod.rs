@@ -7,6 +7,7 @@
 mod admin;
 mod defaults;
 mod member;
+pub mod patient;
 mod producer;
 mod reader;
 mod share_admin;

@@ -80,7 +80,7 @@ impl Client {
         .await?
     }
 
-    fn take(
+    pub(super) fn take(
         &self,
         topic: &str,
         route: &Route,

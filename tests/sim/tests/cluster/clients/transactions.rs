@@ -15,6 +15,7 @@ use protocol::client::txn_offset_commit::{
 use sim::groups::member::fetch_all;
 use sim::notes::Protocol;
 
+use super::patient::REQUEST_TIMEOUT_MS;
 use super::producer::Writer;
 use super::{Client, KEPT, partitions_of};
 use crate::plan::pick;
@@ -48,7 +49,12 @@ impl Client {
     }
 
     /// Returns `None` if the producer must repeat InitProducerId.
-    async fn transaction(&mut self, id: &str, protocol: Protocol, writer: &mut Writer) -> Option<()> {
+    pub(super) async fn transaction(
+        &mut self,
+        id: &str,
+        protocol: Protocol,
+        writer: &mut Writer,
+    ) -> Option<()> {
         let transaction = self.world().notes.begin();
         writer.transaction = Some((id.to_owned(), transaction));
         for nth in 0..=self.rng.below(3) {
@@ -78,7 +84,7 @@ impl Client {
         let is_second = protocol == Protocol::Second;
         let version = if is_second { 5 } else { 4 };
         self.log(format_args!("ends {transaction} as {}/{}: {decision:?}", writer.id, writer.epoch));
-        let result = self.insist((1, id), version, &request, is_second, |it| {
+        let result = self.insist((1, id), version, &request, self.may_repeat(protocol), |it| {
             (it.error_code, (it.producer_id, it.producer_epoch))
         });
         let identity = result.await?;
@@ -138,12 +144,18 @@ impl Client {
             ..Default::default()
         };
         let version = if is_second { 5 } else { 4 };
-        self.insist((0, &group), version, &request, is_second, |it| {
+        self.insist((0, &group), version, &request, self.may_repeat(protocol), |it| {
             (it.topics[0].partitions[0].error_code, ())
         })
         .await?;
         self.world().notes.has_offset(self.me as u32, number);
         Some(())
+    }
+
+    /// Whether a request without a response is sent again. In version 1 the first one could end or join the
+    /// next transaction, if it arrives late. A patient client never leaves such a request behind.
+    fn may_repeat(&self, protocol: Protocol) -> bool {
+        protocol == Protocol::Second || self.timeout_ms == REQUEST_TIMEOUT_MS
     }
 
     fn check_committed(&self, producer: (i64, i16)) {
