@@ -16,7 +16,7 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
 # These judge rates or pauses, so they run last and alone.
-NEEDS_QUIET="quotas:all bench:agreement soak:healthy"
+NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
@@ -24,20 +24,20 @@ KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always}
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
-  FAILOVER HUNG STUCK"
+  FAILOVER HUNG STUCK MODES"
 
 has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 
 # In the order in which they start, the longest lanes first.
 long_parts() {
   printf '%s\n' \
-    sim:{node,groups,transactions,crashes,directories,cluster,failover,share,tiered,days,balance,bugs} \
+    sim:{node,groups,transactions,crashes,directories,cluster,failover,on-off,share,tiered,days,balance,bugs} \
     appliance:{qemu,network,management,disks,board,rolling} \
     cluster:upgrade packages:{debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,groups,tiered} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
     soak:{cluster,healthy} \
     it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits} \
     year:{test,sim,it} \
@@ -230,8 +230,9 @@ long_part() {
       # With fewer than 500 rough seeds, the rarest events need not occur.
       count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
       count ROT_SEEDS 100 100; count HUNG_SEEDS 100 100; count STUCK_SEEDS 5 5
-      lives --test cluster -- --skip={failover,share,tiered,full_days,balancing,bugs}::;;
+      lives --test cluster -- --skip={failover,on_off,share,tiered,full_days,balancing,bugs}::;;
     sim:failover) count FAILOVER_SEEDS 12 12; lives --test cluster failover::;;
+    sim:on-off) count MODES_SEEDS 160 800; lives --test cluster on_off::;;
     sim:share) count SHARE_SEEDS 600 1000; lives --test cluster share::;;
     sim:tiered)
       count TIERED_SEEDS 400 1000; count POWER_SEEDS 100 200; count DAYS_SEEDS 30 60
@@ -254,6 +255,10 @@ long_part() {
     cluster:upgrade)
       [ -n "${RELEASED_CORELOG_BIN:-}" ] || need_release
       need_mounts; compat cluster upgrade;;
+    cluster:on-off)
+      need mkfs.ext4 fsfreeze fallocate losetup
+      need_mounts; losetup --find > /dev/null 2>&1 || skip needs loop devices
+      count ON_OFF_SEED 1 2; count ON_OFF_SEEDS 1 4; compat cluster on-off;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     cluster:moves*) compat tiered "$2";;

@@ -26,6 +26,9 @@ debian_package() {
     depmod) echo kmod;;
     mcopy) echo mtools;;
     mkfs.fat) echo dosfstools;;
+    mkfs.ext4) echo e2fsprogs;;
+    fsfreeze | fallocate) echo util-linux;;
+    losetup) echo mount;;
     sfdisk) echo fdisk;;
     xz) echo xz-utils;;
     systemd-analyze) echo systemd;;
