@@ -137,7 +137,8 @@ fn compare_waits(fault: &Fault, period_ms: &Range<u64>, outcomes: &[Vec<Outcome>
             let waits_ms = Vec::from_iter(longest.iter().map(|it| it.get(waiter).copied().unwrap_or(0)));
             line += &format!("  {name} {waits_ms:>5?}");
             let baseline_ms = match fault.kind {
-                Kind::Stall => Some(off_ms),
+                // A consumer seems not to wait if the transaction that a stall holds up then aborts.
+                Kind::Stall => longest[0].values().max().copied(),
                 // A frozen node closes no connection, so chance decides which clients wait for it.
                 Kind::Freeze => Some(slowest_off_ms),
                 // No setting turns off the handling of a full disk.
