@@ -79,6 +79,11 @@ impl Effort {
         if self.budget > 0 { Ok(()) } else { Err(Misfit::new("it is too large or nested too deeply")) }
     }
 
+    /// Names are compared and quoted, and can be as long as the JSON.
+    pub fn spend_on_names<'a>(&mut self, names: impl Iterator<Item = &'a String>) -> Fit {
+        self.spend(names.map(|name| STEP_COST + name.len()).sum())
+    }
+
     pub fn nested<T>(&mut self, visit: impl FnOnce(&mut Self) -> Fit<T>) -> Fit<T> {
         self.spend(if self.depth_left == 0 { usize::MAX } else { STEP_COST })?;
         self.depth_left -= 1;

@@ -1,4 +1,5 @@
 //! Checks JSON against a JSON Schema before it is produced, and finds the title of a record's type.
+//! The check is our own because it runs in a node, where each step must count against a budget.
 //!
 //! Invariants:
 //! - a `$ref` is resolved only within the schema and its references from the registry;
@@ -17,7 +18,12 @@ const OBJECTS_MAX: usize = 30_000;
 /// A larger record gets the title of the whole schema, because the tree of its JSON is many times its size.
 const TITLED_SIZE_MAX: usize = 64 << 10;
 const TITLED_DEPTH_MAX: usize = 64;
+const BRIEF_ITEMS_MAX: usize = 5;
 const PATTERN_SIZE_MAX: usize = 256 << 10;
+/// For each byte of a pattern. `regex` expands a class such as `\pL` to kilobytes before its limit applies.
+const PATTERN_BYTE_COST: usize = 2 << 10;
+/// The keywords whose argument is read whole.
+const LITERAL: [&str; 5] = ["$ref", "const", "enum", "pattern", "required"];
 const UNCHECKED: [&str; 12] = [
     "$dynamicRef",
     "$recursiveRef",
@@ -125,7 +131,7 @@ impl<'a> Check<'a> {
         effort.nested(|effort| match at.schema {
             Value::Object(keywords) => keywords.iter().try_for_each(|(keyword, argument)| {
                 effort.spend(STEP_COST + argument.as_array().map_or(0, |it| it.len() * STEP_COST))?;
-                effort.spend(argument.as_str().filter(|_| keyword == "$ref").map_or(0, str::len))?;
+                effort.spend(if LITERAL.contains(&keyword.as_str()) { weight(argument) } else { 0 })?;
                 let within = Scoped { schema: argument, ..at };
                 match self.holds(keyword, within, keywords, value, effort)? {
                     true => Ok(()),
@@ -171,7 +177,7 @@ impl<'a> Check<'a> {
                 }
             }
             ("properties" | "additionalProperties", Value::Object(members)) => {
-                effort.spend(members.len() * STEP_COST)?;
+                effort.spend_on_names(members.keys())?;
                 for (name, member) in members {
                     let declared = siblings.get("properties").and_then(|it| it.get(name));
                     let is_additional = declared.is_none() && !siblings.contains_key("patternProperties");
@@ -189,9 +195,8 @@ impl<'a> Check<'a> {
                 }
             }
             ("uniqueItems", Value::Array(items)) if argument == true => {
-                let texts = BTreeSet::from_iter(items.iter().map(Value::to_string));
-                effort.spend(texts.iter().map(String::len).sum::<usize>() + items.len() * STEP_COST)?;
-                return Ok(texts.len() == items.len());
+                effort.spend(weight(value))?;
+                return Ok(BTreeSet::from_iter(items.iter().map(Value::to_string)).len() == items.len());
             }
             ("pattern", Value::String(text)) => return self.is_match(argument, text, effort),
             ("minLength" | "maxLength", Value::String(text)) => {
@@ -208,7 +213,11 @@ impl<'a> Check<'a> {
         let (Some(patterns), Some(pattern)) = (&mut self.patterns, argument.as_str()) else {
             return Ok(true);
         };
-        let compile_cost = if patterns.contains_key(pattern) { 0 } else { PATTERN_SIZE_MAX };
+        let compile_cost = if patterns.contains_key(pattern) {
+            0
+        } else {
+            PATTERN_SIZE_MAX + PATTERN_BYTE_COST * pattern.len()
+        };
         effort.spend(compile_cost + text.len() * pattern.len())?;
         // Classes such as `\d` compile only as ASCII, which they also are in ECMAScript.
         let compile =
@@ -273,11 +282,27 @@ fn is_within(keyword: &str, number: f64, bound: &Value) -> bool {
         .is_none_or(|bound| if keyword.starts_with("min") { number >= bound } else { number <= bound })
 }
 
+/// The cost of comparing or printing a value.
+fn weight(value: &Value) -> usize {
+    match value {
+        Value::String(text) => 1 + text.len(),
+        Value::Array(items) => STEP_COST + items.iter().map(weight).sum::<usize>(),
+        Value::Object(members) => {
+            STEP_COST + members.iter().map(|(name, it)| name.len() + weight(it)).sum::<usize>()
+        }
+        _ => STEP_COST,
+    }
+}
+
 /// The start of a keyword's argument, at a cost that does not depend on its size.
 fn brief(argument: &Value) -> String {
-    let mut start = [0; 100];
-    let mut rest = &mut start[..];
-    let _ = serde_json::to_writer(&mut rest, argument);
-    let unused = rest.len();
-    String::from_utf8_lossy(&start[..start.len() - unused]).into_owned()
+    let item = |it: &Value| match it {
+        Value::String(text) => format!("\"{text:.100}\""),
+        Value::Array(_) => "[...]".into(),
+        Value::Object(_) => "{...}".into(),
+        _ => it.to_string(),
+    };
+    let Value::Array(items) = argument else { return item(argument) };
+    let more = items.get(BRIEF_ITEMS_MAX).map(|_| "...".into());
+    format!("[{}]", Vec::from_iter(items.iter().take(BRIEF_ITEMS_MAX).map(item).chain(more)).join(", "))
 }

@@ -5,7 +5,7 @@
 
 use super::logical::{self, Logical};
 use super::types::{Branch, Field, Look, Shape, Type, Types};
-use crate::encoding::{Effort, Encoded, Fit, Misfit, STEP_COST, TYPE_KEY, base64, is_named, only_fit};
+use crate::encoding::{Effort, Encoded, Fit, Misfit, TYPE_KEY, base64, is_named, only_fit};
 use crate::input::{parse_uuid, push_zigzag};
 use crate::tree::Node;
 use std::collections::BTreeMap;
@@ -100,7 +100,7 @@ impl<'a> Writer<'a> {
         effort: &mut Effort,
         out: &mut Vec<u8>,
     ) -> Fit {
-        effort.spend(members.len() * STEP_COST)?;
+        effort.spend_on_names(members.iter().map(|(key, _)| key))?;
         let mut given = BTreeMap::from_iter(members.iter().map(|(key, node)| (key.as_str(), node)));
         if given.len() < members.len() {
             return Err(Misfit::new("a field is given twice"));

@@ -41,7 +41,8 @@ fn is_spelled_out(form: &Form, node: &Node) -> bool {
 
 fn fields(own: &MessageDescriptor, node: &Node, is_labelled: bool, effort: &mut Effort) -> Fit<Vec<u8>> {
     let members = node.members().ok_or_else(|| Misfit::expected(&format!("a {}", own.full_name())))?;
-    effort.spend(members.len() * STEP_COST + own.fields().len())?;
+    effort.spend(own.fields().len())?;
+    effort.spend_on_names(members.iter().map(|(key, _)| key))?;
     let (mut given, mut oneofs) = (BTreeMap::new(), BTreeMap::new());
     for (key, node) in members.iter().filter(|(key, _)| !is_labelled || key != TYPE_KEY) {
         let found = own.get_field_by_name(key).or_else(|| own.get_field_by_json_name(key));

@@ -62,13 +62,13 @@ impl File {
             let exact = own.iter().find(|it| it.full_name() == label);
             exact.or(similar.next().filter(|_| similar.next().is_none())).cloned()
         });
-        let (message, body) = match &labelled {
-            Some(message) => (message, encode::labelled(message, node, effort)?),
+        let fit = match &labelled {
+            Some(message) => encode::labelled(message, node, effort).map(|body| (message, body)),
             None => only_fit(self.roots.iter().map(|message| {
                 (message.full_name(), encode::message(message, node, effort).map(|body| (message, body)))
-            }))?,
+            })),
         };
-        effort.spend(0)?;
+        let (message, body) = effort.spend(0).and(fit)?;
         Ok(Encoded { type_name: Some(message.full_name().to_owned()), indexes: self.indexes(message), body })
     }
 

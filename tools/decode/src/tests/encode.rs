@@ -113,6 +113,25 @@ fn encoding_is_bounded_in_depth_and_time() {
 }
 
 #[test]
+fn long_names_constants_and_patterns_count_against_the_budget() {
+    let long = "x".repeat(500_000);
+    let (object, all) = (format!(r#"{{"{long}": 1}}"#), |item: fn(usize) -> String| (0..100).map(item));
+    let records = all(|n| format!(r#"{{"type": "record", "name": "R{n}", "fields": []}}"#));
+    let union = parse(Format::Avro, &format!("[{}]", Vec::from_iter(records).join(",")));
+    assert_misfit(&union, &object, "too large");
+    let messages = String::from_iter(all(|n| format!("message M{n} {{}} ")));
+    assert_misfit(&parse(Format::Protobuf, &messages), &object, "too large");
+
+    let references = Vec::from_iter(all(|_| r##"{"$ref": "#/it"}"##.into())).join(",");
+    for it in [format!(r#"{{"const": {object}}}"#), r#"{"properties": {}}"#.into()] {
+        let schema = parse(Format::JsonSchema, &format!(r#"{{"allOf": [{references}], "it": {it}}}"#));
+        assert_misfit(&schema, &object, "too large");
+    }
+    let classes = parse(Format::JsonSchema, &format!(r#"{{"pattern": "{}"}}"#, r"\\pL".repeat(20_000)));
+    assert_misfit(&classes, r#""""#, "too large");
+}
+
+#[test]
 fn protobuf_messages_are_named_and_keep_their_indexes() {
     let text = "syntax = 'proto3'; package shop; message Placed { int64 order = 1; map<bool, Item> items = 2;
         message Note { string text = 1; } } message Cancelled { int64 order = 1; } message Item { int32 n = 1; }";
