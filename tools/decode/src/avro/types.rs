@@ -1,8 +1,9 @@
 //! Parses an Avro schema with its references into a table of types, in which recursion is an index.
 //!
-//! It reads what Java's Avro 1.12 reads, which `apache-avro` does not: comments, `error` types, a name that
-//! is used before it is defined or is defined twice, and a name without a namespace inside one. Names are
-//! not validated: registries hold namespaces such as `db-1.public`, and Confluent's deserializer reads them.
+//! The parser is our own because that of `apache-avro` rejects schemas that Java's Avro 1.12 reads, and
+//! copies a type into each record around it, which is too costly for large schemas. This one reads comments,
+//! `error` types, a name that is used before it is defined or is defined twice, and a name without a
+//! namespace inside one. Names are not validated: registries hold namespaces such as `db-1.public`.
 
 use super::logical::Logical;
 use crate::Source;
