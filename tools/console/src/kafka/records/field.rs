@@ -23,11 +23,17 @@ const WORDS: [&str; 19] = [
 
 #[derive(Debug)]
 pub struct Field {
+    /// Any of them may hold. A name can contain an operator other than `=` and `~`, so `a>1` has two.
+    readings: Vec<Reading>,
+    /// Why the condition looks like another syntax. It is taken literally all the same.
+    pub doubt: Option<&'static str>,
+}
+
+#[derive(Debug)]
+struct Reading {
     /// Each name is followed by a dot.
     path: String,
     test: Test,
-    /// Why the condition looks like another syntax. It is taken literally all the same.
-    pub doubt: Option<&'static str>,
 }
 
 #[derive(Debug)]
@@ -51,48 +57,66 @@ struct Walk<'a> {
 
 impl Field {
     pub fn parse(condition: &str, ignores_case: bool) -> Result<Self, Failure> {
-        let (path, rest, path_doubt) = split_path(condition);
-        if path.is_empty() {
+        let (name, literal_rest) = condition.split_at(condition.find(['=', '~']).unwrap_or(condition.len()));
+        if name.trim().is_empty() {
             return Err(Failure::invalid("A field filter starts with a name, as in customer.city=Oslo."));
         }
+        let (path, rest, path_doubt) = split_path(condition);
+        let mut readings = Vec::new();
+        let (test, doubt) = Test::parse(rest, ignores_case)?;
+        if path != name.trim() || rest != literal_rest {
+            let (test, _) = Test::parse(literal_rest, ignores_case)?;
+            readings.extend(test.map(|test| Reading { path: format!("{}.", name.trim()), test }));
+        }
+        readings.extend(test.map(|test| Reading { path: format!("{path}."), test }));
+        let no_name = path.is_empty().then_some("a condition starts with a name");
+        Ok(Self { readings, doubt: no_name.or(path_doubt).or(doubt) })
+    }
+
+    /// Whether the condition is on `@type`, and holds for the type of the whole key or value.
+    pub fn matches_type(&self, name: &str) -> bool {
+        self.readings.iter().any(|Reading { path, test }| {
+            path.strip_suffix('.') == Some(TYPE_KEY) && Walk { path: "", test, is_type: true }.accepts(name)
+        })
+    }
+
+    /// `None` if the bytes are not a JSON object or array.
+    pub fn matches(&self, json: &[u8]) -> Option<bool> {
+        json.trim_ascii_start().first().filter(|first| b"{[".contains(first))?;
+        self.readings.iter().try_fold(false, |is_match, Reading { path, test }| {
+            let walk = Walk { path, test, is_type: false };
+            Some(is_match || walk.deserialize(&mut serde_json::Deserializer::from_slice(json)).ok()?)
+        })
+    }
+}
+
+impl Test {
+    /// Reads a condition from its operator on, and says why it looks like another syntax.
+    fn parse(rest: &str, ignores_case: bool) -> Result<(Option<Self>, Option<&'static str>), Failure> {
         let needle = |text: &str| {
             let unquoted = serde_json::from_str::<String>(text);
             Needle::new(unquoted.as_deref().unwrap_or(text.trim()), ignores_case)
         };
         let comparison =
             COMPARISONS.iter().find_map(|(sign, orders)| Some((*orders, rest.strip_prefix(sign)?)));
-        let (test, doubt) = if let Some((orders, text)) = comparison {
-            let Some(bound) = number(text.trim().trim_matches('"')) else {
-                // The sign may be a part of the name.
-                let (path, rest) = condition.split_at(condition.find(['=', '~']).unwrap_or(condition.len()));
-                let literal =
-                    Self::parse(&format!("{}{rest}", serde_json::Value::from(path.trim())), ignores_case)?;
-                return Ok(Self { doubt: Some("<, <=, > and >= take one number"), ..literal });
-            };
-            (Test::Compares(orders, bound), None)
+        Ok(if let Some((orders, text)) = comparison {
+            match number(text.trim().trim_matches('"')) {
+                Some(bound) => (Some(Self::Compares(orders, bound)), None),
+                None => (None, Some("<, <=, > and >= take one number")),
+            }
         } else if let Some(text) = rest.strip_prefix("!=") {
-            (Test::Differs(needle(text)?, serde_json::from_str(text).ok()), value_doubt(text))
+            match value_doubt(text) {
+                None => (Some(Self::Differs(needle(text)?, serde_json::from_str(text).ok())), None),
+                // Taken literally, `a!='x'` would find every record.
+                doubt => (None, doubt),
+            }
         } else if let Some(text) = rest.strip_prefix('=') {
-            (Test::Equals(needle(text)?, serde_json::from_str(text).ok()), value_doubt(text))
+            (Some(Self::Equals(needle(text)?, serde_json::from_str(text).ok())), value_doubt(text))
         } else if let Some(text) = rest.strip_prefix('~') {
-            (Test::Contains(needle(text)?), value_doubt(text))
+            (Some(Self::Contains(needle(text)?)), value_doubt(text))
         } else {
-            (Test::Exists, None)
-        };
-        Ok(Self { path: format!("{path}."), test, doubt: path_doubt.or(doubt) })
-    }
-
-    /// Whether the condition is on `@type`, and holds for the type of the whole key or value.
-    pub fn matches_type(&self, name: &str) -> bool {
-        self.path.strip_suffix('.') == Some(TYPE_KEY)
-            && Walk { path: "", test: &self.test, is_type: true }.accepts(name)
-    }
-
-    /// `None` if the bytes are not a JSON object or array.
-    pub fn matches(&self, json: &[u8]) -> Option<bool> {
-        json.trim_ascii_start().first().filter(|first| b"{[".contains(first))?;
-        let walk = Walk { path: &self.path, test: &self.test, is_type: false };
-        walk.deserialize(&mut serde_json::Deserializer::from_slice(json)).ok()
+            (Some(Self::Exists), None)
+        })
     }
 }
 
@@ -294,6 +318,24 @@ mod tests {
         {
             assert_eq!(check(condition, json), Some(false), "{condition}");
         }
+    }
+
+    #[test]
+    fn a_name_may_contain_an_operator() {
+        let json =
+            r#"{"age>18": true, "p<0.05": 1, "done!": "y", "n>": 5, "<id>": 7, "a!": "x*", "\"q\"": 1}"#;
+        for condition in r#"age>18|age>18=true|p<0.05|done!=y|n>=5|<id>=7|<id>|a!=x*|"q"=1"#.split('|') {
+            assert_eq!(check(condition, json), Some(true), "{condition}");
+        }
+    }
+
+    #[test]
+    fn a_doubtful_value_does_not_differ_from_everything() {
+        for condition in ["a!='x'", "a!==x", "a!=x and b>1", "a!=x*"] {
+            assert_eq!(check(condition, r#"{"a": "x"}"#), Some(false), "{condition}");
+            assert!(Field::parse(condition, false).unwrap().doubt.is_some(), "{condition}");
+        }
+        assert_eq!(check(r#"a!="x*""#, r#"{"a": "x"}"#), Some(true));
     }
 
     #[test]
