@@ -48,6 +48,8 @@ pub struct Decoded {
     pub type_name: Option<String>,
     /// A sentence for the user.
     pub error: Option<String>,
+    /// The bytes read as a long or a UUID, and no registry has a schema that fits them.
+    pub is_likely_primitive: bool,
 }
 
 /// Decodes the records of one topic during one call.
@@ -159,9 +161,13 @@ impl Detector {
         primitive: (Encoding, String),
     ) -> Decoded {
         let (framing, misses) = (Framing { id: id.into(), is_in_header: false }, &self.misses[part as usize]);
+        let both = |error| Decoded {
+            is_likely_primitive: matches!(error, SchemaError::Missing(_)),
+            ..Decoded::of_failure(framing, &error, Some(primitive))
+        };
         if self.schemas.is_some() && misses.len() == MISSES_MAX && !misses.contains(&id) {
             let cause = format!("Schema {id} was not looked up, because {MISSES_MAX} other ids did not fit.");
-            return Decoded::of_failure(framing, &SchemaError::Missing(cause), Some(primitive));
+            return both(SchemaError::Missing(cause));
         }
         let (result, misses) = (self.by_schema(part, framing, payload), &mut self.misses[part as usize]);
         match &result {
@@ -169,17 +175,17 @@ impl Detector {
             Err(SchemaError::Unavailable(_)) => {}
             Err(_) => misses.extend((misses.len() < MISSES_MAX).then_some(id)),
         }
-        result.unwrap_or_else(|error| Decoded::of_failure(framing, &error, Some(primitive)))
+        result.unwrap_or_else(both)
     }
 
     fn by_schema(&mut self, part: Part, framing: Framing, payload: &[u8]) -> Result<Decoded, SchemaError> {
         let (id, unset) = (framing.id, || SchemaError::Missing("No schema registry is configured.".into()));
         let schema = self.schemas.as_mut().ok_or_else(unset)?.get(id, &self.subjects[part as usize])?;
         let Reading { json, typed_json, type_name } = schema.read(payload).map_err(|cause| {
-            SchemaError::Unusable(format!("The bytes do not decode with schema {id}: {cause}."))
+            SchemaError::Missing(format!("The bytes do not decode with schema {id}: {cause}."))
         })?;
         let content = Some((Encoding::Schema(schema.format()), json));
-        Ok(Decoded { framing: Some(framing), content, typed_json, type_name, error: None })
+        Ok(Decoded { framing: Some(framing), content, typed_json, type_name, ..Decoded::default() })
     }
 }
 

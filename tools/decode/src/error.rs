@@ -15,7 +15,7 @@ pub enum Error {
 /// Why an id has no schema, with a sentence for the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SchemaError {
-    /// The registry does not have it, or there is no registry.
+    /// The registry has no such schema or none that fits the bytes, or there is no registry.
     Missing(String),
     /// The schema is forbidden, invalid or too large.
     Unusable(String),

@@ -93,14 +93,19 @@ impl SchemaRegistry {
     /// It is not cached, because a record must be encoded with a schema that was registered a moment ago.
     fn latest(&self, subject: &str, timeout: Duration) -> Result<Option<i32>, SchemaError> {
         let late = || SchemaError::Unavailable("The schema registry did not respond in time.".into());
-        let (mut state, (sender, response)) = (self.state(), mpsc::channel());
-        if timeout.is_zero() || state.latest_in_flight == LOADS_MAX {
+        let (deadline, (sender, response)) = (Instant::now() + timeout, mpsc::channel());
+        let is_full = |state: &mut State| state.latest_in_flight == LOADS_MAX;
+        let waited = self.0.loaded.wait_timeout_while(self.state(), timeout, is_full);
+        let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        if timeout.is_zero() || is_full(&mut state) {
             return Err(late());
         }
         let (registry, subject) = (self.clone(), subject.to_owned());
         spawn(move || {
             let result = fetch::latest(&registry.0.endpoint, &subject);
             registry.state().latest_in_flight -= 1;
+            registry.0.loaded.notify_all();
             let _ = sender.send(result);
         })?;
         state.latest_in_flight += 1;

@@ -127,6 +127,20 @@ fn latest_version_is_not_cached() {
 }
 
 #[test]
+fn requests_for_a_latest_version_wait_for_their_turn() {
+    let (url, _requests) = serve(|_| {
+        std::thread::sleep(Duration::from_millis(50));
+        (200, r#"{"id":7}"#.into())
+    });
+    let registry = configure(&[("url", &url)]).unwrap();
+    std::thread::scope(|scope| {
+        for _ in 0..3 * LOADS_MAX {
+            scope.spawn(|| assert_eq!(registry.lookups(LONG).latest("t-key"), Ok(Some(7))));
+        }
+    });
+}
+
+#[test]
 fn second_url_takes_over_from_a_failing_one() {
     let (first, first_requests) = serve(|_| (503, String::new()));
     let (second, requests) = serve(|_| document(&[]));

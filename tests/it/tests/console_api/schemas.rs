@@ -151,6 +151,7 @@ fn text_is_encoded_with_the_topics_schema_or_rejected() {
         ("/subjects/empty-value/versions/latest", json!({"id": 4})),
         ("/subjects/stale-value/versions/latest", json!({"id": 4})),
         ("/subjects/denied-value/versions/latest", json!(403)),
+        ("/subjects/down-value/versions/latest", json!(503)),
     ]);
     fill(&node, "orders", Some(&framed(3, b"\x02k")), &[&framed(1, &[14])], &[]);
     fill(&node, "events", None, &[&framed(1, &[14]), &framed(2, &[14])], &[]);
@@ -164,7 +165,7 @@ fn text_is_encoded_with_the_topics_schema_or_rejected() {
     fill(&node, "lost", None, &[&framed(9, &[14])], &[]);
     fill(&node, "plain", Some(&1_700_000_000_000_i64.to_be_bytes()), &[b"text"], &[]);
     fill(&node, "stale", None, &[b"{}"], &[]);
-    ["empty", "denied"].iter().for_each(|topic| create(&node, topic, 1));
+    ["empty", "denied", "down"].iter().for_each(|topic| create(&node, topic, 1));
 
     let (none, order) = (Value::Null, text(r#"{"order": 8}"#));
     let chosen = |id: &str, data: &str| json!({"encoding": "utf8", "schema": id, "data": data});
@@ -181,7 +182,6 @@ fn text_is_encoded_with_the_topics_schema_or_rejected() {
         ("lost", &none, &order, "has no schema 9"),
         ("empty", &none, &text("{}"), "at a, the field is missing"),
         ("stale", &none, &text(r#"{"a":1}"#), "the newest values have no schema id"),
-        ("denied", &none, &order, "may have a schema"),
     ] {
         let error = produce(&api, topic, key, value, "offset").unwrap_err();
         assert!(error.contains(cause), "{topic}: {error}");
@@ -196,9 +196,19 @@ fn text_is_encoded_with_the_topics_schema_or_rejected() {
     ] {
         assert_eq!(produce(&api, topic, key, value, names).unwrap(), stored);
     }
-    for (topic, encoding, data) in
-        [("plain", "utf8", "x"), ("orders", "raw", "x"), ("orders", "base64", "eA==")]
-    {
+    for topic in ["denied", "down"] {
+        let listed = api.get("records/schemas", &[("topic", topic)]).unwrap();
+        assert!(listed["value"]["warning"].as_str().unwrap().contains("may have a schema"), "{listed}");
+    }
+    let search = api.get("records", &[("topic", "plain"), ("from", "oldest"), ("key", "absent")]).unwrap();
+    assert_eq!(search["decodeError"], Value::Null);
+    for (topic, encoding, data) in [
+        ("plain", "utf8", "x"),
+        ("denied", "utf8", "x"),
+        ("down", "utf8", "x"),
+        ("orders", "raw", "x"),
+        ("orders", "base64", "eA=="),
+    ] {
         let payload = json!({"encoding": encoding, "data": data});
         assert_eq!(produce(&api, topic, &payload, &payload, "key/data value/data").unwrap(), "x x");
     }

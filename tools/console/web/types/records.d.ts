@@ -29,4 +29,6 @@ export interface PartSchemas {
   schemas: { id: string; format: DecodedFormat; type: string | null }[];
   /** Why `utf8` is rejected unless it names a schema. */
   obstacle: string | null;
+  /** The topic shows no record, and the registry does not tell whether it has a schema. `utf8` is written as text. */
+  warning: string | null;
 }

@@ -34,6 +34,8 @@ struct Candidates {
     usable: Vec<(Framing, Arc<Schema>)>,
     /// Why text is not encoded unless the user names a schema.
     obstacle: Option<Failure>,
+    /// Neither records nor the registry tell whether there is a schema. Text is written as it is.
+    warning: Option<String>,
 }
 
 /// The `TopicSchemas` of `web/types/records.d.ts`.
@@ -41,12 +43,13 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let topic = context.topic(call.required("topic")?)?;
     let mut schemas = TopicSchemas::load(context, &topic.name);
     let [key, value] = [Part::Key, Part::Value].map(|part| {
-        let Candidates { usable, obstacle } = schemas.candidates(part);
+        let Candidates { usable, obstacle, warning } = schemas.candidates(part);
         let rows = usable.iter().map(|(Framing { id, .. }, schema)| {
             let format = Encoding::Schema(schema.format()).name();
             json!({"id": id.to_string(), "format": format, "type": schema.type_name()})
         });
-        json!({"schemas": rows.collect::<Value>(), "obstacle": obstacle.map(|it| it.message)})
+        let obstacle = obstacle.map(|it| it.message);
+        json!({"schemas": rows.collect::<Value>(), "obstacle": obstacle, "warning": warning})
     });
     Ok(json!({"key": key, "value": value}))
 }
@@ -65,7 +68,7 @@ impl<'a> TopicSchemas<'a> {
         text: &str,
         chosen: Option<&str>,
     ) -> Result<(Option<Vec<u8>>, Vec<u8>), Failure> {
-        let (Candidates { mut usable, obstacle }, name) = (self.candidates(part), part.name());
+        let (Candidates { mut usable, obstacle, .. }, name) = (self.candidates(part), part.name());
         usable.retain(|(framing, _)| chosen.is_none_or(|id| id == framing.id.to_string()));
         if let Some(failure) = obstacle.filter(|_| chosen.is_none() || usable.is_empty()) {
             return Err(failure.noting(RAW));
@@ -139,7 +142,9 @@ impl<'a> TopicSchemas<'a> {
                 }
             }
             Err(error) if self.sample.is_empty() => {
-                found.obstacle = Some(failed(&format!("The topic's {name}s may have a schema."), &error));
+                found.warning = Some(format!(
+                    "The topic's {name}s may have a schema, but text is written as it is. {error}"
+                ));
             }
             _ => {}
         }

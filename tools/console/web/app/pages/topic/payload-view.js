@@ -67,10 +67,19 @@ export function schemaMark(payload) {
   if (!payload?.decoded) return null;
   const { schemaId, format, type, error } = payload.decoded;
   const id = schemaId === null ? "" : ` #${schemaId}`;
+  if (error && isPrimitive(format)) return span({ title: error }, muted(`or schema${id}`));
   if (error) return span({ title: error }, badge(`${format ? "Guessed" : "Not decoded"}${id}`, "warning"));
   if (format !== "avro" && format !== "protobuf" && format !== "json-schema") return null;
   const name = format === "json-schema" ? type : type?.split(".").at(-1);
   return inline(badge(DECODED_NAMES[format] + id), name && span({ title: type ?? undefined }, name));
+}
+
+/**
+ * Most longs, timestamps included, also read as a schema id, so a failure of that schema is no cause for a warning.
+ * @param {DecodedFormat | null} format
+ */
+function isPrimitive(format) {
+  return format === "int64" || format === "uuid";
 }
 
 /** @param {string | null | undefined} error Why a search could not decode a record. */
@@ -91,14 +100,21 @@ export function PayloadBlock({ title, payload, format: chosen, actions }) {
     bytes(payload.sizeBytes),
     shown?.format ? DECODED_NAMES[shown.format] : payload.encoding === "base64" && "not UTF-8",
     decoded?.type,
-    decoded?.schemaId && `${decoded.format === "int64" || decoded.format === "uuid" ? "or " : ""}schema id ${decoded.schemaId}`,
+    decoded?.schemaId && `${isPrimitive(decoded.format) ? "or " : ""}schema id ${decoded.schemaId}`,
     (shown ?? payload).truncated && "truncated",
   ];
   const toggle = canDecode && actionButton(showsBytes ? "Show decoded" : "Show bytes", () => setShowsBytes(!showsBytes), "small");
   return div(
     { class: "stack tight" },
     toolbar(h3(title, " ", muted(notes.filter(Boolean).join(" · "))), div({ class: "actions" }, toggle, actions?.(format))),
-    decoded?.error && notice("warning", span(decoded.error), " ", manualLink("schemas.md", "About decoding")),
+    decoded?.error &&
+      notice(
+        isPrimitive(decoded.format) ? "info" : "warning",
+        isPrimitive(decoded.format) && "These bytes could also start with a schema id. ",
+        span(decoded.error),
+        " ",
+        manualLink("schemas.md", "About decoding"),
+      ),
     pre(
       { class: text === null ? "hex" : undefined, role: "group", "aria-label": title },
       text !== null && format === "json" ? indented(text) : multiline(text ?? hexDump(bytesOf(payload))),

@@ -29,7 +29,8 @@ export function Produce({ topic, partitionCount, onClose }) {
     onClose();
     location.assign(href(["topics", topic, "records"], { from: "offset", partition, offset, open: `${partition}:${offset}` }));
   };
-  const obstacle = (values.valueAs === "utf8" && schemas?.value.obstacle) || (values.keyAs === "utf8" && values.key && schemas?.key.obstacle);
+  const texts = [values.valueAs === "utf8" ? schemas?.value : undefined, values.keyAs === "utf8" && values.key ? schemas?.key : undefined];
+  const warning = texts.map((part) => part?.obstacle ?? part?.warning).find(Boolean);
   const body = [
     div(
       { class: "row" },
@@ -43,7 +44,7 @@ export function Produce({ topic, partitionCount, onClose }) {
       field("Value format", choice(bind("valueAs"), [...formats(schemas?.value), ["null", "Null (tombstone)"]])),
     ),
     field("Headers", textArea(bind("headers"), { rows: 2 }), "One name=value on each line."),
-    obstacle ? notice("warning", obstacle) : null,
+    warning ? notice("warning", warning) : null,
   ];
   return h(Dialog, { title: "Produce record", body, submit: "Produce", onSubmit: produce, onClose });
 }
