@@ -19,7 +19,7 @@ after(() => registry.stop());
 
 const test = suite({ overrides: [registry.setting, ...INTERNAL_TOPICS, ...HEARTBEATS] }, async (cluster) => {
   await Promise.all([
-    ...["orders", "odd", "large", "nulls", "mixed", "many", "doubt"].map((topic) => cluster.createTopic(topic)),
+    ...["orders", "odd", "times", "large", "nulls", "mixed", "many", "doubt"].map((topic) => cluster.createTopic(topic)),
     ...["copies", "jobs"].map((topic) => cluster.createTopic(topic, 3)),
     cluster.createTopic("small", 1, "--config", "max.message.bytes=1000"),
     ...["dlq.bare", "dlq.copied"].map((topic) => cluster.createTopic(topic, 1, "--config", "errors.deadletterqueue.group.enable=true")),
@@ -95,6 +95,14 @@ test("records of real serializers are decoded, found by a field and moved back f
   await tab.click("button", "Move back");
   await tab.see("The dead letter has no copy of its record. There is no record at offset 0 of orders-0.");
   await tab.submit("Close");
+});
+
+test("a timestamp as a key is shown as a long, without a warning", async (tab, cluster) => {
+  await cluster.produce("times", [{ key: Buffer.from("0000018bcfe56800", "hex"), value: "text" }]);
+  await tab.go("topics/times?from=oldest&open=0:0");
+  await tab.see("or schema #101327");
+  await tab.see("These bytes could also start with a schema id.");
+  assert.equal(await tab.page.locator("table.records .warning").count(), 0);
 });
 
 test("decoded names, values and 64-bit numbers stay exact text, and a failure leaves the bytes", async (tab, cluster) => {
