@@ -9,7 +9,7 @@ use sim::disk::Crash;
 use sim::rig::Rig;
 use sim::rig::records::partition_in;
 
-use crate::script::{Pair, batches, fetch, log, proposed, row, write};
+use crate::script::{Pair, batches, fetch, log, proposed, row, set, write};
 
 const SKIPPED: &str = "the leader's batches are corrupt";
 
@@ -76,6 +76,20 @@ fn a_reassignment_waits_at_a_hole_while_a_stopped_replica_may_have_the_records()
     reassign(&mut pair, 9, &[1, 2]);
     pair.pass(5_000);
     assert_eq!((&*batches(&log(&pair.one)), proposed(&mut pair.two).is_some()), ("0@6 2@7", true));
+}
+
+#[test]
+fn a_reassignment_also_waits_at_a_hole_that_its_own_fetch_finds() {
+    let mut pair = Pair::new(&[]);
+    pair.apply(&[set("internal.segment.bytes", "150")]);
+    pair.elect(2, 6);
+    write(&mut pair.two, "a b c d");
+    pair.two.close();
+    flip(&mut pair, 0);
+    assert_eq!(pair.two.lines("found corrupt batches"), 0);
+    reassign(&mut pair, 7, &[1, 2, 3]);
+    pair.pass(5_000);
+    assert_eq!((pair.two.lines("found corrupt batches"), &*batches(&log(&pair.one))), (1, ""));
 }
 
 #[test]

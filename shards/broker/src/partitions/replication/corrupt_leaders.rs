@@ -1,5 +1,5 @@
-//! When a leader with a hole resigns, and when it holds back a reassignment. Only a follower can repair a hole
-//! (`holes`), and another replica can probably serve its records.
+//! When a leader with a hole resigns. Only a follower can repair a hole (`holes`), and another replica can
+//! probably serve its records.
 //!
 //! If replicas are corrupt at different offsets, each repairs what the current leader allows, and the
 //! leadership moves until all are repaired. If no replica has the records, the back-off makes those moves
@@ -8,14 +8,13 @@
 //! At `min.insync.replicas` a resignation would stop `acks=all` writes, perhaps for the whole repair. The
 //! leader then stays, unless its hole is what keeps a follower out of the ISR.
 
-use protocol::{BrokerId, LeaderEpoch, Map, Mono, Now, Offset};
+use protocol::{Map, Mono, Now, Offset};
 
 use super::isr::Follower;
 use super::unwritable::Cause;
 use crate::health::replica::is_online;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
-use crate::messages::partition::FetchParams;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
@@ -29,11 +28,7 @@ const CATCH_UP_MS_MAX: i64 = 30 * 60_000;
 
 /// The replicas that have led with a hole, and still have one.
 #[derive(Default)]
-pub(in crate::partitions) struct CorruptLeaders {
-    backoffs: Map<PartitionKey, Backoff>,
-    /// The followers that have fetched from a hole in the latest leader epoch, each with the hole's end.
-    lacking: Map<PartitionKey, Vec<(LeaderEpoch, BrokerId, Offset)>>,
-}
+pub(in crate::partitions) struct CorruptLeaders(Map<PartitionKey, Backoff>);
 
 struct Backoff {
     until: Mono,
@@ -44,41 +39,11 @@ struct Backoff {
 
 impl CorruptLeaders {
     pub fn forget(&mut self, key: PartitionKey) {
-        self.backoffs.remove(&key);
-        self.lacking.remove(&key);
+        self.0.remove(&key);
     }
 }
 
 impl Partitions {
-    /// Records that `follower` has fetched from a hole. Returns whether it is a replica that a reassignment
-    /// adds, and another replica may have the records. The end of the reassignment could delete that one.
-    #[cold]
-    pub(super) fn must_wait_at_hole(
-        &mut self,
-        node: &Node,
-        key: PartitionKey,
-        params: &FetchParams,
-        follower: BrokerId,
-    ) -> bool {
-        let partition = self.entries.get_mut(&key).and_then(Entry::open);
-        let Some((partition, image)) = partition.zip(node.image.partition(key.topic, key.partition)) else {
-            return false;
-        };
-        let (epoch, end) = (image.leader_epoch, partition.skip_holes(params.offset));
-        let lacking = self.replication.corrupt_leaders.lacking.entry(key).or_default();
-        lacking.retain(|it| it.0 == epoch && *it != (epoch, follower, end));
-        if !partition.is_past_own_hole(params) {
-            lacking.push((epoch, follower, end));
-        }
-        let may_have =
-            |it: &Follower| !image.adding.contains(&it.id) && !lacking.contains(&(epoch, it.id, end));
-        let are_lost = !partition.isr.followers.iter().any(may_have);
-        if are_lost {
-            partition.isr.on_records_lost(end);
-        }
-        !are_lost && image.adding.contains(&follower)
-    }
-
     /// Called when a hole is found, and in every round of the scrubber.
     pub(in crate::partitions) fn maybe_resign_for_holes(
         &mut self,
@@ -114,7 +79,7 @@ impl Partitions {
         let is_needed =
             image.isr.len() <= partition.min_isr() && !partition.isr.followers.iter().any(is_blocked);
         let new = Backoff { until: now.mono, next_ms: BACKOFF_MS_MIN, waiting_since: None };
-        let backoff = leaders.backoffs.entry(key).or_insert(new);
+        let backoff = leaders.0.entry(key).or_insert(new);
         backoff.waiting_since = partition
             .isr
             .followers
@@ -136,7 +101,7 @@ impl Partitions {
             && let Some(partition) = self.get(key)
         {
             partition.has_resigned_for_hole = true;
-            self.replication.corrupt_leaders.backoffs.insert(key, next);
+            self.replication.corrupt_leaders.0.insert(key, next);
         }
     }
 }

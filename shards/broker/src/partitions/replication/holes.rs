@@ -212,7 +212,7 @@ impl Partitions {
         let (Role::Leader(epoch), end) = (partition.role, partition.log.planned_end()) else { return };
         if partition.skip_holes(offset) < end
             || partition.is_rolling_back
-            || !partition.isr.maybe_skip_hole(end)
+            || !partition.isr.maybe_skip_hole(end, None)
         {
             return;
         }
@@ -236,7 +236,14 @@ impl Partition {
         end: Offset,
         unknown_end: UnknownEnd,
     ) -> Option<FetchStep> {
-        let may_skip = end < self.log.end() && self.isr.maybe_skip_hole(end);
+        let follower = match params.by {
+            FetchedBy::Follower(it) => Some(it.id),
+            _ => None,
+        };
+        if let Some(id) = follower.filter(|_| !self.is_past_own_hole(params)) {
+            self.isr.on_fetch_at_hole(id, end);
+        }
+        let may_skip = end < self.log.end() && self.isr.maybe_skip_hole(end, follower);
         let mut step = match self.error_for_repair(params, may_skip) {
             Some(error) => FetchStep::Done(FetchResult { error, ..self.empty_result(false) }),
             None if may_skip => {
@@ -271,7 +278,7 @@ impl Partition {
     }
 
     /// Whether a fetch is that of a repairing follower which has the records, and only compares them.
-    pub(super) fn is_past_own_hole(&self, params: &FetchParams) -> bool {
+    fn is_past_own_hole(&self, params: &FetchParams) -> bool {
         matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE)
             && params.last_fetched_epoch == LeaderEpoch::NONE
             && params.offset > self.log.log_start()

@@ -43,6 +43,8 @@ pub struct Isr {
     elr: Vec<BrokerId>,
     /// Followers skip the holes before this offset.
     skip_holes_before: Offset,
+    /// The followers that have fetched from a hole in this leader epoch, each with the hole's end.
+    lacking: Vec<(BrokerId, Offset)>,
     /// The replicas that a reassignment adds.
     adding: Vec<BrokerId>,
     /// The replicas that it removes.
@@ -135,6 +137,7 @@ impl Isr {
         if image.leader != own || begins_at.is_some() {
             self.followers.clear();
             self.skip_holes_before = Offset::ZERO;
+            self.lacking.clear();
             self.epoch_start = begins_at.unwrap_or(Offset::NONE);
             self.commit(&image.isr, image.partition_epoch);
         } else if image.partition_epoch > self.partition_epoch {
@@ -230,20 +233,26 @@ impl Isr {
         self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
     }
 
-    /// Whether followers may skip the leader's hole that ends at `end`, which they need to rejoin the ISR.
-    /// They may not while an electable replica may have the records.
-    pub fn maybe_skip_hole(&mut self, end: Offset) -> bool {
-        let mut electable = self.members.iter().chain(&self.elr).filter_map(|id| self.follower(*id));
-        if electable.all(|follower| (Offset::ZERO..end).contains(&follower.end)) {
-            self.skip_holes_before = self.skip_holes_before.max(end);
+    /// A follower has shown that it lacks the records of the leader's hole that ends at `end`.
+    pub fn on_fetch_at_hole(&mut self, id: BrokerId, end: Offset) {
+        if !self.lacking.contains(&(id, end)) {
+            self.lacking.push((id, end));
         }
-        end <= self.skip_holes_before
     }
 
-    /// Every replica has shown that it lacks the records of the hole that ends at `end`, although some may be
-    /// past it.
-    pub fn on_records_lost(&mut self, end: Offset) {
-        self.skip_holes_before = self.skip_holes_before.max(end);
+    /// Whether `fetcher` may skip the leader's hole that ends at `end`, which it needs to join the ISR. It may
+    /// not while an electable replica may have the records. A replica that a reassignment adds also waits for
+    /// every other replica, since the end of the reassignment may delete that one.
+    pub fn maybe_skip_hole(&mut self, end: Offset, fetcher: Option<BrokerId>) -> bool {
+        let lacks = |it: &Follower| self.lacking.contains(&(it.id, end));
+        let mut electable = self.members.iter().chain(&self.elr).filter_map(|id| self.follower(*id));
+        let are_lacking = electable.all(|it| (Offset::ZERO..end).contains(&it.end) || lacks(it));
+        let must_wait = fetcher.is_some_and(|id| self.adding.contains(&id))
+            && !self.followers.iter().all(|it| self.adding.contains(&it.id) || lacks(it));
+        if are_lacking {
+            self.skip_holes_before = self.skip_holes_before.max(end);
+        }
+        end <= self.skip_holes_before && !must_wait
     }
 
     /// Checks that a broker may fetch as a follower. A fetch with a leader epoch may reflect an assignment

@@ -141,9 +141,6 @@ impl Partitions {
             self.settle_leader(now, node, key);
         }
         if is_in_hole {
-            if self.must_wait_at_hole(node, key, params, replica.id) {
-                return Some(FetchResult::error(ErrorCode::KafkaStorageError));
-            }
             self.maybe_append_behind_hole(now, key, params.offset);
         }
         result
