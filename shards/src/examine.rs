@@ -74,7 +74,8 @@ pub fn examine(
     }
     let found = Layers::of_image(&config, &image).unsupported;
     errors.extend(unsupported::error(&found, Verdict::StopStart, config.node.id));
-    for it in found.iter().filter(|it| it.verdict == Verdict::Warn) {
+    // The listeners of `config` are placeholders, so a conflict with them means nothing.
+    for it in found.iter().filter(|it| it.verdict == Verdict::Warn && it.key != "listeners") {
         messages.push(format!("dynamic config {} is ignored: {}", it.key.escape_debug(), it.why));
     }
     Examined { image, errors, messages }

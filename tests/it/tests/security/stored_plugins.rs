@@ -75,6 +75,15 @@ fn any_other_dynamic_class_is_named_in_a_warning() {
 }
 
 #[test]
+fn the_takeover_check_does_not_guess_the_security_protocols_of_the_file() {
+    let mut node = Node::up("stored-protocols", &[]);
+    node.stop();
+    store(&node, "1", "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT");
+    let (code, report) = takeover(&node);
+    assert!(code == Some(0) && !report.contains("is ignored"), "{report}");
+}
+
+#[test]
 fn a_running_broker_stops_when_a_class_that_decides_access_arrives() {
     let mut controller = Node::up("stored-controller", &[]);
     let voters = format!("1@{}", controller.controller());
