@@ -14,7 +14,7 @@ use crate::log::{self, Field};
 static OBSERVER: OnceLock<Observer> = OnceLock::new();
 
 /// The system calls in which a thread may wait for a disk. Their first argument is a descriptor.
-const FILE_CALLS: [(libc::c_long, &str); 12] = [
+const FILE_CALLS: [(libc::c_long, &str); 11] = [
     (libc::SYS_read, "read"),
     (libc::SYS_write, "write"),
     (libc::SYS_pread64, "pread"),
@@ -23,7 +23,6 @@ const FILE_CALLS: [(libc::c_long, &str); 12] = [
     (libc::SYS_fdatasync, "fdatasync"),
     (libc::SYS_fsync, "fsync"),
     (libc::SYS_syncfs, "syncfs"),
-    (libc::SYS_sync_file_range, "sync_file_range"),
     (libc::SYS_fallocate, "fallocate"),
     (libc::SYS_ftruncate, "ftruncate"),
     (libc::SYS_getdents64, "getdents"),
