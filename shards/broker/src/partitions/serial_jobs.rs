@@ -25,16 +25,6 @@ impl SerialJobs {
         Self { queue, by_dir: BTreeMap::new() }
     }
 
-    /// Queues a job that names no log dir.
-    pub fn add(
-        &mut self,
-        token: Token,
-        job: impl FnOnce(&dyn Disk) -> JobResult + Send + 'static,
-        effects: &mut Effects,
-    ) {
-        self.add_to(None, token, job, effects);
-    }
-
     /// Queues a job. Its result must carry `token`.
     pub fn add_to(
         &mut self,

@@ -126,6 +126,22 @@ fn truncation_completes_despite_concurrent_events() {
 }
 
 #[test]
+fn a_truncation_does_not_wait_for_one_in_another_log_dir() {
+    let mut pair = Pair::of([Shape::with(&[]), Shape { shards: 1, dirs: vec![0, 1], ..Shape::with(&[]) }], 2);
+    for (leader, epoch) in [(1, 6), (2, 7), (1, 8)] {
+        pair.disconnect();
+        pair.apply(&[0, 1].map(|index| partition_in(epoch, 1, index, &[1, 2], &[leader], leader)));
+        for index in [0, 1] {
+            let rig = if leader == 1 { &mut pair.one } else { &mut pair.two };
+            send(rig, index, 1, of(epoch.into()), &["v"]);
+        }
+    }
+    pair.two.hold().jobs = true;
+    pair.pass(100);
+    assert_eq!(pair.two.running().held_jobs(), 2);
+}
+
+#[test]
 fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
     let mut pair = diverge(Pair::of([Shape::with(&[]), Shape { dirs: vec![0, 1], ..Shape::with(&[]) }], 1));
     // At this metadata version a move needs no acknowledgement from the controller.

@@ -196,7 +196,7 @@ impl Partitions {
                 };
                 JobResult::Truncated(token, io_result(opened).map(|(loaded, _)| Box::new(loaded)))
             };
-            self.replication.truncations.add(token, job, effects);
+            self.replication.truncations.add_to(self.dir_of_log(key), token, job, effects);
         }
     }
 
