@@ -130,10 +130,12 @@ impl Gather {
         self.rows.len() as u32 - 1
     }
 
-    /// Stores a result. Returns whether the gather is complete.
+    /// Stores a result. Returns whether the gather is complete. The first result counts, since a shard that
+    /// was stuck may still acknowledge a batch for a partition that has moved.
     pub fn fill(&mut self, row: u32, result: ShardResponse) -> bool {
         let Some(row) = self.rows.get_mut(row as usize) else { return self.missing == 0 };
-        if row.result.replace(result).is_none() {
+        if row.result.is_none() {
+            row.result = Some(result);
             self.missing -= 1;
         }
         self.missing == 0

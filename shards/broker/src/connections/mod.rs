@@ -187,6 +187,12 @@ impl Connections {
             .is_some_and(|connection| connection.should_respond(request.sequence))
     }
 
+    /// False once the client has left, and while that could go unnoticed.
+    #[must_use]
+    pub fn is_read(&self, conn: ConnId) -> bool {
+        self.connections.get(&conn).is_some_and(|it| it.state == State::Open { is_read: true })
+    }
+
     /// The requests that have started and are not complete.
     pub fn unanswered(&self) -> impl Iterator<Item = RequestRef> {
         self.connections.iter().flat_map(|(conn, connection)| {

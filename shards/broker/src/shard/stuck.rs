@@ -6,25 +6,28 @@
 //! - the kept requests reach their shard in order;
 //! - a client cannot make them, or the channel to a stuck shard, grow by retrying.
 
-use std::collections::VecDeque;
-
 use protocol::{ErrorCode, Mono, Now};
 
 use super::Shard;
 use crate::coordinators::Coordinators;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::SessionTransfer;
-use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::ids::{CoreId, PartitionKey, RequesterKind};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::share::{ShareMessage, ShareResponse};
 
 /// Twice the longest default request timeout of the common clients, so they have given up by then.
 const WAIT_MS_MAX: i64 = 120_000;
+const EXPIRY_INTERVAL_MS: i64 = 1_000;
 
-/// The requests that wait for stuck shards, oldest first.
+/// The requests that wait for stuck shards.
 #[derive(Default)]
-pub(super) struct Postponed(VecDeque<PostponedRequest>);
+pub(super) struct Postponed {
+    /// Oldest first.
+    requests: Vec<PostponedRequest>,
+    next_expiry: Mono,
+}
 
 struct PostponedRequest {
     to: CoreId,
@@ -43,25 +46,15 @@ impl Shard {
         if shard != self.node.core {
             self.node.send(shard, Mesh::BatchesRejected(self.partitions.take_rejected(shard)));
         }
-        for request in std::mem::take(&mut self.postponed.0) {
-            if request.to == shard {
-                self.node.send(shard, request.message);
-            } else {
-                self.postponed.0.push_back(request);
-            }
+        for request in self.postponed.requests.extract_if(.., |request| request.to == shard) {
+            self.node.send(shard, request.message);
         }
     }
 
     /// A shard has become stuck, or the metadata has changed while one is.
     #[cold]
     pub(super) fn release_from_stuck_shards(&mut self, now: Now, effects: &mut Effects) {
-        for request in std::mem::take(&mut self.postponed.0) {
-            if self.node.is_abandoned(request.key) {
-                self.reject(now, request.to, request.message, effects);
-            } else {
-                self.postponed.0.push_back(request);
-            }
-        }
+        self.reject_postponed(now, effects, |shard, request| shard.node.is_abandoned(request.key));
         self.partitions.responses.extend(self.coordinator_requests.fail_abandoned(&self.node));
         let (requests, mut turn) = self.requests(now, effects);
         requests.release_from_stuck_shards(&mut turn);
@@ -83,15 +76,39 @@ impl Shard {
         let Some(key) = key.filter(|key| !self.node.is_abandoned(*key)) else {
             return self.reject(now, to, message, effects);
         };
-        while let Some(expired) = self.postponed.0.pop_front_if(|request| request.until <= now.mono) {
-            self.reject(now, expired.to, expired.message, effects);
+        if self.postponed.next_expiry <= now.mono {
+            self.postponed.next_expiry = now.mono.after_ms(EXPIRY_INTERVAL_MS);
+            self.reject_postponed(now, effects, |shard, it| it.until <= now.mono && !shard.is_awaited(it));
         }
-        self.postponed.0.push_back(PostponedRequest {
+        self.postponed.requests.push(PostponedRequest {
             to,
             key,
             until: now.mono.after_ms(WAIT_MS_MAX),
             message,
         });
+    }
+
+    /// Whether the request's client is still connected. If its Produce were rejected, the later ones would
+    /// overtake the retry.
+    fn is_awaited(&mut self, request: &PostponedRequest) -> bool {
+        let Mesh::PartitionRequest { requester, .. } = &request.message else { return false };
+        let RequesterKind::Client { conn, .. } = requester.kind else { return false };
+        self.requests.connections().is_read(conn)
+    }
+
+    fn reject_postponed(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+        is_over: impl Fn(&mut Self, &PostponedRequest) -> bool,
+    ) {
+        for request in std::mem::take(&mut self.postponed.requests) {
+            if is_over(self, &request) {
+                self.reject(now, request.to, request.message, effects);
+            } else {
+                self.postponed.requests.push(request);
+            }
+        }
     }
 
     /// Responds to a request in the place of the stuck shard `to`. Any other message waits in the channel.

@@ -13,6 +13,7 @@ use sim::rig::records::{broker, partition_in, uuid};
 
 use crate::connection_moves::{fetch, node, owner, send};
 use crate::disk_faults::fetch_from;
+use crate::quotas::record;
 
 const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower as i16;
 
@@ -66,14 +67,38 @@ fn produces_for_a_stuck_shard_fail_once_their_partition_has_another_leader() {
 }
 
 #[test]
-fn retries_for_a_shard_that_stays_stuck_do_not_pile_up() {
+fn late_acknowledgement_does_not_replace_the_error_of_a_partition_that_has_moved() {
+    let (mut rig, conn) = node(&[]);
+    let (stuck, slow) = (owner(&rig, 0), owner(&rig, 2));
+    let mut request = record(10);
+    let batches = &mut request.topic_data[0].partition_data;
+    batches.push(batches[0].clone());
+    batches[1].index = 2;
+    rig.hold().appends = true;
+    let sent = rig.send_over(conn, 9, &request);
+    rig.freeze(stuck, 10_000);
+    rig.freeze(slow, 20_000);
+    rig.release();
+    set_stuck(&mut rig, true);
+    elect_other(&mut rig, 1, 0);
+    rig.pass(21_000);
+    let response = rig.take_response(sent).expect("both shards run again");
+    let codes: Vec<i16> = response.responses[0].partition_responses.iter().map(|it| it.error_code).collect();
+    assert_eq!(codes, [NOT_LEADER, 0]);
+}
+
+#[test]
+fn produces_for_a_shard_that_stays_stuck_expire_only_if_their_client_has_left() {
     let (mut rig, conn) = node(&[]);
     set_stuck(&mut rig, true);
-    let given_up = send(&mut rig, conn, 0);
+    let closed = rig.connect(owner(&rig, 1), PLAIN);
+    let given_up = send(&mut rig, closed, 0);
+    rig.hang_up(given_up);
+    let first = send(&mut rig, conn, 0);
     rig.pass(120_000);
-    let retry = send(&mut rig, conn, 0);
+    let second = send(&mut rig, conn, 0);
     set_stuck(&mut rig, false);
-    assert_eq!([given_up, retry].map(|sent| outcome(&mut rig, sent)), [Some((NOT_LEADER, -1)), Some((0, 0))]);
+    assert_eq!([first, second].map(|sent| outcome(&mut rig, sent)), [Some((0, 0)), Some((0, 1))]);
 }
 
 #[test]
