@@ -15,9 +15,11 @@ use crate::clients::KEPT;
 use crate::plan::{Fault, FaultKind, FaultProfile, Plan, Reach, Target};
 use crate::simulation::{self, Simulation};
 
-const COMBINED: (i32, i32, i32) = (3, 0, 3);
-const DEDICATED: (i32, i32, i32) = (3, 3, 6);
-const ONE_CONTROLLER: (i32, i32, i32) = (1, 1, 4);
+type Layout = (i32, i32, i32);
+
+const COMBINED: Layout = (3, 0, 3);
+const DEDICATED: Layout = (3, 3, 6);
+const ONE_CONTROLLER: Layout = (1, 1, 4);
 const FREEZE: FaultKind = FaultKind::Freeze(None);
 const TOLERATED_PAUSE_MS: u64 = 500;
 
@@ -124,15 +126,19 @@ fn check(count: u64, run: impl Fn(u64) + Sync) {
     assert!(failed.is_empty(), "seeds that fail: {failed:?}");
 }
 
+/// Runs every scenario with one seed, so that the default tier misses none.
+fn check_each<T: Copy + Sync>(scenarios: &[T], run: impl Fn(u64, T) + Sync) {
+    check(1, |seed| scenarios.iter().for_each(|scenario| run(seed, *scenario)));
+}
+
 #[test]
 fn seeded_frozen_or_cut_off_nodes_are_replaced_in_time() {
-    check(2, |seed| {
+    let scenarios = [FREEZE, one_way(true), one_way(false)].map(|fault| [(fault, true), (fault, false)]);
+    check_each(scenarios.as_flattened(), |seed, (fault, is_controller)| {
         let mut scene = Scene::new(seed, COMBINED, 3, &[]);
-        let is_controller = seed.is_multiple_of(2);
         let controller = scene.simulation.on(|cluster| cluster.audit.controller()).expect("one is elected");
         let victim = BrokerId((controller as i32 + i32::from(!is_controller)) % 3);
         let (since, leaders) = (scene.now(), [0, 1, 2].map(|index| scene.partition(index).leader));
-        let fault = [FREEZE, one_way(true), one_way(false)][seed as usize % 3];
         let is_frozen = matches!(fault, FaultKind::Freeze(_));
         scene.inflict(node(victim), fault, 3_200);
         scene.simulation.pass(3_100);
@@ -165,10 +171,10 @@ fn seeded_brokers_leave_a_frozen_controller_without_being_fenced() {
     });
 }
 
-fn check_stuttering_broker(seed: u64) {
-    let mut scene = Scene::new(seed, [ONE_CONTROLLER, COMBINED][seed as usize / 2 % 2], 1, &[]);
-    // The preferred leader, or a follower.
-    let victim = scene.partition(0).replicas[seed as usize % 2];
+/// The replica at `position` stutters: the preferred leader, or a follower.
+fn check_stuttering_broker(seed: u64, (layout, position): (Layout, usize)) {
+    let mut scene = Scene::new(seed, layout, 1, &[]);
+    let victim = scene.partition(0).replicas[position];
     scene.stutter(node(victim), 5_000);
     let since = scene.now();
     scene.stutter(node(victim), 2_000);
@@ -182,12 +188,15 @@ fn check_stuttering_broker(seed: u64) {
 
 #[test]
 fn seeded_stuttering_brokers_stay_out_of_the_isr_until_they_are_well() {
-    check(1, check_stuttering_broker);
+    check_each(
+        &[(ONE_CONTROLLER, 0), (ONE_CONTROLLER, 1), (COMBINED, 0), (COMBINED, 1)],
+        check_stuttering_broker,
+    );
 }
 
 #[test]
 fn a_stuttering_follower_that_catches_up_only_after_some_pauses_stays_on_probation() {
-    check_stuttering_broker(78_115_280_673_055);
+    check_stuttering_broker(78_115_280_673_055, (COMBINED, 1));
 }
 
 #[test]
@@ -232,8 +241,8 @@ fn seeded_isrs_keep_their_minimum_size_despite_slow_brokers() {
 
 #[test]
 fn seeded_short_pauses_and_faults_of_all_nodes_change_no_partition() {
-    check(1, |seed| {
-        let mut scene = Scene::new(seed, [COMBINED, ONE_CONTROLLER][seed as usize % 2], 1, &[]);
+    check_each(&[COMBINED, ONE_CONTROLLER], |seed, layout| {
+        let mut scene = Scene::new(seed, layout, 1, &[]);
         let before = scene.epochs();
         let single = (0..3).map(|number| (Target::Node(number), TOLERATED_PAUSE_MS));
         for (target, ms) in single.chain([700, 2_000, 20_000].map(|ms| (Target::All, ms))) {
@@ -256,10 +265,9 @@ fn seeded_short_pauses_and_faults_of_all_nodes_change_no_partition() {
 
 #[test]
 fn seeded_slow_syncs_of_the_metadata_log_change_no_partition() {
-    check(1, |seed| {
+    check_each(&[900, 1_600, 2_600], |seed, latency_ms| {
         let mut scene = Scene::new(seed, COMBINED, 0, &[]);
         let before = scene.epochs();
-        let latency_ms = [900, 1_600, 2_600][seed as usize % 3];
         for numbers in [0..1, 1..2, 2..3, 0..3] {
             scene.simulation.on(|cluster| {
                 let (latency, until) = (latency_ms * MS, cluster.queue.now() + 2 * latency_ms * MS);
