@@ -13,7 +13,7 @@ use std::io;
 use std::path::Path;
 
 use metadata::controller;
-use protocol::{Now, Offset};
+use protocol::Now;
 use raft::snapshot::{self, SnapshotFile};
 use raft::{RaftEffect, SnapshotId};
 use storage::jobs::open::OpenRules;
@@ -49,7 +49,7 @@ impl Quorum {
             config: self.identity.metadata_log.clone(),
             now: now.wall,
             clean: true,
-            recovery_point: running.snapshots.last().map_or(Offset::ZERO, |file| file.id.end),
+            recovery_point: running.snapshots.newest_end(),
             log_start: Some(running.log.log_start()),
             holes_above_recovery_point: true,
             is_replicated: false,
@@ -100,8 +100,7 @@ impl Quorum {
                 );
                 running.replay.load(*image);
                 running.last_timestamp = file.last_log_timestamp;
-                running.snapshots = vec![file];
-                running.snapshots_read += 1;
+                running.snapshots.on_fetched(file);
             }
             Ok(RaftWorkResult::BadSnapshot(why)) => return effects.push(Effect::Fatal(why.into())),
             // The next start finds the log as after a crash.

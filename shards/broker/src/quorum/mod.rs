@@ -39,8 +39,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::controller::{self, Controller};
 use metadata::replay::Replay;
+use protocol::logging::Window;
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Mono, Now, Offset, Rng, Timestamp};
-use raft::snapshot::{Policy, SnapshotFile};
 use raft::{
     Fault, LeaderAndEpoch, ProposeError, Proposed, Raft, RaftEffect, RaftEffects, RaftEvent, RequestToken,
     RoleName, SyncToken,
@@ -68,7 +68,7 @@ use crate::peers::links::Links;
 use crate::report::{RaftCounts, Report, ReportRequest};
 
 /// The rate limit on log messages that remote nodes can trigger: a count per window.
-const FAULT_LOGS_COUNT_MAX: u32 = 10;
+const FAULT_LOGS_COUNT_MAX: u64 = 10;
 const FAULT_LOGS_WINDOW_MS: i64 = 60_000;
 
 /// The destination of a controller response.
@@ -131,15 +131,7 @@ struct Running {
     sync: Option<SyncToken>,
     /// A sync that lacked a file descriptor, and its retry time.
     late_sync: Option<(Mono, SyncToken, SyncPlan)>,
-    policy: Policy,
-    snapshotting: bool,
-    is_snapshot_due: bool,
-    /// Oldest first.
-    snapshots: Vec<SnapshotFile>,
-    /// The time and size of the last snapshot written in this run.
-    snapshot: Option<(Timestamp, u64)>,
-    /// The count of snapshots loaded in this run.
-    snapshots_read: u64,
+    snapshots: snapshots::Snapshots,
     /// The count of new leaders observed in this run.
     leaders_seen: u64,
     retention_at: Mono,
@@ -184,24 +176,6 @@ impl Running {
     }
 }
 
-/// Rate-limits the log messages that remote nodes can trigger.
-#[derive(Default)]
-struct FaultLogLimiter {
-    since: Mono,
-    count: u32,
-}
-
-impl FaultLogLimiter {
-    /// Counts a message and returns whether it may be logged.
-    fn allows(&mut self, now: Mono) -> bool {
-        if now >= self.since.after_ms(FAULT_LOGS_WINDOW_MS) {
-            *self = Self { since: now, count: 0 };
-        }
-        self.count = self.count.saturating_add(1);
-        self.count <= FAULT_LOGS_COUNT_MAX
-    }
-}
-
 /// The state machine of the quorum's core.
 pub struct Quorum {
     node: Node,
@@ -226,7 +200,8 @@ pub struct Quorum {
     /// A blocking effect has found the disk full. Meanwhile Raft gets no requests or ticks, or its effects
     /// would pile up.
     is_full: bool,
-    fault_log_limiter: FaultLogLimiter,
+    /// Rate-limits the log messages that remote nodes can trigger.
+    fault_logs: Window,
     calls: Map<Token, calls::Call>,
     counts: RaftCounts,
     lifecycle: Option<Lifecycle>,
@@ -270,7 +245,7 @@ impl Quorum {
             stopping: false,
             closing: false,
             is_full: false,
-            fault_log_limiter: FaultLogLimiter::default(),
+            fault_logs: Window::default(),
             calls: Map::default(),
             counts: RaftCounts::default(),
             registration: registration::Registration::default(),
@@ -413,7 +388,7 @@ impl Quorum {
                     Fault::InconsistentLeader { .. } => Level::Warn,
                     _ => Level::Error,
                 };
-                if !self.fault_log_limiter.allows(now.mono) {
+                if self.fault_logs.admit(now.mono, FAULT_LOGS_WINDOW_MS, FAULT_LOGS_COUNT_MAX).is_none() {
                     return;
                 }
                 if fault

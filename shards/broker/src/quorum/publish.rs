@@ -94,7 +94,7 @@ impl Quorum {
             }
         }
         running.replay.set_kraft_version(running.raft.voters_at(end).0);
-        running.is_snapshot_due |= running.policy.note_committed(now, bytes) && !running.snapshotting;
+        running.snapshots.on_committed(now, bytes);
         if let Some((image, delta)) = running.replay.publish() {
             self.publish_from_log(now, image, delta, effects);
         }
@@ -113,7 +113,7 @@ impl Quorum {
             .uncommitted
             .take_if(|log| has_credentials && (has_caught_up || log.end <= end));
         running.control(now, controller::Event::Committed { end }, &mut self.controller_effects);
-        if running.is_snapshot_due {
+        if running.snapshots.is_due() {
             self.snapshot(now, end, effects);
         }
         self.maybe_register(now, effects);

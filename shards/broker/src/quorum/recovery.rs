@@ -18,7 +18,7 @@ use storage::{Disk, Log};
 
 use super::dynamic_configs::LEADER_WAIT_MS;
 use super::log::{self, Reserve};
-use super::snapshots::RETENTION_CHECK_MS;
+use super::snapshots::{RETENTION_CHECK_MS, Snapshots};
 use super::{Quorum, Running, UnappliedBatch, job, store};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::io::io_result;
@@ -241,12 +241,11 @@ impl Quorum {
             is_syncing: false,
             sync: None,
             late_sync: None,
-            policy: Policy::new(self.identity.snapshot_bytes_max, self.identity.snapshot_interval_ms, now),
-            snapshotting: false,
-            is_snapshot_due: false,
-            snapshots,
-            snapshot: None,
-            snapshots_read: u64::from(found.newest.is_some()),
+            snapshots: Snapshots::new(
+                Policy::new(self.identity.snapshot_bytes_max, self.identity.snapshot_interval_ms, now),
+                snapshots,
+                found.newest.is_some(),
+            ),
             leaders_seen: 0,
             retention_at: now.mono.after_ms(RETENTION_CHECK_MS),
             removals: Vec::new(),

@@ -6,8 +6,8 @@
 use std::io;
 
 use bytes::Bytes;
-use protocol::{Now, Offset};
-use raft::snapshot::{SnapshotFile, retain_from};
+use protocol::{Now, Offset, Timestamp};
+use raft::snapshot::{Policy, SnapshotFile, retain_from};
 use raft::{RaftEvent, SnapshotId};
 use storage::{Disk, OpenMode, names};
 
@@ -22,15 +22,62 @@ use crate::messages::quorum::QuorumJobResult;
 /// The interval of the retention check, as in Kafka.
 pub(super) const RETENTION_CHECK_MS: i64 = 60_000;
 
+pub(super) struct Snapshots {
+    policy: Policy,
+    state: State,
+    /// Oldest first.
+    files: Vec<SnapshotFile>,
+    /// The time and size of the last snapshot written in this run.
+    pub last_written: Option<(Timestamp, u64)>,
+    /// The count of snapshots loaded in this run.
+    pub loaded_count: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Idle,
+    Due,
+    Writing,
+}
+
+impl Snapshots {
+    pub fn new(policy: Policy, files: Vec<SnapshotFile>, has_loaded: bool) -> Self {
+        Self { policy, state: State::Idle, files, last_written: None, loaded_count: u64::from(has_loaded) }
+    }
+
+    pub fn on_committed(&mut self, now: Now, bytes: u64) {
+        if self.policy.note_committed(now, bytes) && self.state == State::Idle {
+            self.state = State::Due;
+        }
+    }
+
+    /// The leader's snapshot has replaced the log and all other snapshots.
+    pub fn on_fetched(&mut self, file: SnapshotFile) {
+        self.files = vec![file];
+        self.loaded_count += 1;
+    }
+
+    pub fn is_due(&self) -> bool {
+        self.state == State::Due
+    }
+
+    pub fn newest_end(&self) -> Offset {
+        self.files.last().map_or(Offset::ZERO, |file| file.id.end)
+    }
+}
+
 impl Quorum {
     /// Starts a snapshot of the current image, which covers the offsets before `end`.
     pub(super) fn snapshot(&mut self, now: Now, end: Offset, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         let Some(id) = running.raft.snapshot_id(end) else { return };
-        if running.replay.in_transaction() || running.snapshotting || running.log.end() < end {
+        if running.replay.in_transaction()
+            || running.snapshots.state == State::Writing
+            || running.log.end() < end
+        {
             return;
         }
-        (running.snapshotting, running.is_snapshot_due) = (true, false);
+        running.snapshots.state = State::Writing;
         // Recovery assumes that the log is synced up to a snapshot's end, but other voters may have committed
         // it without this node.
         let is_alone = running.raft.voters().is_only(self.identity.raft.key());
@@ -67,15 +114,15 @@ impl Quorum {
         effects: &mut Effects,
     ) {
         if let Some(running) = &mut self.running {
-            running.snapshotting = false;
+            running.snapshots.state = State::Idle;
         }
         match result {
             Ok(file) => {
                 effects.log(Level::Info, "wrote a metadata snapshot", vec![("end", id.end.to_string())]);
                 if let Some(running) = &mut self.running {
-                    running.snapshots.retain(|known| known.id != id);
-                    running.snapshots.push(file);
-                    running.snapshot = Some((now.wall, file.size));
+                    running.snapshots.files.retain(|known| known.id != id);
+                    running.snapshots.files.push(file);
+                    running.snapshots.last_written = Some((now.wall, file.size));
                 }
                 self.raft_event(now, RaftEvent::SnapshotFrozen { id, size: file.size }, effects);
                 self.retain(now, effects);
@@ -97,7 +144,7 @@ impl Quorum {
         let settings = self.identity.config.settings();
         let keep = retain_from(
             now,
-            &running.snapshots,
+            &running.snapshots.files,
             running.log.size_bytes(),
             settings.read("metadata.max.retention.bytes"),
             settings.read("metadata.max.retention.ms"),
@@ -110,7 +157,7 @@ impl Quorum {
     /// Deletes the snapshots and segments before a snapshot.
     pub(super) fn delete_prefix(&mut self, now: Now, snapshot: SnapshotId, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
-        running.snapshots.retain(|file| file.id.end >= snapshot.end);
+        running.snapshots.files.retain(|file| file.id.end >= snapshot.end);
         // A snapshot covers only committed records, so its end is not above the high watermark.
         let _ = running.log.delete_records(snapshot.end);
         running.log.delete_old_segments(now);
