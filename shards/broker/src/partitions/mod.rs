@@ -9,6 +9,7 @@
 //! requests: `partition` and `writes` append, `reads` and `search` read, and `transactions` holds what waits
 //! for a coordinator.
 
+mod assignment;
 mod check;
 mod config;
 mod events;
@@ -409,8 +410,10 @@ impl Partitions {
             Step::CorruptionScan(stopped, scan) => {
                 let token =
                     self.begin(node, key, Operation::CorruptionScan(requester, stopped, scan.segment));
-                let replicated =
-                    self.get(key).filter(|it| it.replica_count > 1).map(|it| it.log.dir().to_owned());
+                let replicated = self
+                    .get(key)
+                    .filter(|it| it.assignment.replica_count > 1)
+                    .map(|it| it.log.dir().to_owned());
                 effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
                     let found = perform::scan_corruption(disk, &scan);
                     let marked = match (&found, &replicated) {

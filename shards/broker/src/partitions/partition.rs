@@ -31,6 +31,7 @@ use crate::messages::io::IoResult;
 use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
 use crate::metrics::TopicSlot;
 
+use super::assignment::Assignment;
 use super::maintenance::ScheduleState;
 use super::maintenance::cleaner::CleanerState;
 use super::maintenance::idle::IdleState;
@@ -103,19 +104,11 @@ pub struct Partition {
     pub role: Role,
     /// The ISR and the progress of the followers.
     pub isr: Isr,
-    /// Whether replicas are being added or removed.
-    pub is_reassigned: bool,
-    /// How many of its replicas a reassignment is adding.
-    pub adding_count: i32,
-    /// Whether the topic's configs throttle this replica in its current role.
-    pub is_throttled: bool,
+    pub assignment: Assignment,
     /// A write has failed, and no probe of its log dir has succeeded since (`unwritable`).
     pub(super) is_unwritable: bool,
     pub(super) following: Following,
     pub(super) deletions: Vec<Deletion>,
-    /// The number of assigned replicas.
-    pub replica_count: i32,
-    pub(super) min_isr_max: i32,
     pub(super) retention: RetentionState,
     pub(super) tiered_retention: TieredRetentionState,
     pub(super) cleaner: CleanerState,
@@ -166,14 +159,10 @@ impl Partition {
             config,
             role: Role::Follower(BrokerId::NONE, LeaderEpoch::NONE),
             isr: Isr::default(),
-            is_reassigned: false,
-            adding_count: 0,
-            is_throttled: false,
+            assignment: Assignment::SOLE_REPLICA,
             is_unwritable: false,
             following: Following::default(),
             deletions: Vec::new(),
-            replica_count: 1,
-            min_isr_max: 1,
             retention: RetentionState::default(),
             tiered_retention: TieredRetentionState::default(),
             cleaner: CleanerState::default(),
@@ -357,7 +346,7 @@ impl Partition {
 
     /// The effective `min.insync.replicas`.
     pub(super) fn min_isr(&self) -> usize {
-        self.config.min_insync_replicas.min(self.min_isr_max) as usize
+        self.config.min_insync_replicas.min(self.assignment.min_isr_max) as usize
     }
 
     pub(super) fn is_under_min_isr(&self) -> bool {

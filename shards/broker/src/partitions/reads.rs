@@ -256,7 +256,7 @@ impl Partition {
             if is_awaited {
                 (result.readiness, result.idle) = (Readiness::Urgent, None);
             }
-            result.is_throttled = self.is_throttled;
+            result.is_throttled = self.assignment.is_throttled;
         }
         if i64::from(found) < i64::from(params.watch_below)
             && result.readiness != Readiness::Urgent

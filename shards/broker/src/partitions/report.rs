@@ -72,9 +72,9 @@ fn of(partition: &Partition) -> PartitionReport {
         retention_bytes: log.config().retention_bytes,
         is_led: matches!(partition.role, Role::Leader(_)),
         is_offline: partition.role == Role::Offline,
-        replicas: partition.replica_count - partition.adding_count,
+        replicas: partition.assignment.replica_count - partition.assignment.adding_count,
         isr: partition.isr.members.len() as i32,
-        is_reassigned: partition.is_reassigned,
+        is_reassigned: partition.assignment.is_reassigned,
         lag: partition.followed().map(|(leader, _)| {
             (leader.0, partition.following.leader_hw.0.saturating_sub(log.end().0).max(0))
         }),

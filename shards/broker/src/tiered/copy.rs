@@ -173,7 +173,7 @@ impl Copier {
         let closed =
             partition.log.closed_segment(from).filter(|closed| is_due(partition, closed, turn.now.wall));
         let Some(closed) = closed else { return Step::Idle };
-        if partition.replica_count > 1 {
+        if partition.assignment.replica_count > 1 {
             let holes = partition.hole_bounds(&closed);
             let is_irreparable =
                 self.irreparable.as_ref().is_some_and(|it| it.0 == closed.file && it.1 == holes);

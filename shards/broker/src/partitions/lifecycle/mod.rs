@@ -27,7 +27,6 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use metadata::config::topic::is_throttled;
 use metadata::delta::TopicChange;
 use metadata::topics::{self, directory};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Now, PartitionIndex};
@@ -41,11 +40,11 @@ use crate::messages::partition::{PartitionChange, ShardResponse};
 use crate::node::Node;
 use crate::node::found::FoundDir;
 use crate::partitions::Partitions;
+use crate::partitions::assignment::Assignment;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::{Partition, Role};
-use crate::partitions::replication::isr::min_isr_max;
 use deleted::Deleted;
 
 /// The state of opening, closing and deleting a shard's logs.
@@ -165,7 +164,7 @@ impl Partitions {
                     let was_tiered = partition.log.config().tiering.is_some();
                     partition.log.set_config(super::log_config(&entry, node));
                     let is_switched = was_tiered != partition.log.config().tiering.is_some();
-                    if partition.replica_count > 1 && is_wanted(node, key) {
+                    if partition.assignment.replica_count > 1 && is_wanted(node, key) {
                         // `min.insync.replicas` or the throttled replicas may have changed.
                         self.apply_role(now, node, key, effects);
                     }
@@ -285,10 +284,6 @@ impl Partitions {
             return self.check_writable(now, node, key, effects);
         };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
-        partition.replica_count = image.replicas.len() as i32;
-        partition.min_isr_max = min_isr_max(&image) as i32;
-        partition.adding_count = image.adding.len() as i32;
-        partition.is_reassigned = !image.adding.is_empty() || !image.removing.is_empty();
         let role = if node.dirs.is_failed(partition.dir) {
             Role::Offline
         } else if image.leader == self.identity.id {
@@ -301,11 +296,7 @@ impl Partitions {
             self.in_doubt.push(key);
         }
         let (own, leads) = (self.identity.id, matches!(role, Role::Leader(_)));
-        let throttled = match leads {
-            true => &partition.config.leader_replication_throttled_replicas,
-            false => &partition.config.follower_replication_throttled_replicas,
-        };
-        partition.is_throttled = is_throttled(throttled, key.partition.0, own.0);
+        partition.assignment = Assignment::new(&image, &partition.config, key.partition, own, leads);
         if partition.isr.pending().is_some_and(|pending| pending.partition_epoch < image.partition_epoch) {
             partition.log_isr_change(node, &image.isr, effects);
         }
@@ -315,7 +306,7 @@ impl Partitions {
             &image,
             (leads && !is_same).then(|| partition.log.planned_end()),
         );
-        if partition.replica_count > 1 {
+        if partition.assignment.replica_count > 1 {
             partition.log.allow_rewinds();
         }
         let has_followed = partition.followed().is_some();

@@ -226,7 +226,7 @@ impl Scrubber {
                 let message = "found corrupt batches; fetches of these offsets fail";
                 node.log_limiter
                     .log(now.mono, effects, Level::Error, message, || hole_fields(partition, &hole));
-                (partition.replica_count > 1).then_some(hole)
+                (partition.assignment.replica_count > 1).then_some(hole)
             }
         }
     }

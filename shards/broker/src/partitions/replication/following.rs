@@ -143,7 +143,7 @@ impl Partitions {
             return Readiness::Paused;
         };
         let is_in_sync = partition.isr.members.contains(&node.identity.id);
-        if partition.is_throttled
+        if partition.assignment.is_throttled
             && !is_in_sync
             && (partition.log.end() < partition.following.leader_hw
                 || partition.following.verified_end.is_some())
@@ -340,10 +340,12 @@ impl Partitions {
         self.page_cache.pass(size);
         node.metrics.replication.bytes_in += size;
         let image = || node.image.partition(key.topic, key.partition);
-        if partition.is_reassigned && image().is_some_and(|image| image.adding.contains(&node.identity.id)) {
+        if partition.assignment.is_reassigned
+            && image().is_some_and(|image| image.adding.contains(&node.identity.id))
+        {
             node.metrics.replication.reassignment_bytes_in += size;
         }
-        if partition.is_throttled {
+        if partition.assignment.is_throttled {
             self.replication.throttles.record(now.mono, Side::Follower, size);
         }
         let planned = partition.plan_replicated(now, records, &mut self.spare);

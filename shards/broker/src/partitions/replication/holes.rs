@@ -65,7 +65,7 @@ impl Partitions {
     ) -> Result<(), ReplicationFailure> {
         let partition = self.entries.get_mut(&key).and_then(Entry::open).ok_or(ReplicationFailure::Retry)?;
         let records = entry.records.as_deref().unwrap_or_default();
-        if partition.is_throttled {
+        if partition.assignment.is_throttled {
             self.replication.throttles.record(now.mono, Side::Follower, records.len() as u64);
         }
         if !self.moves.is_moving(key)

@@ -130,7 +130,7 @@ impl Partitions {
             }
             partition.advance(&mut self.responses);
         }
-        let is_withheld = partition.is_throttled
+        let is_withheld = partition.assignment.is_throttled
             && params.offset < partition.log.end()
             && !partition.isr.members.contains(&replica.id)
             && !partition.isr.is_draining(replica.id, now.mono)

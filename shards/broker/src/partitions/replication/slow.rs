@@ -115,7 +115,7 @@ impl SlowReplicas {
 
     #[inline]
     pub(in crate::partitions) fn on_write(&mut self, now: Mono, node: &mut Node, partition: &mut Partition) {
-        if self.is_enabled && partition.replica_count > 2 && !partition.isr.awaits_sample {
+        if self.is_enabled && partition.assignment.replica_count > 2 && !partition.isr.awaits_sample {
             partition.isr.awaits_sample = true;
             self.written.push_back(partition.key);
             self.maybe_set_timer(now, node);
@@ -192,7 +192,7 @@ impl Partition {
     fn may_fetch_freely(&self, node: &Node, id: BrokerId) -> bool {
         let image = node.image.partition(self.key.topic, self.key.partition);
         image.is_some_and(|image| is_online(node, image, id))
-            && !self.is_throttled
+            && !self.assignment.is_throttled
             && !is_throttled(&self.config.follower_replication_throttled_replicas, self.key.partition.0, id.0)
     }
 }
