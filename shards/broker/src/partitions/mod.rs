@@ -50,13 +50,13 @@ use crate::partitions::remote::RemoteReads;
 use crate::txn_verification::{TxnVerifier, VerificationTimeout};
 
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, RequesterKind, Token};
+use crate::messages::ids::{CoreId, Issuer, PartitionKey, Requester, Token};
 use crate::messages::io::{IoFailure, IoResult, Shortage, io_result};
 pub use crate::messages::job::OpenedLog;
 use crate::messages::job::{FoundRecord, JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
-use crate::messages::partition::{FetchResult, FetchedBy, PartitionRequest, Readiness, ShardResponse};
+use crate::messages::partition::{FetchResult, PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use config::log_config;
 use lifecycle::{Entry, Lifecycle, ReplicaState, Stage};
@@ -67,7 +67,6 @@ use maintenance::moves::Moves;
 use maintenance::retention::Retention;
 use page_cache::PageCache;
 use partition::{Partition, Responses};
-use reads::FetchStep;
 use replication::Replication;
 use search::{BlockedRequest, Search, SearchInput, Step};
 use serial_jobs::SerialJobs;
@@ -232,56 +231,19 @@ impl Partitions {
         request: PartitionRequest,
         effects: &mut Effects,
     ) -> Option<ShardResponse> {
-        if matches!(request, PartitionRequest::Subscribe) {
-            return Some(self.subscribe(requester, key));
-        }
-        // No new work starts during shutdown: a log that is never idle would never be closed.
-        let is_open = self.lifecycle.queue.stage < Stage::Closing;
-        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open).filter(|_| is_open) else {
-            let request = self.wait_for_log(now, node, requester, key, request)?;
-            let error = self.missing_error(node, key);
-            if let PartitionRequest::Produce { info, .. } = &request {
-                self.rejections.insert(now.mono, key, info.into(), error);
-            }
-            return Some(unavailable_response(&request, error));
-        };
-        partition.log.enter_age(self.page_cache.age());
+        // These two look the partition up themselves, so that the hot path does it once.
         match request {
-            // The producer retries until the transaction is resolved.
-            PartitionRequest::Produce { info, .. } if partition.is_in_doubt(info.producer_id) => {
-                self.rejections.insert(now.mono, key, (&info).into(), ErrorCode::NotLeaderOrFollower);
-                Some(partition::error_response(ErrorCode::NotLeaderOrFollower, None))
+            PartitionRequest::Produce { .. } => {
+                return self.produce(now, node, requester, key, request, effects);
             }
-            PartitionRequest::Produce { records, info, acks, transaction: Some(transaction), .. }
-                if partition.needs_verification(&info) =>
-            {
-                let batch =
-                    transactions::Batch { records, info, acks, requester, transaction, arrived_at: now.mono };
-                self.start_verification(now, node, key, batch, effects)
-            }
-            PartitionRequest::Produce { records, info, acks, .. } => {
-                if let Some(error) = self.rejections.check(now.mono, key, &info, partition) {
-                    return Some(partition::error_response(error, None));
-                }
-                self.page_cache.pass(records.len() as u64);
-                let response = partition.produce(now, records, &info, acks, requester, &mut self.spare);
-                if let Some(ShardResponse::Produce { error, .. }) = response {
-                    if error == ErrorCode::OutOfOrderSequenceNumber {
-                        return match self.maybe_recall(now, node, key, info, effects) {
-                            true => Some(partition::error_response(ErrorCode::RequestTimedOut, None)),
-                            false => response,
-                        };
-                    }
-                    self.rejections.insert(now.mono, key, (&info).into(), error);
-                    if error == ErrorCode::InvalidProducerEpoch {
-                        partition.log_fenced_producer(now.mono, node, &info, None, effects);
-                    }
-                }
-                if response.is_none() && !std::mem::replace(&mut partition.dirty, true) {
-                    self.dirty.push(key);
-                }
-                response
-            }
+            PartitionRequest::Fetch(params) => return self.fetch(now, node, requester, key, params, effects),
+            PartitionRequest::Subscribe => return Some(self.subscribe(requester, key)),
+            _ => {}
+        }
+        let Some(partition) = serving(&mut self.entries, &self.lifecycle, &self.page_cache, key) else {
+            return self.wait_or_reject(now, node, requester, key, request);
+        };
+        match request {
             PartitionRequest::Append { records, epoch, origin } => {
                 self.page_cache.pass(records.len() as u64);
                 let planned = partition.append(now, records, epoch, origin, &mut self.spare);
@@ -291,66 +253,14 @@ impl Partitions {
                 Some(ShardResponse::Append(planned))
             }
             PartitionRequest::WriteMarker { marker } => self.mark(now, node, key, requester, &marker),
-            PartitionRequest::Subscribe => None,
+            PartitionRequest::Produce { .. } | PartitionRequest::Fetch(_) | PartitionRequest::Subscribe => {
+                None
+            }
             PartitionRequest::Rejected { error, details } => {
                 Some(match partition.check_leader(protocol::LeaderEpoch::NONE) {
                     Ok(_) => partition.produce_error_response(error, details),
                     Err(code) => partition::error_response(code, None),
                 })
-            }
-            PartitionRequest::Fetch(request) => {
-                node.metrics.topics.of(partition.metrics_slot).fetches += 1;
-                let partition = match &request.by {
-                    FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &request, replica)
-                    {
-                        Some(result) => return Some(ShardResponse::Fetch(result)),
-                        None => {
-                            self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log")
-                        }
-                    },
-                    FetchedBy::Consumer { neighbour: Some(neighbour) } => {
-                        if let Some(preferred) =
-                            partition.preferred_read_replica(node, *neighbour, request.offset)
-                            && partition.validate_fetch(&request).is_none()
-                        {
-                            return Some(ShardResponse::Fetch(FetchResult {
-                                preferred,
-                                readiness: Readiness::Urgent,
-                                ..partition.empty_result(false)
-                            }));
-                        }
-                        partition
-                    }
-                    _ => partition,
-                };
-                match partition.fetch(&request, reads::UnknownEnd::LookUp) {
-                    FetchStep::Done(mut result) => {
-                        if let Some(plan) = result.plan.as_ref().filter(|plan| !plan.resident) {
-                            self.page_cache.pass(u64::from(plan.len));
-                        }
-                        let counts = &self.identity.stale_counts;
-                        partition.maybe_watch_for_shard(&request, requester, counts, &mut result);
-                        if result.error == ErrorCode::None
-                            && !matches!(requester.kind, RequesterKind::Internal(_))
-                        {
-                            let (log, plan) = (&mut partition.tail, result.plan.as_ref());
-                            result.tail = self.tail.on_fetch(now.mono, log, plan, request.max_bytes);
-                        }
-                        partition.maybe_watch(&request, requester, &mut result);
-                        if requester.core != self.core && result.tail.is_some() {
-                            partition.maybe_watch_for_next_fetch(
-                                &request,
-                                requester.core,
-                                counts,
-                                &mut result,
-                            );
-                        }
-                        Some(ShardResponse::Fetch(result))
-                    }
-                    FetchStep::Lookup(lookup) => {
-                        self.continue_search(node, key, requester, Search::fetch(request, lookup), effects)
-                    }
-                }
             }
             PartitionRequest::FetchAfterCorruption { params: request, segment, position } => {
                 let stopped = BlockedRequest::fetch(request);
@@ -385,6 +295,23 @@ impl Partitions {
                 Some(ShardResponse::DescribeProducers(Ok(partition.producers())))
             }
         }
+    }
+
+    /// Handles a request for a partition whose log is not open.
+    fn wait_or_reject(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        request: PartitionRequest,
+    ) -> Option<ShardResponse> {
+        let request = self.wait_for_log(now, node, requester, key, request)?;
+        let error = self.missing_error(node, key);
+        if let PartitionRequest::Produce { info, .. } = &request {
+            self.rejections.insert(now.mono, key, info.into(), error);
+        }
+        Some(unavailable_response(&request, error))
     }
 
     /// Starts the next step of a search, or returns the response if the search is done.
@@ -771,4 +698,19 @@ pub fn hole_fields(partition: &Partition, hole: &Hole) -> Vec<(&'static str, Str
         ("segment", hole.segment.0.to_string()),
         ("position", hole.position.to_string()),
     ]
+}
+
+/// The partition, if it takes requests. No new work starts during shutdown: a log that is never idle would
+/// never be closed.
+#[inline]
+fn serving<'a>(
+    entries: &'a mut Map<PartitionKey, Entry>,
+    lifecycle: &Lifecycle,
+    page_cache: &PageCache,
+    key: PartitionKey,
+) -> Option<&'a mut Partition> {
+    let partition =
+        entries.get_mut(&key).and_then(Entry::open).filter(|_| lifecycle.queue.stage < Stage::Closing)?;
+    partition.log.enter_age(page_cache.age());
+    Some(partition)
 }

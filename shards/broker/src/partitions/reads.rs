@@ -10,21 +10,24 @@
 
 use bytes::Bytes;
 use protocol::client::fetch::AbortedTransaction;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Now, Offset};
 use raft::bugs;
 use storage::log::UpperBound;
 use storage::lookup::Lookup;
 use storage::{Located, ReadError, ReadRange};
 
-use super::Partitions;
-use super::lifecycle::ReplicaState;
+use super::lifecycle::{Entry, ReplicaState};
 use super::partition::{Partition, epoch_end_error};
+use super::search::Search;
+use super::{Partitions, serving};
 
+use crate::messages::effect::Effects;
 use crate::messages::idle::IdleKey;
-use crate::messages::ids::{CoreId, PartitionKey, Requester};
+use crate::messages::ids::{CoreId, PartitionKey, Requester, RequesterKind};
 use crate::messages::partition::{
-    Alternative, FetchParams, FetchResult, FetchedBy, ReadEnd, Readiness, ShardResponse,
+    Alternative, FetchParams, FetchResult, FetchedBy, PartitionRequest, ReadEnd, Readiness, ShardResponse,
 };
+use crate::node::Node;
 
 /// A fetch that waits for more records.
 pub(super) struct Watch {
@@ -303,6 +306,64 @@ impl Partition {
 }
 
 impl Partitions {
+    /// Plans the read of a fetch, and leaves a watch if the fetch waits. Returns `None` if a search has to run
+    /// first.
+    #[inline]
+    pub(super) fn fetch(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        request: FetchParams,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let Some(partition) = serving(&mut self.entries, &self.lifecycle, &self.page_cache, key) else {
+            return self.wait_or_reject(now, node, requester, key, PartitionRequest::Fetch(request));
+        };
+        node.metrics.topics.of(partition.metrics_slot).fetches += 1;
+        let partition = match &request.by {
+            FetchedBy::Follower(replica) => match self.on_follower(now, node, key, &request, replica) {
+                Some(result) => return Some(ShardResponse::Fetch(result)),
+                None => self.entries.get_mut(&key).and_then(Entry::open).expect("a fetch closes no log"),
+            },
+            FetchedBy::Consumer { neighbour: Some(neighbour) } => {
+                if let Some(preferred) = partition.preferred_read_replica(node, *neighbour, request.offset)
+                    && partition.validate_fetch(&request).is_none()
+                {
+                    return Some(ShardResponse::Fetch(FetchResult {
+                        preferred,
+                        readiness: Readiness::Urgent,
+                        ..partition.empty_result(false)
+                    }));
+                }
+                partition
+            }
+            _ => partition,
+        };
+        match partition.fetch(&request, UnknownEnd::LookUp) {
+            FetchStep::Done(mut result) => {
+                if let Some(plan) = result.plan.as_ref().filter(|plan| !plan.resident) {
+                    self.page_cache.pass(u64::from(plan.len));
+                }
+                let counts = &self.identity.stale_counts;
+                partition.maybe_watch_for_shard(&request, requester, counts, &mut result);
+                if result.error == ErrorCode::None && !matches!(requester.kind, RequesterKind::Internal(_)) {
+                    let (log, plan) = (&mut partition.tail, result.plan.as_ref());
+                    result.tail = self.tail.on_fetch(now.mono, log, plan, request.max_bytes);
+                }
+                partition.maybe_watch(&request, requester, &mut result);
+                if requester.core != self.core && result.tail.is_some() {
+                    partition.maybe_watch_for_next_fetch(&request, requester.core, counts, &mut result);
+                }
+                Some(ShardResponse::Fetch(result))
+            }
+            FetchStep::Lookup(lookup) => {
+                self.continue_search(node, key, requester, Search::fetch(request, lookup), effects)
+            }
+        }
+    }
+
     /// The tail's copy of a recent range. Like a Fetch, this makes the tail keep the next writes.
     pub fn read_tail(&mut self, now: Mono, key: PartitionKey, range: &ReadRange) -> Option<Bytes> {
         let ReplicaState::Open(partition) = &mut self.entries.get_mut(&key)?.state else { return None };

@@ -11,13 +11,15 @@ use storage::work::{SyncPlan, Work};
 
 use super::lifecycle::{Entry, ReplicaState};
 use super::maintenance::retention::Removal;
-use super::partition::{Partition, Role};
-use super::{Operation, Partitions, Retry};
+use super::partition::{Partition, Role, error_response};
+use super::transactions::Batch;
+use super::{Operation, Partitions, Retry, serving};
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
+use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::partitions::maintenance::Schedule;
@@ -30,6 +32,55 @@ const SPARE_MAX: usize = 256;
 const RETRY_BACKOFF_MS: i64 = 250;
 
 impl Partitions {
+    /// Plans the batch of a [`PartitionRequest::Produce`]. Returns `None` if the response comes later.
+    #[inline]
+    pub(super) fn produce(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        requester: Requester,
+        key: PartitionKey,
+        request: PartitionRequest,
+        effects: &mut Effects,
+    ) -> Option<ShardResponse> {
+        let Some(partition) = serving(&mut self.entries, &self.lifecycle, &self.page_cache, key) else {
+            return self.wait_or_reject(now, node, requester, key, request);
+        };
+        let PartitionRequest::Produce { records, info, acks, transaction, .. } = request else { return None };
+        // The producer retries until the transaction is resolved.
+        if partition.is_in_doubt(info.producer_id) {
+            self.rejections.insert(now.mono, key, (&info).into(), ErrorCode::NotLeaderOrFollower);
+            return Some(error_response(ErrorCode::NotLeaderOrFollower, None));
+        }
+        if let Some(transaction) = transaction
+            && partition.needs_verification(&info)
+        {
+            let batch = Batch { records, info, acks, requester, transaction, arrived_at: now.mono };
+            return self.start_verification(now, node, key, batch, effects);
+        }
+        if let Some(error) = self.rejections.check(now.mono, key, &info, partition) {
+            return Some(error_response(error, None));
+        }
+        self.page_cache.pass(records.len() as u64);
+        let response = partition.produce(now, records, &info, acks, requester, &mut self.spare);
+        if let Some(ShardResponse::Produce { error, .. }) = response {
+            if error == ErrorCode::OutOfOrderSequenceNumber {
+                return match self.maybe_recall(now, node, key, info, effects) {
+                    true => Some(error_response(ErrorCode::RequestTimedOut, None)),
+                    false => response,
+                };
+            }
+            self.rejections.insert(now.mono, key, (&info).into(), error);
+            if error == ErrorCode::InvalidProducerEpoch {
+                partition.log_fenced_producer(now.mono, node, &info, None, effects);
+            }
+        }
+        if response.is_none() && !std::mem::replace(&mut partition.dirty, true) {
+            self.dirty.push(key);
+        }
+        response
+    }
+
     /// The log dir of a log that is open, or is being truncated or closed.
     #[must_use]
     pub fn dir_of_log(&self, key: PartitionKey) -> Option<u16> {
