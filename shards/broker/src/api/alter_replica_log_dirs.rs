@@ -51,7 +51,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
         let topic: Arc<str> = name.into();
         for (partition, dir) in partitions {
-            let row = gather.row(partition);
+            let row = gather.add_entry(partition);
             let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
             let dir_index = match is_allowed {
                 true => check(cx.node, &dirs, name, partition, dir),

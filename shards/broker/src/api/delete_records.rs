@@ -41,7 +41,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
         let is_allowed = cx.client.allows(cx.node, AclOperation::Delete, ResourceType::Topic, name);
         for (partition, offset) in partitions {
-            let row = gather.row(partition);
+            let row = gather.add_entry(partition);
             let known = entry.filter(|(_, count)| (0..*count).contains(&partition));
             let result = match known {
                 _ if !is_allowed => Some(delete_records_error(ErrorCode::TopicAuthorizationFailed)),

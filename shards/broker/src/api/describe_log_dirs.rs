@@ -60,7 +60,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let mut gather = cx.waiting.gather(cx.head, if is_from_node { finish_for_node } else { finish });
     gather.topic("", Uuid::ZERO);
     for core in (0..cx.node.identity.shards).map(CoreId) {
-        let row = gather.row(i32::from(core.0));
+        let row = gather.add_entry(i32::from(core.0));
         let its = wanted
             .as_ref()
             .map(|keys| keys.iter().copied().filter(|key| cx.node.identity.owner(*key) == core).collect());

@@ -17,7 +17,7 @@ use protocol::wire::Reader;
 use protocol::{ErrorCode, PartitionIndex, Uuid};
 
 use super::{Cx, Outcome};
-use crate::api::gather::{Gather, Row};
+use crate::api::gather::{Gather, GatherEntry};
 use crate::api::groups::{REPEATS_COUNT_MAX, repeated_partitions_count};
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
@@ -36,7 +36,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         gather.topic(&topic.name, Uuid::ZERO);
         let found = find(cx, &topic.name);
         for &partition in &topic.partition_indexes {
-            let row = gather.row(partition);
+            let row = gather.add_entry(partition);
             let result = match &found {
                 Ok((topic, count)) if (0..*count).contains(&partition) => {
                     let key = PartitionKey { topic: *topic, partition: PartitionIndex(partition) };
@@ -81,7 +81,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond(DescribeProducersResponse { topics: topics.collect(), ..Default::default() })
 }
 
-fn partition(row: &Row) -> Option<PartitionResponse<'_>> {
+fn partition(row: &GatherEntry) -> Option<PartitionResponse<'_>> {
     let Some(ShardResponse::DescribeProducers(producers)) = &row.result else { return None };
     let partition = PartitionResponse { partition_index: row.partition, ..Default::default() };
     Some(match producers {

@@ -1,6 +1,6 @@
 //! Collects the per-partition results of a request.
 //!
-//! Produce, ListOffsets, OffsetForLeaderEpoch and the group APIs use it. A [`Row`] is one partition's entry,
+//! Produce, ListOffsets, OffsetForLeaderEpoch and the group APIs use it. A [`GatherEntry`] is one partition,
 //! in request order. It is filled once: by the handler, the owning shard or a coordinator. Gathers are
 //! pooled, so a request allocates nothing in the steady state.
 
@@ -16,13 +16,13 @@ use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::request_head::RequestHead;
 
 /// The largest capacity, in entries and in bytes of names, that is pooled for reuse.
-const ROWS_KEPT_MAX: usize = 128;
+const ENTRIES_KEPT_MAX: usize = 128;
 const NAMES_SIZE_KEPT_MAX: usize = 8 << 10;
 
 /// Whether a request's allocations are small enough to be pooled.
-pub fn is_small<R, T>(rows: &Vec<R>, topics: &Vec<T>, names: &String) -> bool {
-    rows.capacity() <= ROWS_KEPT_MAX
-        && topics.capacity() <= ROWS_KEPT_MAX
+pub fn is_small<R, T>(entries: &Vec<R>, topics: &Vec<T>, names: &String) -> bool {
+    entries.capacity() <= ENTRIES_KEPT_MAX
+        && topics.capacity() <= ENTRIES_KEPT_MAX
         && names.capacity() <= NAMES_SIZE_KEPT_MAX
 }
 
@@ -32,11 +32,11 @@ pub struct GatherTopic {
     name: (u32, u32),
     /// Zero if the version uses topic names.
     pub id: Uuid,
-    rows_end: u32,
+    entries_end: u32,
 }
 
 /// One partition of the request.
-pub struct Row {
+pub struct GatherEntry {
     pub partition: i32,
     /// `None` while the result is pending.
     pub result: Option<ShardResponse>,
@@ -63,7 +63,7 @@ pub struct Gather {
     /// ListTransactions only: the transactional id pattern. The handler takes it out again.
     pub pattern: Option<Box<Expression>>,
     topics: Vec<GatherTopic>,
-    rows: Vec<Row>,
+    entries: Vec<GatherEntry>,
     names: String,
     missing: u32,
 }
@@ -81,7 +81,7 @@ impl Gather {
             transaction: None,
             pattern: None,
             topics: Vec::new(),
-            rows: Vec::new(),
+            entries: Vec::new(),
             names: String::new(),
             missing: 0,
         })
@@ -97,45 +97,45 @@ impl Gather {
         self.repeats = false;
         self.transaction = None;
         self.topics.clear();
-        self.rows.clear();
+        self.entries.clear();
         self.names.clear();
         self.missing = 0;
     }
 
     /// Drops the results, which may be large.
     pub fn clear(&mut self) {
-        self.rows.clear();
+        self.entries.clear();
     }
 
     /// Whether the allocations are small enough to be pooled.
     #[must_use]
     pub fn is_small(&self) -> bool {
-        is_small(&self.rows, &self.topics, &self.names)
+        is_small(&self.entries, &self.topics, &self.names)
     }
 
     /// Starts a topic, to which the following partitions belong.
     pub fn topic(&mut self, name: &str, id: Uuid) {
         let from = self.names.len() as u32;
         self.names.push_str(name);
-        let rows_end = self.rows.len() as u32;
-        self.topics.push(GatherTopic { name: (from, name.len() as u32), id, rows_end });
+        let entries_end = self.entries.len() as u32;
+        self.topics.push(GatherTopic { name: (from, name.len() as u32), id, entries_end });
     }
 
     /// Adds a partition without a result. Returns the index of its entry.
-    pub fn row(&mut self, partition: i32) -> u32 {
+    pub fn add_entry(&mut self, partition: i32) -> u32 {
         let topic = self.topics.last_mut().expect("a partition is added after its topic");
-        self.rows.push(Row { partition, result: None });
-        topic.rows_end = self.rows.len() as u32;
+        self.entries.push(GatherEntry { partition, result: None });
+        topic.entries_end = self.entries.len() as u32;
         self.missing += 1;
-        self.rows.len() as u32 - 1
+        self.entries.len() as u32 - 1
     }
 
     /// Stores a result. Returns whether the gather is complete. The first result counts, since a shard that
     /// was stuck may still acknowledge a batch for a partition that has moved.
-    pub fn fill(&mut self, row: u32, result: ShardResponse) -> bool {
-        let Some(row) = self.rows.get_mut(row as usize) else { return self.missing == 0 };
-        if row.result.is_none() {
-            row.result = Some(result);
+    pub fn fill(&mut self, entry: u32, result: ShardResponse) -> bool {
+        let Some(entry) = self.entries.get_mut(entry as usize) else { return self.missing == 0 };
+        if entry.result.is_none() {
+            entry.result = Some(result);
             self.missing -= 1;
         }
         self.missing == 0
@@ -143,23 +143,24 @@ impl Gather {
 
     /// Overwrites the result of every partition.
     pub fn refill(&mut self, result: impl Fn() -> ShardResponse) {
-        for row in &mut self.rows {
-            row.result = Some(result());
+        for entry in &mut self.entries {
+            entry.result = Some(result());
         }
         self.missing = 0;
     }
 
     /// Detects repeated topics and partitions. `seen` is scratch space.
     pub fn note_repeats(&mut self, seen: &mut Set<(u64, i32)>) {
-        if self.rows.len() < 2 {
+        if self.entries.len() < 2 {
             return;
         }
         seen.clear();
         let hasher = seen.hasher().clone();
         // A hash collision is a harmless false positive: the caller then compares exactly.
-        let repeats = self.topics().any(|(name, id, rows)| {
+        let repeats = self.topics().any(|(name, id, entries)| {
             let topic = hasher.hash_one((name, id));
-            !seen.insert((topic, i32::MIN)) || rows.iter().any(|row| !seen.insert((topic, row.partition)))
+            !seen.insert((topic, i32::MIN))
+                || entries.iter().any(|entry| !seen.insert((topic, entry.partition)))
         });
         self.repeats = repeats;
     }
@@ -176,16 +177,16 @@ impl Gather {
     }
 
     #[must_use]
-    pub fn rows_count(&self) -> usize {
-        self.rows.len()
+    pub fn entries_count(&self) -> usize {
+        self.entries.len()
     }
 
     /// Whether every partition of a Produce succeeded.
     #[must_use]
     pub fn all_produced(&self) -> bool {
-        self.rows.iter().all(|row| {
+        self.entries.iter().all(|entry| {
             matches!(
-                row.result,
+                entry.result,
                 Some(ShardResponse::Produce { error: ErrorCode::None, .. } | ShardResponse::Superseded)
             )
         })
@@ -193,7 +194,7 @@ impl Gather {
 
     /// Takes the results, in request order.
     pub fn take_results(&mut self) -> impl Iterator<Item = ShardResponse> + '_ {
-        self.rows.iter_mut().filter_map(|row| row.result.take())
+        self.entries.iter_mut().filter_map(|entry| entry.result.take())
     }
 
     /// Takes the group coordinators' responses, in request order.
@@ -205,13 +206,13 @@ impl Gather {
     }
 
     /// The name, id and partitions of each topic, in request order.
-    pub fn topics(&self) -> impl ExactSizeIterator<Item = (&str, Uuid, &[Row])> + Clone + '_ {
+    pub fn topics(&self) -> impl ExactSizeIterator<Item = (&str, Uuid, &[GatherEntry])> + Clone + '_ {
         let mut from = 0;
         self.topics.iter().map(move |topic| {
             let (at, len) = topic.name;
-            let rows = &self.rows[from as usize..topic.rows_end as usize];
-            from = topic.rows_end;
-            (&self.names[at as usize..(at + len) as usize], topic.id, rows)
+            let entries = &self.entries[from as usize..topic.entries_end as usize];
+            from = topic.entries_end;
+            (&self.names[at as usize..(at + len) as usize], topic.id, entries)
         })
     }
 }

@@ -58,7 +58,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let entry = cx.node.topic_named(name).map(|entry| (entry.id, entry.partitions));
         gather.topic(name, Uuid::ZERO);
         for (partition, twice) in partitions {
-            let row = gather.row(partition.partition_index);
+            let row = gather.add_entry(partition.partition_index);
             let rejected = if twice {
                 Some(ErrorCode::InvalidRequest)
             } else if !is_supported(partition.timestamp, version) {
@@ -92,7 +92,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     for topic in denied {
         gather.topic(&topic.name, Uuid::ZERO);
         for partition in &topic.partitions {
-            let row = gather.row(partition.partition_index);
+            let row = gather.add_entry(partition.partition_index);
             gather.fill(row, list_offsets_error(ErrorCode::TopicAuthorizationFailed));
         }
     }

@@ -36,7 +36,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let entry = cx.node.topic_named(&topic.topic).map(|entry| (entry.id, entry.partitions));
         gather.topic(&topic.topic, Uuid::ZERO);
         for partition in &topic.partitions {
-            let row = gather.row(partition.partition);
+            let row = gather.add_entry(partition.partition);
             let key = entry
                 .filter(|(_, count)| (0..*count).contains(&partition.partition))
                 .map(|(topic, _)| PartitionKey { topic, partition: PartitionIndex(partition.partition) });
@@ -56,7 +56,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     for topic in denied {
         gather.topic(&topic.topic, Uuid::ZERO);
         for partition in &topic.partitions {
-            let row = gather.row(partition.partition);
+            let row = gather.add_entry(partition.partition);
             gather.fill(row, epoch_end_error(ErrorCode::TopicAuthorizationFailed));
         }
     }

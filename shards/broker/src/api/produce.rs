@@ -28,7 +28,7 @@ use protocol::{ErrorCode, Map, PartitionIndex, Set, Uuid};
 use storage::batch::BatchInfo;
 
 use super::{Cx, Outcome};
-use crate::api::gather::{Gather, Row};
+use crate::api::gather::{Gather, GatherEntry};
 use crate::api::leaders::Leaders;
 use crate::messages::client::Client;
 use crate::messages::ids::PartitionKey;
@@ -97,7 +97,7 @@ fn plan(
             None => cx.head.version < 13 && !writes(client, ResourceType::Topic, &name),
         };
         for partition in topic.partition_data {
-            let row = gather.row(partition.index);
+            let row = gather.add_entry(partition.index);
             is_unauthorized |= !may_transact && partition.records.is_some_and(is_transactional);
             let partition_error = match denied {
                 true => Some(ErrorCode::TopicAuthorizationFailed),
@@ -337,7 +337,7 @@ fn validate(
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let is_plain = !gather.repeats && gather.all_produced();
     if is_plain {
-        cx.node.metrics.produce_rows += gather.rows_count() as u64;
+        cx.node.metrics.produce_rows += gather.entries_count() as u64;
     } else {
         count(cx.node, gather);
     }
@@ -397,7 +397,7 @@ fn put_merged(
     leaders: &mut Leaders<'_>,
 ) -> Result<ProduceResponseWriter, EncodeError> {
     let mut indexes: Map<(&str, Uuid), usize> = Map::default();
-    let mut merged: Vec<(&str, Uuid, Vec<&Row>)> = Vec::new();
+    let mut merged: Vec<(&str, Uuid, Vec<&GatherEntry>)> = Vec::new();
     let mut encoded: Set<(usize, i32)> = Set::default();
     for (name, id, rows) in gather.topics() {
         let mut rows =
@@ -426,7 +426,7 @@ fn put_merged(
 fn put_row(
     out: &mut Vec<u8>,
     writer: &mut ProduceResponseWriter,
-    row: &Row,
+    row: &GatherEntry,
     leader: impl FnOnce() -> Option<(i32, i32)>,
 ) -> Result<(), EncodeError> {
     let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why }) =

@@ -132,7 +132,7 @@ fn start(cx: &mut Cx<'_>, group: &str, mut topics: Vec<Topic>, finish: Finish) -
     for (topic, partitions) in topics {
         gather.topic("", topic);
         for (partition, operation) in merge_duplicates(partitions) {
-            let row = gather.row(partition);
+            let row = gather.add_entry(partition);
             let key = SharePartitionKey { group: Arc::clone(&group), topic, partition };
             let code = match coordinators::share_state_of(cx.node, &key) {
                 _ if !is_allowed => ErrorCode::ClusterAuthorizationFailed,

@@ -143,7 +143,7 @@ impl Wait {
                 let row = fetch.index_of(row);
                 fetch.fill(row, result);
                 // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
-                let has_newer_hw = || fetch.rows.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
+                let has_newer_hw = || fetch.entries.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
                 (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
                     .then_some(Wake::Complete)
             }
@@ -409,7 +409,7 @@ impl Waiting {
     #[must_use]
     pub fn watches(&self, request: RequestRef, row: u32) -> bool {
         let Some(Wait::Fetch(fetch)) = self.requests.get(&request) else { return false };
-        fetch.rows.get(fetch.index_of(row) as usize).is_some_and(|row| row.watching || row.has_waiter)
+        fetch.entries.get(fetch.index_of(row) as usize).is_some_and(|row| row.watching || row.has_waiter)
     }
 
     #[must_use]
@@ -442,13 +442,13 @@ mod tests {
         for (name, rows_count, is_kept) in [("t", 100, true), ("t", 1000, false), (&*long, 1, false)] {
             let mut gather = waiting.gather(head, |_, _| Outcome::Nothing);
             gather.topic(name, Uuid::ZERO);
-            (0..rows_count).for_each(|partition| _ = gather.row(partition));
+            (0..rows_count).for_each(|partition| _ = gather.add_entry(partition));
             assert_eq!(waiting.give_back(gather), is_kept);
             assert_eq!(waiting.spare_gathers.len(), usize::from(is_kept));
 
             let mut fetch = waiting.fetch(head);
             let topic = fetch.topic(name, Uuid::ZERO, TopicSlot::default());
-            (0..rows_count).for_each(|partition| fetch.row(topic, partition, WANTED, None, 0));
+            (0..rows_count).for_each(|partition| fetch.add_entry(topic, partition, WANTED, None, 0));
             assert_eq!(waiting.end_fetch(&mut timers, request, fetch), is_kept);
             assert_eq!(waiting.spare_fetches.len(), usize::from(is_kept));
         }

@@ -55,7 +55,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 if known.is_some_and(|(id, _)| !marked.insert((id, partition))) {
                     continue;
                 }
-                let row = gather.row(partition);
+                let row = gather.add_entry(partition);
                 let result = match known {
                     _ if !is_allowed => {
                         Some(ShardResponse::WriteMarker(ErrorCode::ClusterAuthorizationFailed))

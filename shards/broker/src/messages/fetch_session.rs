@@ -94,7 +94,7 @@ pub struct CachedPartition {
     /// The topic's number in the session.
     pub(crate) number: u64,
     pub partition: i32,
-    pub wanted: FetchPosition,
+    pub position: FetchPosition,
     /// The high watermark and log start offset of the last response, -1 before the first.
     hw: i64,
     log_start: i64,
@@ -177,10 +177,10 @@ impl FetchSession {
             Some((topic, number)) => (Arc::clone(topic), *number),
             None => (Arc::new(topic), self.next_slot),
         };
-        for (partition, wanted) in partitions {
+        for (partition, position) in partitions {
             if let Some(slot) = self.slots.get(&(number, partition)) {
                 let member = self.members.get_mut(slot).expect("every slot has a partition");
-                member.wanted = wanted;
+                member.position = position;
                 self.activate(*slot);
                 continue;
             }
@@ -189,7 +189,7 @@ impl FetchSession {
                 topic,
                 number,
                 partition,
-                wanted,
+                position,
                 hw: -1,
                 log_start: -1,
                 failed: false,
@@ -341,14 +341,14 @@ impl FetchSession {
     }
 
     /// Records a partition's result, and returns whether the response must include it.
-    pub fn record_result(&mut self, mut slot: u64, row: SentPartition) -> bool {
+    pub fn record_result(&mut self, mut slot: u64, sent: SentPartition) -> bool {
         let Some(member) = self.members.get_mut(&slot) else { return true };
-        let mut must_include = row.records > 0 || row.is_urgent || row.error != ErrorCode::None;
-        must_include |= member.hw != row.hw.0 || member.log_start != row.log_start.0 || member.failed;
-        member.failed = row.error != ErrorCode::None;
-        member.hw = row.hw.0;
-        member.log_start = row.log_start.0;
-        if row.records > 0 && self.members.len() > 1 {
+        let mut must_include = sent.records > 0 || sent.is_urgent || sent.error != ErrorCode::None;
+        must_include |= member.hw != sent.hw.0 || member.log_start != sent.log_start.0 || member.failed;
+        member.failed = sent.error != ErrorCode::None;
+        member.hw = sent.hw.0;
+        member.log_start = sent.log_start.0;
+        if sent.records > 0 && self.members.len() > 1 {
             let member = self.members.remove(&slot).expect("the slot was found above");
             let last = self.next_slot;
             self.next_slot += 1;

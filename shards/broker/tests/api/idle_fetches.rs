@@ -467,7 +467,7 @@ fn changes_behind_open_transactions_do_not_delay_a_fetch_that_has_records_or_has
     for (now, len, completes) in [(Mono(0), 99, false), (Mono(0), 100, true), (Mono(1), 99, true)] {
         let mut fetch = FetchWait::new(RequestHead { key: ApiKey::Fetch, version: 12, correlation_id: 0 });
         (fetch.deadline, fetch.min_bytes, fetch.missing) = (Mono(1), 100, 3);
-        (0..3).for_each(|index| fetch.row(0, index, position, Some(partition), 0));
+        (0..3).for_each(|index| fetch.add_entry(0, index, position, Some(partition), 0));
         let plan = Some(ReadRange {
             file: FileHandle::new("log".into()),
             segment: SegmentId { base: end, copy: 0 },

@@ -35,13 +35,14 @@ pub fn waiters(node: &Node, sessions: &SessionCache, waiting: &Waiting) {
 
 /// Each idle partition of a fetch that waits for records has a waiter, of the fetch or of its session.
 pub fn pending(core: CoreId, sessions: &SessionCache, request: RequestRef, fetch: &FetchWait) {
-    let has_read = fetch.reading > 0 || fetch.rows.iter().any(|row| row.corruption != CorruptionState::None);
+    let has_read =
+        fetch.reading > 0 || fetch.entries.iter().any(|entry| entry.corruption != CorruptionState::None);
     if has_read || fetch.missing > 0 || fetch.watch_below == 0 {
         return;
     }
-    for row in &fetch.rows {
-        if let Some(snapshot) = row.result.as_ref().and_then(|result| result.idle.as_ref()) {
-            let waiter = Requester::row_of(core, request, row.id);
+    for entry in &fetch.entries {
+        if let Some(snapshot) = entry.result.as_ref().and_then(|result| result.idle.as_ref()) {
+            let waiter = Requester::row_of(core, request, entry.id);
             assert!(sessions.idle.has_waiter(snapshot.key, waiter), "{snapshot:?} cannot wake {request:?}");
         }
     }
@@ -50,7 +51,7 @@ pub fn pending(core: CoreId, sessions: &SessionCache, request: RequestRef, fetch
         && session.pending == Some(request)
         && !fetch.is_from_follower()
     {
-        let covered = fetch.rows.len() + session.idle_count();
+        let covered = fetch.entries.len() + session.idle_count();
         assert_eq!(covered, session.len(), "{request:?} skips only idle partitions");
     }
 }

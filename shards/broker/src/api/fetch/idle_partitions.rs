@@ -89,11 +89,11 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
         }
         // Skipped partitions are authorized and counted like the others.
         skips = session.idle_topics.values().all(|(topic, count)| {
-            let entry =
+            let known =
                 if session.by_id { cx.node.topic(topic.id) } else { cx.node.topic_named(&topic.name) };
-            let entry = entry
+            let known = known
                 .filter(|it| cx.client.allows(cx.node, AclOperation::Read, ResourceType::Topic, &it.name));
-            let (slot, is_allowed) = (metrics_slot(entry), entry.is_some());
+            let (slot, is_allowed) = (metrics_slot(known), known.is_some());
             cx.node.metrics.topics.of(slot).fetches += count;
             is_allowed
         });
@@ -112,13 +112,13 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
 pub(super) fn cached_result(
     cx: &mut Cx<'_>,
     fetch: &FetchWait,
-    row: &FetchEntry,
+    entry: &FetchEntry,
     params: &FetchParams,
 ) -> Option<FetchResult> {
     let key =
-        row.key.filter(|key| cx.node.stuck_shards.is_empty() && !may_redirect(cx.node, fetch.by, *key))?;
+        entry.key.filter(|key| cx.node.stuck_shards.is_empty() && !may_redirect(cx.node, fetch.by, *key))?;
     let result = cx.fetch_sessions.idle.result(key, params)?;
-    cx.node.metrics.topics.of(fetch.place(row.topic)).fetches += 1;
+    cx.node.metrics.topics.of(fetch.metrics_slot(entry.topic)).fetches += 1;
     cx.vote(cx.node.identity.owner(key), REQUEST_VOTES);
     cx.client.record_use(key, Access::Repeatable);
     Some(result)
@@ -157,17 +157,17 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64, key: Parti
     else {
         return proceed(cx, fetch);
     };
-    let entry = cx.node.topic(key.topic);
-    if entry.is_none() && fetch.is_from_follower() {
+    let known = cx.node.topic(key.topic);
+    if known.is_none() && fetch.is_from_follower() {
         // The partition was deleted. The next sweep returns the error.
         return proceed(cx, fetch);
     }
-    let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot(entry));
-    let row = fetch.rows.len() as u32;
-    fetch.row(topic, member.partition, member.wanted, Some(key), slot);
+    let topic = fetch.topic(&member.topic.name, member.topic.id, metrics_slot(known));
+    let entry = fetch.entries.len() as u32;
+    fetch.add_entry(topic, member.partition, member.position, Some(key), slot);
     fetch.missing += 1;
-    fetch.is_unsorted = row > 0 && !fetch.is_from_follower();
-    retry_partition(cx, fetch, row)
+    fetch.is_unsorted = entry > 0 && !fetch.is_from_follower();
+    retry_partition(cx, fetch, entry)
 }
 
 /// Ends the wait of a pending fetch.
@@ -182,7 +182,7 @@ pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
     // With a replica selector (KIP-392), consumers may read from the follower, so it needs the new high
     // watermark at once.
     let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });
-    if deadline < fetch.deadline && fetch.rows.iter().any(FetchEntry::has_newer_hw) {
+    if deadline < fetch.deadline && fetch.entries.iter().any(FetchEntry::has_newer_hw) {
         return shorten(cx, fetch, deadline);
     }
     cx.wait(Wait::Fetch(fetch))

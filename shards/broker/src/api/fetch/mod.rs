@@ -129,7 +129,8 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::EXPEDITED_WAIT_MS));
     }
     collect(cx, request, opening, fetch.is_from_follower(), &mut fetch);
-    if !(0..=1).contains(&request.isolation_level) && fetch.rows.iter().any(|row| row.result.is_none()) {
+    if !(0..=1).contains(&request.isolation_level) && fetch.entries.iter().any(|entry| entry.result.is_none())
+    {
         if !fetch.incremental {
             cx.fetch_sessions.remove(fetch.session);
         }
@@ -139,10 +140,10 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         return respond_unknown_error(cx, request);
     }
     if request.max_bytes < 0
-        && let Some(row) = fetch.rows.iter_mut().find(|row| row.key.is_some())
+        && let Some(entry) = fetch.entries.iter_mut().find(|entry| entry.key.is_some())
     {
         // Kafka applies the negative limit to the first partition, and a limit of zero to the others.
-        row.wanted.max_bytes = -1;
+        entry.position.max_bytes = -1;
     }
     let mut watch = request.max_wait_ms > 0 && fetch.min_bytes > 0;
     if !cx.waiting.admit(&mut fetch) && watch {
@@ -171,7 +172,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if fetch.is_unsorted {
         fetch.sort();
     }
-    if fetch.reading == 0 && fetch.rows.iter().any(|row| row.corruption == CorruptionState::Detected) {
+    if fetch.reading == 0 && fetch.entries.iter().any(|entry| entry.corruption == CorruptionState::Detected) {
         refetch_corrupt(cx, &mut fetch);
         if !fetch.is_due(cx.now.mono) {
             return cx.wait(Wait::Fetch(fetch));
@@ -180,7 +181,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if fetch.is_budget_allocated {
         fetch.is_budget_allocated = false;
         read_cold(cx, &mut fetch);
-    } else if fetch.reading == 0 && fetch.rows.iter().all(|row| row.cold.is_none()) {
+    } else if fetch.reading == 0 && fetch.entries.iter().all(|entry| entry.cold.is_none()) {
         let has_remote = fetch.share();
         if has_remote && remote::read(cx, &mut fetch) {
             return proceed(cx, fetch);
@@ -191,7 +192,7 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
         if has_remote {
             remote::attach(&mut fetch);
         }
-        if fetch.rows.iter().any(FetchEntry::is_cold) {
+        if fetch.entries.iter().any(FetchEntry::is_cold) {
             check_cache_or_read(cx, &mut fetch);
         }
     }
@@ -212,9 +213,9 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
 /// The fetch resumes at the end of the pass. One Produce or follower fetch often changes several partitions,
 /// and a response with only the first would leave the others to another round trip. The response is not
 /// delayed, since sockets are flushed after the pass.
-pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, row: u32) -> Outcome {
-    if let Some(result) = fetch_partition(cx, &fetch, row, false) {
-        fetch.fill(row, result);
+pub fn retry_partition(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, entry: u32) -> Outcome {
+    if let Some(result) = fetch_partition(cx, &fetch, entry, false) {
+        fetch.fill(entry, result);
     }
     if !std::mem::replace(&mut fetch.is_woken, true) {
         cx.waiting.woken_fetches.push_back(cx.request);
@@ -230,15 +231,15 @@ pub fn abandon(
     request: RequestRef,
     mut fetch: Box<FetchWait>,
 ) {
-    for row in &mut fetch.rows {
+    for entry in &mut fetch.entries {
         // A partition request in flight may still leave a watch.
-        row.watching |= row.result.is_none();
+        entry.watching |= entry.result.is_none();
     }
     drop_watches(turn.node, turn.partitions, sessions, request, &fetch, turn.effects);
     sessions.abandon(fetch.session, request);
     return_session(turn.node, sessions, fetch.session);
     // The entries may hold read buffers, which must not stay allocated until the fetch is reused.
-    fetch.rows.clear();
+    fetch.entries.clear();
     waiting.end_fetch(&mut turn.node.timers, request, fetch);
 }
 
@@ -275,14 +276,14 @@ fn respond_unknown_error(cx: &mut Cx<'_>, request: &FetchRequestView<'_>) -> Out
         for topic in request.topics.iter().take(topics) {
             writer.topic(out, &topic.topic.to_lossy(), topic.topic_id, topic.partitions.len())?;
             for partition in topic.partitions {
-                let row = FetchPartitionEntry {
+                let entry = FetchPartitionEntry {
                     partition_index: partition.partition,
                     error_code: code,
                     high_watermark: -1,
                     aborted_transactions: Some(&[]),
                     ..FetchPartitionEntry::default()
                 };
-                writer.partition(out, &row, Some(0))?;
+                writer.partition(out, &entry, Some(0))?;
             }
         }
         writer.end(out, &[])
@@ -352,7 +353,7 @@ fn collect(
             let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
             session.update_partitions(
                 reference,
-                topic.partitions.iter().map(|part| (part.partition, wanted(&part))),
+                topic.partitions.iter().map(|part| (part.partition, position(&part))),
             );
         }
         // Removals follow additions, so a partition in both lists is removed. A full fetch removes nothing.
@@ -378,18 +379,18 @@ fn collect(
     };
     // Each topic is looked up once, since names may be long and partitions many.
     let lookup = |name: &str, id| if by_id { node.topic(id) } else { node.topic_named(name) };
-    let entry_of = |name: &str, id| lookup(name, id).filter(|entry| reads(&entry.name));
+    let entry_of = |name: &str, id| lookup(name, id).filter(|known| reads(&known.name));
     let session = if has_session { cx.fetch_sessions.get(fetch.session) } else { None };
     let Some(session) = session else {
         for topic in request.topics {
             let name = topic.topic.to_lossy();
-            let entry = entry_of(&name, topic.topic_id);
-            let number = fetch.topic(&name, topic.topic_id, metrics_slot(entry));
+            let known = entry_of(&name, topic.topic_id);
+            let index = fetch.topic(&name, topic.topic_id, metrics_slot(known));
             let mut mark = None;
             for partition in topic.partitions {
-                if !is_repeated(fetch, &mut cx.scratch.fetched, number, &mut mark, &partition) {
-                    let key = key_in(entry, partition.partition);
-                    fetch.row(number, partition.partition, wanted(&partition), key, 0);
+                if !is_repeated(fetch, &mut cx.scratch.fetched, index, &mut mark, &partition) {
+                    let key = key_in(known, partition.partition);
+                    fetch.add_entry(index, partition.partition, position(&partition), key, 0);
                 }
             }
         }
@@ -400,18 +401,24 @@ fn collect(
 
     let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
     let awake = skips_idle.then_some(std::mem::take(&mut session.awake));
-    let mut add = |place, member| {
+    let mut add = |session_slot, member| {
         let member: &CachedPartition = member;
-        let (_, number, entry) = *match &mut last {
+        let (_, index, known) = *match &mut last {
             Some(last) if Arc::ptr_eq(last.0, &member.topic) => last,
             last => {
                 let TopicRef { name, id } = &*member.topic;
                 let is_authorized = session.idle_topics.contains_key(&member.number);
-                let entry = if is_authorized { lookup(name, *id) } else { entry_of(name, *id) };
-                last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(entry)), entry))
+                let known = if is_authorized { lookup(name, *id) } else { entry_of(name, *id) };
+                last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(known)), known))
             }
         };
-        fetch.row(number, member.partition, member.wanted, key_in(entry, member.partition), place);
+        fetch.add_entry(
+            index,
+            member.partition,
+            member.position,
+            key_in(known, member.partition),
+            session_slot,
+        );
     };
     match awake {
         Some(awake) => {
@@ -419,19 +426,19 @@ fn collect(
                 .into_iter()
                 .filter_map(|at| Some((at, session.member(at)?)))
                 .for_each(|(at, it)| add(at, it));
-            fetch.has_idle_partitions = fetch.rows.len() < session.len();
+            fetch.has_idle_partitions = fetch.entries.len() < session.len();
         }
-        None => session.members().for_each(|(place, member)| add(place, member)),
+        None => session.members().for_each(|(session_slot, member)| add(session_slot, member)),
     }
-    for number in 0..fetch.rows.len() {
-        let id = fetch.id(fetch.rows[number].topic);
-        let row = &mut fetch.rows[number];
-        let was_there = session.find(row.place, row.key.is_some());
-        if was_there && row.key.is_none() && by_id && node.topic(id).is_none() {
+    for index in 0..fetch.entries.len() {
+        let id = fetch.id(fetch.entries[index].topic);
+        let entry = &mut fetch.entries[index];
+        let was_there = session.find(entry.session_slot, entry.key.is_some());
+        if was_there && entry.key.is_none() && by_id && node.topic(id).is_none() {
             // The session knew the topic by this id.
             let mut result = FetchResult::error(ErrorCode::InconsistentTopicId);
             result.aborted = Some(Box::default());
-            row.result = Some(result);
+            entry.result = Some(result);
         }
     }
     if is_over {
@@ -452,7 +459,7 @@ fn is_repeated(
     partition: &FetchPartitionView,
 ) -> bool {
     // Most fetches have one partition, so the first is hashed only when a second follows.
-    let Some(front) = fetch.rows.first() else { return false };
+    let Some(front) = fetch.entries.first() else { return false };
     let mark_of =
         |seen: &Map<(u64, i32), u32>, topic| seen.hasher().hash_one((fetch.name(topic), fetch.id(topic)));
     if seen.is_empty() {
@@ -460,21 +467,21 @@ fn is_repeated(
         seen.insert((mark, front.partition), 0);
     }
     let mark = *mark.get_or_insert_with(|| mark_of(seen, topic));
-    let new = fetch.rows.len() as u32;
+    let new = fetch.entries.len() as u32;
     let first = *seen.entry((mark, partition.partition)).or_insert(new);
     if first == new {
         return false;
     }
-    let of = fetch.rows[first as usize].topic;
+    let of = fetch.entries[first as usize].topic;
     // The hashes of two topics may collide.
     let is_same = of == topic || (fetch.id(of) == fetch.id(topic) && fetch.name(of) == fetch.name(topic));
     if is_same {
-        fetch.rows[first as usize].wanted = wanted(partition);
+        fetch.entries[first as usize].position = position(partition);
     }
     is_same
 }
 
-fn wanted(partition: &FetchPartitionView) -> FetchPosition {
+fn position(partition: &FetchPartitionView) -> FetchPosition {
     FetchPosition {
         offset: Offset(partition.fetch_offset),
         max_bytes: partition.partition_max_bytes,
@@ -487,26 +494,26 @@ fn wanted(partition: &FetchPartitionView) -> FetchPosition {
 }
 
 /// The topic's slot in the metrics.
-fn metrics_slot(entry: Option<&Arc<TopicEntry>>) -> TopicSlot {
-    entry.map_or_else(TopicSlot::default, |entry| entry.metrics_slot)
+fn metrics_slot(known: Option<&Arc<TopicEntry>>) -> TopicSlot {
+    known.map_or_else(TopicSlot::default, |known| known.metrics_slot)
 }
 
 /// Returns `None` if the topic or the partition does not exist.
-fn key_in(entry: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKey> {
-    let entry = entry.filter(|entry| (0..entry.partitions).contains(&partition))?;
-    Some(PartitionKey { topic: entry.id, partition: PartitionIndex(partition) })
+fn key_in(known: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKey> {
+    let known = known.filter(|known| (0..known.partitions).contains(&partition))?;
+    Some(PartitionKey { topic: known.id, partition: PartitionIndex(partition) })
 }
 
 /// Fails unknown and unauthorized partitions and moves them to the end. A client without Read on a topic does
 /// not learn whether the topic exists.
 fn reject_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn(&str) -> bool) {
-    for number in 0..fetch.rows.len() {
-        if fetch.rows[number].key.is_some() || fetch.rows[number].result.is_some() {
+    for index in 0..fetch.entries.len() {
+        if fetch.entries[index].key.is_some() || fetch.entries[index].result.is_some() {
             continue;
         }
-        let topic = fetch.rows[number].topic;
+        let topic = fetch.entries[index].topic;
         let name = match by_id {
-            true => node.topic(fetch.id(topic)).map(|entry| &*entry.name),
+            true => node.topic(fetch.id(topic)).map(|known| &*known.name),
             false => Some(fetch.name(topic)),
         };
         let code = match name {
@@ -516,45 +523,45 @@ fn reject_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn
         };
         let mut result = FetchResult::error(code);
         result.aborted = Some(Box::default());
-        fetch.rows[number].result = Some(result);
+        fetch.entries[index].result = Some(result);
     }
-    if !fetch.rows.is_sorted_by_key(FetchEntry::is_absent) {
-        fetch.rows.sort_by_key(FetchEntry::is_absent);
-        (0..).zip(&mut fetch.rows).for_each(|(id, row)| row.id = id);
+    if !fetch.entries.is_sorted_by_key(FetchEntry::is_absent) {
+        fetch.entries.sort_by_key(FetchEntry::is_absent);
+        (0..).zip(&mut fetch.entries).for_each(|(id, entry)| entry.id = id);
     }
 }
 
 /// Sends a request to the owning shard of every partition that has no result yet.
 fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    fetch.missing = fetch.rows.iter().filter(|row| row.result.is_none()).count() as u32;
-    for number in 0..fetch.rows.len() {
-        if fetch.rows[number].result.is_some() {
+    fetch.missing = fetch.entries.iter().filter(|entry| entry.result.is_none()).count() as u32;
+    for index in 0..fetch.entries.len() {
+        if fetch.entries[index].result.is_some() {
             continue;
         }
-        if let Some(result) = fetch_partition(cx, fetch, number as u32, true) {
-            fetch.fill(number as u32, result);
+        if let Some(result) = fetch_partition(cx, fetch, index as u32, true) {
+            fetch.fill(index as u32, result);
         }
     }
 }
 
 /// Fetches one partition from the idle cache or its owner. Returns `None` if the result arrives later.
-fn fetch_partition(cx: &mut Cx<'_>, fetch: &FetchWait, number: u32, is_fresh: bool) -> Option<FetchResult> {
-    let (row, params) = (&fetch.rows[number as usize], fetch.params(number as usize, is_fresh));
-    let result = idle_partitions::cached_result(cx, fetch, row, &params)
-        .or_else(|| send_query(cx, row.id, row.key?, PartitionRequest::Fetch(params)))?;
-    let waiter = Requester::row_of(cx.node.core, cx.request, row.id);
+fn fetch_partition(cx: &mut Cx<'_>, fetch: &FetchWait, index: u32, is_fresh: bool) -> Option<FetchResult> {
+    let (entry, params) = (&fetch.entries[index as usize], fetch.params(index as usize, is_fresh));
+    let result = idle_partitions::cached_result(cx, fetch, entry, &params)
+        .or_else(|| send_query(cx, entry.id, entry.key?, PartitionRequest::Fetch(params)))?;
+    let waiter = Requester::row_of(cx.node.core, cx.request, entry.id);
     idle_partitions::on_result(&mut cx.fetch_sessions.idle, cx.partitions, fetch, waiter, &result);
     Some(result)
 }
 
 fn send_query(
     cx: &mut Cx<'_>,
-    number: u32,
+    index: u32,
     key: PartitionKey,
     query: PartitionRequest,
 ) -> Option<FetchResult> {
-    match cx.send_to_owner(number, key, query) {
-        Some(ShardResponse::Fetch(row)) => Some(row),
+    match cx.send_to_owner(index, key, query) {
+        Some(ShardResponse::Fetch(entry)) => Some(entry),
         _ => None,
     }
 }
@@ -562,10 +569,10 @@ fn send_query(
 /// Charges the response to the fetch quota. A client over its quota gets no records and is not charged; it
 /// fetches again after the throttle time.
 fn charge(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    let granted = fetch.rows.iter().map(|row| f64::from(row.granted)).sum();
+    let granted = fetch.entries.iter().map(|entry| f64::from(entry.granted)).sum();
     if cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, granted) {
         cx.client.charge(cx.node, QuotaKind::Fetch, cx.now.mono, -granted);
-        fetch.rows.iter_mut().for_each(|row| row.granted = 0);
+        fetch.entries.iter_mut().for_each(|entry| entry.granted = 0);
     }
 }
 
@@ -589,18 +596,20 @@ fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 #[inline(never)]
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let mut left = cx.waiting.cold.piece(0);
-    for row in &mut fetch.rows {
+    for entry in &mut fetch.entries {
         if left == 0 || fetch.reading == READS_MAX {
             return;
         }
-        let Some(mut range) = row.result.as_ref().and_then(|result| row.cold_range(result)) else { continue };
+        let Some(mut range) = entry.result.as_ref().and_then(|result| entry.cold_range(result)) else {
+            continue;
+        };
         let token = cx.node.token(Issuer::Request);
         cx.waiting.own(token, cx.request);
         let requested = range.request_next(token, left, cx.effects);
         cx.waiting.cold.take(requested);
         fetch.held += requested;
         left -= requested;
-        row.cold = Some(range);
+        entry.cold = Some(range);
         fetch.reading += 1;
     }
 }
@@ -609,26 +618,26 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// because the byte budget is divided again.
 fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
-    for number in 0..fetch.rows.len() {
-        let row = &mut fetch.rows[number];
-        row.cold = None;
-        if row.corruption != CorruptionState::Detected {
+    for index in 0..fetch.entries.len() {
+        let entry = &mut fetch.entries[index];
+        entry.cold = None;
+        if entry.corruption != CorruptionState::Detected {
             continue;
         }
-        row.corruption = CorruptionState::Reported;
-        let (Some(key), Some(plan)) = (row.key, row.result.take().and_then(|result| result.plan)) else {
+        entry.corruption = CorruptionState::Reported;
+        let (Some(key), Some(plan)) = (entry.key, entry.result.take().and_then(|result| result.plan)) else {
             continue;
         };
         fetch.missing += 1;
         fetch.planned_size -= i64::from(plan.len);
-        let query = fetch.params(number, false);
+        let query = fetch.params(index, false);
         let query = PartitionRequest::FetchAfterCorruption {
             params: query,
             segment: plan.segment,
             position: plan.position as u32,
         };
-        if let Some(result) = send_query(cx, fetch.rows[number].id, key, query) {
-            fetch.fill(number as u32, result);
+        if let Some(result) = send_query(cx, fetch.entries[index].id, key, query) {
+            fetch.fill(index as u32, result);
         }
     }
 }
@@ -642,14 +651,14 @@ fn drop_watches(
     fetch: &FetchWait,
     effects: &mut Effects,
 ) {
-    for row in &fetch.rows {
-        let requester = Requester::row_of(node.core, request, row.id);
-        if let Some(partition) = row.key.filter(|_| row.has_waiter) {
+    for entry in &fetch.entries {
+        let requester = Requester::row_of(node.core, request, entry.id);
+        if let Some(partition) = entry.key.filter(|_| entry.has_waiter) {
             sessions
                 .idle
                 .remove_waiter(IdleKey { partition, is_for_followers: fetch.is_from_follower() }, requester);
         }
-        let Some(key) = row.key.filter(|_| row.watching) else { continue };
+        let Some(key) = entry.key.filter(|_| entry.watching) else { continue };
         let to = node.identity.owner(key);
         if to == node.core {
             partitions.unwatch(requester, key);

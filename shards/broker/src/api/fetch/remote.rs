@@ -20,13 +20,13 @@ const RESPONSE_BYTES_MAX: u32 = 16 << 20;
 pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
     let bytes_max = cx.waiting.cold.remote_share().min(RESPONSE_BYTES_MAX.into()) as u32;
     let (mut left, mut has_started) = (bytes_max.saturating_sub(fetch.held), false);
-    for number in 0..fetch.rows.len() {
-        let row = &mut fetch.rows[number];
-        let Some((key, result)) = row.key.zip(row.result.as_mut()) else { continue };
+    for index in 0..fetch.entries.len() {
+        let entry = &mut fetch.entries[index];
+        let Some((key, result)) = entry.key.zip(entry.result.as_mut()) else { continue };
         if result.alternative.take_if(|it| matches!(**it, Alternative::Remote)).is_none() {
             continue;
         }
-        let size = std::mem::take(&mut row.granted).min(left);
+        let size = std::mem::take(&mut entry.granted).min(left);
         if size == 0 {
             // If the other reads are throttled, the fetch waits; the client would otherwise retry at once.
             result.readiness = Readiness::Final;
@@ -34,12 +34,12 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
         }
         cx.waiting.cold.take(size);
         (fetch.held, left, has_started) = (fetch.held + size, left - size, true);
-        let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(number, false) };
-        fetch.reopen(number as u32);
+        let params = FetchParams { max_bytes: size as i32, watch_below: 0, ..fetch.params(index, false) };
+        fetch.reopen(index as u32);
         if let Some(result) =
-            send_query(cx, fetch.rows[number].id, key, PartitionRequest::FetchRemote(params))
+            send_query(cx, fetch.entries[index].id, key, PartitionRequest::FetchRemote(params))
         {
-            fetch.fill(number as u32, result);
+            fetch.fill(index as u32, result);
         }
     }
     has_started
@@ -48,9 +48,10 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
 /// Wraps each partition's remote records in a cold range.
 #[cold]
 pub(super) fn attach(fetch: &mut FetchWait) {
-    for row in fetch.rows.iter_mut().filter(|row| row.granted > 0) {
-        if let Some((key, batches)) = row.key.zip(row.result.as_ref().and_then(|it| it.remote_records())) {
-            row.cold = Some(ColdRange::in_memory(key, batches.slice(..row.granted as usize)));
+    for entry in fetch.entries.iter_mut().filter(|entry| entry.granted > 0) {
+        if let Some((key, batches)) = entry.key.zip(entry.result.as_ref().and_then(|it| it.remote_records()))
+        {
+            entry.cold = Some(ColdRange::in_memory(key, batches.slice(..entry.granted as usize)));
         }
     }
 }

@@ -31,11 +31,12 @@ struct Ranges<'a> {
 /// Sends the response, or starts streaming it if it has cold ranges.
 pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     if fetch.is_from_follower() {
-        let throttled = fetch.rows.iter().filter(|row| row.result.as_ref().is_some_and(|it| it.is_throttled));
+        let throttled =
+            fetch.entries.iter().filter(|entry| entry.result.as_ref().is_some_and(|it| it.is_throttled));
         cx.partitions.replication.throttles.record(
             cx.now.mono,
             Side::Leader,
-            throttled.map(|row| u64::from(row.granted)).sum(),
+            throttled.map(|entry| u64::from(entry.granted)).sum(),
         );
     }
     update_session(cx, fetch);
@@ -78,28 +79,28 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         // The session is borrowed, or another fetch has superseded this one.
         session.scope = None;
     }
-    for row in &mut fetch.rows {
-        let Some(result) = &row.result else { continue };
+    for entry in &mut fetch.entries {
+        let Some(result) = &entry.result else { continue };
         let sent = SessionRow {
             error: result.error,
             hw: result.hw,
             log_start: result.log_start,
-            records: row.granted,
+            records: entry.granted,
             is_urgent: result.alternative.is_some()
                 || result.readiness == Readiness::Urgent
-                || (is_from_follower && row.has_newer_hw()),
+                || (is_from_follower && entry.has_newer_hw()),
         };
-        let must_include = session.record_result(row.place, sent);
+        let must_include = session.record_result(entry.session_slot, sent);
         if let Some(snapshot) = &result.idle
             && session.scope.is_some()
             && !may_redirect(cx.node, fetch.by, snapshot.key.partition)
-            && let Some(member) = session.member(row.place)
-            && cache.insert(snapshot, Some(Requester::of_session(core, id, member.number, row.partition)))
+            && let Some(member) = session.member(entry.session_slot)
+            && cache.insert(snapshot, Some(Requester::of_session(core, id, member.number, entry.partition)))
         {
-            session.mark_idle(row.place, Arc::clone(snapshot));
+            session.mark_idle(entry.session_slot, Arc::clone(snapshot));
         }
         if incremental && !must_include {
-            row.result = None;
+            entry.result = None;
         }
     }
 }
@@ -115,40 +116,40 @@ fn put_body(
     let (version, session) = (fetch.head.version, fetch.session);
     let mut writer = FetchResponseWriter::begin(out, version, throttle_ms, 0, session, count_topics(fetch))?;
     let (metrics, mut leaders) = (&mut node.metrics, Leaders::new(&node.image));
-    let mut number = 0;
-    while number < fetch.rows.len() {
-        if fetch.rows[number].result.is_none() {
-            number += 1;
+    let mut index = 0;
+    while index < fetch.entries.len() {
+        if fetch.entries[index].result.is_none() {
+            index += 1;
             continue;
         }
-        let topic = fetch.rows[number].topic;
-        let of_topic = |row: &FetchEntry| row.result.is_none() || row.topic == topic;
-        let end = number + fetch.rows[number..].iter().take_while(|row| of_topic(row)).count();
-        let count = fetch.rows[number..end].iter().filter(|row| row.result.is_some()).count();
+        let topic = fetch.entries[index].topic;
+        let of_topic = |entry: &FetchEntry| entry.result.is_none() || entry.topic == topic;
+        let end = index + fetch.entries[index..].iter().take_while(|entry| of_topic(entry)).count();
+        let count = fetch.entries[index..end].iter().filter(|entry| entry.result.is_some()).count();
         writer.topic(out, fetch.name(topic), fetch.id(topic), count)?;
-        let (id, place) = (fetch.id(topic), fetch.place(topic));
-        for row in &mut fetch.rows[number..end] {
-            if let Some(result) = row.result.take() {
+        let (id, metrics_slot) = (fetch.id(topic), fetch.metrics_slot(topic));
+        for entry in &mut fetch.entries[index..end] {
+            if let Some(result) = entry.result.take() {
                 let (mut leader, before) = (LeaderIdAndEpoch::default(), ranges.size);
                 if result.error != ErrorCode::None {
-                    metrics.fetch_failed(place, result.error);
+                    metrics.fetch_failed(metrics_slot, result.error);
                     if version >= 16
                         && matches!(
                             result.error,
                             ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
                         )
                     {
-                        (leader.leader_id, leader.leader_epoch) = leaders.name("", id, row.partition);
+                        (leader.leader_id, leader.leader_epoch) = leaders.name("", id, entry.partition);
                     }
                 }
-                put_row(out, &mut writer, ranges, result, row, leader)?;
+                put_entry(out, &mut writer, ranges, result, entry, leader)?;
                 let size = (ranges.size - before) as u64;
                 let FetchedBy::Follower(replica) = &fetch.by else {
-                    metrics.topics.of(place).bytes_out += size;
+                    metrics.topics.of(metrics_slot).bytes_out += size;
                     continue;
                 };
                 metrics.replication.bytes_out += size;
-                let image = row
+                let image = entry
                     .key
                     .filter(|_| size > 0)
                     .and_then(|key| node.image.partition(key.topic, key.partition));
@@ -158,7 +159,7 @@ fn put_body(
             }
         }
         metrics.fetch_rows += count as u64;
-        number = end;
+        index = end;
     }
     let endpoints = leaders.endpoints(&node.listener(listener).name, |node_id, host, port, rack| {
         NodeEndpoint { node_id, host: host.into(), port, rack: rack.map(Into::into) }
@@ -171,37 +172,37 @@ fn put_body(
 fn count_topics(fetch: &FetchWait) -> usize {
     let mut last = None;
     let mut count = 0;
-    for row in fetch.rows.iter().filter(|row| row.result.is_some()) {
-        if last != Some(row.topic) {
+    for entry in fetch.entries.iter().filter(|entry| entry.result.is_some()) {
+        if last != Some(entry.topic) {
             count += 1;
-            last = Some(row.topic);
+            last = Some(entry.topic);
         }
     }
     count
 }
 
-fn put_row(
+fn put_entry(
     out: &mut Vec<u8>,
     writer: &mut FetchResponseWriter,
     ranges: &mut Ranges<'_>,
     mut result: FetchResult,
-    row: &mut FetchEntry,
+    entry: &mut FetchEntry,
     current_leader: LeaderIdAndEpoch,
 ) -> Result<(), EncodeError> {
-    let hot = result.plan.take_if(|plan| row.granted > 0 && plan.resident);
+    let hot = result.plan.take_if(|plan| entry.granted > 0 && plan.resident);
     let hot = hot.map(|plan| FileRange {
         file: plan.file,
         position: plan.position,
-        len: row.granted,
-        copy: result.tail.take().map(|tail| tail.slice(plan.position, row.granted)),
+        len: entry.granted,
+        copy: result.tail.take().map(|tail| tail.slice(plan.position, entry.granted)),
     });
     let cold = match hot {
         Some(_) => None,
-        None => row.cold.take().or_else(|| row.cold_range(&result)).filter(|range| !range.is_empty()),
+        None => entry.cold.take().or_else(|| entry.cold_range(&result)).filter(|range| !range.is_empty()),
     };
     let len = cold.as_ref().map_or(0, |range| range.len()) + hot.as_ref().map_or(0, |range| range.len);
-    let mut entry = FetchPartitionEntry {
-        partition_index: row.partition,
+    let mut encoded = FetchPartitionEntry {
+        partition_index: entry.partition,
         error_code: result.error.code(),
         high_watermark: result.hw.0,
         last_stable_offset: result.lso.0,
@@ -213,12 +214,12 @@ fn put_row(
     };
     match result.alternative.as_deref() {
         Some(Alternative::Diverging(epoch, end_offset)) => {
-            entry.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
+            encoded.diverging_epoch = EpochEndOffset { epoch: epoch.0, end_offset: end_offset.0 };
         }
-        Some(Alternative::AfterHole(end)) => entry.hole_end = end.0,
+        Some(Alternative::AfterHole(end)) => encoded.hole_end = end.0,
         _ => {}
     }
-    let at = writer.partition(out, &entry, Some(len as usize))?;
+    let at = writer.partition(out, &encoded, Some(len as usize))?;
     ranges.size += len as usize;
     if let Some(range) = hot {
         ranges.files.push((at, range));

@@ -355,7 +355,7 @@ pub mod tests {
         hw: Offset(i64::MAX),
     };
 
-    fn row(hw: i64, records: u32) -> SentPartition {
+    fn sent(hw: i64, records: u32) -> SentPartition {
         SentPartition {
             error: ErrorCode::None,
             hw: Offset(hw),
@@ -371,12 +371,12 @@ pub mod tests {
         let (_, session) = cache.create(false, 2, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
         session.update_partitions(topic("b"), [(0, WANTED)].into_iter());
-        assert!(session.record_result(0, row(5, 10)));
-        assert!(session.record_result(1, row(5, 0)), "the first response includes every partition");
+        assert!(session.record_result(0, sent(5, 10)));
+        assert!(session.record_result(1, sent(5, 0)), "the first response includes every partition");
         let order: Vec<_> = session.members().map(|(_, m)| m.topic.name.to_string()).collect();
         assert_eq!(order, ["b", "a"]);
-        assert!(!session.record_result(1, row(5, 0)));
-        assert!(session.record_result(1, row(6, 0)), "a new high watermark is included");
+        assert!(!session.record_result(1, sent(5, 0)));
+        assert!(session.record_result(1, sent(6, 0)), "a new high watermark is included");
     }
 
     #[test]
@@ -384,11 +384,11 @@ pub mod tests {
         let mut cache = SessionCache::new(10, Arc::default(), 0, 1, Rng::new(1));
         let (_, session) = cache.create(false, 1, 0, Mono(0)).expect("the cache has capacity");
         session.update_partitions(topic("a"), [(0, WANTED)].into_iter());
-        let failed = SentPartition { error: ErrorCode::NotLeaderOrFollower, ..row(-1, 0) };
+        let failed = SentPartition { error: ErrorCode::NotLeaderOrFollower, ..sent(-1, 0) };
         assert!(session.record_result(0, failed));
         assert!(session.record_result(0, failed));
-        assert!(session.record_result(0, row(-1, 0)));
-        assert!(!session.record_result(0, row(-1, 0)));
+        assert!(session.record_result(0, sent(-1, 0)));
+        assert!(!session.record_result(0, sent(-1, 0)));
     }
 
     #[test]

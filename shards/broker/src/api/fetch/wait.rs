@@ -30,11 +30,11 @@ pub struct FetchEntry {
     /// An index into the fetch's topics.
     pub topic: u32,
     pub partition: i32,
-    pub wanted: FetchPosition,
+    pub position: FetchPosition,
     /// `None` if the partition does not exist.
     pub key: Option<PartitionKey>,
     /// The partition's slot in the fetch session, if there is one.
-    pub place: u64,
+    pub session_slot: u64,
     /// Whether the owning shard holds a watch for this entry.
     pub watching: bool,
     /// Whether it may have a waiter in this shard's `IdleCache`.
@@ -74,14 +74,14 @@ impl FetchEntry {
     /// exceed its log end offset.
     #[must_use]
     pub fn has_newer_hw(&self) -> bool {
-        self.result.as_ref().is_some_and(|result| self.wanted.hw < result.hw.min(self.wanted.offset))
+        self.result.as_ref().is_some_and(|result| self.position.hw < result.hw.min(self.position.offset))
     }
 
     /// The range to return, if it may not be in the page cache.
     #[must_use]
     pub fn cold_range(&self, result: &FetchResult) -> Option<Box<ColdRange>> {
         let plan = result.plan.as_ref().filter(|plan| self.granted > 0 && !plan.resident)?;
-        Some(ColdRange::new(self.key?, plan, self.granted, self.wanted.offset, result.end))
+        Some(ColdRange::new(self.key?, plan, self.granted, self.position.offset, result.end))
     }
 }
 
@@ -102,7 +102,7 @@ pub struct FetchTopic {
     /// Zero up to version 12.
     pub id: Uuid,
     /// The topic's slot in the metrics.
-    pub place: TopicSlot,
+    pub metrics_slot: TopicSlot,
 }
 
 /// A pending Fetch request.
@@ -133,7 +133,7 @@ pub struct FetchWait {
     /// Whether the fetch is in `Waiting::woken_fetches`.
     pub is_woken: bool,
     /// The partitions, in read order.
-    pub rows: Vec<FetchEntry>,
+    pub entries: Vec<FetchEntry>,
     /// The count of partitions without a result.
     pub missing: u32,
     /// The bytes in the read plans of all results.
@@ -173,7 +173,7 @@ impl FetchWait {
             watch_below: 0,
             timed: false,
             is_woken: false,
-            rows: Vec::new(),
+            entries: Vec::new(),
             missing: 0,
             planned_size: 0,
             reading: 0,
@@ -197,7 +197,7 @@ impl FetchWait {
         self.watch_below = 0;
         self.timed = false;
         self.is_woken = false;
-        self.rows.clear();
+        self.entries.clear();
         self.missing = 0;
         self.planned_size = 0;
         self.reading = 0;
@@ -214,23 +214,23 @@ impl FetchWait {
     /// Whether the allocations are small enough to be pooled.
     #[must_use]
     pub fn is_small(&self) -> bool {
-        is_small(&self.rows, &self.topics, &self.names)
+        is_small(&self.entries, &self.topics, &self.names)
     }
 
     /// Sets `size` and `absent_size`.
     pub fn measure(&mut self) {
-        let present = self.rows.iter().filter(|row| row.key.is_some()).count();
-        self.size = self.rows.len() * size_of::<FetchEntry>()
+        let present = self.entries.iter().filter(|entry| entry.key.is_some()).count();
+        self.size = self.entries.len() * size_of::<FetchEntry>()
             + present * WATCH_SIZE
             + self.topics.len() * size_of::<FetchTopic>()
             + self.names.len();
-        self.absent_size = (self.rows.len() - present) * size_of::<FetchEntry>()
+        self.absent_size = (self.entries.len() - present) * size_of::<FetchEntry>()
             + self.topics.len().saturating_sub(present) * size_of::<FetchTopic>()
             + self.names.len().saturating_sub(present * NAME_LENGTH_MAX);
     }
 
-    /// Adds a topic unless it is the last one added; returns its number.
-    pub fn topic(&mut self, name: &str, id: Uuid, place: TopicSlot) -> u32 {
+    /// Adds a topic unless it is the last one added; returns its index.
+    pub fn topic(&mut self, name: &str, id: Uuid, metrics_slot: TopicSlot) -> u32 {
         if let Some(last) = self.topics.len().checked_sub(1)
             && self.topics[last].id == id
             && self.name(last as u32) == name
@@ -239,7 +239,7 @@ impl FetchWait {
         }
         let from = self.names.len() as u32;
         self.names.push_str(name);
-        self.topics.push(FetchTopic { name: (from, name.len() as u32), id, place });
+        self.topics.push(FetchTopic { name: (from, name.len() as u32), id, metrics_slot });
         self.topics.len() as u32 - 1
     }
 
@@ -257,25 +257,25 @@ impl FetchWait {
 
     /// The topic's slot in the metrics.
     #[must_use]
-    pub fn place(&self, topic: u32) -> TopicSlot {
-        self.topics[topic as usize].place
+    pub fn metrics_slot(&self, topic: u32) -> TopicSlot {
+        self.topics[topic as usize].metrics_slot
     }
 
-    pub fn row(
+    pub fn add_entry(
         &mut self,
         topic: u32,
         partition: i32,
-        wanted: FetchPosition,
+        position: FetchPosition,
         key: Option<PartitionKey>,
-        place: u64,
+        session_slot: u64,
     ) {
-        self.rows.push(FetchEntry {
-            id: self.rows.len() as u32,
+        self.entries.push(FetchEntry {
+            id: self.entries.len() as u32,
             topic,
             partition,
-            wanted,
+            position,
             key,
-            place,
+            session_slot,
             watching: false,
             has_waiter: false,
             result: None,
@@ -287,9 +287,9 @@ impl FetchWait {
 
     /// The request for a partition's owning shard. `is_fresh` is false when a pending fetch is retried.
     #[must_use]
-    pub fn params(&self, row: usize, is_fresh: bool) -> FetchParams {
+    pub fn params(&self, entry: usize, is_fresh: bool) -> FetchParams {
         let FetchPosition { offset, max_bytes, leader_epoch, last_fetched_epoch, log_start, hw } =
-            self.rows[row].wanted;
+            self.entries[entry].position;
         let Self { committed, watch_below, mut by, .. } = *self;
         // The owning shard lists the aborted transactions of the whole planned range, so the range is limited
         // to what the response can hold.
@@ -314,30 +314,30 @@ impl FetchWait {
     /// Restores the order of the session, in which the byte budget is divided and the response is written.
     pub fn sort(&mut self) {
         self.is_unsorted = false;
-        self.rows.sort_unstable_by_key(|row| (row.is_absent(), row.place));
-        self.indexes.resize(self.rows.len(), 0);
-        for (index, row) in (0..).zip(&self.rows) {
-            self.indexes[row.id as usize] = index;
+        self.entries.sort_unstable_by_key(|entry| (entry.is_absent(), entry.session_slot));
+        self.indexes.resize(self.entries.len(), 0);
+        for (index, entry) in (0..).zip(&self.entries) {
+            self.indexes[entry.id as usize] = index;
         }
         // Adjacent partitions of a topic share its entry in the response.
-        for index in 1..self.rows.len() {
-            let (previous, topic) = (self.rows[index - 1].topic, self.rows[index].topic);
+        for index in 1..self.entries.len() {
+            let (previous, topic) = (self.entries[index - 1].topic, self.entries[index].topic);
             if previous != topic
                 && self.id(previous) == self.id(topic)
                 && self.name(previous) == self.name(topic)
             {
-                self.rows[index].topic = previous;
+                self.entries[index].topic = previous;
             }
         }
     }
 
     /// Stores a partition's result.
-    pub fn fill(&mut self, row: u32, result: FetchResult) {
-        let Some(row) = self.rows.get_mut(row as usize) else { return };
-        row.watching |= result.readiness == Readiness::Watching;
-        row.has_waiter |= result.idle.is_some() && self.watch_below > 0;
+    pub fn fill(&mut self, entry: u32, result: FetchResult) {
+        let Some(entry) = self.entries.get_mut(entry as usize) else { return };
+        entry.watching |= result.readiness == Readiness::Watching;
+        entry.has_waiter |= result.idle.is_some() && self.watch_below > 0;
         self.planned_size += planned_size(&result);
-        match row.result.replace(result) {
+        match entry.result.replace(result) {
             Some(previous) => self.planned_size -= planned_size(&previous),
             None => self.missing -= 1,
         }
@@ -345,27 +345,29 @@ impl FetchWait {
 
     /// Stores an initial cold read, up to its first corrupt batch. Returns whether all reads are complete.
     pub fn on_read(&mut self, token: Token, result: &IoResult<Bytes>) -> bool {
-        let mut rows = self.rows.iter_mut();
-        let Some(row) = rows.find_map(|row| row.cold.as_mut()?.on_read(token, result).then_some(row)) else {
+        let mut entries = self.entries.iter_mut();
+        let Some(entry) =
+            entries.find_map(|entry| entry.cold.as_mut()?.on_read(token, result).then_some(entry))
+        else {
             return false;
         };
         self.reading -= 1;
-        if row.cold.as_mut().is_some_and(|range| range.open()) {
-            row.granted = row.cold.as_ref().map_or(0, |range| range.len());
-        } else if row.corruption == CorruptionState::Reported {
-            row.result = Some(FetchResult::error(ErrorCode::KafkaStorageError));
-            row.granted = 0;
+        if entry.cold.as_mut().is_some_and(|range| range.open()) {
+            entry.granted = entry.cold.as_ref().map_or(0, |range| range.len());
+        } else if entry.corruption == CorruptionState::Reported {
+            entry.result = Some(FetchResult::error(ErrorCode::KafkaStorageError));
+            entry.granted = 0;
         } else {
-            row.corruption = CorruptionState::Detected;
+            entry.corruption = CorruptionState::Detected;
         }
         self.reading == 0
     }
 
     /// The cold plans whose CRCs were checked in this run, each with its share of the byte budget.
     pub fn checked_plans(&mut self) -> impl Iterator<Item = (&mut ReadRange, u32)> {
-        let rows = self.rows.iter_mut().filter(|row| row.granted > 0);
-        rows.filter_map(|row| {
-            Some((row.result.as_mut()?.plan.as_mut().filter(|plan| plan.is_checked)?, row.granted))
+        let entries = self.entries.iter_mut().filter(|entry| entry.granted > 0);
+        entries.filter_map(|entry| {
+            Some((entry.result.as_mut()?.plan.as_mut().filter(|plan| plan.is_checked)?, entry.granted))
         })
     }
 
@@ -379,10 +381,10 @@ impl FetchWait {
     }
 
     /// Clears a partition's result before a retry. Returns false if a request for it is already in flight.
-    pub fn reopen(&mut self, row: u32) -> bool {
-        let Some(row) = self.rows.get_mut(row as usize) else { return false };
-        row.watching = false;
-        let result = row.result.take();
+    pub fn reopen(&mut self, entry: u32) -> bool {
+        let Some(entry) = self.entries.get_mut(entry as usize) else { return false };
+        entry.watching = false;
+        let result = entry.result.take();
         self.missing += u32::from(result.is_some());
         self.planned_size -= result.as_ref().map_or(0, planned_size);
         result.is_some()
@@ -391,8 +393,8 @@ impl FetchWait {
     /// Whether a change of an idle partition is left to the next fetch, because this one waits only for
     /// results in flight. Behind open transactions, partitions can change so often that one always is.
     #[must_use]
-    pub fn defers_change(&self, now: Mono, row: u32) -> bool {
-        let result = self.rows.get(row as usize).and_then(|row| row.result.as_ref());
+    pub fn defers_change(&self, now: Mono, entry: u32) -> bool {
+        let result = self.entries.get(entry as usize).and_then(|entry| entry.result.as_ref());
         self.missing > 0
             && (now >= self.deadline || self.planned_size >= self.min_bytes)
             && result.is_some_and(|result| result.idle.is_some())
@@ -409,9 +411,9 @@ impl FetchWait {
         }
         let mut bytes = 0;
         let mut requested = self.has_idle_partitions;
-        for row in &self.rows {
-            let Some(result) = &row.result else { continue };
-            if row.is_absent() {
+        for entry in &self.entries {
+            let Some(result) = &entry.result else { continue };
+            if entry.is_absent() {
                 continue;
             }
             requested = true;
@@ -436,9 +438,9 @@ impl FetchWait {
         let mut has_remote = false;
         let mut left = self.max_bytes;
         let mut first = true;
-        for row in &mut self.rows {
-            row.granted = 0;
-            let Some(result) = &row.result else { continue };
+        for entry in &mut self.entries {
+            entry.granted = 0;
+            let Some(result) = &entry.result else { continue };
             let (len, first_len) = match &result.plan {
                 Some(plan) => (plan.len, plan.first_len),
                 None => {
@@ -447,7 +449,7 @@ impl FetchWait {
                     sizes
                 }
             };
-            let limit = i64::from(row.wanted.max_bytes).min(left).max(0);
+            let limit = i64::from(entry.position.max_bytes).min(left).max(0);
             let mut granted = i64::from(len).min(limit);
             if granted < i64::from(first_len) {
                 // A partial batch is useless. The first partition returns the whole batch, and the others
@@ -458,7 +460,7 @@ impl FetchWait {
                 first = false;
             }
             left = (left - granted).max(0);
-            row.granted = granted as u32;
+            entry.granted = granted as u32;
         }
         has_remote
     }

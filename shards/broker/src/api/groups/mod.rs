@@ -70,7 +70,7 @@ pub enum Part {
 pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
-        let row = gather.row(0);
+        let row = gather.add_entry(0);
         if let Some(response) = route(cx, row, part) {
             gather.fill(row, ShardResponse::Coordinator(Box::new(response)));
         }
@@ -105,7 +105,7 @@ pub fn dispatch_to_all_led(
 ) -> Box<Gather> {
     let mut gather = begin(cx, finish);
     for key in coordinators::led_here(cx.node, topic) {
-        let row = gather.row(key.partition.0);
+        let row = gather.add_entry(key.partition.0);
         send(cx, row, key, request());
     }
     gather

@@ -50,8 +50,10 @@ impl Requests {
                     }
                 }
                 Wait::Fetch(fetch) => {
-                    for row in
-                        fetch.rows.iter().filter(|row| row.result.is_none() && row.key.is_some_and(is_stuck))
+                    for row in fetch
+                        .entries
+                        .iter()
+                        .filter(|row| row.result.is_none() && row.key.is_some_and(is_stuck))
                     {
                         let response = ShardResponse::Fetch(FetchResult::error(ERROR));
                         failed.push((request, Wake::Response(row.id, response)));

@@ -94,7 +94,7 @@ pub fn list(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let mut gather = begin(cx, listed);
     for key in coordinators::led_here(cx.node, TRANSACTION_TOPIC) {
         let request = Request::ListTransactions(whole.take().unwrap_or_else(|| known.clone()));
-        send(cx, gather.row(key.partition.0), key, request);
+        send(cx, gather.add_entry(key.partition.0), key, request);
     }
     gather.pattern = pattern.map(Box::new);
     cx.wait_for(gather)

@@ -34,7 +34,7 @@ pub enum Part {
 pub fn dispatch_all(cx: &mut Cx<'_>, parts: Vec<Part>, finish: Finish) -> Outcome {
     let mut gather = begin(cx, finish);
     for part in parts {
-        let row = gather.row(0);
+        let row = gather.add_entry(0);
         let response = match part {
             Part::Resolved(response) => response,
             Part::Dispatch(request) => {
