@@ -144,22 +144,24 @@ impl Wait {
                 fetch.fill(row, result);
                 // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.entries.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
-                (fetch.reading == 0 && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
+                (!fetch.awaits_disk() && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
                     .then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Fired(row)) => {
                 let row = fetch.index_of(row);
-                (fetch.reading == 0 && !fetch.defers_change(now, row) && fetch.reopen(row))
+                (!fetch.awaits_disk() && !fetch.defers_change(now, row) && fetch.reopen(row))
                     .then_some(Wake::Fired(row))
             }
-            (Self::Fetch(fetch), Wake::IdlePartitionWoken(..) | Wake::Expedite) if fetch.reading > 0 => None,
+            (Self::Fetch(fetch), Wake::IdlePartitionWoken(..) | Wake::Expedite) if fetch.awaits_disk() => {
+                None
+            }
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(..)) if fetch.watch_below == 0 => None,
             (Self::Fetch(fetch), Wake::PassEnded) => {
                 fetch.is_woken = false;
-                (fetch.reading == 0).then_some(Wake::Complete)
+                (!fetch.awaits_disk()).then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Due) => {
-                (fetch.reading == 0 && fetch.is_due(now)).then_some(Wake::Complete)
+                (!fetch.awaits_disk() && fetch.is_due(now)).then_some(Wake::Complete)
             }
             (Self::Fetch(fetch), Wake::Read(token, result)) => {
                 fetch.on_read(token, &result).then_some(Wake::Complete)

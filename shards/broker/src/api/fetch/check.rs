@@ -36,7 +36,7 @@ pub fn waiters(node: &Node, sessions: &SessionCache, waiting: &Waiting) {
 /// Each idle partition of a fetch that waits for records has a waiter, of the fetch or of its session.
 pub fn pending(core: CoreId, sessions: &SessionCache, request: RequestRef, fetch: &FetchWait) {
     let has_read =
-        fetch.reading > 0 || fetch.entries.iter().any(|entry| entry.corruption != CorruptionState::None);
+        fetch.awaits_disk() || fetch.entries.iter().any(|entry| entry.corruption != CorruptionState::None);
     if has_read || fetch.missing > 0 || fetch.watch_below == 0 {
         return;
     }

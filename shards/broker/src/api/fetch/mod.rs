@@ -36,7 +36,7 @@ use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, Parti
 
 use super::{Cx, Outcome};
 use crate::api::fetch::session::{Opening, SessionCache};
-use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait};
+use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait, Stage};
 use crate::api::waiting::{Wait, Waiting};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::{
@@ -172,31 +172,33 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if fetch.is_unsorted {
         fetch.sort();
     }
-    if fetch.reading == 0 && fetch.entries.iter().any(|entry| entry.corruption == CorruptionState::Detected) {
+    if !fetch.awaits_disk() && fetch.entries.iter().any(|entry| entry.corruption == CorruptionState::Detected)
+    {
         refetch_corrupt(cx, &mut fetch);
         if !fetch.is_due(cx.now.mono) {
             return cx.wait(Wait::Fetch(fetch));
         }
     }
-    if fetch.is_budget_allocated {
-        fetch.is_budget_allocated = false;
-        read_cold(cx, &mut fetch);
-    } else if fetch.reading == 0 && fetch.entries.iter().all(|entry| entry.cold.is_none()) {
-        let has_remote = fetch.share();
-        if has_remote && remote::read(cx, &mut fetch) {
-            return proceed(cx, fetch);
+    match fetch.stage {
+        Stage::Waiting => {
+            let has_remote = fetch.share();
+            if has_remote && remote::read(cx, &mut fetch) {
+                return proceed(cx, fetch);
+            }
+            if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_from_follower() {
+                charge(cx, &mut fetch);
+            }
+            if has_remote {
+                remote::attach(&mut fetch);
+            }
+            if fetch.entries.iter().any(FetchEntry::is_cold) {
+                check_cache_or_read(cx, &mut fetch);
+            }
         }
-        if cx.node.quotas.are_set(QuotaKind::Fetch) && !fetch.is_from_follower() {
-            charge(cx, &mut fetch);
-        }
-        if has_remote {
-            remote::attach(&mut fetch);
-        }
-        if fetch.entries.iter().any(FetchEntry::is_cold) {
-            check_cache_or_read(cx, &mut fetch);
-        }
+        Stage::CacheChecked => read_cold(cx, &mut fetch),
+        Stage::CheckingCache | Stage::Reading { .. } => {}
     }
-    if fetch.reading > 0 {
+    if fetch.awaits_disk() {
         return cx.wait(Wait::Fetch(fetch));
     }
     let outcome = response::respond(cx, &mut fetch);
@@ -588,17 +590,17 @@ fn check_cache_or_read(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     let token = cx.node.token(Issuer::Request);
     cx.waiting.own(token, cx.request);
     cx.effects.push(Effect::CheckCache { token, ranges });
-    fetch.reading += 1;
+    fetch.stage = Stage::CheckingCache;
 }
 
 /// Starts the initial cold reads: one piece in total, across as many partitions as it covers. Corruption in
 /// that piece can still be reported in the response.
 #[inline(never)]
 fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
-    let mut left = cx.waiting.cold.piece(0);
+    let (mut left, mut in_flight) = (cx.waiting.cold.piece(0), 0);
     for entry in &mut fetch.entries {
-        if left == 0 || fetch.reading == READS_MAX {
-            return;
+        if left == 0 || in_flight == READS_MAX {
+            break;
         }
         let Some(mut range) = entry.result.as_ref().and_then(|result| entry.cold_range(result)) else {
             continue;
@@ -610,14 +612,16 @@ fn read_cold(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
         fetch.held += requested;
         left -= requested;
         entry.cold = Some(range);
-        fetch.reading += 1;
+        in_flight += 1;
     }
+    fetch.stage = Stage::Reading { in_flight };
 }
 
 /// Reports corrupt batches to the owning shards, which plan again. The other cold ranges are reread too,
 /// because the byte budget is divided again.
 fn refetch_corrupt(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
+    fetch.stage = Stage::Waiting;
     for index in 0..fetch.entries.len() {
         let entry = &mut fetch.entries[index];
         entry.cold = None;

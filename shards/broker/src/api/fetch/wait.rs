@@ -95,6 +95,20 @@ pub enum CorruptionState {
     Reported,
 }
 
+/// What a fetch waits for. It passes the stages in order, and only a corrupt batch sends it back to the first.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stage {
+    /// For results and `min_bytes`. The byte budget is divided when it ends.
+    Waiting,
+    /// For the kernel to tell which cold ranges are in the page cache.
+    CheckingCache,
+    CacheChecked,
+    /// For the first pieces of the cold ranges.
+    Reading {
+        in_flight: u32,
+    },
+}
+
 /// A topic of a fetch.
 #[derive(Clone, Copy, Debug)]
 pub struct FetchTopic {
@@ -138,10 +152,7 @@ pub struct FetchWait {
     pub missing: u32,
     /// The bytes in the read plans of all results.
     pub planned_size: i64,
-    /// The count of cold reads in flight.
-    pub reading: u32,
-    /// The budget was shared out before the page cache was checked, and stays as it is.
-    pub is_budget_allocated: bool,
+    pub stage: Stage,
     /// The bytes that count against the cold read budget.
     pub held: u32,
     /// The memory of the fetch and its possible watches, in bytes; 0 for a small fetch.
@@ -176,8 +187,7 @@ impl FetchWait {
             entries: Vec::new(),
             missing: 0,
             planned_size: 0,
-            reading: 0,
-            is_budget_allocated: false,
+            stage: Stage::Waiting,
             held: 0,
             size: 0,
             absent_size: 0,
@@ -200,8 +210,7 @@ impl FetchWait {
         self.entries.clear();
         self.missing = 0;
         self.planned_size = 0;
-        self.reading = 0;
-        self.is_budget_allocated = false;
+        self.stage = Stage::Waiting;
         self.held = 0;
         self.size = 0;
         self.absent_size = 0;
@@ -305,6 +314,12 @@ impl FetchWait {
         matches!(self.by, FetchedBy::Follower(_))
     }
 
+    /// Whether a cold read or a check of the page cache is in flight.
+    #[must_use]
+    pub fn awaits_disk(&self) -> bool {
+        matches!(self.stage, Stage::CheckingCache | Stage::Reading { in_flight: 1.. })
+    }
+
     /// The index of the entry with this id.
     #[must_use]
     pub fn index_of(&self, id: u32) -> u32 {
@@ -351,7 +366,9 @@ impl FetchWait {
         else {
             return false;
         };
-        self.reading -= 1;
+        if let Stage::Reading { in_flight } = &mut self.stage {
+            *in_flight -= 1;
+        }
         if entry.cold.as_mut().is_some_and(|range| range.open()) {
             entry.granted = entry.cold.as_ref().map_or(0, |range| range.len());
         } else if entry.corruption == CorruptionState::Reported {
@@ -360,7 +377,7 @@ impl FetchWait {
         } else {
             entry.corruption = CorruptionState::Detected;
         }
-        self.reading == 0
+        !self.awaits_disk()
     }
 
     /// The cold plans whose CRCs were checked in this run, each with its share of the byte budget.
@@ -376,8 +393,7 @@ impl FetchWait {
     #[cold]
     pub fn on_cache_checked(&mut self, cached: &[bool]) {
         self.checked_plans().zip(cached).for_each(|((plan, _), is_cached)| plan.resident = *is_cached);
-        self.reading -= 1;
-        self.is_budget_allocated = true;
+        self.stage = Stage::CacheChecked;
     }
 
     /// Clears a partition's result before a retry. Returns false if a request for it is already in flight.
