@@ -32,12 +32,13 @@ use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
 use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
-use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Uuid};
 
 use super::{Cx, Outcome};
 use crate::api::fetch::session::{Opening, SessionCache};
 use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait, Stage};
 use crate::api::waiting::{Wait, Waiting};
+use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::fetch_session::{
     CachedPartition, FetchPosition, FetchSession, SessionTransfer, TopicRef, session_size,
@@ -128,7 +129,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     if fetch.is_from_follower() && cx.now.mono < cx.fetch_sessions.expedited_until {
         fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::EXPEDITED_WAIT_MS));
     }
-    collect(cx, request, opening, fetch.is_from_follower(), &mut fetch);
+    collect(cx, request, opening, &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.entries.iter().any(|entry| entry.result.is_none())
     {
         if !fetch.incremental {
@@ -318,13 +319,68 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
 }
 
 /// Builds the partition entries from the request, or from the session that it continues.
-fn collect(
+fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening, fetch: &mut FetchWait) {
+    let update = update_session(cx, request, opening, fetch);
+    let topics = Topics {
+        node: cx.node,
+        client: cx.client,
+        by_id: cx.head.version >= 13,
+        is_replica: fetch.is_from_follower(),
+    };
+    if let Some(SessionUpdate { is_over, skips_idle }) = update
+        && let Some(session) = cx.fetch_sessions.get(fetch.session)
+    {
+        collect_from_session(&topics, session, skips_idle, fetch);
+        if is_over {
+            cx.fetch_sessions.remove(fetch.session);
+            (fetch.session, fetch.incremental) = (0, false);
+        }
+    } else {
+        collect_from_request(&topics, request, &mut cx.scratch.fetched, fetch);
+    }
+    reject_absent(&topics, fetch);
+}
+
+/// The topics as one fetcher names and may read them. Each is looked up once, since names may be long and
+/// partitions many.
+struct Topics<'a> {
+    node: &'a Node,
+    client: &'a Client,
+    by_id: bool,
+    is_replica: bool,
+}
+
+impl<'a> Topics<'a> {
+    fn find(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
+        if self.by_id { self.node.topic(id) } else { self.node.topic_named(name) }
+    }
+
+    /// A follower needs ClusterAction, and a consumer needs Read on each topic.
+    fn may_read(&self, name: &str) -> bool {
+        match self.is_replica {
+            true => self.client.is_follower,
+            false => self.client.allows(self.node, AclOperation::Read, ResourceType::Topic, name),
+        }
+    }
+
+    fn readable(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
+        self.find(name, id).filter(|known| self.may_read(&known.name))
+    }
+}
+
+struct SessionUpdate {
+    /// The session ends with this fetch.
+    is_over: bool,
+    skips_idle: bool,
+}
+
+/// Applies the request to its session. Returns `None` if it has none.
+fn update_session(
     cx: &mut Cx<'_>,
     request: &FetchRequestView<'_>,
     opening: &Opening,
-    is_replica: bool,
     fetch: &mut FetchWait,
-) {
+) -> Option<SessionUpdate> {
     let is_authorized_follower = cx.client.is_follower;
     // Counting decodes the request again, so it is done only for sessions.
     let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
@@ -346,61 +402,60 @@ fn collect(
             })
         }
         Opening::Sessionless | Opening::Error(_) => None,
-    };
-    let (has_session, mut is_over, mut skips_idle) = (session.is_some(), false, false);
-    if let Some(session) = session {
-        cx.client.fetch_session = fetch.session;
-        let size_before = session.size();
-        for topic in request.topics {
-            let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-            session.update_partitions(
-                reference,
-                topic.partitions.iter().map(|part| (part.partition, position(&part))),
-            );
-        }
-        // Removals follow additions, so a partition in both lists is removed. A full fetch removes nothing.
-        for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
-            let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-            session.forget(&reference, topic.partitions.iter());
-        }
-        if !is_authorized_follower {
-            session.follower_state = None;
-        }
-        // Replacing invalid UTF-8 can make a name longer than it was in the request.
-        is_over = (fetch.incremental && session.is_empty())
-            || (session.size() > size_before && cx.fetch_sessions.is_overfull());
-        // The errors of an invalid request depend on idle partitions too.
-        let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
-        skips_idle = idle_partitions::begin(cx, fetch, is_valid && !is_over);
+    }?;
+    cx.client.fetch_session = fetch.session;
+    let size_before = session.size();
+    for topic in request.topics {
+        let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
+        session.update_partitions(
+            reference,
+            topic.partitions.iter().map(|part| (part.partition, position(&part))),
+        );
     }
-    let (client, node) = (&*cx.client, &*cx.node);
-    // A follower needs ClusterAction, and a consumer needs Read on each topic.
-    let reads = |name: &str| match is_replica {
-        true => is_authorized_follower,
-        false => client.allows(node, AclOperation::Read, ResourceType::Topic, name),
-    };
-    // Each topic is looked up once, since names may be long and partitions many.
-    let lookup = |name: &str, id| if by_id { node.topic(id) } else { node.topic_named(name) };
-    let entry_of = |name: &str, id| lookup(name, id).filter(|known| reads(&known.name));
-    let session = if has_session { cx.fetch_sessions.get(fetch.session) } else { None };
-    let Some(session) = session else {
-        for topic in request.topics {
-            let name = topic.topic.to_lossy();
-            let known = entry_of(&name, topic.topic_id);
-            let index = fetch.topic(&name, topic.topic_id, metrics_slot(known));
-            let mut mark = None;
-            for partition in topic.partitions {
-                if !is_repeated(fetch, &mut cx.scratch.fetched, index, &mut mark, &partition) {
-                    let key = key_in(known, partition.partition);
-                    fetch.add_entry(index, partition.partition, position(&partition), key, 0);
-                }
+    // Removals follow additions, so a partition in both lists is removed. A full fetch removes nothing.
+    for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
+        let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
+        session.forget(&reference, topic.partitions.iter());
+    }
+    if !is_authorized_follower {
+        session.follower_state = None;
+    }
+    // Replacing invalid UTF-8 can make a name longer than it was in the request.
+    let is_over = (fetch.incremental && session.is_empty())
+        || (session.size() > size_before && cx.fetch_sessions.is_overfull());
+    // The errors of an invalid request depend on idle partitions too.
+    let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
+    let skips_idle = idle_partitions::begin(cx, fetch, is_valid && !is_over);
+    Some(SessionUpdate { is_over, skips_idle })
+}
+
+fn collect_from_request(
+    topics: &Topics<'_>,
+    request: &FetchRequestView<'_>,
+    seen: &mut Map<(u64, i32), u32>,
+    fetch: &mut FetchWait,
+) {
+    for topic in request.topics {
+        let name = topic.topic.to_lossy();
+        let known = topics.readable(&name, topic.topic_id);
+        let index = fetch.topic(&name, topic.topic_id, metrics_slot(known));
+        let mut mark = None;
+        for partition in topic.partitions {
+            if !is_repeated(fetch, seen, index, &mut mark, &partition) {
+                let key = key_in(known, partition.partition);
+                fetch.add_entry(index, partition.partition, position(&partition), key, 0);
             }
         }
-        cx.scratch.fetched.clear();
-        reject_absent(node, fetch, by_id, reads);
-        return;
-    };
+    }
+    seen.clear();
+}
 
+fn collect_from_session(
+    topics: &Topics<'_>,
+    session: &mut FetchSession,
+    skips_idle: bool,
+    fetch: &mut FetchWait,
+) {
     let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
     let awake = skips_idle.then_some(std::mem::take(&mut session.awake));
     let mut add = |session_slot, member| {
@@ -410,7 +465,7 @@ fn collect(
             last => {
                 let TopicRef { name, id } = &*member.topic;
                 let is_authorized = session.idle_topics.contains_key(&member.number);
-                let known = if is_authorized { lookup(name, *id) } else { entry_of(name, *id) };
+                let known = if is_authorized { topics.find(name, *id) } else { topics.readable(name, *id) };
                 last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(known)), known))
             }
         };
@@ -436,19 +491,13 @@ fn collect(
         let id = fetch.id(fetch.entries[index].topic);
         let entry = &mut fetch.entries[index];
         let was_there = session.find(entry.session_slot, entry.key.is_some());
-        if was_there && entry.key.is_none() && by_id && node.topic(id).is_none() {
+        if was_there && entry.key.is_none() && topics.by_id && topics.node.topic(id).is_none() {
             // The session knew the topic by this id.
             let mut result = FetchResult::error(ErrorCode::InconsistentTopicId);
             result.aborted = Some(Box::default());
             entry.result = Some(result);
         }
     }
-    if is_over {
-        cx.fetch_sessions.remove(fetch.session);
-        fetch.session = 0;
-        fetch.incremental = false;
-    }
-    reject_absent(node, fetch, by_id, reads);
 }
 
 /// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.
@@ -508,18 +557,18 @@ fn key_in(known: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKe
 
 /// Fails unknown and unauthorized partitions and moves them to the end. A client without Read on a topic does
 /// not learn whether the topic exists.
-fn reject_absent(node: &Node, fetch: &mut FetchWait, by_id: bool, reads: impl Fn(&str) -> bool) {
+fn reject_absent(topics: &Topics<'_>, fetch: &mut FetchWait) {
     for index in 0..fetch.entries.len() {
         if fetch.entries[index].key.is_some() || fetch.entries[index].result.is_some() {
             continue;
         }
         let topic = fetch.entries[index].topic;
-        let name = match by_id {
-            true => node.topic(fetch.id(topic)).map(|known| &*known.name),
+        let name = match topics.by_id {
+            true => topics.node.topic(fetch.id(topic)).map(|known| &*known.name),
             false => Some(fetch.name(topic)),
         };
         let code = match name {
-            Some(name) if !reads(name) => ErrorCode::TopicAuthorizationFailed,
+            Some(name) if !topics.may_read(name) => ErrorCode::TopicAuthorizationFailed,
             Some(_) => ErrorCode::UnknownTopicOrPartition,
             None => ErrorCode::UnknownTopicId,
         };
