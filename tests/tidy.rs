@@ -161,6 +161,7 @@ const ATOMICS: &[&str] = &[
     "shards/broker/src/node/recovery_progress.rs",
     "shards/broker/src/node/replica_counts.rs",
     "shards/broker/src/node/retention_hold.rs",
+    "shards/broker/src/node/shared.rs",
     "shards/broker/src/node/slow_broker.rs",
     "shards/broker/src/share/sessions.rs",
     "shards/broker/src/share/waits.rs",

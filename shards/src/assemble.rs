@@ -192,7 +192,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let mut log_line = |line: LogLine| notify(CoreId(0), line.into());
     let identity = identity::read(origin, &*disk, &mut log_line);
     let mut identity = identity.map_err(AssembleError::Dirs)?;
-    identity.retention_hold = parts.retention_hold;
+    identity.shared.retention_hold = parts.retention_hold;
     identity.dirs.iter().for_each(|dir| real_disk.watch(&dir.path, &dir.activity));
     let log_dirs = identity.dirs.iter().map(|dir| LogDirSetup {
         device: (!dir.is_lost()).then(|| disk.device_of(&dir.path)),

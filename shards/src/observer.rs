@@ -75,7 +75,7 @@ impl Observer {
     /// The numbers of logs and segments that startup has yet to recover.
     #[must_use]
     pub fn remaining_recovery(&self) -> (usize, usize) {
-        self.identity.recovery.remaining()
+        self.identity.shared.recovery.remaining()
     }
 
     /// Whether the node can serve no client.
@@ -145,7 +145,7 @@ impl Observer {
             let is_shard = core < identity.shards;
             let mut fields = Vec::new();
             if is_shard {
-                let began = identity.loads.turn_began(CoreId(core));
+                let began = identity.shared.loads.turn_began(CoreId(core));
                 let state = match began {
                     _ if self.inboxes[usize::from(core)].is_stuck() => "stuck",
                     Some(_) => "busy",

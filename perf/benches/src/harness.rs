@@ -15,6 +15,8 @@ use broker::messages::effect::Effect;
 use broker::messages::ids::PartitionKey;
 use broker::messages::mesh::{Mesh, MetadataUpdate};
 use broker::node::found::FoundPartitions;
+use broker::node::replica_counts::ReplicaCounts;
+use broker::node::shared::Shared;
 use broker::node::{Identity, Listener, ListenerKind, LogDir};
 use broker::report::{Report, ReportRequest};
 use broker::{ConnId, CoreId, Effects, Event, ListenerId, Shard, turn};
@@ -366,17 +368,8 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         advertised: Some(("localhost".to_owned(), port)),
     };
     Identity {
+        shared: Shared::new(1, Default::default(), ReplicaCounts::new(1, &FoundPartitions::default())),
         secret_seed: Default::default(),
-        throttles: Default::default(),
-        cleaner_throttle: Default::default(),
-        cold_bytes: Default::default(),
-        fetch_sessions_count: Default::default(),
-        recovery: Default::default(),
-        retention_hold: Default::default(),
-        owners: broker::node::owners::Owners::new(1),
-        loads: broker::node::moves::Loads::new(1),
-        stale_counts: broker::messages::idle::StaleCounts::new(1),
-        replica_counts: broker::node::replica_counts::ReplicaCounts::new(1, &FoundPartitions::default()),
         id: ID,
         cluster: "bench".to_owned(),
         listeners: vec![
@@ -389,8 +382,6 @@ fn identity(dir: &Path, has_authorizer: bool) -> Identity {
         memory_bytes: 8 << 30,
         producers_max: 1 << 20,
         tail_size_max: 8 << 20,
-        scrub: Default::default(),
-        probation: Default::default(),
         takes_telemetry: false,
         incarnation: Uuid([1; 16]),
         controller_incarnation: Uuid([3; 16]),

@@ -424,7 +424,7 @@ pub fn partition_report_requests(image: &Image, identity: &Identity) -> Vec<(Cor
         let key = PartitionKey { topic: topic.id, partition };
         // The quorum's image may have replicas that are not placed yet. No shard has them, and a lookup would
         // place them by the hash.
-        let Some(core) = identity.owners.assigned(key) else { continue };
+        let Some(core) = identity.shared.owners.assigned(key) else { continue };
         let slice = &mut slices[usize::from(core.0)];
         slice.push(key);
         if slice.len() == SLICE_COUNT {

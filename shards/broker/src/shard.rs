@@ -486,7 +486,7 @@ impl Machine for Shard {
     }
 
     fn on_turn(&mut self, began: Mono) {
-        self.node.identity.loads.set_turn(self.node.core, began);
+        self.node.identity.shared.loads.set_turn(self.node.core, began);
     }
 
     fn on_pass_timed(&mut self, now: Now, time: Duration) {

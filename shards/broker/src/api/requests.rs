@@ -92,26 +92,27 @@ impl Requests {
         // A setting of 0 disables sessions.
         let wanted = identity.config.fixed.max_incremental_fetch_session_cache_slots;
         let slots = usize::try_from(wanted).unwrap_or(0);
-        let shared =
-            Shared {
-                waiting: Waiting::new(
-                    ColdMemory::new(identity.cold_bytes.clone(), identity.memory_bytes, identity.shards),
-                    identity.config.fixed.queued_request_bytes_max().unwrap_or_else(|| {
-                        queued_request_bytes_default(identity.shards, identity.memory_bytes)
-                    }),
-                    identity.shards,
-                ),
-                fetch_sessions: SessionCache::new(
-                    slots,
-                    identity.fetch_sessions_count.clone(),
-                    core.0,
-                    identity.shards,
-                    rng,
-                ),
-                auto_create: AutoCreate::default(),
-                telemetry: Instances::new(identity.memory_bytes, identity.shards),
-                scratch: Scratch::default(),
-            };
+        let shared = Shared {
+            waiting: Waiting::new(
+                ColdMemory::new(identity.shared.cold_bytes.clone(), identity.memory_bytes, identity.shards),
+                identity
+                    .config
+                    .fixed
+                    .queued_request_bytes_max()
+                    .unwrap_or_else(|| queued_request_bytes_default(identity.shards, identity.memory_bytes)),
+                identity.shards,
+            ),
+            fetch_sessions: SessionCache::new(
+                slots,
+                identity.shared.fetch_sessions_count.clone(),
+                core.0,
+                identity.shards,
+                rng,
+            ),
+            auto_create: AutoCreate::default(),
+            telemetry: Instances::new(identity.memory_bytes, identity.shards),
+            scratch: Scratch::default(),
+        };
         Self { connections: Connections::default(), shared, timed: Vec::new() }
     }
 

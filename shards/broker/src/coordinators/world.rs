@@ -51,7 +51,7 @@ impl View {
             fresh_producer_id: Cell::new(None),
             version: 0,
             changes: TopicChanges::default(),
-            retention_hold: node.identity.retention_hold.clone(),
+            retention_hold: node.identity.shared.retention_hold.clone(),
         }
     }
 

@@ -11,7 +11,7 @@ impl Node {
     /// request when it runs again is then truncated.
     #[must_use]
     pub fn is_abandoned(&self, key: PartitionKey) -> bool {
-        self.identity.owners.assigned(key).is_some_and(|owner| self.is_stuck(owner))
+        self.identity.shared.owners.assigned(key).is_some_and(|owner| self.is_stuck(owner))
             && self.image.partition(key.topic, key.partition).is_none_or(|it| it.leader != self.identity.id)
     }
 

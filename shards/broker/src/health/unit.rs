@@ -69,7 +69,7 @@ impl Unit {
         let [work, syncs, jobs] = &mut self.stalls;
         self.pace = match self.subject {
             Subject::Shard(shard) => work.sample(
-                node.identity.loads.turn_began(shard).map(|began| began.0),
+                node.identity.shared.loads.turn_began(shard).map(|began| began.0),
                 elapsed_ms,
                 timeout_ms,
             ),

@@ -258,7 +258,7 @@ fn would_fence_last_replica(node: &Node) -> bool {
 /// metadata does not name may be in any.
 fn stalled_unit(units: &[Unit], node: &Node, key: PartitionKey, partition: &Partition) -> Option<usize> {
     let identity = &node.identity;
-    let (shard, named) = (identity.owners.assigned(key)?, partition.directory_of(identity.id));
+    let (shard, named) = (identity.shared.owners.assigned(key)?, partition.directory_of(identity.id));
     let dir = identity.dirs.iter().position(|dir| !dir.is_lost() && Some(dir.id) == named);
     let dirs = dir.map_or(0..identity.dirs.len(), |dir| dir..dir + 1);
     let indexes = dirs.map(|dir| usize::from(identity.shards) + dir).chain([usize::from(shard.0)]);

@@ -22,6 +22,9 @@ use storage::{Disk, LogConfig};
 
 use crate::messages::log::{Level, LogLine};
 use crate::node::found::FoundPartitions;
+use crate::node::replica_counts::ReplicaCounts;
+use crate::node::scrub::ScrubLimits;
+use crate::node::shared::Shared;
 use crate::node::{Identity, Listener, ListenerKind, LogDir};
 
 /// The inputs for building an identity.
@@ -187,10 +190,12 @@ pub fn read(
     let (metadata_log, snapshot) = metadata_log(&origin.config);
     let raft = raft_config(&origin, metadata_dir.map_or(Uuid::ZERO, |dir| dir.id));
     let controller = controller_settings(&origin);
+    let replica_counts = ReplicaCounts::new(dirs.len(), &found_partitions);
+    let shared = Shared::new(origin.shards, ScrubLimits::new(&origin.config), replica_counts);
     Ok(Identity {
+        shared,
         id: BrokerId(node.id),
         listeners,
-        replica_counts: super::replica_counts::ReplicaCounts::new(dirs.len(), &found_partitions),
         dirs,
         shards: origin.shards,
         memory_bytes: origin.memory_bytes,
@@ -211,17 +216,6 @@ pub fn read(
         cluster: origin.cluster,
         takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
         slices: super::Slices::DEFAULT,
-        throttles: Default::default(),
-        cleaner_throttle: Default::default(),
-        scrub: super::scrub::ScrubLimits::new(&origin.config),
-        cold_bytes: Default::default(),
-        fetch_sessions_count: Default::default(),
-        probation: Default::default(),
-        recovery: Default::default(),
-        retention_hold: Default::default(),
-        owners: super::owners::Owners::new(origin.shards),
-        loads: super::moves::Loads::new(origin.shards),
-        stale_counts: crate::messages::idle::StaleCounts::new(origin.shards),
         config: origin.config,
     })
 }

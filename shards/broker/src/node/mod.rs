@@ -22,6 +22,7 @@ pub mod recovery_progress;
 pub mod replica_counts;
 pub mod retention_hold;
 pub mod scrub;
+pub mod shared;
 pub mod slow_broker;
 pub mod token_credentials;
 
@@ -51,7 +52,6 @@ use storage::jobs::boot::BootNote;
 use storage::jobs::dir as log_dir;
 use storage::names::DirKind;
 
-use crate::messages::idle::StaleCounts;
 use crate::messages::ids::{CoreId, Issuer, ListenerId, PartitionKey, Token};
 use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::meter::Window;
@@ -59,12 +59,10 @@ use crate::messages::security::SecurityValidator;
 use crate::messages::timer::{Timer, Wheel};
 use crate::metrics::{Metrics, TopicSlot};
 use crate::node::authentication::Authentication;
-use crate::node::bucket::Bucket;
 use crate::node::found::FoundPartitions;
 use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
-use crate::node::moves::{Loads, PendingMove};
-use crate::node::owners::Owners;
+use crate::node::moves::PendingMove;
 use crate::node::quotas::Quotas;
 
 /// What a listener is for.
@@ -178,7 +176,7 @@ impl LogDir {
     }
 }
 
-/// The node's immutable settings, and the little mutable state that all shards share.
+/// The node's immutable settings. Only `shared` and the activity of the log dirs change.
 pub struct Identity {
     /// `node.id`
     pub id: BrokerId,
@@ -226,21 +224,7 @@ pub struct Identity {
     /// Seeds the nonces of SASL.
     pub secret_seed: security::secret::Secret,
     pub slices: Slices,
-    /// The replication throttles, by `Side`. All shards count in the same ones.
-    pub throttles: [Bucket; 3],
-    /// `log.cleaner.io.max.bytes.per.second`, shared by all shards.
-    pub cleaner_throttle: Bucket,
-    pub scrub: scrub::ScrubLimits,
-    pub retention_hold: retention_hold::RetentionHold,
-    pub recovery: Arc<recovery_progress::RecoveryProgress>,
-    pub probation: slow_broker::SlowBroker,
-    pub owners: Owners,
-    /// Bytes of cold reads that all shards hold between disks and sockets.
-    pub cold_bytes: Arc<std::sync::atomic::AtomicU64>,
-    pub fetch_sessions_count: Arc<std::sync::atomic::AtomicUsize>,
-    pub loads: Loads,
-    pub stale_counts: StaleCounts,
-    pub replica_counts: replica_counts::ReplicaCounts,
+    pub shared: shared::Shared,
 }
 
 impl Identity {
@@ -262,7 +246,7 @@ impl Identity {
     /// The shard that owns a partition.
     #[must_use]
     pub fn owner(&self, key: PartitionKey) -> CoreId {
-        self.owners.of(key)
+        self.shared.owners.of(key)
     }
 
     /// The shard that owns the checkpoint files of a log dir.

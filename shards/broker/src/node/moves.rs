@@ -123,7 +123,7 @@ impl Node {
     /// The idle shards, the idlest first, if this one is saturated.
     #[must_use]
     pub fn relief_shards(&self, now: Mono) -> Vec<CoreId> {
-        let load = |core: CoreId| self.identity.loads.get(core, now);
+        let load = |core: CoreId| self.identity.shared.loads.get(core, now);
         if load(self.core) < SATURATED_PERCENT_MIN {
             return Vec::new();
         }
@@ -155,7 +155,7 @@ impl Node {
         if !has_majority || !affinity.has_stayed(now, DWELL_MS << affinity.doublings().saturating_sub(1)) {
             return;
         }
-        let [here, there] = [self.core, to].map(|core| self.identity.loads.get(core, now));
+        let [here, there] = [self.core, to].map(|core| self.identity.shared.loads.get(core, now));
         if there <= IDLE_PERCENT_MAX.max(here.saturating_add(LOAD_TOLERANCE_PERCENT)) {
             self.request_move(now, conn, to, MoveReason::Owner);
         }

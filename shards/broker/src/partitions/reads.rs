@@ -346,7 +346,7 @@ impl Partitions {
                 if let Some(plan) = result.plan.as_ref().filter(|plan| !plan.resident) {
                     self.page_cache.pass(u64::from(plan.len));
                 }
-                let counts = &self.identity.stale_counts;
+                let counts = &self.identity.shared.stale_counts;
                 partition.maybe_watch_for_shard(&request, requester, counts, &mut result);
                 if result.error == ErrorCode::None && !matches!(requester.kind, RequesterKind::Internal(_)) {
                     let (log, plan) = (&mut partition.tail, result.plan.as_ref());

@@ -63,7 +63,7 @@ impl Partitions {
             return None;
         }
         let tail = self.tail.on_fetch(now, &mut partition.tail, Some(&plan), i32::MAX)?;
-        let snapshot = partition.watch_for_shard(shard, key, state, &self.identity.stale_counts);
+        let snapshot = partition.watch_for_shard(shard, key, state, &self.identity.shared.stale_counts);
         Some(Box::new(NewRecords { from, snapshot, plan, tail }))
     }
 }

@@ -210,7 +210,7 @@ impl Quorum {
         if self.dynamic_config_error().is_some() {
             return;
         }
-        self.placement.place(&self.identity.owners, &update.delta);
+        self.placement.place(&self.identity.shared.owners, &update.delta);
         // A NoOp record only advances the offset, which shard 0 reports in ApiVersions. The other shards
         // are not woken for it.
         let count =

@@ -187,7 +187,7 @@ impl Shard {
         }
         self.requests.idle_cache().set_new_records(None);
         // This comes last, since a completed fetch may let the next one start before all waiters are woken.
-        self.node.identity.stale_counts.on_handled(self.node.core, key);
+        self.node.identity.shared.stale_counts.on_handled(self.node.core, key);
     }
 
     fn fired(&mut self, now: Now, requester: Requester, effects: &mut Effects) {

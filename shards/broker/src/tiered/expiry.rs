@@ -115,7 +115,7 @@ impl Expirer {
 
     fn apply_retention(&mut self, cx: &mut Context<'_, '_>, walk: Option<SizeWalk>) -> Step {
         let turn = &mut *cx.turn;
-        let held = turn.node.identity.retention_hold.apply(turn.now).wall;
+        let held = turn.node.identity.shared.retention_hold.apply(turn.now).wall;
         let Ok((partition, remote)) = turn.partitions.tiered(turn.node, cx.key, turn.effects) else {
             return Step::Idle;
         };

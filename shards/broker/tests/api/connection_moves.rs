@@ -263,7 +263,7 @@ fn no_connection_moves_to_a_shard_that_is_stalled_in_a_turn() {
     let other = rig.connect(here, PLAIN);
     let stall = |rig: &Rig, began| {
         let others = (0..SHARDS).filter(|core| *core != here);
-        others.for_each(|core| rig.running().identity.loads.set_turn(CoreId(core), began));
+        others.for_each(|core| rig.running().identity.shared.loads.set_turn(CoreId(core), began));
     };
     stall(&rig, rig.now().mono);
     rig.pass(100);

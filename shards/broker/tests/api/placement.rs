@@ -181,7 +181,7 @@ fn a_metrics_scrape_assigns_no_partition_to_a_shard() {
     let mut broker = Broker::new(4, 1);
     let id = broker.create(8, &[1]);
     let pending_requests = partition_report_requests(&broker.image, identity);
-    assert!(keys(id, 8).all(|key| identity.owners.assigned(key).is_none()));
+    assert!(keys(id, 8).all(|key| identity.shared.owners.assigned(key).is_none()));
     assert!(pending_requests.is_empty());
 }
 

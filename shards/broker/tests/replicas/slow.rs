@@ -44,11 +44,15 @@ fn replicate(rig: &mut Rig, end: i64, late: [i32; 2], ms: u64) {
 }
 
 fn on_probation(rig: &Rig) -> Option<i32> {
-    rig.running().identity.probation.broker(rig.now().mono).map(|id| id.0)
+    rig.running().identity.shared.slow_broker.broker(rig.now().mono).map(|id| id.0)
 }
 
 fn impose(rig: &Rig, id: i32) {
-    broker::health::slow_broker::impose(&rig.running().identity.probation, rig.now().mono, BrokerId(id));
+    broker::health::slow_broker::impose(
+        &rig.running().identity.shared.slow_broker,
+        rig.now().mono,
+        BrokerId(id),
+    );
 }
 
 #[test]

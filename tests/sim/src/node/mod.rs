@@ -339,7 +339,7 @@ impl RunningNode {
     /// Publishes when a shard's turn began. A turn takes no time here unless the shard is frozen.
     fn show_turn(&self, core: u16, began: Mono) {
         if core < self.shards {
-            self.identity.loads.set_turn(CoreId(core), began);
+            self.identity.shared.loads.set_turn(CoreId(core), began);
         }
     }
 
@@ -352,7 +352,7 @@ impl RunningNode {
 
     fn wake(&mut self, queue: &mut Queue, core: u16, at: u64) {
         let is_frozen = at.max(queue.now()) < self.cores[usize::from(core)].frozen_until;
-        if is_frozen && core < self.shards && self.identity.loads.turn_began(CoreId(core)).is_none() {
+        if is_frozen && core < self.shards && self.identity.shared.loads.turn_began(CoreId(core)).is_none() {
             self.show_turn(core, self.clock.shows(queue).mono);
         }
         let entry = &mut self.cores[usize::from(core)];

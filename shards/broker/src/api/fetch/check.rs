@@ -11,13 +11,13 @@ use crate::node::Node;
 
 /// Each waiter belongs to a pending fetch or a session, and will be woken if its snapshot is stale.
 pub fn waiters(node: &Node, sessions: &SessionCache, waiting: &Waiting) {
-    let has_in_flight = node.identity.stale_counts.has_in_flight(node.core);
+    let has_in_flight = node.identity.shared.stale_counts.has_in_flight(node.core);
     let mut of_sessions = 0;
     for (waiter, snapshot) in sessions.idle.waiters() {
         assert!(has_in_flight || !snapshot.is_stale(), "{waiter:?} has missed a wake-up by {snapshot:?}");
         if snapshot.is_stale()
             && !snapshot.key.is_for_followers
-            && let Some(mut indexes) = node.identity.stale_counts.partition_indexes(node.core)
+            && let Some(mut indexes) = node.identity.shared.stale_counts.partition_indexes(node.core)
         {
             assert!(indexes.any(|it| it == snapshot.key.partition.partition.0), "{snapshot:?} is not listed");
         }

@@ -84,8 +84,8 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
         }
     } else if skips {
         // The client may already know of a change whose notification is still in flight.
-        if cx.node.identity.stale_counts.has_in_flight(cx.node.core) {
-            session.activate_stale(cx.node.identity.stale_counts.partition_indexes(cx.node.core));
+        if cx.node.identity.shared.stale_counts.has_in_flight(cx.node.core) {
+            session.activate_stale(cx.node.identity.shared.stale_counts.partition_indexes(cx.node.core));
         }
         // Skipped partitions are authorized and counted like the others.
         skips = session.idle_topics.values().all(|(topic, count)| {

@@ -112,7 +112,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         && cx.node.identity.config.failover.is_fast()
         && replica.id != cx.node.identity.id
     {
-        cx.node.identity.probation.on_fetch(
+        cx.node.identity.shared.slow_broker.on_fetch(
             cx.now.mono,
             cx.node.identity.id,
             replica.id,

@@ -73,7 +73,7 @@ impl Requests {
 
     pub fn on_load(&mut self, turn: &mut Turn<'_>, busy_percent: u8) {
         let now = turn.now.mono;
-        turn.node.identity.loads.set(turn.node.core, now, busy_percent);
+        turn.node.identity.shared.loads.set(turn.node.core, now, busy_percent);
         let idle = turn.node.relief_shards(now);
         if !idle.is_empty() {
             for (conn, to) in self.connections.most_active(now).into_iter().zip(idle) {

@@ -25,7 +25,8 @@ impl Requests {
     /// A shard has become stuck, or the metadata has changed while one is.
     pub fn release_from_stuck_shards(&mut self, turn: &mut Turn<'_>) {
         let node = &*turn.node;
-        let is_stuck = |key| node.identity.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
+        let is_stuck =
+            |key| node.identity.shared.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
         let (handover, mut failed) = (node.handover(), Vec::new());
         for (request, wait) in self.shared.waiting.all() {
             match wait {

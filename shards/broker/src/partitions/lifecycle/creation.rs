@@ -90,7 +90,7 @@ impl Partitions {
         let chosen = wanted.or(named.map(|(dir_index, _)| dir_index).filter(is_online));
         self.count_in(key, chosen);
         chosen.unwrap_or_else(|| {
-            let dir_index = self.identity.replica_counts.add_to_emptiest(|dir_index| {
+            let dir_index = self.identity.shared.replica_counts.add_to_emptiest(|dir_index| {
                 let is_full = node.dirs.condition(dir_index) == Condition::Full;
                 let may_hang = self.identity.dirs[usize::from(dir_index)].activity.is_suspect();
                 (node.dirs.is_failed(dir_index), node.is_cordoned(dir_index), is_full || may_hang)
@@ -104,10 +104,10 @@ impl Partitions {
     pub(in crate::partitions) fn count_in(&mut self, key: PartitionKey, dir: Option<u16>) {
         let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.counted_dir != dir) else { return };
         if let Some(before) = std::mem::replace(&mut entry.counted_dir, dir) {
-            self.identity.replica_counts.remove(before);
+            self.identity.shared.replica_counts.remove(before);
         }
         if let Some(dir) = dir {
-            self.identity.replica_counts.add(dir);
+            self.identity.shared.replica_counts.add(dir);
         }
     }
 }

@@ -184,7 +184,7 @@ impl Partitions {
         for topic in &published.delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
-                if self.identity.owners.assigned(key).is_none() && !is_wanted(node, key) {
+                if self.identity.shared.owners.assigned(key).is_none() && !is_wanted(node, key) {
                     // The partition has never been on this broker. Its shard is chosen when it is assigned.
                     continue;
                 }
@@ -240,7 +240,7 @@ impl Partitions {
         let is_awaited = self.lifecycle.queue.stage == Stage::Blank;
         self.lifecycle.queue.awaited += u32::from(is_awaited);
         if is_awaited {
-            self.identity.recovery.on_log_queued();
+            self.identity.shared.recovery.on_log_queued();
         }
         // Directories found at startup belong to the topics of the first image. Later partitions start empty.
         let found = &self.identity.found;
@@ -266,7 +266,7 @@ impl Partitions {
             && std::mem::take(&mut entry.is_awaited)
         {
             self.lifecycle.queue.awaited -= 1;
-            self.identity.recovery.on_log_opened();
+            self.identity.shared.recovery.on_log_opened();
         }
     }
 

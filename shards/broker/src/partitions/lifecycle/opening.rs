@@ -169,7 +169,7 @@ impl Partitions {
                     own_stray: own_stray.map(|(_, name)| name),
                     stray: DirName::marked(&topic.name, key.partition, self.random(), DirKind::Stray),
                     torn_from,
-                    progress: Arc::clone(&self.identity.recovery),
+                    progress: Arc::clone(&self.identity.shared.recovery),
                 }),
             };
             let token = self.begin(node, key, Operation::Open(dir_index));

@@ -36,7 +36,7 @@ impl Partitions {
             if placed.is_some_and(is_opened) || topic == names::METADATA_TOPIC {
                 continue;
             }
-            identity.replica_counts.remove(copy.dir);
+            identity.shared.replica_counts.remove(copy.dir);
             self.clear_stray(node, topic, index, copy, effects);
         }
         for (topic, index, (dir_index, name)) in identity.found.futures() {

@@ -125,7 +125,7 @@ impl Cleaner {
         self.dirty_ratio_max = ratio.max(self.dirty_ratio_max);
         let has_rolled = partition.log.roll_for_cleaner(now, &rules);
         self.candidates.retain(|(_, other)| *other != key);
-        let held = node.identity.retention_hold.apply(now).wall;
+        let held = node.identity.shared.retention_hold.apply(now).wall;
         if let Some(dirtiness) = partition.log.dirtiness(held, &rules).filter(|_| !self.is_cleaning(key)) {
             let urgency = (Reverse(partition.cleaner.clean_failures), dirtiness);
             let index = self.candidates.partition_point(|(other, _)| *other >= urgency);
@@ -178,7 +178,7 @@ impl Cleaner {
         partition: Option<&mut Partition>,
         rng: &mut Rng,
     ) -> Option<Box<Cleaning>> {
-        let held = node.identity.retention_hold.apply(now).wall;
+        let held = node.identity.shared.retention_hold.apply(now).wall;
         let planned =
             partition.and_then(|it| Some((it.key, it.log.plan_cleaning(held, &rules(&it.config))?)));
         let Some((key, mut plan)) = planned else {
@@ -275,7 +275,7 @@ impl Cleaner {
     ) -> Option<Box<Cleaning>> {
         self.report.moved_bytes += moved_bytes;
         let rate: f64 = node.layers.settings.read("log.cleaner.io.max.bytes.per.second");
-        let bucket = &node.identity.cleaner_throttle;
+        let bucket = &node.identity.shared.cleaner_throttle;
         bucket.set_rate(
             now.mono,
             (rate < u64::MAX as f64).then_some(rate.max(1.0) as u64),

@@ -128,7 +128,7 @@ impl Schedule {
                 node.layers.settings.read::<i64>("log.cleaner.backoff.ms").max(CLEAN_CHECK_MS_MIN)
             }
             MaintenanceTask::Scrub => {
-                node.identity.scrub.interval_ms.clamp(SCRUB_CHECK_MS_MIN, SCRUB_CHECK_MS_MAX)
+                node.identity.shared.scrub.interval_ms.clamp(SCRUB_CHECK_MS_MIN, SCRUB_CHECK_MS_MAX)
             }
             MaintenanceTask::ProducerExpiration => self.intervals.expiry_ms,
             MaintenanceTask::IsrExpiration => (node.identity.config.fixed.replica_lag_time_max_ms / 2).max(1),
@@ -154,7 +154,7 @@ impl Schedule {
             let first_ms = match round {
                 MaintenanceTask::Retention => partitions.schedule.intervals.initial_ms,
                 MaintenanceTask::Clean if !partitions.identity.config.fixed.log_cleaner_enable => continue,
-                MaintenanceTask::Scrub if !partitions.identity.scrub.is_enabled() => continue,
+                MaintenanceTask::Scrub if !partitions.identity.shared.scrub.is_enabled() => continue,
                 _ => partitions.schedule.period_ms(node, round),
             };
             node.timers.insert(now.mono.after_ms(first_ms), Timer::Maintenance(round));
@@ -250,7 +250,7 @@ impl Schedule {
                 }
                 MaintenanceTask::ProducerExpiration => part.iter().for_each(|key| {
                     if let Some(partition) = partitions.get(*key) {
-                        partition.log.expire_producers(node.identity.retention_hold.apply(now));
+                        partition.log.expire_producers(node.identity.shared.retention_hold.apply(now));
                     }
                 }),
             }

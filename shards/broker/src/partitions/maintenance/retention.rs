@@ -141,7 +141,7 @@ impl Retention {
         Self::apply_total_retention(partitions, now, node, key, effects);
         let Some(partition) = partitions.entries.get_mut(&key).and_then(Entry::open) else { return };
         if !is_cleaning {
-            let deleted = partition.log.delete_old_segments(node.identity.retention_hold.apply(now));
+            let deleted = partition.log.delete_old_segments(node.identity.shared.retention_hold.apply(now));
             partition.log_deleted_segments(now.mono, node, deleted, effects);
             // A higher log start offset can also advance the last stable offset, which pending fetches may
             // wait for.

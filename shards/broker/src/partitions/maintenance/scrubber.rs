@@ -86,7 +86,7 @@ impl Scrubber {
                 // A time in the future is from a wrong clock, and must not postpone the pass.
                 let age_ms = now.wall.0.saturating_sub(progress.completed_at.0);
                 let is_recent = progress.completed_at != Timestamp::NONE
-                    && (0..node.identity.scrub.interval_ms).contains(&age_ms);
+                    && (0..node.identity.shared.scrub.interval_ms).contains(&age_ms);
                 if progress.cursor.is_none() && !is_recent {
                     progress.cursor = partition.log.begin_scrub();
                 }
@@ -97,7 +97,7 @@ impl Scrubber {
         if is_due {
             scrubber.queue.insert(scrubber.queue_entry(key));
             if !std::mem::replace(&mut scrubber.is_running, true) {
-                node.timers.insert(node.identity.scrub.charge(now.mono, 0), Timer::Scrub);
+                node.timers.insert(node.identity.shared.scrub.charge(now.mono, 0), Timer::Scrub);
             }
         }
     }
@@ -252,7 +252,9 @@ impl Partitions {
     ) {
         self.scrubber.abandonable = None;
         let Some((key, _)) = self.end(token) else {
-            return node.timers.insert(node.identity.scrub.charge(now.mono, JOB_BYTES_MIN), Timer::Scrub);
+            return node
+                .timers
+                .insert(node.identity.shared.scrub.charge(now.mono, JOB_BYTES_MIN), Timer::Scrub);
         };
         let (mut read_bytes, mut hole, mut warning) = (0, None, None);
         match step {
@@ -286,7 +288,7 @@ impl Partitions {
             let fields = || vec![partition.name_field(), failure.field()];
             node.log_limiter.log(now.mono, effects, Level::Warn, message, fields);
         }
-        let next_at = node.identity.scrub.charge(now.mono, read_bytes.max(JOB_BYTES_MIN));
+        let next_at = node.identity.shared.scrub.charge(now.mono, read_bytes.max(JOB_BYTES_MIN));
         if hole.is_some() {
             Scrubber::save(self, node, key, hole, effects);
             self.maybe_resign_for_holes(now, node, key, effects);

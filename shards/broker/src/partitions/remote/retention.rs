@@ -91,7 +91,7 @@ impl Retention {
         let partition = partitions.entries.get_mut(&key).and_then(Entry::open);
         let Some(partition) = partition.filter(|it| matches!(it.role, Role::Leader(_))) else { return };
         let remote = index.is_loaded().then_some(index);
-        let held = node.identity.retention_hold.apply(now);
+        let held = node.identity.shared.retention_hold.apply(now);
         let Some(before) = partition.log.start_by_total_retention(held, remote) else { return };
         let message = "retention raises the log start offset past local segments";
         let fields = || vec![partition.name_field(), partition.epoch_field(), ("offset", before.to_string())];

@@ -52,7 +52,7 @@ impl Partitions {
         key: PartitionKey,
         effects: &mut Effects,
     ) {
-        let is_enabled = node.identity.scrub.is_enabled() && !self.are_closing();
+        let is_enabled = node.identity.shared.scrub.is_enabled() && !self.are_closing();
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
         let leaders = &mut self.replication.corrupt_leaders;
         let Some(first) = partition.log.holes().first() else {

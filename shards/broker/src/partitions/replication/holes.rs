@@ -338,7 +338,7 @@ impl Partition {
     pub(super) fn must_postpone_repair(&self, node: &Node) -> bool {
         let holes = self.log.holes();
         !holes.is_empty()
-            && node.identity.scrub.is_enabled()
+            && node.identity.shared.scrub.is_enabled()
             && node.image.partition(self.key.topic, self.key.partition).is_some_and(|image| {
                 let others_count = image.isr.iter().filter(|id| **id != node.identity.id).count();
                 others_count < self.min_isr().max(if image.replicas.len() > 2 { 2 } else { 1 })

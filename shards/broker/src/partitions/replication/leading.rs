@@ -49,7 +49,7 @@ impl Partition {
             end: self.log.end(),
             planned_end: self.log.planned_end(),
             min_isr: self.min_isr(),
-            probation: &node.identity.probation,
+            probation: &node.identity.shared.slow_broker,
         })
     }
 

@@ -127,7 +127,7 @@ impl SlowReplicas {
     #[must_use]
     pub fn fetch_wait_ms(&self, now: Mono, identity: &Identity, wait_ms: i32) -> i32 {
         match wait_ms {
-            _ if self.is_enabled && identity.probation.broker(now) == Some(identity.id) => {
+            _ if self.is_enabled && identity.shared.slow_broker.broker(now) == Some(identity.id) => {
                 PROBATION_FETCH_WAIT_MS
             }
             _ if now < self.reports_until => STALLED_FETCH_WAIT_MS,
@@ -175,7 +175,7 @@ impl SlowReplicas {
 
     fn impose_probation(&mut self, now: Mono, node: &mut Node, id: BrokerId, effects: &mut Effects) {
         self.scores_ms.remove(&id);
-        let Some(ms) = slow_broker::impose(&node.identity.probation, now, id) else { return };
+        let Some(ms) = slow_broker::impose(&node.identity.shared.slow_broker, now, id) else { return };
         let message = if id == node.identity.id {
             node.metrics.replication.slow_leader_probations += 1;
             "this broker is much slower than its followers; handing over its leaderships"
@@ -210,7 +210,7 @@ impl Partitions {
         slow.scores_ms.values_mut().for_each(|ms| *ms -= decay_ms);
         slow.scores_ms.retain(|_, ms| *ms > 0);
         slow.on_own_delay(own, ticked_at.after_ms(TICK_MS), now.mono);
-        let count = node.identity.probation.stalled_fetches_count();
+        let count = node.identity.shared.slow_broker.stalled_fetches_count();
         if std::mem::replace(&mut slow.stalled_fetches_count, count) != count {
             slow.scores_ms.remove(&own);
         }
@@ -237,7 +237,9 @@ impl Partitions {
             *slow.scores_ms.entry(id).or_default() += TICK_MS;
         }
         // A probation ends only after the broker has been well for all of it.
-        if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| slow.is_still_slow(own, *id)) {
+        if let Some(id) =
+            node.identity.shared.slow_broker.broker(now.mono).filter(|id| slow.is_still_slow(own, *id))
+        {
             slow.impose_probation(now.mono, node, id, effects);
         }
         slow.scores_ms.values_mut().for_each(|ms| *ms = (*ms).min(SCORE_MS_MAX + STALL_MS));
@@ -301,7 +303,9 @@ impl Partitions {
             partition.isr.on_overdue(sample.end);
         }
         // A leader rejects `acks=1` while it hands over, so it begins only if its followers keep up.
-        if let Some(id) = node.identity.probation.broker(now.mono).filter(|id| *id != own || !is_pending) {
+        if let Some(id) =
+            node.identity.shared.slow_broker.broker(now.mono).filter(|id| *id != own || !is_pending)
+        {
             self.apply_probation(now, node, sample.key, id, effects);
         }
         is_pending && sample.ticks < IDLE_TICKS

@@ -58,7 +58,7 @@ impl Throttles {
         ];
         for (side, (rate, debt_seconds_max)) in rates.into_iter().enumerate() {
             let rate = (rate < i64::MAX).then_some(rate.max(1) as u64);
-            self.identity.throttles[side].set_rate(now, rate, credit_seconds_max, debt_seconds_max);
+            self.identity.shared.throttles[side].set_rate(now, rate, credit_seconds_max, debt_seconds_max);
             self.bounds[side] = rate.map(|_| Bounds { credit_seconds_max, debt_seconds_max });
         }
     }
@@ -76,6 +76,6 @@ impl Throttles {
     }
 
     fn bucket(&self, side: Side) -> &Bucket {
-        &self.identity.throttles[side as usize]
+        &self.identity.shared.throttles[side as usize]
     }
 }

@@ -1,0 +1,53 @@
+//! The mutable state that all cores of a node share. Each field is built on atomics, so that using it costs
+//! no message and no lock.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+
+use super::bucket::Bucket;
+use super::moves::Loads;
+use super::owners::Owners;
+use super::recovery_progress::RecoveryProgress;
+use super::replica_counts::ReplicaCounts;
+use super::retention_hold::RetentionHold;
+use super::scrub::ScrubLimits;
+use super::slow_broker::SlowBroker;
+use crate::messages::idle::StaleCounts;
+
+pub struct Shared {
+    /// The replication throttles, by `Side`.
+    pub throttles: [Bucket; 3],
+    /// `log.cleaner.io.max.bytes.per.second`
+    pub cleaner_throttle: Bucket,
+    pub scrub: ScrubLimits,
+    pub retention_hold: RetentionHold,
+    pub recovery: Arc<RecoveryProgress>,
+    pub slow_broker: SlowBroker,
+    pub owners: Owners,
+    pub replica_counts: ReplicaCounts,
+    /// Bytes of cold reads that all shards hold between disks and sockets.
+    pub cold_bytes: Arc<AtomicU64>,
+    pub fetch_sessions_count: Arc<AtomicUsize>,
+    pub loads: Loads,
+    pub stale_counts: StaleCounts,
+}
+
+impl Shared {
+    #[must_use]
+    pub fn new(shards: u16, scrub: ScrubLimits, replica_counts: ReplicaCounts) -> Self {
+        Self {
+            throttles: Default::default(),
+            cleaner_throttle: Bucket::default(),
+            scrub,
+            retention_hold: RetentionHold::default(),
+            recovery: Arc::default(),
+            slow_broker: SlowBroker::default(),
+            owners: Owners::new(shards),
+            replica_counts,
+            cold_bytes: Arc::default(),
+            fetch_sessions_count: Arc::default(),
+            loads: Loads::new(shards),
+            stale_counts: StaleCounts::new(shards),
+        }
+    }
+}
