@@ -182,8 +182,8 @@ impl FetchParams {
 pub enum FetchedBy {
     /// A reader that only the leader serves: a coordinator, or a consumer before Fetch v11.
     LeaderOnly,
-    /// A consumer that any replica may serve (KIP-392). `neighbour` is a broker in its rack, if it should be
-    /// redirected there.
+    /// A consumer that any replica may serve (KIP-392). `neighbour` is set if it has a rack: to a broker in
+    /// that rack, where there is one.
     Consumer {
         neighbour: Option<BrokerId>,
     },

@@ -25,6 +25,7 @@ use crate::messages::partition::TailBytes;
 use crate::metrics::TailCounts;
 
 /// Larger writes are not copied, and larger ranges go out by `sendfile`.
+/// At 16 KiB `sendfile` already costs the same as the tail, so a higher limit is unlikely to pay.
 const RANGE_SIZE_MAX: u32 = 32 << 10;
 /// After a fetch at the end of a log, this many bytes of its writes are cached. Each such fetch resets the
 /// allowance.

@@ -41,6 +41,7 @@ pub const EXPEDITE_MS: i64 = 1_000;
 pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
 /// How long a follower's fetch with a new high watermark but no records stays pending. Responding at once
 /// would double the number of follower fetches under a steady producer.
+/// 500 ms saves 19 % of the CPU on 32 shards at a low rate, but a new leader would start further behind.
 const HW_LINGER_MS: i64 = 50;
 
 impl FollowerSession {

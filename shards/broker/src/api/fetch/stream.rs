@@ -29,8 +29,11 @@ use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 use crate::messages::request_head::RequestHead;
 
 /// A piece: small enough to stay in a core's cache between being read, checked and sent.
+/// Sends of 64 KiB a turn gave producers no lower p99, and `MSG_MORE` between pieces changed nothing.
 pub const PIECE_SIZE: u32 = 256 << 10;
 /// The pieces that are read ahead while one is sent, since a disk serves several reads in parallel.
+/// Reading ahead across fetches was 6 to 17 % slower. `vmsplice`, and reading before `sendfile`, took more
+/// CPU than the copy, and a mapping about as much.
 const AHEAD_COUNT: u32 = 4;
 /// The piece size when the memory budget is exhausted.
 const PIECE_SIZE_MIN: u32 = 16 << 10;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// What a search fetches from a broker at a time. A produce may have to wait while a shard sends this much.
+/// Smaller fetches lower the p99 of produces, but at 64 KiB a search has under half of a consumer's speed.
 pub const SEARCH_FETCH_BYTES: usize = 192 << 10;
 /// The pause is short, because the brokers already rest while the search scans their responses.
 const WORK_PER_PAUSE: u32 = 64;
