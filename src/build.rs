@@ -11,7 +11,7 @@ use std::process::Command;
 
 /// `git archive` replaces this text with the commit id (`export-subst` in `.gitattributes`).
 const ARCHIVED: &str = "$Format:%H$";
-/// Crates instantiate the same generics. Folding the copies keeps the container image within its size limit.
+/// Crates instantiate the same generics. Folding the copies makes the binary smaller.
 const FOLD_IDENTICAL: &str = "-Wl,--icf=all";
 
 fn main() {
