@@ -154,9 +154,9 @@ fuzz() (
   local host folder=target/fuzz/$1 flags="--cfg fuzzing -Cdebug-assertions -Cpasses=sancov-module" option
   for option in level=4 inline-8bit-counters pc-table trace-compares; do flags+=" -Cllvm-args=-sanitizer-coverage-$option"; done
   host=$(rustc --print host-tuple)
-  # With --target, the flags do not apply to build scripts.
+  # With --target, the flags do not apply to build scripts. These targets do not call the codec, which is slow to optimise.
   RUSTFLAGS=$flags cargo build -q --release --manifest-path protocol/fuzz/Cargo.toml --target-dir target/fuzz --target "$host" \
-    --bin "$1" && mkdir -p "$folder/corpus" || exit
+    --config profile.release.package.protocol.opt-level=0 --bin "$1" && mkdir -p "$folder/corpus" || exit
   "target/fuzz/$host/release/$1" "$folder/corpus" "protocol/fuzz/corpus/$1" -artifact_prefix="$folder/" -timeout=20 \
     -max_total_time="$FUZZ_SECONDS" -verbosity=0 -print_final_stats=1 2>&1 | tee "$folder/log" || exit
   sed -n 's/^stat::number_of_executed_units: */inputs=/p' "$folder/log" >> "${COUNTS_FILE:-/dev/null}"
@@ -168,7 +168,12 @@ short_part() {
     lint) need shellcheck python3 node npm; tests/lint;;
     deny) need cargo-deny; cargo-deny --workspace --locked check licenses bans sources;;
     clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
-    test) want weed; cargo_test --workspace --exclude it --exclude sim -- --skip instructions;;
+    test)
+      want weed
+      # Selected with the others, loom would change the features of shared dependencies, and so rebuild the workspace.
+      local status=0
+      cargo_test --workspace --exclude it --exclude sim --exclude races -- --skip instructions || status=1
+      cargo_test -p races && return $status;;
     sim) choose_seeds fixed; crate_test sim;;
     seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
     startup)
