@@ -64,14 +64,14 @@ pub(crate) fn mark_dead_brokers(model: &mut Model, goals: &Goals, findings: &mut
     }
 }
 
-/// The largest replicas go first, while there is the most space to choose from.
+/// Lost replicas go first, and then the largest, while there is the most space to choose from.
 pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
     let mut replicas = Vec::new();
     for (partition, placement) in model.placements.iter().enumerate() {
         for slot in &placement.slots {
             if let Some(reason) = model.nodes[slot.node].evacuation {
                 let is_dead = matches!(reason, Reason::DeadBroker(_));
-                replicas.push((is_dead, Reverse(placement.size_bytes), partition, slot.node, reason));
+                replicas.push((!is_dead, Reverse(placement.size_bytes), partition, slot.node, reason));
             }
         }
     }

@@ -69,6 +69,15 @@ fn dead_broker_is_replaced_only_on_request_and_not_in_an_outage() {
 }
 
 #[test]
+fn only_spare_broker_restores_a_lost_replica_before_it_takes_a_leaving_one() {
+    let mut cluster = cluster("----", &[(&[0, 1, 2], 10)]);
+    fence(&mut cluster, 0);
+    let goals = Goals { scope: Scope::Evacuate, replace_fenced_after_ms: Some(1000), ..leaving(1) };
+    let stays = "cannot empty broker 1: too few brokers are available for the replication factor (t-0)";
+    check(&cluster, &goals, &["t-0 to [3, 1, 2]: replace dead broker 0", stays]);
+}
+
+#[test]
 fn full_disk_is_relieved_within_its_broker_first() {
     let mut cluster = cluster("--", &[(&[0], 1), (&[0], 12), (&[0], 40), (&[1], 1), (&[1], 1)]);
     cluster.brokers[0].dirs = vec![dir("/a", 80, 100), dir("/b", 0, 100)];
