@@ -7,12 +7,15 @@ use crate::messages::usage::Handover;
 use crate::node::Node;
 
 impl Node {
-    /// Whether the partition's owner is stuck, and this broker is not its leader. What the owner does with a
-    /// request when it runs again is then truncated.
+    /// Whether the partition's owner is stuck, and another broker is its leader. What the owner does with a
+    /// request when it runs again is then truncated. Without a leader it is not: this broker may be the next.
     #[must_use]
     pub fn is_abandoned(&self, key: PartitionKey) -> bool {
         self.identity.shared.owners.assigned(key).is_some_and(|owner| self.is_stuck(owner))
-            && self.image.partition(key.topic, key.partition).is_none_or(|it| it.leader != self.identity.id)
+            && self
+                .image
+                .partition(key.topic, key.partition)
+                .is_none_or(|it| it.leader.0 >= 0 && it.leader != self.identity.id)
     }
 
     /// `None` while no other broker has taken this one's place in any partition.

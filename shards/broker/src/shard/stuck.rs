@@ -73,7 +73,8 @@ impl Shard {
             },
             _ => None,
         };
-        let Some(key) = key.filter(|key| !self.node.is_abandoned(*key)) else {
+        let leader = |key: &PartitionKey| Some(self.node.image.partition(key.topic, key.partition)?.leader);
+        let Some(key) = key.filter(|key| leader(key) == Some(self.node.identity.id)) else {
             return self.reject(now, to, message, effects);
         };
         if self.postponed.next_expiry <= now.mono {

@@ -66,6 +66,20 @@ fn produces_for_a_stuck_shard_fail_once_their_partition_has_another_leader() {
     assert_eq!([pending, postponed, new].map(|sent| outcome(&mut rig, sent)), [Some((NOT_LEADER, -1)); 3]);
 }
 
+/// The shard still writes the batch, and this broker may lead again, so a retry would store it twice.
+#[test]
+fn pending_produce_for_a_stuck_shard_waits_while_its_partition_has_no_leader() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().appends = true;
+    let pending = send(&mut rig, conn, 0);
+    set_stuck(&mut rig, true);
+    let stuck = owner(&rig, 0);
+    rig.freeze(stuck, 60_000);
+    rig.apply(&[partition_in(6, 1, 0, &[1], &[1], -1)]);
+    rig.pass(10_000);
+    assert_eq!(outcome(&mut rig, pending), None);
+}
+
 #[test]
 fn late_acknowledgement_does_not_replace_the_error_of_a_partition_that_has_moved() {
     let (mut rig, conn) = node(&[]);
