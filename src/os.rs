@@ -69,8 +69,8 @@ pub fn block_quit() {
     }
 }
 
-/// Blocks the termination signals and SIGQUIT in this thread and in threads that it starts later. An ignored SIGHUP
-/// (`nohup`) stays ignored.
+/// Blocks the termination signals and SIGQUIT in this thread and in threads that it starts later. An ignored
+/// SIGHUP (`nohup`) stays ignored.
 pub fn block_signals() {
     let set = handled_signals();
     // SAFETY: `set` is initialised and outlives the call; the old mask is not requested.

@@ -4,8 +4,9 @@
 //! validation that a client waits for is never delayed by a sync, nor a failover by a compaction or a
 //! deletion. The threads of a *Sasl* or *Probe* queue start with its first job.
 //!
-//! If the log dirs are on several devices, each device has its own *File* threads and its own two pools, so that
-//! a disk that hangs delays only its own jobs. The common queues then keep the jobs that name no log dir.
+//! If the log dirs are on several devices, each device has its own *File* threads and its own two pools, so
+//! that a disk that hangs delays only its own jobs. The common queues then keep the jobs that name no log
+//! dir.
 //!
 //! Invariants:
 //! - every job produces exactly one `JobDone`, which is empty if the job was cancelled before it started;

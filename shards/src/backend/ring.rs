@@ -110,8 +110,8 @@ impl RingSize {
 /// io_uring worker.
 pub struct Reserve {
     pub pools: Arc<FilePools>,
-    /// They perform all operations that may block. A ring has a few workers for each CPU and shares them among
-    /// devices, so one disk that hangs could occupy them all.
+    /// They perform all operations that may block. A ring has a few workers for each CPU and shares them
+    /// among devices, so one disk that hangs could occupy them all.
     pub takes_all: bool,
     /// Called for each operation for which the kernel could not start an io_uring worker.
     pub on_use: Arc<dyn Fn() + Send + Sync>,

@@ -256,7 +256,9 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
-        let _in_flight = (!matches!(mode, OpenMode::Read)).then(|| self.begin(path, Operation::Write));
+        // A hung disk still opens existing files, which must not look like progress.
+        let _in_flight =
+            matches!(mode, OpenMode::Create | OpenMode::Truncate).then(|| self.begin(path, Operation::Write));
         let file = disk::open(path, mode)?;
         sys::file::keep_access_time(file.as_raw_fd());
         Ok(self.wrap(path, file, false))

@@ -371,3 +371,21 @@ fn bulk_append_leaves_the_core_while_other_and_later_appends_stay_inline() {
     assert!(core.append(&bulk, 3, b"new"));
     assert_eq!(std::fs::read(bulk.path()).unwrap(), b"oldnew");
 }
+
+#[test]
+fn opening_an_existing_file_is_no_progress_of_its_log_dir() {
+    use broker::node::activity::{DirActivity, Operation};
+
+    let dir = std::env::temp_dir().join(format!("corelog-progress-{}", std::process::id()));
+    std::fs::create_dir_all(&dir).unwrap();
+    let (disk, activity) =
+        (RealDisk::with_volumes([(dir.clone(), Volume::new(&dir, 1, 0))]), Arc::<DirActivity>::default());
+    disk.watch(&dir, &activity);
+    let _hung = activity.begin(Operation::Write);
+    let progress = [storage::OpenMode::Create, storage::OpenMode::Write].map(|mode| {
+        disk.open(&dir.join("a"), mode).unwrap();
+        activity.progress(Operation::Write)
+    });
+    std::fs::remove_dir_all(&dir).unwrap();
+    assert_eq!(progress, [Some(1); 2]);
+}

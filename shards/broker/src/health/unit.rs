@@ -80,7 +80,9 @@ impl Unit {
                 let sync_timeout_ms = timeout_ms.max(SYNC_TIMEOUT_MS_MIN);
                 let of_syncs = syncs.sample(progress(Operation::Sync), elapsed_ms, sync_timeout_ms);
                 let of_jobs = jobs.sample(progress(Operation::Job), elapsed_ms, sync_timeout_ms);
-                let pace = of_writes.max(of_syncs).max(of_jobs);
+                // A hung disk still completes what the caches can serve, so only a probe ends the stall.
+                let awaits_probe = was_stuck && self.probe_at == Mono::NEVER && !node.dirs.is_failed(dir);
+                let pace = if awaits_probe { Pace::Stuck } else { of_writes.max(of_syncs).max(of_jobs) };
                 self.blocks_writes = of_writes >= Pace::Suspect;
                 activity.set_suspect(pace >= Pace::Suspect);
                 pace

@@ -157,7 +157,7 @@ pub enum Effect {
     /// Sets the log level of the code outside this crate. It never becomes less verbose than the level given
     /// at startup.
     SetLogLevel(Level),
-    /// Shares a new connection's [`Usage`] with whoever performs [`Effect::ShardStuck`]. It follows the
+    /// Shares a new connection's [`Usage`] with the loop that performs [`Effect::ShardStuck`]. It follows the
     /// connection to other shards.
     ShareUsage {
         conn: ConnId,

@@ -1,8 +1,8 @@
 //! Which partitions a connection has used, so that the watchdog can tell whether closing it does harm.
 //!
 //! A client sends the requests of a closed connection again. For a partition that has another leader by then,
-//! that is a failover as Kafka has it. For one that has not, it duplicates records. The shard of the connection
-//! may be stuck when this has to be decided, so it keeps the answer in atomics.
+//! that is a failover as Kafka has it. For one that has not, it duplicates records. The shard of the
+//! connection may be stuck when this has to be decided, so it keeps the answer in atomics.
 //!
 //! Invariants:
 //! - a partition is recorded before the request has any effect on it;

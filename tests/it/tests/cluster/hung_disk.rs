@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use client::{Connection, ProduceOptions};
-use it::cluster::{BOTH, Cluster, Voters, connect, eventually, partitions, wait_until};
+use it::cluster::{BOTH, Cluster, Voters, connect, partitions, wait_until};
 use it::node::{Node, free_ports};
 use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
@@ -31,7 +31,8 @@ fn produce(connection: &mut Connection, topic: &str, partition: i32, size: usize
     produced.ok().map(|it| it.base_offset.0)
 }
 
-/// The watchdog finds a shard stuck, or after a slow write, when appends go through worker threads, its log dir.
+/// The watchdog finds a shard stuck, or after a slow write, when appends go through worker threads, its log
+/// dir.
 fn wait_until_stuck(node: &Node) {
     wait_until("the watchdog notices", || node.times_logged(" is stuck") > 0);
 }
@@ -93,13 +94,10 @@ fn stuck_shard_keeps_the_connection_of_a_partition_that_cannot_move() {
     });
     drop(frozen);
     assert_eq!(pending.join().ok(), Some([Some(1), Some(2)]));
-    let follows = || {
-        let (log, name) = (cluster[1].log(), format!("partition=t-{replicated} "));
-        log.lines().find(|line| line.contains("became follower") && line.contains(&name)).map(str::to_owned)
-    };
-    let line = eventually("node 1 follows the new leader", follows);
-    let was_stuck = cluster[1].times_logged("shard is stuck") > 0;
-    assert!(!was_stuck || line.contains(" end=2 "), "the closed connection's request was executed: {line}");
+    let node = &cluster[1];
+    wait_until("node 1 follows", || node.times_logged(&format!("partition=t-{replicated} epoch=1 ")) > 0);
+    let has_appended = node.times_logged(" end=3 ") > 0;
+    assert!(!has_appended || node.times_logged("shard is stuck") == 0, "the closed connection's request ran");
 }
 
 #[test]
@@ -166,13 +164,14 @@ fn log_dir_beside_a_hung_one_takes_writes_rolls_and_new_topics() {
     let in_hung = i32::from(hung.join("t-1").exists());
 
     let frozen = disk.freeze();
+    let pending = std::thread::spawn(move || produce(&mut patient(address), "t", in_hung, 1));
+    // One of its logs is created on the hung disk, by a job.
+    connection.create_topic("new", 2, 1, &[]).expect("the node runs");
     // Each of these records rolls a segment.
-    let pending = std::thread::spawn(move || produce(&mut patient(address), "t", in_hung, 600_000));
     for offset in 1..4 {
         std::thread::sleep(Duration::from_millis(200));
         assert_eq!(produce(&mut connection, "t", 1 - in_hung, 600_000), Some(offset));
     }
-    connection.create_topic("new", 2, 1, &[]).expect("the node runs");
     wait_until("a new log opens", || (0..2).any(|it| healthy.join(format!("new-{it}")).exists()));
     assert!(!pending.is_finished());
     drop(frozen);

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use broker::node::activity::Operation;
 use protocol::{BrokerId, Rng};
 use sim::assemble::Shape;
 use sim::node::delays::DiskDelay;
@@ -241,6 +242,23 @@ fn pause_of_the_whole_process_does_not_count_as_stuck() {
         .simulation
         .on(|cluster| cluster.hosts[victim].node.as_ref().map(|it| it.seen.errors.clone()));
     assert_eq!(errors, Some(Vec::new()));
+}
+
+#[test]
+fn operation_that_a_hung_disk_completes_from_its_cache_does_not_end_the_stall() {
+    let mut scenario = Scenario::new(1, &[FAST]);
+    let victim = scenario.victim();
+    scenario.hang([victim], DATA, 8_000);
+    let mut stuck_counts = Vec::new();
+    for _ in 0..2 {
+        scenario.simulation.pass(3_000);
+        stuck_counts.push(scenario.simulation.on(|cluster| {
+            let node = cluster.hosts[victim].node.as_ref().expect("it runs");
+            node.identity.dirs.iter().for_each(|dir| drop(dir.activity.begin(Operation::Write)));
+            node.seen.errors.iter().filter(|it| it.starts_with("log dir is stuck")).count()
+        }));
+    }
+    assert!(stuck_counts[0] > 0 && stuck_counts[1] == stuck_counts[0], "{stuck_counts:?}");
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! Ends the pending requests that need not wait for a stuck shard. Their late results find no request, and are
-//! dropped.
+//! Ends the pending requests that need not wait for a stuck shard. Their late results find no request, and
+//! are dropped.
 //!
 //! A partition that another broker leads by now gets NOT_LEADER_OR_FOLLOWER. Any other waits, since the shard
-//! still executes the request when it runs again. Only what a fetcher sends fails at once: it changes nothing,
-//! and would hold back the records of the other shards. Requests to coordinators fail in
+//! still executes the request when it runs again. Only what a fetcher sends fails at once: it changes
+//! nothing, and would hold back the records of the other shards. Requests to coordinators fail in
 //! `coordinators/in_flight.rs`.
 
 use metadata::controller::ApiError;

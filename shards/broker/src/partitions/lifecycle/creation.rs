@@ -78,9 +78,9 @@ impl Partitions {
         );
     }
 
-    /// Chooses the log dir that AlterReplicaLogDirs has requested, or that the metadata assigns, unless it has
-    /// failed. Otherwise chooses the one with the fewest of this broker's replicas. A cordoned, full or hung
-    /// dir is the last resort.
+    /// Chooses the log dir that AlterReplicaLogDirs has requested, or that the metadata assigns, unless it
+    /// has failed. Otherwise chooses the one with the fewest of this broker's replicas. A cordoned, full or
+    /// hung dir is the last resort.
     fn choose_dir(&mut self, node: &Node, key: PartitionKey, topic: &TopicEntry) -> u16 {
         let is_online = |dir_index: &u16| !node.dirs.is_failed(*dir_index);
         let wanted = self.moves.take_preferred(&topic.name, key);
