@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use protocol::Offset;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
-use storage::log::Log;
+use storage::log::{Log, ReadError};
 use storage::{Disk, LogConfig, names};
 use support::mem::MemDisk;
 
@@ -132,6 +132,16 @@ fn a_gap_stays_a_hole_if_indexes_have_shown_its_records() {
             assert_eq!(holes(&open(&disk, is_clean, is_replicated).0), [hole]);
         }
     }
+}
+
+#[test]
+fn a_read_from_a_gap_stops_at_the_hole_of_an_emptied_segment() {
+    let disk = replica(&[(0, &[0, 1]), (5, &[5, 6]), (9, &[9])]);
+    open(&disk, false, true);
+    disk.put(&path(5, names::LOG), Vec::new());
+    let (mut log, _) = open(&disk, true, true);
+    assert_eq!(holes(&log), [(5, 9)]);
+    assert!(matches!(support::read(&mut log, &disk, Offset(2), 1 << 20, true), Err(ReadError::Corrupt)));
 }
 
 #[test]

@@ -113,7 +113,10 @@ impl Log {
         let Some(mut at) = self.segment_index(offset) else { return Err(ReadError::OutOfRange) };
         loop {
             if self.segments[at].written.size == 0 {
-                // Skips an empty segment.
+                // Skips an empty segment, unless its records were lost.
+                if self.widen_hole(at, offset) {
+                    return Err(ReadError::Corrupt);
+                }
                 at += 1;
                 if at == self.segments.len() {
                     return Ok(Located::Empty);
