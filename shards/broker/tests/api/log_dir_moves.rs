@@ -122,6 +122,24 @@ fn there_and_back(rig: &mut Rig) -> [&'static str; 2] {
 }
 
 #[test]
+fn a_future_replica_counts_when_a_new_replica_chooses_its_log_dir() {
+    let mut rig = node(&[]);
+    let has = |rig: &Rig, dir: &str, name: &str| {
+        rig.disk().list(Path::new(dir)).expect("it is there").iter().any(|entry| entry.name == name)
+    };
+    assert_eq!((create(&mut rig, "t"), there_and_back(&mut rig)), (0, ["/d0", "/d1"]));
+    (0..10).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
+    assert_eq!((set(&mut rig, RATE, "1000000"), alter(&mut rig, "/d1", "t")), (0, 0));
+    assert_eq!((create(&mut rig, "u"), places(&mut rig).len()), (0, 2));
+    assert!(has(&rig, "/d0", "u-0"));
+    rig.pass(15_000);
+    assert_eq!(places(&mut rig), ["/d1"]);
+    // The finished move counts once.
+    assert_eq!([create(&mut rig, "v"), create(&mut rig, "w")], [0; 2]);
+    assert!(has(&rig, "/d0", "v-0") && has(&rig, "/d1", "w-0"));
+}
+
+#[test]
 fn a_partition_moves_while_it_is_written_to() {
     let mut rig = node(&[]);
     create(&mut rig, "t");

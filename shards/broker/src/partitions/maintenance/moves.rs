@@ -18,7 +18,8 @@
 //! Invariants:
 //! - a log is held only after the copying stage of its move;
 //! - AlterReplicaLogDirs completes once the future replica's directory exists, from which a restart resumes
-//!   the move.
+//!   the move;
+//! - a move counts as a replica of its destination in `ReplicaCounts`, as Kafka's future replica does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ use crate::messages::job::JobQueue;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::replica_counts::ReplicaCounts;
 use crate::partitions::partition::Responses;
 use crate::partitions::serial_jobs::SerialJobs;
 
@@ -198,15 +200,31 @@ impl Moves {
         self.current == Some(key) && self.moves.get(&key).is_some_and(|one| one.stage == Stage::Held)
     }
 
-    pub(super) fn request(&mut self, key: PartitionKey, to: u16, requester: Requester) {
+    pub(super) fn request(
+        &mut self,
+        key: PartitionKey,
+        to: u16,
+        requester: Requester,
+        counts: &ReplicaCounts,
+    ) {
+        self.count(key, to, counts);
         let one = self.moves.entry(key).or_insert_with(|| Move::new(to));
         one.to = to;
         one.requesters.push(requester);
     }
 
     /// A job takes over the future replica that an earlier run has left in `to`.
-    pub(super) fn resume(&mut self, key: PartitionKey, to: u16) {
+    pub(super) fn resume(&mut self, key: PartitionKey, to: u16, counts: &ReplicaCounts) {
+        self.count(key, to, counts);
         self.moves.insert(key, Move { stage: Stage::Working, ..Move::new(to) });
+    }
+
+    /// Counts a move in `to`, instead of in its earlier destination.
+    fn count(&self, key: PartitionKey, to: u16, counts: &ReplicaCounts) {
+        counts.add(to);
+        if let Some(earlier) = self.moves.get(&key) {
+            counts.remove(earlier.to);
+        }
     }
 
     /// Decides the next step, and completes the requests whose future replica exists.
@@ -385,8 +403,10 @@ impl Moves {
         key: PartitionKey,
         code: ErrorCode,
         responses: &mut Responses,
+        counts: &ReplicaCounts,
     ) -> Option<(u16, Box<FutureReplica>)> {
         let mut one = self.moves.remove(&key)?;
+        counts.remove(one.to);
         one.complete_requests(code, responses);
         one.replica
     }

@@ -50,7 +50,7 @@ impl Moves {
         if partition.dir == to && !partitions.moves.is_moving(key) {
             return Some(ShardResponse::AlterLogDir(ErrorCode::None));
         }
-        partitions.moves.request(key, to, requester);
+        partitions.moves.request(key, to, requester, &node.identity.shared.replica_counts);
         Self::step_move(partitions, now, node, key, effects);
         None
     }
@@ -72,7 +72,7 @@ impl Moves {
         let fields = vec![("partition", DirName::current(&topic, key.partition)), partitions.dir_field(to)];
         effects.log(Level::Info, "resuming replica move to another log dir", fields);
         let removed = DirName::marked(&topic, key.partition, partitions.random(), DirKind::Delete);
-        partitions.moves.resume(key, to);
+        partitions.moves.resume(key, to, &node.identity.shared.replica_counts);
         let path = partitions.identity.dirs[usize::from(to)].path.join(name);
         let is_named = Self::assigned_dir(partitions, node, key) == Some(to);
         let token = partitions.begin(node, key, Operation::Move);
@@ -303,7 +303,12 @@ impl Moves {
     ) {
         Self::withdraw_assignment(partitions, node, key);
         if partitions.moves.is_moving(key) {
-            partitions.moves.remove(key, code, &mut partitions.responses);
+            partitions.moves.remove(
+                key,
+                code,
+                &mut partitions.responses,
+                &node.identity.shared.replica_counts,
+            );
             Self::release(partitions, now, node, key, effects);
             partitions.moves.yield_turn(now.mono, node, key);
         }
@@ -361,9 +366,8 @@ impl Moves {
         for (requester, _) in partitions.moves.take_deletes(key) {
             partitions.responses.push((requester, delete_records_error(ErrorCode::UnknownTopicOrPartition)));
         }
-        if let Some((to, replica)) =
-            partitions.moves.remove(key, ErrorCode::ReplicaNotAvailable, &mut partitions.responses)
-        {
+        let (code, counts) = (ErrorCode::ReplicaNotAvailable, &node.identity.shared.replica_counts);
+        if let Some((to, replica)) = partitions.moves.remove(key, code, &mut partitions.responses, counts) {
             Self::delete_future_replica(partitions, node, key, to, replica, effects);
         }
     }
