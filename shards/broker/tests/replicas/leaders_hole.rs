@@ -9,7 +9,7 @@ use sim::disk::Crash;
 use sim::rig::Rig;
 use sim::rig::records::partition_in;
 
-use crate::script::{Pair, batches, fetch, log, proposed, row, set, write};
+use crate::script::{Pair, batches, delete_records, fetch, log, proposed, row, set, write};
 
 const SKIPPED: &str = "the leader's batches are corrupt";
 
@@ -90,6 +90,22 @@ fn a_reassignment_also_waits_at_a_hole_that_its_own_fetch_finds() {
     reassign(&mut pair, 7, &[1, 2, 3]);
     pair.pass(5_000);
     assert_eq!((pair.two.lines("found corrupt batches"), &*batches(&log(&pair.one))), (1, ""));
+}
+
+#[test]
+fn a_skipped_hole_ends_when_its_offsets_are_deleted() {
+    let mut pair = with_hole_at(1);
+    pair.elect(2, 8);
+    pair.pass(3_000);
+    assert_eq!(errors(&mut pair.one), [0, 56, 0]);
+    let _ = delete_records(&mut pair.two, 2);
+    pair.pass(3_000);
+    pair.disconnect();
+    pair.one.close();
+    pair.one.restart_after(Crash::Process);
+    pair.one.join();
+    assert_eq!(errors(&mut pair.one), [1, 1, 0]);
+    assert!(pair.one.names("t-0").iter().all(|name| !name.ends_with(".lost.deleted")));
 }
 
 #[test]
