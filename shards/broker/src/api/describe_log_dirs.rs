@@ -22,7 +22,7 @@ use protocol::client::describe_log_dirs::{
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ErrorCode, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
 use storage::Disk;
 use storage::jobs::dir::probe_sync;
 
@@ -122,7 +122,10 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 }
 
 fn finish_for_node(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let logs = take_logs(gather);
+    let mut logs = take_logs(gather);
+    // A log whose segments have all expired was not emptied: it still has its offsets, and perhaps remote
+    // segments.
+    logs.retain(|log| log.size_bytes > 0 || log.end == Offset::ZERO);
     let results = (0u16..).zip(dirs(cx)).map(|(dir_index, dir)| {
         let topics = logs.iter().filter(|log| log.dir == dir_index).map(|log| DescribeLogDirsTopic {
             name: Cow::Borrowed(&*log.topic),

@@ -387,4 +387,6 @@ pub struct LogSize {
     /// Offsets behind the high watermark or, for a future replica, behind the current log.
     pub lag: i64,
     pub is_future: bool,
+    /// The log end offset of the current log.
+    pub end: Offset,
 }

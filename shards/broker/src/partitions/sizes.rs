@@ -48,6 +48,7 @@ fn of(partition: &Partition) -> LogSize {
         dir: partition.dir,
         size_bytes: partition.log.size_bytes(),
         is_future: false,
+        end: partition.log.end(),
         lag: (partition.log.high_watermark().0 - partition.log.end().0).max(0),
     }
 }

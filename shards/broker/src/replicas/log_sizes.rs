@@ -2,7 +2,8 @@
 //! only if no other has records (`partitions/lifecycle/emptied.rs`).
 //!
 //! Invariants:
-//! - Only a listed size of 0 counts. A broker omits a log that it cannot open, or whose shard is stuck.
+//! - Only a listed size of 0 counts. A broker omits a log that it cannot open, whose shard is stuck, or whose
+//!   segments have all expired.
 //! - One request per broker is in flight. A failed one is not retried, since its partitions repeat their queries.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -406,6 +406,17 @@ fn a_replica_that_lost_its_log_stays_offline_beside_a_lost_one_that_has_records(
     assert!(!leads_beside(Rig::restart));
 }
 
+/// Offsets would begin at 0 again, below those of the groups and of remote storage.
+#[test]
+fn a_replica_that_lost_its_log_stays_offline_beside_one_whose_segments_have_expired() {
+    assert!(!leads_beside(|rig| {
+        rig.close();
+        rig.disk().remove_file(&rig.path("t-0/00000000000000000000.log")).expect("it is there");
+        rig.disk().write_atomic(&rig.path("t-0/00000000000000000001.log"), &[]).expect("a sound disk");
+        rig.restart_after(Crash::Process);
+    }));
+}
+
 #[test]
 fn a_replica_that_lost_its_log_stays_offline_beside_one_whose_log_does_not_open() {
     assert!(!leads_beside(|rig| {

@@ -36,6 +36,8 @@ pub(super) struct Client {
     buffer: Vec<u8>,
     responses: Map<i32, Vec<u8>>,
     next: i32,
+    /// The client id, if it is not `rig`.
+    name: Option<String>,
     pub(super) is_gone: bool,
 }
 
@@ -112,6 +114,11 @@ impl Rig {
         ConnRef(number)
     }
 
+    /// Sets the client id of a connection's later requests.
+    pub fn set_client_id(&mut self, conn: ConnRef, name: String) {
+        self.clients[conn.0].name = Some(name);
+    }
+
     /// The core that owns the connection, or the target of its move.
     #[must_use]
     pub fn core_of(&self, conn: ConnRef) -> u16 {
@@ -172,7 +179,8 @@ impl Rig {
         client.next += 1;
         let id = client.next;
         let mut frame = Vec::new();
-        put_request_header(&mut frame, key, version, id, Some("rig")).expect("a small header");
+        let name = client.name.as_deref().unwrap_or("rig");
+        put_request_header(&mut frame, key, version, id, Some(name)).expect("a small header");
         frame.extend_from_slice(body);
         (Sent { way: Way::Conn(conn, id), key, version, response: PhantomData }, frame)
     }

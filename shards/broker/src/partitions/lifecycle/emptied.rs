@@ -93,8 +93,8 @@ impl Partitions {
             return None;
         }
         let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost())? as u16;
-        let topic = Arc::clone(&entry.topic);
-        Some(LogSize { topic, partition: key.partition, dir, size_bytes: 0, lag: 0, is_future: false })
+        let (topic, partition) = (Arc::clone(&entry.topic), key.partition);
+        Some(LogSize { topic, partition, dir, size_bytes: 0, lag: 0, is_future: false, end: Offset::ZERO })
     }
 
     /// Finds the unreported replicas in the first metadata image. Every shard sees the same images, so all
