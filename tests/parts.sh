@@ -158,7 +158,7 @@ fuzz() (
   RUSTFLAGS=$flags cargo build -q --release --manifest-path protocol/fuzz/Cargo.toml --target-dir target/fuzz --target "$host" \
     --config profile.release.package.protocol.opt-level=0 --bin "$1" && mkdir -p "$folder/corpus" || exit
   "target/fuzz/$host/release/$1" "$folder/corpus" "protocol/fuzz/corpus/$1" -artifact_prefix="$folder/" -timeout=20 \
-    -max_total_time="$FUZZ_SECONDS" -verbosity=0 -print_final_stats=1 2>&1 | tee "$folder/log" || exit
+    -max_total_time="$FUZZ_SECONDS" -verbosity=0 -print_funcs=0 -print_final_stats=1 2>&1 | tee "$folder/log" || exit
   sed -n 's/^stat::number_of_executed_units: */inputs=/p' "$folder/log" >> "${COUNTS_FILE:-/dev/null}"
 )
 

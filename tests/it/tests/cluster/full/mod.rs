@@ -2,4 +2,5 @@
 
 mod balancer;
 mod balancing;
+mod hung_disk;
 mod network;
