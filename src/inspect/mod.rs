@@ -159,8 +159,8 @@ fn quorum_faults(partition: &PartitionDir) -> Vec<String> {
     faults
 }
 
-/// Whether the log is known to have been compacted, by the cleaner checkpoint or the cleanup policy. The policy
-/// in `server.properties` is unknown here, but the checkpoint covers that case.
+/// Whether the log is known to have been compacted, by the cleaner checkpoint or the cleanup policy. The
+/// policy in `server.properties` is unknown here, but the checkpoint covers that case.
 fn may_have_gaps(name: &DirName, found: &LogDir, image: &Image) -> bool {
     let policy = || {
         image.topic_named(&name.topic)?;

@@ -9,7 +9,8 @@
 //! - a hold ends when the clock and the trusted time meet, or after a bounded running time. Only another
 //!   large step restarts that time, and a reboot does not;
 //! - that bound does not apply to a lead that a time server has caused, since it may stay wrong for good. The
-//!   exceptions are a new machine and a trusted time that is certainly wrong, where nothing speaks against it.
+//!   exceptions are a new machine and a trusted time that is certainly wrong, where nothing speaks against
+//!   it.
 
 use crate::last_run::LastRun;
 

@@ -58,8 +58,8 @@ pub fn truncate_log(
     Ok((loaded, report))
 }
 
-/// Continues the log in `dir`, which ends at `from`, at `end`: the leader has lost the records in between. They
-/// become a hole, which is marked before any later offset exists. Otherwise like [`truncate_log`].
+/// Continues the log in `dir`, which ends at `from`, at `end`: the leader has lost the records in between.
+/// They become a hole, which is marked before any later offset exists. Otherwise like [`truncate_log`].
 pub fn skip_hole(
     disk: &dyn Disk,
     dir: &Path,

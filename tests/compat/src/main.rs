@@ -16,7 +16,8 @@
 //!                   part of `exchange`
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6;
 //!                   part of `exchange --full`
-//!   compat past     replicas that Kafka 4.4 and 3.9 have aged by seed are taken over; part of `exchange --full`
+//!   compat past     replicas that Kafka 4.4 and 3.9 have aged by seed are taken over; part of `exchange
+//!                   --full`
 //!   compat untouched ACLs, SCRAM credentials, tokens and share groups go back to Kafka as they were; part of
 //!                   `exchange --full`
 //!   compat share-streams live share and streams groups: `handover` from Kafka and back, `mixed` in a cluster

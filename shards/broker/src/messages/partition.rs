@@ -74,7 +74,8 @@ pub enum PartitionRequest {
 }
 
 impl PartitionRequest {
-    /// False for what a fetcher sends. Those requests span shards, so one that is stuck must not hold them up.
+    /// False for what a fetcher sends. Those requests span shards, so one that is stuck must not hold them
+    /// up.
     #[must_use]
     pub fn waits_for_stuck_owner(&self) -> bool {
         !matches!(

@@ -71,8 +71,8 @@ impl SlowBroker {
         self.stalled_fetches_count.load(Relaxed)
     }
 
-    /// Holds the slot for at least `ms`, or returns `None` if another broker holds it. The inner value is when
-    /// this broker's probation was to end, if it was the last holder.
+    /// Holds the slot for at least `ms`, or returns `None` if another broker holds it. The inner value is
+    /// when this broker's probation was to end, if it was the last holder.
     pub fn claim(&self, now: Mono, id: BrokerId, ms: i64) -> Option<Option<Mono>> {
         let mut slot = self.slot.load(Relaxed);
         loop {

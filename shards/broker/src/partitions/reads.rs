@@ -306,8 +306,8 @@ impl Partition {
 }
 
 impl Partitions {
-    /// Plans the read of a fetch, and leaves a watch if the fetch waits. Returns `None` if a search has to run
-    /// first.
+    /// Plans the read of a fetch, and leaves a watch if the fetch waits. Returns `None` if a search has to
+    /// run first.
     #[inline]
     pub(super) fn fetch(
         &mut self,

@@ -4,7 +4,8 @@
 //! Invariants:
 //! - Only a listed size of 0 counts. A broker omits a log that it cannot open, whose shard is stuck, or whose
 //!   segments have all expired.
-//! - One request per broker is in flight. A failed one is not retried, since its partitions repeat their queries.
+//! - One request per broker is in flight. A failed one is not retried, since its partitions repeat their
+//!   queries.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -95,7 +95,8 @@ pub enum CorruptionState {
     Reported,
 }
 
-/// What a fetch waits for. It passes the stages in order, and only a corrupt batch sends it back to the first.
+/// What a fetch waits for. It passes the stages in order, and only a corrupt batch sends it back to the
+/// first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// For results and `min_bytes`. The byte budget is divided when it ends.

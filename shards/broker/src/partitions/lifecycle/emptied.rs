@@ -11,8 +11,8 @@
 //!   the only evidence of the loss.
 //! - An emptied replica becomes the leader only if every replica was emptied, or
 //!   `unclean.leader.election.enable` is set and no other replica is online.
-//! - `LOST` does not show that another replica was emptied: one whose disk hangs or is full is `LOST` too. Its
-//!   broker has to report an empty log (`replicas/log_sizes.rs`).
+//! - `LOST` does not show that another replica was emptied: one whose disk hangs or is full is `LOST` too.
+//!   Its broker has to report an empty log (`replicas/log_sizes.rs`).
 
 use std::sync::Arc;
 

@@ -369,8 +369,8 @@ impl Partition {
             if !header.crc_matches(batch) {
                 return Comparison::Lacks(next);
             }
-            // Without compaction, a compressed legacy message looks like a gap, and `maybe_append_behind_hole`
-            // writes an empty batch.
+            // Without compaction, a compressed legacy message looks like a gap, and
+            // `maybe_append_behind_hole` writes an empty batch.
             let is_compacted = match self.log.config().has_gaps {
                 true => header.base > next || header.is_compacted(),
                 false => {

@@ -240,9 +240,9 @@ impl Isr {
         }
     }
 
-    /// Whether `fetcher` may skip the leader's hole that ends at `end`, which it needs to join the ISR. It may
-    /// not while an electable replica may have the records. A replica that a reassignment adds also waits for
-    /// every other replica, since the end of the reassignment may delete that one.
+    /// Whether `fetcher` may skip the leader's hole that ends at `end`, which it needs to join the ISR. It
+    /// may not while an electable replica may have the records. A replica that a reassignment adds also waits
+    /// for every other replica, since the end of the reassignment may delete that one.
     pub fn maybe_skip_hole(&mut self, end: Offset, fetcher: Option<BrokerId>) -> bool {
         let lacks = |it: &Follower| self.lacking.contains(&(it.id, end));
         let mut electable = self.members.iter().chain(&self.elr).filter_map(|id| self.follower(*id));

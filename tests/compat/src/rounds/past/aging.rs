@@ -138,8 +138,8 @@ impl Aging {
         }
     }
 
-    /// Counts the offset gaps in replicas that have no trace of compaction. Without one, the run shows too little.
-    /// A transaction marker takes one offset, so only larger gaps count.
+    /// Counts the offset gaps in replicas that have no trace of compaction. Without one, the run shows too
+    /// little. A transaction marker takes one offset, so only larger gaps count.
     pub fn check_gaps(&self, offsets_of: impl Fn(&str, i32) -> Vec<i64>) -> Result<usize, String> {
         let replicas =
             self.topics.iter().flat_map(|it| it.never_compacted.iter().map(|id| offsets_of(&it.name, *id)));
