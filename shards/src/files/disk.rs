@@ -256,9 +256,12 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
-        // A hung disk still opens existing files, which must not look like progress.
-        let _in_flight =
-            matches!(mode, OpenMode::Create | OpenMode::Truncate).then(|| self.begin(path, Operation::Write));
+        let _in_flight = match mode {
+            OpenMode::Create | OpenMode::Truncate => self.begin(path, Operation::Write),
+            // A frozen file system still opens existing files.
+            OpenMode::Write => self.begin(path, Operation::Write).map(InFlight::without_progress),
+            _ => None,
+        };
         let file = disk::open(path, mode)?;
         sys::file::keep_access_time(file.as_raw_fd());
         Ok(self.wrap(path, file, false))

@@ -388,4 +388,5 @@ fn opening_an_existing_file_is_no_progress_of_its_log_dir() {
     });
     std::fs::remove_dir_all(&dir).unwrap();
     assert_eq!(progress, [Some(1); 2]);
+    assert_eq!(activity.in_flight_count(Operation::Write), 1);
 }

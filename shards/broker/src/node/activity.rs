@@ -29,13 +29,17 @@ pub struct DirActivity {
 struct Counts(AtomicU64);
 
 /// An operation, which completes when this is dropped.
-pub struct InFlight(Arc<DirActivity>, Operation);
+pub struct InFlight {
+    activity: Arc<DirActivity>,
+    operation: Operation,
+    is_progress: bool,
+}
 
 impl DirActivity {
     #[must_use]
     pub fn begin(self: &Arc<Self>, operation: Operation) -> InFlight {
         self.counts[operation as usize].0.fetch_add(1, Relaxed);
-        InFlight(Arc::clone(self), operation)
+        InFlight { activity: Arc::clone(self), operation, is_progress: true }
     }
 
     /// A number that changes with every completion; `None` while no operation is in flight.
@@ -66,8 +70,18 @@ impl DirActivity {
     }
 }
 
+impl InFlight {
+    /// For an operation that can hang, but whose completion does not show that the disk works.
+    #[must_use]
+    pub fn without_progress(mut self) -> Self {
+        self.is_progress = false;
+        self
+    }
+}
+
 impl Drop for InFlight {
     fn drop(&mut self) {
-        self.0.counts[self.1 as usize].0.fetch_add((1 << 32) - 1, Relaxed);
+        let change = (u64::from(self.is_progress) << 32).wrapping_sub(1);
+        self.activity.counts[self.operation as usize].0.fetch_add(change, Relaxed);
     }
 }
