@@ -21,6 +21,8 @@ use super::schedule::Fault;
 pub const LOG_DIRS: &[&str] = &["first", "second"];
 pub const METADATA: &str = "metadata";
 pub const ALL_DISKS: &[&str] = &[LOG_DIRS[0], LOG_DIRS[1], METADATA];
+/// Both log dirs of this node are on its first disk, so its shards append inline and get stuck themselves.
+pub const SINGLE_DEVICE_NODE: i32 = 1;
 const SIZE_MIB: u32 = 128;
 
 /// Reads process ids until its input ends, which happens only if this process is killed. It then waits for an
@@ -58,6 +60,7 @@ impl Disks {
     }
 
     pub fn path(&self, node: i32, disk: &str) -> PathBuf {
+        let disk = if has_disk(node, disk) { disk } else { LOG_DIRS[0] };
         self.folder.join(&format!("{node}-{disk}"))
     }
 
@@ -102,7 +105,13 @@ fn keys(
     nodes: impl Iterator<Item = i32>,
     disks: &'static [&'static str],
 ) -> impl Iterator<Item = (i32, &'static str)> {
-    nodes.flat_map(move |node| disks.iter().map(move |disk| (node, *disk)))
+    nodes
+        .flat_map(move |node| disks.iter().map(move |disk| (node, *disk)))
+        .filter(|(node, disk)| has_disk(*node, disk))
+}
+
+fn has_disk(node: i32, disk: &str) -> bool {
+    node != SINGLE_DEVICE_NODE || disk != LOG_DIRS[1]
 }
 
 /// Creates a file that takes nearly all free space, without writing it.

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use history::on_off::{Mode, Waiter, longest_waits_ms};
 
 use crate::report::Report;
-use disks::Disks;
+use disks::{Disks, SINGLE_DEVICE_NODE};
 use schedule::{Fault, Kind};
 use side::{CLIENTS, Outcome, Side};
 
@@ -63,6 +63,10 @@ fn compare(faults: &[Fault], disks: &Disks) -> Result<String, String> {
         }
     }
 
+    if faults.iter().any(|fault| fault.name == "stall-shards") {
+        problems
+            .extend(Mode::ALL.into_iter().zip(&sides).filter_map(|(mode, side)| check_watchdog(mode, side)));
+    }
     let outcomes: Vec<Vec<Outcome>> = sides.iter_mut().map(|side| side.finish(began)).collect();
     println!("the longest waits in ms, as {:?}:", Mode::ALL);
     for (fault, period_ms) in faults.iter().zip(&periods) {
@@ -79,6 +83,14 @@ fn compare(faults: &[Fault], disks: &Disks) -> Result<String, String> {
     }
     sides.iter_mut().for_each(|side| side.evidence.discard());
     Ok(format!("{} faults", faults.len()))
+}
+
+/// A watchdog that never acts would pass every other check.
+fn check_watchdog(mode: Mode, side: &Side) -> Option<String> {
+    let node = &side.cluster[SINGLE_DEVICE_NODE];
+    let has_acted = node.times_logged(" is stuck") > 0 && node.times_logged("giving up leaderships") > 0;
+    let what = if has_acted { "has acted" } else { "has not acted" };
+    (has_acted == (mode == Mode::Off)).then(|| format!("{mode:?}: the watchdog {what}"))
 }
 
 /// Returns when the fault is over.

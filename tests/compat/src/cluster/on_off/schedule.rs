@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use protocol::Rng;
 
-use super::disks::{ALL_DISKS, LOG_DIRS};
+use super::disks::{ALL_DISKS, LOG_DIRS, SINGLE_DEVICE_NODE};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -29,6 +29,7 @@ pub struct Fault {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     LogDir,
+    SingleDevice,
     Node(&'static [&'static str]),
     AllNodes(&'static [&'static str]),
 }
@@ -37,10 +38,11 @@ enum Scope {
 /// to outlast the documented failover time.
 ///
 /// No fault fills the disks of all nodes: Kafka's would exit, so there is nothing to compare with.
-const KINDS: [(&str, Kind, Scope, RangeInclusive<u64>); 11] = [
+const KINDS: [(&str, Kind, Scope, RangeInclusive<u64>); 12] = [
     ("short-stall-dir", Kind::Stall, Scope::LogDir, 1..=6),
     ("stall-dir", Kind::Stall, Scope::LogDir, 6..=20),
     ("stall-node", Kind::Stall, Scope::Node(LOG_DIRS), 12..=20),
+    ("stall-shards", Kind::Stall, Scope::SingleDevice, 12..=20),
     ("stall-node-and-metadata", Kind::Stall, Scope::Node(ALL_DISKS), 1..=20),
     ("short-stall-all", Kind::Stall, Scope::AllNodes(LOG_DIRS), 1..=6),
     ("stall-all", Kind::Stall, Scope::AllNodes(LOG_DIRS), 8..=20),
@@ -57,11 +59,15 @@ pub fn faults(seed: u64) -> Vec<Fault> {
     while !kinds.is_empty() {
         let (name, kind, scope, seconds) = kinds.swap_remove(rng.below(kinds.len() as u64) as usize);
         // The nodes take turns, since each relapse doubles a node's probation.
-        if !matches!(scope, Scope::AllNodes(_)) {
-            victim = victim % 3 + 1;
-        }
+        victim = match (scope, victim % 3 + 1) {
+            (Scope::AllNodes(_), _) => victim,
+            (Scope::SingleDevice, _) => SINGLE_DEVICE_NODE,
+            (Scope::LogDir, SINGLE_DEVICE_NODE) => SINGLE_DEVICE_NODE + 1,
+            (_, next) => next,
+        };
         let (nodes, disks) = match scope {
             Scope::LogDir => (victim..=victim, std::slice::from_ref(&LOG_DIRS[rng.below(2) as usize])),
+            Scope::SingleDevice => (victim..=victim, LOG_DIRS),
             Scope::Node(disks) => (victim..=victim, disks),
             Scope::AllNodes(disks) => (1..=3, disks),
         };

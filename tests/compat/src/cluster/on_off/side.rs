@@ -70,7 +70,7 @@ impl Side {
         let word = format!("on-off-{mode:?}").to_lowercase();
         let settings = [&SETTINGS, mode.settings()].concat();
         let mut cluster = Cluster::format(&word, &[BOTH; 3], Voters::Static, &settings);
-        let dir = |id, disk| disks.path(id, disk).join(&word);
+        let dir = |id, disk| disks.path(id, disk).join(format!("{word}-{disk}"));
         for id in cluster.ids() {
             let [first, second, metadata] =
                 [LOG_DIRS[0], LOG_DIRS[1], METADATA].map(|disk| dir(id, disk).display().to_string());
