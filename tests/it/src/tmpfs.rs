@@ -1,15 +1,20 @@
 //! A small file system in memory, for disks that are really full. Mounting needs root.
 
 use crate::cluster::eventually;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 /// Unmounted when dropped.
 #[derive(Debug)]
 pub struct Tmpfs(PathBuf);
 
-/// Thaws the file system when dropped.
-pub struct Frozen<'a>(&'a Tmpfs);
+/// Thaws the file system when dropped, or when this process is killed.
+pub struct Frozen<'a> {
+    /// Thaws it at the end of its input.
+    thaw: Child,
+    _disk: &'a Tmpfs,
+}
 
 impl Tmpfs {
     /// Moves the content of a directory onto a file system of its own. `None` where mounting is not allowed.
@@ -37,8 +42,12 @@ impl Tmpfs {
 
     /// Makes every write hang.
     pub fn freeze(&self) -> Frozen<'_> {
+        let mut command = Command::new("sh");
+        // In a process group of its own, it survives a signal to ours.
+        command.args(["-c", r#"cat; fsfreeze -u "$0""#]).arg(&self.0).process_group(0).stdin(Stdio::piped());
+        let frozen = Frozen { thaw: command.spawn().expect("sh is installed"), _disk: self };
         assert!(succeeds(Command::new("fsfreeze").arg("-f").arg(&self.0)), "ext4 can be frozen");
-        Frozen(self)
+        frozen
     }
 
     /// Mounts an ext4 image on an empty directory instead. It cannot be resized.
@@ -81,7 +90,8 @@ impl Tmpfs {
 
 impl Drop for Frozen<'_> {
     fn drop(&mut self) {
-        succeeds(Command::new("fsfreeze").arg("-u").arg(&self.0.0));
+        // This closes its input.
+        let _ = self.thaw.wait();
     }
 }
 
