@@ -90,7 +90,7 @@ cargo_test() (
   output=$(mktemp) || exit
   trap 'rm "$output"' EXIT
   cargo ${CARGO_RUNNER:+--config "$CARGO_RUNNER"} test -q --no-fail-fast "$@" 2>&1 | tee "$output" || {
-    grep -oE '\b[A-Z]+_SEED=[0-9]+' "$output" | sort -u | head -n 5 >> "${COUNTS_FILE:-/dev/null}"
+    grep -oE '\b[A-Z]+_SEED=[0-9]+' "$output" | sort -u | head -n 5 | sed 's/^/failed:/' >> "${COUNTS_FILE:-/dev/null}"
     exit 1
   }
   grep -q '^running [1-9]' "$output" || { echo "no test ran"; exit 1; }
@@ -138,14 +138,12 @@ set_workloads() {
   local workload
   for workload in $WORKLOADS; do [ -v "${workload}_$1" ] || export "${workload}_$1=$2"; done
 }
-# choose_seeds DEFAULT: with SEEDS=commit every commit runs other seeds, and a number is the first seed. A part that has
-# failed keeps its seeds until it passes.
+# choose_seeds DEFAULT: with SEEDS=commit every commit runs other seeds, and a number is the first seed.
 choose_seeds() {
-  local seeds=${SEEDS:-${FAILED_SEEDS:-$1}}
-  [ "$seeds" != fixed ] || return 0
+  local seeds=${SEEDS:-$1}
   [ "$seeds" != commit ] || seeds=$((16#$(git rev-parse --short=12 HEAD || echo 0)))
-  set_workloads FROM "$seeds"
   echo "SEEDS=$seeds" >> "${COUNTS_FILE:-/dev/null}"
+  [ "$seeds" = fixed ] || set_workloads FROM "$seeds"
 }
 lives() { choose_seeds commit; cargo_test --profile lives -p sim --features bugs "$@"; }
 # fuzz TARGET: runs a target of protocol/fuzz under libFuzzer. Without a sanitizer, the stable compiler can instrument it.
