@@ -237,9 +237,14 @@ impl<'a> Options<'a> {
             return Ok(());
         }
         report.fields["quick"] = self.has("--quick").into();
-        println!("saved as {}", report.save(&self.results_dir()?)?.display());
+        // A trial must not replace the results that the manual shows.
+        let is_trial = self.has("--quick") && !self.has("--out");
+        let dir =
+            if is_trial { std::env::temp_dir().join("corelog-perf-quick") } else { self.results_dir()? };
+        println!("saved as {}", report.save(&dir)?.display());
         // The measurement has succeeded, whatever becomes of the pages.
         if !self.has("--out")
+            && !is_trial
             && let Err(error) = manual::publish(rig::repository())
         {
             eprintln!("perf: the manual is not updated: {error}");
