@@ -147,6 +147,14 @@ impl Log {
         Ok(Placement { file, position: u64::from(position), base, last, append_time, rolled })
     }
 
+    /// Where the written bytes end in the segment of the first planned batch. `None` if no batch is planned.
+    #[must_use]
+    pub fn write_position(&self) -> Option<u64> {
+        let base = self.planned.front()?.segment;
+        // That is the active segment, unless a roll is planned too.
+        self.segments.iter().rfind(|segment| segment.base == base).map(|it| u64::from(it.written.size))
+    }
+
     /// Advances the log end offset after all writes below `upto` have completed.
     pub fn written(&mut self, upto: Offset) {
         while let Some(&Planned { last, segment, tip, .. }) = self.planned.front() {

@@ -358,6 +358,13 @@ impl Log {
         self.assert_order();
     }
 
+    /// [`Log::on_high_watermark`] for a replica. Only a truncation lowers its high watermark, so that of a
+    /// leader never falls within an epoch.
+    pub fn advance_high_watermark(&mut self, hw: Offset) {
+        assert!(hw >= self.high_watermark, "the high watermark falls");
+        self.on_high_watermark(hw);
+    }
+
     /// Sets the high watermark of a log that was just opened, and marks the aborted transactions whose
     /// markers are not below it as unstable. No producer snapshot records them, and the cleaner would
     /// otherwise treat them as committed.

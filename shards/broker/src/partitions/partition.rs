@@ -490,6 +490,10 @@ impl Partition {
     ) {
         let Some(queued) = self.queued.pop_front() else { return };
         assert!(self.write_in_flight.is_none(), "one write is in flight at a time");
+        assert!(
+            self.log.write_position() == Some(queued.position),
+            "a write starts where the last one ended"
+        );
         if let Some(ahead) = self.log.preallocation(*spare_bytes) {
             *spare_bytes = spare_bytes.saturating_sub(ahead.len);
             effects.push(Effect::Allocate { file: ahead.file, from: ahead.from, len: ahead.len });
@@ -625,7 +629,7 @@ impl Partition {
             Role::Leader(_) => {
                 let end = self.isr.replicated(self.safe_end());
                 if self.hw() < end {
-                    self.log.on_high_watermark(end);
+                    self.log.advance_high_watermark(end);
                     self.notify_subscribers(PartitionChange::Committed(end), responses);
                 }
             }

@@ -390,7 +390,7 @@ impl Partition {
     pub(in crate::partitions) fn follow_leader(&mut self) {
         let hw = self.following.leader_hw.min(self.safe_end());
         if hw > self.hw() {
-            self.log.on_high_watermark(hw);
+            self.log.advance_high_watermark(hw);
         }
         if !self.log.is_held() {
             let start = self.following.leader_start.min(self.hw());
