@@ -309,6 +309,8 @@ def _get_field(field, r, version, flexible):
 
 def get_struct(fields, r, version, flexible):
     out, by_tag = Struct(), {}
+    # Responses are compared with Kafka's, so a tag of Corelog's own shows as an unknown one.
+    fields = [f for f in fields if f.tag is None or f.tag < 10000]
     for f in fields:
         if version not in f.versions:
             continue
