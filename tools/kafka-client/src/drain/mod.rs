@@ -133,8 +133,6 @@ pub fn restore(
     end: Instant,
     progress: &mut dyn FnMut(usize),
 ) -> Result<Report, Exception> {
-    // The record must come from a broker with current metadata.
-    reassignments(cluster)?;
     let mut saved = load_for_restore(cluster, broker, file)?;
     let before = saved.orders.clone();
     loop {
@@ -242,6 +240,8 @@ fn load_for_restore(cluster: &mut Cluster, broker: i32, file: &str) -> Result<Dr
     if saved.brokers.insert(broker) && saved.brokers.len() > 1 {
         return Err(Exception::terse(format!("{file} is from the drain of another broker. Check --broker.")));
     }
+    // The record must come from a broker with current metadata.
+    reassignments(cluster)?;
     let missing =
         |why: String| Exception::terse(format!("Unable to read file {file}: it does not exist, and {why}"));
     match record::read(cluster).map(|mut records| records.remove(&broker)) {
