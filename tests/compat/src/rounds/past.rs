@@ -147,10 +147,11 @@ fn check_scrub(node: &Node) -> Result<(), String> {
     });
     let findings = metric("corruptranges_total") + metric("errors_total");
     let holes_count: usize = replicas().map(|dir| count(&dir, ".hole.deleted")).sum();
-    let log = node.log();
-    let message = log.lines().find(|line| line.contains("msg=") && line.contains("corrupt"));
-    if metric("bytes_total") == 0.0 || findings > 0.0 || holes_count > 0 || message.is_some() {
-        return Err(format!("the scrub has {findings} findings and {holes_count} holes: {message:?}"));
+    let messages_count = node.times_logged("corrupt");
+    if metric("bytes_total") == 0.0 || findings > 0.0 || holes_count + messages_count > 0 {
+        return Err(format!(
+            "the scrub has {findings} findings, {holes_count} holes and {messages_count} log messages"
+        ));
     }
     Ok(())
 }
