@@ -91,7 +91,13 @@ fn dirs(cx: &Cx<'_>) -> Vec<Dir> {
 /// log dir its partitions have here.
 fn probe(cx: &mut Cx<'_>) -> Outcome {
     let (mut dirs, core) = (dirs(cx), cx.node.core.0);
-    if !cx.node.stuck_shards.is_empty() || cx.node.identity.dirs.iter().any(|dir| dir.activity.is_suspect()) {
+    let identity = &cx.node.identity;
+    // Waiting until a shard is stuck would let two followers that stall together rely on each other.
+    let is_stalled = |shard| identity.shared.loads.is_stalled(CoreId(shard), cx.now.mono);
+    if !cx.node.stuck_shards.is_empty()
+        || (0..identity.shards).any(is_stalled)
+        || identity.dirs.iter().any(|dir| dir.activity.is_suspect())
+    {
         return cx.respond(DescribeLogDirsResponse {
             results: dirs.iter().map(offline).collect(),
             ..Default::default()

@@ -97,10 +97,16 @@ impl Loads {
         Some(Mono(self.0[usize::from(core.0)].turn_began.load(Relaxed))).filter(|began| *began != Mono::NEVER)
     }
 
+    /// Whether the shard's turn has lasted far too long. It is not stuck yet.
+    #[must_use]
+    pub fn is_stalled(&self, core: CoreId, now: Mono) -> bool {
+        self.turn_began(core).is_some_and(|began| began.after_ms(STALL_MS) <= now)
+    }
+
     /// A shard that has stopped reporting is idle, unless it is stalled.
     fn get(&self, core: CoreId, now: Mono) -> u8 {
         let load = &self.0[usize::from(core.0)];
-        if self.turn_began(core).is_some_and(|began| began.after_ms(STALL_MS) <= now) {
+        if self.is_stalled(core, now) {
             return STALLED;
         }
         let report = load.report.load(Relaxed);

@@ -182,27 +182,36 @@ fn run(seed: u64, mode: Mode, fault: &Fault) -> (BTreeMap<Waiter, u64>, Report) 
     (longest, simulation.end())
 }
 
+fn compare(seed: u64) -> Report {
+    let fault = Fault::new(seed);
+    // No setting turns off the handling of a full disk.
+    let off = (fault.kind != Kind::FullLogDir).then(|| run(seed, Mode::Off, &fault).0);
+    let [report, _] = [Mode::On, Mode::Fast].map(|mode| {
+        let (longest, report) = run(seed, mode, &fault);
+        assert_eq!(longest.len(), 4, "each kind of client has worked: {longest:?}");
+        for (waiter, wait_ms) in longest {
+            // A frozen node closes no connection, so in any mode a client may have to wait for it.
+            let frozen_ms = if fault.kind == Kind::FrozenNode { fault.length_ms } else { 0 };
+            let limit_ms = mode.wait_ms_max(off.as_ref().map(|off| off[&waiter].max(frozen_ms)));
+            assert!(
+                wait_ms <= limit_ms,
+                "M2 {waiter:?} waits {wait_ms} ms with {mode:?} in {fault:?}, limit {limit_ms}"
+            );
+        }
+        report
+    });
+    report
+}
+
 #[test]
 fn seeded_mechanisms_do_no_more_harm_than_a_change_of_leader() {
-    let marks = crate::sum_up(seeds::run("MODES", 2, |seed| {
-        let fault = Fault::new(seed);
-        // No setting turns off the handling of a full disk.
-        let off = (fault.kind != Kind::FullLogDir).then(|| run(seed, Mode::Off, &fault).0);
-        let [report, _] = [Mode::On, Mode::Fast].map(|mode| {
-            let (longest, report) = run(seed, mode, &fault);
-            assert_eq!(longest.len(), 4, "each kind of client has worked: {longest:?}");
-            for (waiter, wait_ms) in longest {
-                // A frozen node closes no connection, so in any mode a client may have to wait for it.
-                let frozen_ms = if fault.kind == Kind::FrozenNode { fault.length_ms } else { 0 };
-                let limit_ms = mode.wait_ms_max(off.as_ref().map(|off| off[&waiter].max(frozen_ms)));
-                assert!(
-                    wait_ms <= limit_ms,
-                    "M2 {waiter:?} waits {wait_ms} ms with {mode:?} in {fault:?}, limit {limit_ms}"
-                );
-            }
-            report
-        });
-        report
-    }));
+    let marks = crate::sum_up(seeds::run("MODES", 2, compare));
     assert!(marks.contains_key("a batch is read from a follower"));
+}
+
+/// Both left the ISR, which failed the pending produces of a leader that was well.
+#[test]
+fn followers_whose_shards_stall_together_do_not_rely_on_each_other() {
+    let seed = 232_189_885_601_732;
+    run(seed, Mode::Fast, &Fault::new(seed));
 }
