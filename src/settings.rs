@@ -13,6 +13,7 @@ use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::keys;
 use metadata::config::properties::{self, Entry};
+use metadata::config::slow_requests;
 use metadata::config::static_config::{Notices, StaticConfig};
 use protocol::{Rng, Timestamp};
 use shards::Runtime;
@@ -96,7 +97,7 @@ pub fn is_secret(key: &str) -> bool {
             .any(|end| key.ends_with(end))
 }
 
-pub const OWN_KEYS: [OwnKey; 45] = [
+pub const OWN_KEYS: [OwnKey; 46] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -258,6 +259,13 @@ pub const OWN_KEYS: [OwnKey; 45] = [
     OwnKey {
         name: SCRUB_INTERVAL,
         doc: ["`604800000` (7 days)", "The pause between two scrub passes over a log"],
+    },
+    OwnKey {
+        name: slow_requests::KEY,
+        doc: [
+            "`100`",
+            "From which delay on a request is slow and gets a cause. It can be changed at run time",
+        ],
     },
     OwnKey {
         name: balancer::ENABLE,
@@ -451,6 +459,7 @@ pub fn from_props(
     props.extend(telemetry.map(|is_on: bool| (TELEMETRY.to_owned(), is_on.to_string())));
     own(&props, WATCHDOG, "Must be true or false", |text| text.to_ascii_lowercase().parse::<bool>().ok())?;
     own(&props, TAIL, "Must be a number of bytes, 0 or more", |text| text.parse::<u64>().ok())?;
+    own(&props, slow_requests::KEY, slow_requests::RULE, slow_requests::parse)?;
     for key in [SCRUB_RATE, SCRUB_INTERVAL] {
         own(&props, key, "Must be a number, 0 or more", |text| {
             text.parse::<i64>().ok().filter(|it| *it >= 0)

@@ -16,7 +16,7 @@ use super::keys;
 use super::relations::NodeConfig;
 use super::static_config::StaticConfig;
 use super::value::Value;
-use super::{client_metrics, group, reconfigure, topic, unsupported};
+use super::{client_metrics, group, reconfigure, slow_requests, topic, unsupported};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An IncrementalAlterConfigs operation. The discriminant is its wire code.
@@ -241,6 +241,9 @@ fn check_broker(file: &StaticConfig, layers: &Layers, scope: Scope, new: &Props)
             return Err(ConfigError::invalid_config(why));
         }
         Value::parse(key, text)?;
+    }
+    if let Some(text) = new.get(slow_requests::KEY).filter(|text| slow_requests::parse(text).is_none()) {
+        return Err(ConfigError::invalid_value(slow_requests::KEY, text, slow_requests::RULE));
     }
     if scope == Scope::Cluster {
         reject_matching(

@@ -261,12 +261,14 @@ fn broker_entry(file: &StaticConfig, layers: &Layers, name: &str, value: Option<
     // its own value, and would set it again at every reconciliation.
     let is_allowlist = name == ALLOWLIST;
     let kind = keys::broker_key(name).map(|key| key.kind).or(is_allowlist.then_some(Kind::List));
+    let is_threshold = name == super::slow_requests::KEY;
+    let kind = kind.or(is_threshold.then_some(Kind::Long));
     let is_sensitive = is_sensitive(kind);
     let synonyms = broker_synonyms(file, layers, name, is_sensitive);
     ConfigEntry {
         name: name.to_string(),
         value: value.filter(|_| !is_sensitive),
-        read_only: !keys::is_dynamic(name) && !is_allowlist,
+        read_only: !keys::is_dynamic(name) && !is_allowlist && !is_threshold,
         source: source_of(&synonyms),
         is_sensitive,
         synonyms,

@@ -33,6 +33,7 @@ pub mod relations;
 pub mod remote_log;
 pub mod sasl;
 pub mod settings;
+pub mod slow_requests;
 pub mod static_config;
 pub mod static_quotas;
 pub mod topic;
