@@ -10,6 +10,7 @@ use std::time::Duration;
 use broker::machine::Machine;
 use broker::messages::ids::{CoreId, ListenerId};
 use broker::messages::log::LogLine;
+use broker::messages::trace::{Delay, Span, TurnEnd};
 use broker::node::identity::{self, LogDirError, Origin};
 pub use broker::node::retention_hold::RetentionHold;
 use broker::quorum::tiered;
@@ -136,6 +137,27 @@ impl Machine for Core {
     fn on_turn(&mut self, began: Mono) {
         if let Self::Shard(shard) = self {
             shard.on_turn(began);
+        }
+    }
+
+    fn on_pass_end(&mut self, pass: Span) {
+        match self {
+            Self::Shard(shard) => shard.on_pass_end(pass),
+            Self::Quorum(quorum) => quorum.on_pass_end(pass),
+        }
+    }
+
+    fn on_turn_end(&mut self, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        match self {
+            Self::Shard(shard) => shard.on_turn_end(turn, effects),
+            Self::Quorum(quorum) => quorum.on_turn_end(turn, effects),
+        }
+    }
+
+    fn on_delay(&self, span: Span, delay: Delay<'_>) {
+        match self {
+            Self::Shard(shard) => shard.on_delay(span, delay),
+            Self::Quorum(quorum) => quorum.on_delay(span, delay),
         }
     }
 

@@ -76,6 +76,7 @@ pub struct FileTask {
     pub file: FileRef,
     pub fd: i32,
     pub op: FileOp,
+    pub began: Mono,
     _lock_use: Option<LockUse>,
     _in_flight: Option<InFlight>,
 }
@@ -100,6 +101,7 @@ impl FileTask {
             file,
             fd,
             op,
+            began: crate::clock::mono(),
         }
     }
 }

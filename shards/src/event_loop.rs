@@ -25,6 +25,8 @@ use broker::messages::event::Event;
 use broker::messages::ids::CoreId;
 use broker::messages::mesh::Mesh;
 use broker::messages::peer::DialError;
+use broker::messages::slow::Task;
+use broker::messages::trace::{STALL_NS_MIN, Span, TurnEnd, Worker};
 use broker::report::ReportRequest;
 use broker::turn;
 use protocol::{Mono, Now};
@@ -40,6 +42,7 @@ use crate::net::dialer::Dialer;
 use crate::net::sockets::Sockets;
 use crate::observer::Observation;
 use crate::stats::{Snapshot, Stats};
+use crate::stopwatch::Stopwatch;
 
 /// Receives a core's notices. See [`crate::setup::Notice`].
 pub type Notify = Arc<dyn Fn(CoreId, crate::setup::Notice) + Send + Sync>;
@@ -117,6 +120,7 @@ pub struct Loop<M, B> {
     lifecycle: Lifecycle,
     spin: Spin,
     busy: Busy,
+    stopwatch: Stopwatch,
 }
 
 impl<M: Machine, B: Backend> Loop<M, B> {
@@ -150,6 +154,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             lifecycle: Lifecycle::Running,
             spin: Spin::new(parts.spin),
             busy: Busy::default(),
+            stopwatch: Stopwatch::new(now.mono),
         }
     }
 
@@ -179,12 +184,15 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn turn(&mut self) {
         self.turns += 1;
         self.now = self.backend.now();
+        let began = self.now.mono;
+        self.sockets.timing.on_turn(began);
         self.machine.on_turn(self.now.mono);
         self.spin.on_wake(self.now.mono);
         self.take_ready();
         if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
         }
+        self.stopwatch.on_woken(began, self.sockets.timing.earliest, &self.machine);
         self.channels.drain(&mut self.events, &mut self.backend);
         self.take_commands();
         // Moved connections are adopted after the inbox commands, so that this core already knows their
@@ -205,7 +213,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         for (conn, result) in self.files.take_loaded() {
             self.sockets.on_loaded(conn, result.ok(), &mut self.backend, &mut self.events);
         }
-        self.sockets.flush(self.now.mono, &mut self.backend, &mut self.events);
+        self.send(began);
         self.sockets.loads.drain(..).for_each(|load| self.files.load(load));
         self.files.start_reads(&mut self.backend, &mut self.events);
         self.files.expire(self.now.mono);
@@ -213,6 +221,29 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.channel_pauses += u64::from(self.channels.is_backed_up());
         self.channels.ring(&mut self.backend);
         self.publish();
+        self.stopwatch.on_turn_end();
+    }
+
+    /// Flushes the connections, and lets the machine time the requests of the turn.
+    fn send(&mut self, began: Mono) {
+        let (sending, sendfiles_count) = (self.now.mono, self.backend.calls().sendfile);
+        self.sockets.flush(sending, &mut self.backend, &mut self.events);
+        let (now, may_read) = (self.backend.mono(), self.backend.calls().sendfile > sendfiles_count);
+        self.end_lap(now, Worker::Task(Task::Responses), may_read);
+        let turn = TurnEnd { began, sending, now: self.now, backlogs: &self.sockets.timing.backlogs };
+        self.machine.on_turn_end(&turn, &mut self.effects);
+        if !self.effects.list.is_empty() {
+            self.perform();
+        }
+    }
+
+    /// Advances the loop's time. The wall clock is read again only after a long lap.
+    #[inline]
+    fn end_lap(&mut self, now: Mono, worker: Worker, may_read: bool) {
+        self.stopwatch.lap(now, (worker, may_read), &mut self.files.slow, &self.machine);
+        if Span::new(std::mem::replace(&mut self.now.mono, now), now).ns() >= STALL_NS_MIN {
+            self.now.wall = self.backend.now().wall;
+        }
     }
 
     fn take_ready(&mut self) {
@@ -220,6 +251,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             match ready {
                 Ready::Socket(key, change) => self.sockets.changed(key, change, &mut self.backend),
                 Ready::File(task, outcome) => {
+                    self.files.slow.on_completed(&task, self.now.mono);
                     self.files.completed(task, outcome, &mut self.backend, &mut self.events);
                 }
             }
@@ -231,6 +263,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             return;
         }
         self.inbox.swap(&mut self.commands);
+        let has_report = self.commands.iter().any(|command| matches!(command, Command::Report(_)));
         for command in self.commands.drain(..) {
             let (backend, events) = (&mut self.backend, &mut self.events);
             match command {
@@ -285,6 +318,14 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 }
             }
         }
+        if has_report {
+            self.stopwatch.lap(
+                self.backend.mono(),
+                (Worker::Task(Task::Reports), false),
+                &mut self.files.slow,
+                &self.machine,
+            );
+        }
     }
 
     /// Runs the state machine and performs its effects until no event is left, up to `PASSES_MAX` times.
@@ -299,11 +340,18 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 return;
             }
             let began = self.machine.is_timed().then(|| self.backend.mono());
-            turn::run(&mut self.machine, self.now, &mut self.events, &mut self.effects);
+            let clock = || self.backend.mono();
+            let (ended, worker) =
+                turn::run_pass(&mut self.machine, self.now, &mut self.events, &mut self.effects, clock);
             if let Some(began) = began {
-                self.machine.on_pass_timed(self.now, self.backend.mono().since(began));
+                self.machine.on_pass_timed(self.now, ended.since(began));
             }
+            self.end_lap(ended, worker, false);
             self.perform();
+            // Effects that can block complete with an event.
+            if !self.events.is_empty() {
+                self.end_lap(self.backend.mono(), Worker::Task(Task::Requests), false);
+            }
             if self.effects.bytes.capacity() > REPLY_BYTES_KEPT_MAX {
                 self.effects.bytes = Vec::new();
             }
@@ -352,6 +400,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.spin.on_sleep(self.now.mono);
         self.machine.on_turn(Mono::NEVER);
+        self.stopwatch.sleeps_until = Some(until);
         Wait::Until(until)
     }
 

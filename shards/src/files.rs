@@ -23,6 +23,7 @@ mod opens;
 mod pacing;
 pub mod reads;
 pub mod stalls;
+pub mod timing;
 mod uncached;
 pub mod volume;
 
@@ -36,6 +37,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, Token};
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::log::LogLine;
+use broker::messages::trace::Span;
 use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::{Disk, FileRef};
@@ -49,6 +51,7 @@ use opens::{Opens, Pending};
 use pacing::Pacing;
 use reads::{Read, Reads};
 use stalls::{StallThresholds, Stalls};
+use timing::{Place, SlowOperations};
 use volume::Volume;
 
 /// How often detours (files whose appends go through worker threads) are checked for expiry. The check is not
@@ -100,6 +103,7 @@ pub struct Files {
     background: Arc<Background>,
     reads: Reads,
     stalls: Stalls,
+    pub slow: SlowOperations,
     expires_at: Mono,
     log: Box<dyn Fn(LogLine)>,
 }
@@ -122,6 +126,7 @@ impl Files {
             background,
             reads: Reads::default(),
             stalls: Stalls::new(thresholds),
+            slow: SlowOperations::default(),
             expires_at: Mono(0),
             log,
         }
@@ -263,6 +268,7 @@ impl Files {
             if self.stalls.is_slow_inline(began, now) {
                 let has_slept = sleeps.map(|before| sleep_count(backend) > before);
                 self.stalls.on_slow_inline_write(disk::device_of(&group[0].file), began, now, has_slept);
+                self.slow.record(&group[0].file, Span::new(began, now), Place::Inline { has_slept });
             }
             match result {
                 Ok(0) => return (written, Some(IoFailure::Broken(libc::EIO))),

@@ -28,6 +28,7 @@ mod reserve;
 mod setup;
 mod spsc;
 mod stats;
+mod stopwatch;
 mod stuck;
 mod sys;
 mod workers;

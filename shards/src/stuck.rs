@@ -80,6 +80,9 @@ impl LastReports {
             (ReportRequest::Partitions(_), _) => Report::Partitions(Vec::new()),
             (ReportRequest::Groups(_), _) => Report::Groups { rows: Vec::new(), offsets: 0, next: None },
             (ReportRequest::Clients(_), _) => Report::Clients { rows: Vec::new(), next: None },
+            (ReportRequest::SlowRequests(_), _) => Report::SlowRequests(Vec::new()),
+            (ReportRequest::Connections(_), _) => Report::Connections { rows: Vec::new(), next: None },
+            (ReportRequest::Quotas(_), _) => Report::Quotas { rows: Vec::new(), next: None },
             _ => return,
         };
         (query.on_report)(Observation { report, traffic: last.traffic.clone() });

@@ -282,6 +282,7 @@ impl View {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
             Report::Positions { .. } | Report::Brokers(_) => None,
+            Report::SlowRequests(_) | Report::Connections { .. } | Report::Quotas { .. } => None,
             Report::Topics { rows, next } => {
                 for (name, counts) in rows {
                     self.all_topics.add(&counts);

@@ -14,6 +14,7 @@ use broker::messages::client::ANONYMOUS;
 use broker::messages::effect::Effect;
 use broker::messages::ids::PartitionKey;
 use broker::messages::mesh::{Mesh, MetadataUpdate};
+use broker::messages::trace::TurnEnd;
 use broker::node::found::FoundPartitions;
 use broker::node::replica_counts::ReplicaCounts;
 use broker::node::shared::Shared;
@@ -173,10 +174,17 @@ impl Harness {
         }
     }
 
-    /// Runs turns until no event is pending.
+    /// Runs passes until no event is pending, and ends the turn. Each clock read takes a nanosecond, so that
+    /// the stages of a request are counted as in a node.
     pub fn run(&mut self) {
+        let began = self.now.mono;
         while !self.events.is_empty() {
-            turn::run(&mut self.shard, self.now, &mut self.events, &mut self.effects);
+            let now = self.now;
+            let clock = || {
+                self.now.mono.0 += 1;
+                self.now.mono
+            };
+            turn::run_pass(&mut self.shard, now, &mut self.events, &mut self.effects, clock);
             self.counts.turns += 1;
             std::mem::swap(&mut self.list, &mut self.effects.list);
             let mut list = std::mem::take(&mut self.list);
@@ -186,6 +194,9 @@ impl Harness {
             self.list = list;
             self.effects.clear();
         }
+        let sending = self.now.mono;
+        self.now.mono.0 += 1;
+        self.shard.on_turn_end(&TurnEnd { began, sending, now: self.now, backlogs: &[] }, &mut self.effects);
     }
 
     fn perform(&mut self, effect: Effect) {

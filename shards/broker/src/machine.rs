@@ -9,6 +9,7 @@ use protocol::{Mono, Now};
 
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
+use crate::messages::trace::{Delay, Span, TurnEnd};
 use crate::report::{Report, ReportRequest};
 
 /// A core's state machine. Only the event loop has mutable access to it.
@@ -32,6 +33,16 @@ pub trait Machine {
 
     /// The loop begins a turn at this time, or, with [`Mono::NEVER`], goes to sleep.
     fn on_turn(&mut self, _began: Mono) {}
+
+    /// A pass has run, and its effects are about to be performed.
+    fn on_pass_end(&mut self, _pass: Span) {}
+
+    /// The loop has sent what it could of the turn's responses. The effects are log messages.
+    fn on_turn_end(&mut self, _turn: &TurnEnd<'_>, _effects: &mut Effects) {}
+
+    /// Something has taken long. The loop says so before the machine can respond to a request that it
+    /// delayed.
+    fn on_delay(&self, _span: Span, _delay: Delay<'_>) {}
 
     /// Builds a report for the admin server; `None` if the request does not apply to this core.
     fn report(&self, _request: &ReportRequest) -> Option<Report> {

@@ -13,10 +13,12 @@ use coordinator::groups::RebalanceCounts;
 use metadata::delta::Delta;
 use metadata::topics::LeaderRecovery;
 use protocol::records::{BatchError, Invalid, RecordReject, Reject, Unknown};
-use protocol::{ApiKey, ErrorCode, Mono};
+use protocol::{ApiKey, ErrorCode};
 use storage::jobs::open::OpenReport;
 
 use crate::messages::request_head::RequestHead;
+pub use crate::messages::slow::LatencyCounts;
+use crate::messages::slow::{Stage, Times};
 
 /// The unit of request times, in nanoseconds. A shift is cheaper than a division into microseconds.
 pub const TIME_NS: u64 = 1 << TIME_SHIFT;
@@ -69,6 +71,7 @@ pub struct Metrics {
     pub share_writes: LoadTimes,
     pub rebalances: RebalanceCounts,
     pub moves: MoveCounts,
+    pub latency: LatencyCounts,
 }
 
 /// Connections that have moved to this shard, by `MoveReason`.
@@ -245,10 +248,12 @@ pub struct ApiCounts {
     pub requests: [u64; VERSIONS_COUNT],
     /// Request sizes in bytes.
     pub sizes: Histogram,
-    /// Requests that did not complete in the pass that started them.
-    pub waits: u64,
-    /// The latency of the requests in `waits`, in [`TIME_NS`].
+    /// The total times of requests, in [`TIME_NS`].
     pub times: Histogram,
+    /// By [`Stage`], without the times that are 0.
+    stages: [Histogram; Stage::ALL.len()],
+    /// Complete requests that are not in `times` yet, because their responses are not sent.
+    pub unsent: u64,
     /// Nonzero throttle times, in milliseconds.
     pub throttles: Histogram,
     /// How often responses had the error code NONE, at the top level or in an entry.
@@ -345,18 +350,17 @@ impl Metrics {
         self.apis[place] = Some(Box::default());
     }
 
-    /// Counts a started request of `size` bytes. `waits` is true if it is still pending.
+    /// Counts a started request of `size` bytes.
     #[inline]
-    pub fn request(&mut self, head: RequestHead, size: usize, waits: bool) {
+    pub fn request(&mut self, head: RequestHead, size: usize) {
         self.last = Some(head.key);
-        self.api(head.key).request(head, size, waits);
+        self.api(head.key).request(head, size);
     }
 
-    /// Records the latency of a request that was pending.
+    /// A pending request of this API has run again.
     #[inline]
-    pub fn record_response(&mut self, key: ApiKey, since: Mono, now: Mono) {
+    pub fn resumed(&mut self, key: ApiKey) {
         self.last = Some(key);
-        self.api(key).record_response(since, now);
     }
 
     /// Records a throttle time for the API of the most recent request.
@@ -372,15 +376,13 @@ impl Metrics {
     pub fn whole(&self, key: ApiKey, api: &ApiCounts) -> ApiCounts {
         let mut whole = api.clone();
         let requests: u64 = api.requests.iter().sum();
-        let waiting = api.waits.saturating_sub(api.times.count());
-        whole.times.record_zeros(requests - api.waits);
         if key == ApiKey::Produce {
             whole.successes += self.produce_rows;
         }
         if key == ApiKey::Fetch {
             // Every top-level or partition code that was not counted as an error is a success.
             let errors: u64 = api.errors.iter().map(|(_, count)| count).sum();
-            whole.successes += (requests - waiting + self.fetch_rows).saturating_sub(errors);
+            whole.successes += (requests - api.pending() + self.fetch_rows).saturating_sub(errors);
         }
         whole
     }
@@ -461,8 +463,9 @@ impl Default for ApiCounts {
         Self {
             requests: [0; VERSIONS_COUNT],
             sizes: Histogram::default(),
-            waits: 0,
             times: Histogram::default(),
+            stages: Default::default(),
+            unsent: 0,
             throttles: Histogram::default(),
             successes: 0,
             errors: Vec::new(),
@@ -473,18 +476,33 @@ impl Default for ApiCounts {
 impl ApiCounts {
     /// See [`Metrics::request`].
     #[inline]
-    pub fn request(&mut self, head: RequestHead, size: usize, waits: bool) {
+    pub fn request(&mut self, head: RequestHead, size: usize) {
         if let Some(count) = self.requests.get_mut(head.version as usize) {
             *count += 1;
         }
         self.sizes.record(size as u64);
-        self.waits += u64::from(waits);
     }
 
-    /// See [`Metrics::record_response`].
     #[inline]
-    pub fn record_response(&mut self, since: Mono, now: Mono) {
-        self.times.record(now.0.saturating_sub(since.0) >> TIME_SHIFT);
+    pub fn record_times(&mut self, times: &Times, total_ns: u64) {
+        self.times.record(total_ns >> TIME_SHIFT);
+        for (stage, ns) in self.stages.iter_mut().zip(times.0).filter(|(_, ns)| *ns > 0) {
+            stage.record(ns >> TIME_SHIFT);
+        }
+    }
+
+    /// The times of one stage, in [`TIME_NS`], with a value for every request in `times`.
+    #[must_use]
+    pub fn stage(&self, stage: Stage) -> Histogram {
+        let mut times = self.stages[stage as usize].clone();
+        times.record_zeros(self.times.count().saturating_sub(times.count()));
+        times
+    }
+
+    /// The requests that have started and have no response yet.
+    #[must_use]
+    pub fn pending(&self) -> u64 {
+        self.requests.iter().sum::<u64>().saturating_sub(self.times.count() + self.unsent)
     }
 
     /// Subtracts the requests, sizes and times of a subset.
@@ -495,13 +513,16 @@ impl ApiCounts {
             requests,
             sizes: self.sizes.since(&some.sizes),
             times: self.times.since(&some.times),
+            stages: std::array::from_fn(|stage| self.stages[stage].since(&some.stages[stage])),
+            unsent: self.unsent.saturating_sub(some.unsent),
             ..self.clone()
         }
     }
 
     pub fn add(&mut self, other: &Self) {
         self.requests.iter_mut().zip(other.requests).for_each(|(count, other)| *count += other);
-        self.waits += other.waits;
+        self.unsent += other.unsent;
+        self.stages.iter_mut().zip(&other.stages).for_each(|(stage, other)| stage.add(other));
         self.successes += other.successes;
         self.sizes.add(&other.sizes);
         self.times.add(&other.times);

@@ -3,6 +3,7 @@
 //! A [`ReportRequest`] is read-only and completes at once. Large results come in slices with a cursor, so no
 //! report stalls a core, however many partitions, topics and groups it has.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,7 +14,9 @@ use security::sasl::client::Method;
 use security::sasl::external::Mechanisms;
 
 use crate::messages::ids::{ConnId, CoreId, PartitionKey};
+pub use crate::messages::quota::{QuotaKind, QuotaReport};
 use crate::messages::series::Series;
+pub use crate::messages::slow::{Cause, DiskOperation, SlowRequest, Stage, Task, Times, Work};
 use crate::messages::telemetry::ClientAttributes;
 use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RejectedCounts, ReplicationCounts, ShareCounts,
@@ -24,6 +27,8 @@ use crate::node::{Identity, Node};
 
 /// The most entries in one slice.
 pub const SLICE_COUNT: usize = 256;
+/// The most quota entities in all slices together.
+const QUOTAS_COUNT_MAX: usize = 4096;
 
 /// A query from the admin server to a core.
 #[derive(Clone, Debug)]
@@ -46,6 +51,12 @@ pub enum ReportRequest {
     Positions(PositionsFrom),
     /// How this broker reaches the others.
     Brokers,
+    /// The worst requests of the last seconds whose `number` is above this one.
+    SlowRequests(u64),
+    /// The open connections, starting after this one.
+    Connections(Option<ConnId>),
+    /// The usage of quotas, starting at this entity. It is the node's, so every shard reports the same.
+    Quotas(usize),
 }
 
 /// The partition of `__consumer_offsets` at which a slice starts, and the cursor in it.
@@ -84,6 +95,40 @@ pub enum Report {
         next: PositionsFrom,
     },
     Brokers(Box<BrokersReport>),
+    /// The first slice, by number.
+    SlowRequests(Vec<Arc<SlowRequest>>),
+    /// `next` is `None` in the last slice.
+    Connections {
+        rows: Vec<ConnectionReport>,
+        next: Option<ConnId>,
+    },
+    /// `next` is `None` in the last slice.
+    Quotas {
+        rows: Vec<QuotaReport>,
+        next: Option<usize>,
+    },
+}
+
+/// An open connection of a client or of another node.
+#[derive(Clone, Debug)]
+pub struct ConnectionReport {
+    pub client_id: String,
+    pub principal: String,
+    pub address: SocketAddr,
+    pub listener: String,
+    /// Empty if the client has sent none.
+    pub software_name: String,
+    pub software_version: String,
+    pub is_follower: bool,
+    pub connected_at: Timestamp,
+    /// This and the following are totals since `connected_at`.
+    pub requests: u64,
+    pub bytes_in: u64,
+    pub bytes_out: u64,
+    pub slow_requests: u64,
+    pub throttled_ms: u64,
+    /// The quotas that apply to it, with the usage of their whole entities.
+    pub quotas: Vec<QuotaReport>,
 }
 
 /// What a connection to another broker needs, apart from TLS.
@@ -121,6 +166,9 @@ pub struct CoreReport {
     pub faults: FaultCounts,
     /// See [`Metrics`].
     pub rejected: RejectedCounts,
+    pub latency: crate::metrics::LatencyCounts,
+    /// `corelog.slow.request.ms`
+    pub slow_request_ms: i64,
     /// The offline log dirs, as indexes into `log.dirs`.
     pub failed_dirs: Vec<u16>,
     /// The cordoned log dirs, as indexes into `log.dirs`.
@@ -386,6 +434,8 @@ impl CoreReport {
             authentications: node.metrics.authentications.clone(),
             faults: node.metrics.faults,
             rejected: node.metrics.rejected,
+            latency: node.metrics.latency,
+            slow_request_ms: (node.slow_request_ns / 1_000_000) as i64,
             failed_dirs: dirs.clone().filter(|dir| node.dirs.is_failed(*dir)).collect(),
             cordoned_dirs: dirs.filter(|dir| node.is_cordoned(*dir)).collect(),
             image: Arc::clone(&node.image),
@@ -397,6 +447,16 @@ impl CoreReport {
 }
 
 impl Report {
+    /// One slice of a shard's quota entities, starting at `from`.
+    #[must_use]
+    pub fn quotas(node: &Node, from: usize) -> Self {
+        let now = node.identity.shared.loads.turn_began(node.core).unwrap_or_default();
+        let rows: Vec<_> = node.quotas.report(now, from).take(SLICE_COUNT).collect();
+        let next =
+            Some(from + SLICE_COUNT).filter(|next| rows.len() == SLICE_COUNT && *next < QUOTAS_COUNT_MAX);
+        Self::Quotas { rows: rows.into_iter().flatten().collect(), next }
+    }
+
     /// One slice of topic metrics, starting at slot `from`.
     #[must_use]
     pub fn topics(node: &Node, from: usize) -> Self {

@@ -30,6 +30,7 @@ use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
+use crate::messages::trace::{Delay, Span, TurnEnd};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::checkpoints::Dirs;
@@ -331,7 +332,7 @@ impl Machine for Shard {
             Event::ListenerAdded { listener, name } => self.node.listens(listener, &name),
             Event::Security(update) => self.node.on_security_update(update, effects),
             Event::Accepted { conn, listener, address } => {
-                self.requests.connections().accept(now.mono, &self.node, (conn, listener, address), effects);
+                self.requests.connections().accept(now, &self.node, (conn, listener, address), effects);
                 self.requests.connections().share_usage(conn, effects);
             }
             Event::Certified { conn, user } => self.requests.connections().certify(conn, &user),
@@ -343,6 +344,7 @@ impl Machine for Shard {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_load(&mut turn, busy_percent);
             }
+            Event::Waited { conn, since } => self.requests.connections().on_waited(now.mono, conn, since),
             Event::Frame { conn, frame } => {
                 let (requests, mut turn) = self.requests(now, effects);
                 requests.on_frame(&mut turn, conn, frame);
@@ -491,6 +493,19 @@ impl Machine for Shard {
 
     fn on_pass_timed(&mut self, now: Now, time: Duration) {
         self.requests.on_pass_timed(now.mono, &mut self.node, time);
+    }
+
+    fn on_pass_end(&mut self, pass: Span) {
+        self.requests.connections().on_pass_end(pass);
+    }
+
+    fn on_turn_end(&mut self, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        self.requests.connections().on_turn_end(&mut self.node, turn, effects);
+        self.node.loggers.filter(effects);
+    }
+
+    fn on_delay(&self, span: Span, delay: Delay<'_>) {
+        self.requests.all_connections().on_delay(&self.node, span, delay);
     }
 
     fn deadline(&self) -> Mono {

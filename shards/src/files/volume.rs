@@ -26,7 +26,7 @@ const ZFS: u32 = 0x2fc1_2fc1;
 /// The file system of one log dir.
 #[derive(Debug)]
 pub struct Volume {
-    dir: PathBuf,
+    pub dir: PathBuf,
     /// Log dirs with the same number share a disk's write throttling and file threads.
     pub device: u64,
     reads_take_lock: bool,

@@ -12,6 +12,7 @@ use protocol::Mono;
 
 use super::input::{Input, Received};
 use super::output::{Flushed, Output};
+use super::timing::ConnTiming;
 use super::transport::Transport;
 use crate::backend::Backend;
 use crate::buffers::Buffers;
@@ -69,6 +70,7 @@ pub struct Conn {
     pub received_since: usize,
     /// Whether the connection is listed as having large unsent responses.
     pub is_bulky: bool,
+    pub timing: ConnTiming,
 }
 
 impl Conn {
@@ -100,6 +102,7 @@ impl Conn {
             progress_at: now,
             received_since: 0,
             is_bulky: false,
+            timing: ConnTiming::new(now),
             output: Output::default(),
         }
     }

@@ -123,6 +123,11 @@ impl Input {
         }
     }
 
+    /// Whether a complete frame is buffered.
+    pub fn has_frame(&self) -> bool {
+        self.has_frame
+    }
+
     /// Whether only a partial frame is buffered.
     pub fn is_mid_frame(&self) -> bool {
         self.buffer.is_some() && !self.has_frame

@@ -15,4 +15,5 @@ mod renewal;
 pub mod sockets;
 pub mod stores;
 pub mod table;
+pub mod timing;
 pub mod transport;

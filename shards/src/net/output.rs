@@ -102,6 +102,11 @@ impl Output {
         self.queued + self.in_files > SMALL_SIZE_MAX
     }
 
+    /// The unsent bytes, in memory and in files.
+    pub fn unsent_size(&self) -> usize {
+        self.queued + self.in_files
+    }
+
     /// Whether a [`FileLoad`] is in flight.
     pub fn is_loading(&self) -> bool {
         self.is_loading

@@ -34,6 +34,7 @@ use crate::net::conn::{Conn, Ended};
 use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};
 use crate::net::table::Table;
+use crate::net::timing::SocketTiming;
 use crate::net::transport::Transport;
 pub use moves::Moving;
 use pressure::Pressure;
@@ -111,6 +112,7 @@ pub struct Sockets {
     /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
     pub loads: Vec<FileLoad>,
     pressure: Pressure,
+    pub timing: SocketTiming,
     /// The time of each connection's next idle check; one entry per connection.
     idle: BinaryHeap<Reverse<(Mono, ConnId)>>,
     /// Connections that close once flushed, with their deadlines.
@@ -172,6 +174,7 @@ impl Sockets {
             to_flush: Vec::new(),
             loads: Vec::new(),
             pressure: Pressure::default(),
+            timing: SocketTiming::default(),
             idle: BinaryHeap::new(),
             lingering: VecDeque::new(),
             leaving: Vec::new(),
@@ -286,6 +289,9 @@ impl Sockets {
         let id = ConnId(key.0);
         let Some(conn) = self.table.get(id) else { return };
         conn.input.readable |= change.readable;
+        if change.readable {
+            self.timing.on_readable(conn);
+        }
         conn.input.hung_up |= change.hung_up;
         conn.writable |= change.writable;
         if change.ended && backend.watch(key, conn.transport.socket.as_fd()).is_err() {
@@ -337,7 +343,7 @@ impl Sockets {
                 continue;
             }
             reads += 1;
-            let frames_before = events.len();
+            let (frames_before, was_buffered) = (events.len(), conn.input.has_frame());
             let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
             conn.active_at = now;
             moved += conn.input.moved.max(conn.input.cost);
@@ -347,6 +353,9 @@ impl Sockets {
             let has_request = events.len() > frames_before;
             if has_request {
                 conn.requested_at = now;
+            }
+            if let Some(since) = self.timing.on_read(conn, (was_buffered, has_request), now, backend) {
+                events.insert(frames_before, Event::Waited { conn: id, since });
             }
             let is_done =
                 has_request || !conn.input.is_mid_frame() || outcome == Received::Over(Ended::ByPeer);
@@ -491,6 +500,11 @@ impl Sockets {
             self.flush_some(&mut list, usize::MAX, now, backend, events);
             self.end_unread(backend, events);
         }
+        for id in &list {
+            if let Some(conn) = self.table.get(*id) {
+                self.timing.on_flushed(conn);
+            }
+        }
         self.to_flush = list;
     }
 
@@ -525,6 +539,7 @@ impl Sockets {
                 self.traffic[usize::from(listener.0)].sent += (before - *left) as u64;
             }
             conn.active_at = now;
+            self.timing.on_flushed(conn);
             conn.input.adapt_share(outcome == Flushed::All);
             let is_drained = is_drained(conn);
             if conn.notify_drained && is_drained {

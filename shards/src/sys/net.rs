@@ -55,6 +55,24 @@ pub fn cork(socket: BorrowedFd<'_>, is_on: bool) -> io::Result<()> {
     set_option(&socket, libc::IPPROTO_TCP, libc::TCP_CORK, i32::from(is_on))
 }
 
+/// How long ago the last data arrived on a TCP connection (`tcpi_last_data_recv`).
+pub fn last_data_age_ms(socket: BorrowedFd<'_>) -> Option<u32> {
+    // The start of `tcp_info`, which ends with that field. The C libraries declare the structure differently.
+    let mut info = [0_u32; 14];
+    let mut len = size_of_val(&info) as libc::socklen_t;
+    // SAFETY: the kernel writes at most `len` bytes into `info`.
+    let result = unsafe {
+        libc::getsockopt(
+            socket.as_raw_fd(),
+            libc::IPPROTO_TCP,
+            libc::TCP_INFO,
+            info.as_mut_ptr().cast(),
+            &raw mut len,
+        )
+    };
+    (result == 0).then_some(info[13])
+}
+
 /// Accepts the next pending connection.
 pub fn accept(listener: BorrowedFd<'_>) -> io::Result<(OwnedFd, SocketAddr)> {
     let mut storage = MaybeUninit::<libc::sockaddr_storage>::zeroed();

@@ -126,14 +126,31 @@ pub fn set_affinity(cpus: &[usize]) -> io::Result<()> {
         .map(drop)
 }
 
+/// What the calling thread has used so far.
+#[derive(Clone, Copy)]
+pub struct Usage {
+    pub cpu_ns: u64,
+    /// Includes being throttled by a CPU quota.
+    pub preemptions_count: u64,
+}
+
+pub fn usage() -> Usage {
+    // The CPU time of `getrusage` is only as recent as the last timer tick.
+    Usage { cpu_ns: cpu_time().as_nanos() as u64, preemptions_count: resource_usage().ru_nivcsw as u64 }
+}
+
 /// How often the calling thread has slept in the kernel. Being preempted or throttled by a CPU quota does not
 /// count.
 pub fn sleep_count() -> u64 {
+    resource_usage().ru_nvcsw as u64
+}
+
+fn resource_usage() -> libc::rusage {
     // SAFETY: an all-zero rusage is valid.
     let mut usage: libc::rusage = unsafe { mem::zeroed() };
     // SAFETY: the kernel fills one rusage.
     unsafe { libc::getrusage(libc::RUSAGE_THREAD, &raw mut usage) };
-    usage.ru_nvcsw as u64
+    usage
 }
 
 /// The CPU time of the calling thread.

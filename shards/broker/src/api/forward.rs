@@ -28,8 +28,6 @@ const RETRY_MS: i64 = 100;
 pub struct Forward {
     pub head: RequestHead,
     request: PeerRequest,
-    /// The time of the first attempt.
-    pub since: Mono,
     /// When the request times out.
     until: Mono,
     /// The time of the next retry; `None` while the request is in flight.
@@ -51,9 +49,8 @@ pub fn forward_body(cx: &mut Cx<'_>, body: Bytes, rows: Option<Vec<Row>>) -> Out
     let head = cx.head;
     let client = Some(Box::new(cx.client.clone()));
     let request = PeerRequest { key: head.key.code(), version: head.version, body, client };
-    let since = cx.now.mono;
-    let until = since.after_ms(TIMEOUT_MS);
-    send(cx, Box::new(Forward { head, request, since, until, retry_at: None, rows }))
+    let until = cx.now.mono.after_ms(TIMEOUT_MS);
+    send(cx, Box::new(Forward { head, request, until, retry_at: None, rows }))
 }
 
 /// Sends a request, for the first time or again.

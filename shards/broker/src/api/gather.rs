@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use coordinator::Response;
 use coordinator::consumer::expression::Expression;
-use protocol::{ErrorCode, Mono, Set, Uuid};
+use protocol::{ErrorCode, Set, Uuid};
 
 use super::{Cx, Outcome};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
@@ -50,8 +50,8 @@ pub struct Gather {
     pub head: RequestHead,
     /// Called once every partition has a result.
     pub finish: Finish,
-    /// When the request began to wait; `NEVER` before that.
-    pub since: Mono,
+    /// The entry that was filled last.
+    pub last_filled: u32,
     /// Produce only.
     pub acks: i16,
     /// Produce only: how long to wait for the ISR.
@@ -74,7 +74,7 @@ impl Gather {
         Box::new(Self {
             head,
             finish,
-            since: Mono::NEVER,
+            last_filled: 0,
             acks: 0,
             timeout_ms: 0,
             repeats: false,
@@ -91,7 +91,6 @@ impl Gather {
     pub fn reset(&mut self, head: RequestHead, finish: Finish) {
         self.head = head;
         self.finish = finish;
-        self.since = Mono::NEVER;
         self.acks = 0;
         self.timeout_ms = 0;
         self.repeats = false;
@@ -133,12 +132,20 @@ impl Gather {
     /// Stores a result. Returns whether the gather is complete. The first result counts, since a shard that
     /// was stuck may still acknowledge a batch for a partition that has moved.
     pub fn fill(&mut self, entry: u32, result: ShardResponse) -> bool {
+        self.last_filled = entry;
         let Some(entry) = self.entries.get_mut(entry as usize) else { return self.missing == 0 };
         if entry.result.is_none() {
             entry.result = Some(result);
             self.missing -= 1;
         }
         self.missing == 0
+    }
+
+    /// The result that has completed the gather.
+    #[inline]
+    #[must_use]
+    pub fn last_result(&self) -> Option<&ShardResponse> {
+        self.entries.get(self.last_filled as usize).filter(|_| self.missing == 0)?.result.as_ref()
     }
 
     /// Overwrites the result of every partition.

@@ -7,6 +7,7 @@
 pub mod alter_configs;
 mod alter_replica_log_dirs;
 pub mod api_versions;
+mod awaited;
 pub mod config_docs;
 mod delegation_tokens;
 mod delete_records;
@@ -37,6 +38,7 @@ mod share_state;
 pub mod table;
 pub mod telemetry;
 pub mod transactions;
+pub mod unsupported;
 pub mod waiting;
 mod write_txn_markers;
 
@@ -58,6 +60,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::request_head::RequestHead;
+use crate::messages::trace::Trace;
 use crate::messages::usage::Access;
 use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
@@ -82,6 +85,7 @@ pub struct Cx<'a> {
     pub request: RequestRef,
     pub head: RequestHead,
     pub client: &'a mut Client,
+    pub trace: &'a mut Trace,
     /// The count of this request's batches that jobs are validating.
     pub validating: u32,
 }
@@ -151,6 +155,7 @@ impl Cx<'_> {
         let to = self.node.identity.owner(key);
         let requester = Requester::row_of(self.node.core, self.request, row);
         self.vote(to, REQUEST_VOTES);
+        self.trace.partition = Some(key);
         // A Produce has recorded its partitions before their batches were validated.
         if !matches!(query, PartitionRequest::Produce { .. }) {
             self.client.record_use(key, Access::Repeatable);
@@ -210,7 +215,6 @@ impl Cx<'_> {
             }
             return outcome;
         }
-        gather.since = gather.since.min(self.now.mono);
         self.wait(Wait::Gather(gather))
     }
 

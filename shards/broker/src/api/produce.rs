@@ -429,7 +429,7 @@ fn put_row(
     row: &GatherEntry,
     leader: impl FnOnce() -> Option<(i32, i32)>,
 ) -> Result<(), EncodeError> {
-    let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why }) =
+    let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why, .. }) =
         &row.result
     else {
         return Ok(());

@@ -37,6 +37,7 @@ use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
+use crate::messages::trace::Trace;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::report::{Report, ShardReport};
@@ -63,7 +64,7 @@ impl Shared {
     fn cx<'a>(
         &'a mut self,
         turn: &'a mut Turn<'_>,
-        client: &'a mut Client,
+        (client, trace): (&'a mut Client, &'a mut Trace),
         request: RequestRef,
         head: RequestHead,
     ) -> Cx<'a> {
@@ -81,6 +82,7 @@ impl Shared {
             request,
             head,
             client,
+            trace,
             validating: 0,
         }
     }
@@ -119,6 +121,7 @@ impl Requests {
     /// Asserts the invariants that hold between turns.
     pub fn check(&self, node: &Node, partitions: &Partitions) {
         let (core, sessions) = (node.core, &self.shared.fetch_sessions);
+        self.connections.check_times();
         fetch::check::waiters(node, sessions, &self.shared.waiting);
         let (waiting, mut count) = (&self.shared.waiting, 0);
         for request in self.connections.unanswered() {
@@ -170,13 +173,18 @@ impl Requests {
     }
 
     #[must_use]
+    pub fn all_connections(&self) -> &Connections {
+        &self.connections
+    }
+
+    #[must_use]
     pub fn deadline(&self) -> Mono {
         self.connections.auth_deadline()
     }
 
     /// Queues a request frame and starts it if possible.
     pub fn on_frame(&mut self, turn: &mut Turn<'_>, conn: ConnId, frame: BytesMut) {
-        self.connections.on_frame(conn, frame, turn.effects);
+        self.connections.on_frame(turn.now.mono, conn, frame, turn.effects);
         self.pump(turn, conn);
     }
 
@@ -209,12 +217,15 @@ impl Requests {
             super::share::on_disconnected(turn.node, tag);
         }
         let session_id = self.connections.client(conn).map_or(0, |client| client.fetch_session);
+        if let Some(request) = self.connections.current(conn)
+            && let Some((_, trace)) = self.connections.in_flight(request)
+            && let Some(mut wait) =
+                waiting.entry(request).filter(|wait| wait.get().head().key != ApiKey::Produce)
+        {
+            wait.get_mut().end(turn.now.mono, turn.node, trace);
+        }
         if let Some(request) = self.connections.on_closed(conn) {
-            let wait = waiting.remove(request);
-            if let Some(wait) = &wait {
-                turn.node.metrics.record_response(wait.head().key, wait.since(), turn.now.mono);
-            }
-            match wait {
+            match waiting.remove(request) {
                 Some(Wait::Fetch(fetch)) => fetch::abandon(turn, fetch_sessions, waiting, request, fetch),
                 Some(Wait::Stream(stream)) => waiting.cold.release(stream.held()),
                 Some(Wait::Share(mut share)) => share.expedite(turn.node, request),
@@ -354,16 +365,16 @@ impl Requests {
             idle_partitions::on_result(cache, turn.partitions, fetch, waiter, result);
         }
         let Some(wake) = wait.get_mut().absorb(turn.now.mono, wake) else { return };
-        let wait = wait.remove();
-        let Some(client) = self.connections.client_mut(request.conn) else { return };
-        let (head, since) = (wait.head(), wait.since());
+        let mut wait = wait.remove();
+        let Some((client, trace)) = self.connections.in_flight(request) else { return };
+        let head = wait.head();
+        wait.end(turn.now.mono, turn.node, trace);
 
-        let mut cx = self.shared.cx(turn, client, request, head);
+        let mut cx = self.shared.cx(turn, (client, trace), request, head);
         let outcome = wait.resume(&mut cx, wake);
         if outcome != Outcome::Waiting {
-            turn.node.metrics.record_response(head.key, since, turn.now.mono);
+            turn.node.metrics.resumed(head.key);
             if client.replicates(head.key) {
-                turn.node.metrics.follower_fetches.record_response(since, turn.now.mono);
                 turn.node.metrics.replication.fetches_expired += u64::from(is_due);
             } else {
                 turn.node.metrics.fetches_expired += u64::from(is_due && head.key == ApiKey::Fetch);
@@ -399,14 +410,16 @@ impl Requests {
 
     /// Starts as many of the connection's queued requests as the ordering rules allow.
     fn pump(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        while let Some((request, mut frame, mut client)) = self.connections.start_next(conn, turn.effects) {
+        while let Some((request, mut frame, mut client, mut trace)) =
+            self.connections.start_next(turn.now.mono, conn, turn.effects)
+        {
             if client.needs_admission {
                 if self.connections.admit(turn.now, turn.node, request, &frame, turn.effects)
                     == Admission::Done
                 {
                     continue;
                 }
-                client = self.connections.client_mut(conn).expect("its request is in flight");
+                (client, trace) = self.connections.in_flight(request).expect("its request is in flight");
             }
             let kind = turn.node.listener(client.listener).kind;
             let mut validating = 0;
@@ -425,14 +438,19 @@ impl Requests {
                         self.timed.push(conn);
                     }
                     frame.advance(body_at);
-                    let mut cx = self.shared.cx(turn, client, request, head);
+                    trace.head = Some(head);
+                    let mut cx = self.shared.cx(turn, (client, trace), request, head);
                     let outcome = super::start(&mut cx, frame);
                     validating = cx.validating;
-                    turn.node.metrics.request(head, size, outcome == Outcome::Waiting);
+                    turn.node.metrics.request(head, size);
                     if client.replicates(head.key) {
-                        turn.node.metrics.follower_fetches.request(head, size, outcome == Outcome::Waiting);
+                        turn.node.metrics.follower_fetches.request(head, size);
                     }
                     outcome
+                }
+                Err(Outcome::Close) => {
+                    super::unsupported::maybe_log(now, turn.node, client, &frame, turn.effects);
+                    Outcome::Close
                 }
                 Err(outcome) => outcome,
             };

@@ -116,22 +116,6 @@ impl Wait {
         }
     }
 
-    /// When the request began to wait; `NEVER` for short waits, which are not timed.
-    #[must_use]
-    pub fn since(&self) -> Mono {
-        match self {
-            Self::Gather(gather) => gather.since,
-            Self::Groups(sliced) => sliced.since,
-            Self::ShareOffsets(lookup) => lookup.since,
-            Self::Fetch(fetch) => fetch.since,
-            Self::Stream(stream) => stream.since,
-            Self::Share(share) => share.since,
-            Self::Forward(forward) => forward.since,
-            Self::Session(..) | Self::ProducerId(_) | Self::Body(_) => Mono::NEVER,
-            Self::Subscription(..) | Self::Pushed(_) | Self::Alteration(..) => Mono::NEVER,
-        }
-    }
-
     /// Stores a partial result in place. Returns the event to resume with, or `None` if the request keeps
     /// waiting.
     pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
@@ -142,6 +126,9 @@ impl Wait {
             (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) => {
                 let row = fetch.index_of(row);
                 fetch.fill(row, result);
+                if fetch.missing == 0 {
+                    fetch.answered_at = fetch.answered_at.min(now);
+                }
                 // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.entries.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
                 (!fetch.awaits_disk() && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
@@ -289,6 +276,9 @@ impl Waiting {
 
     /// Registers a pending request, and a timer if it has a deadline.
     pub fn insert(&mut self, now: Mono, timers: &mut Wheel<Timer>, request: RequestRef, mut wait: Wait) {
+        if let Wait::Fetch(fetch) = &mut wait {
+            fetch.answered_at = if fetch.missing == 0 { now } else { Mono::NEVER };
+        }
         let due = match &mut wait {
             Wait::Fetch(fetch) if !fetch.timed && fetch.deadline > now => {
                 fetch.timed = true;

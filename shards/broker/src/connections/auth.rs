@@ -29,7 +29,7 @@ use security::sasl::server::{Exchange, Step};
 
 use super::reply;
 use super::{Connections, Reply};
-use crate::messages::client::Client;
+use crate::messages::client::{Client, Traffic};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
 use crate::messages::log::Level;
@@ -107,13 +107,14 @@ impl Connections {
     /// A client has connected.
     pub fn accept(
         &mut self,
-        now: Mono,
+        Now { mono: now, wall }: Now,
         node: &Node,
         (conn, listener, address): (ConnId, ListenerId, SocketAddr),
         effects: &mut Effects,
     ) {
         let needs_admission = node.listener(listener).protocol.has_sasl();
-        self.open(conn, Client { needs_admission, ..Client::new(listener, address) });
+        let traffic = Traffic { connected_ms: wall.0, ..Traffic::default() };
+        self.open(conn, Client { needs_admission, traffic, ..Client::new(listener, address) });
         if needs_admission && let Some(connection) = self.connections.get_mut(&conn) {
             let (state, deadline) = (State::Handshake { has_api_versions: false }, now.after_ms(TIMEOUT_MS));
             connection.auth = Some(Box::new(Auth {

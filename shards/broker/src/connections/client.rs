@@ -7,7 +7,7 @@ use std::sync::Arc;
 use protocol::Mono;
 use protocol::wire::Str;
 
-use crate::messages::client::{ANONYMOUS, Client};
+use crate::messages::client::{ANONYMOUS, Client, Traffic};
 use crate::messages::ids::{ListenerId, PartitionKey};
 use crate::messages::moves::Affinity;
 use crate::messages::partition::Transactional;
@@ -31,6 +31,8 @@ impl Client {
             transaction: None,
             request: None,
             throttled_ms: 0,
+            throttled_by: None,
+            traffic: Traffic::default(),
             is_follower: false,
             needs_admission: false,
             is_token_authenticated: false,
@@ -89,7 +91,9 @@ impl Client {
             return false;
         }
         let wait_ms = self.record_usage(node, kind, now, amount);
-        self.throttled_ms = self.throttled_ms.max(wait_ms);
+        if wait_ms > self.throttled_ms {
+            (self.throttled_ms, self.throttled_by) = (wait_ms, Some(kind));
+        }
         wait_ms > 0
     }
 
@@ -105,7 +109,7 @@ impl Client {
     }
 
     /// The principal's name without its type.
-    fn user(&self) -> &str {
+    pub(super) fn user(&self) -> &str {
         self.principal.split_once(':').map_or(&*self.principal, |(_, name)| name)
     }
 

@@ -28,6 +28,7 @@ mod authorization;
 pub mod client;
 pub(crate) mod moves;
 pub mod reply;
+mod timing;
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -37,9 +38,11 @@ use bytes::BytesMut;
 use protocol::{Map, Mono};
 
 use crate::connections::reply::FileRange;
+use crate::connections::timing::{ConnectionTiming, Timing};
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
+use crate::messages::trace::Trace;
 
 /// The most Produces in flight per connection; later ones are queued. Kafka handles one at a time, so a
 /// client never needs more than its own `max.in.flight`, which is usually 5.
@@ -65,8 +68,8 @@ struct Connection {
     gate: Gate,
     /// The end of the throttle time; 0 if the client is not throttled.
     muted_until: Mono,
-    /// Frames that have not started.
-    waiting: VecDeque<BytesMut>,
+    /// Frames that have not started, each with the time at which it could have been read.
+    waiting: VecDeque<(BytesMut, Mono)>,
     /// Started requests whose responses have not been sent: either one request, or only Produces.
     started: VecDeque<Started>,
     /// The sequence number of the first request in `started`.
@@ -77,6 +80,7 @@ struct Connection {
     is_leaving: bool,
     /// `first_sequence` when the connections were last ranked by activity.
     ranked_sequence: u32,
+    timing: ConnectionTiming,
 }
 
 /// A connection's lifecycle. Transitions only go down this list.
@@ -111,6 +115,7 @@ struct Started {
     is_produce: bool,
     /// The buffered response frame with its size prefix, once the request is complete; empty for `acks=0`.
     response: Option<Vec<u8>>,
+    trace: Trace,
 }
 
 /// How a request ended.
@@ -134,6 +139,7 @@ pub struct Connections {
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
     /// SASL jobs that have not completed.
     sasl_jobs_counts: Map<ListenerId, u32>,
+    timing: Timing,
 }
 
 impl Connections {
@@ -150,6 +156,7 @@ impl Connections {
             unsent: 0,
             is_leaving: false,
             ranked_sequence: 0,
+            timing: ConnectionTiming::default(),
         };
         self.connections.insert(conn, connection);
     }
@@ -209,10 +216,10 @@ impl Connections {
     }
 
     /// Queues a frame for [`Self::start_next`], and pauses reading if the queue is long.
-    pub fn on_frame(&mut self, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
+    pub fn on_frame(&mut self, now: Mono, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let State::Open { .. } = connection.state else { return };
-        connection.waiting.push_back(frame);
+        connection.waiting.push_back((frame, connection.timing.arrival(now)));
         if connection.waiting.len() >= WAITING_PAUSE_COUNT {
             connection.pause(conn, effects);
         }
@@ -237,14 +244,16 @@ impl Connections {
         let mut abandoned = None;
         if connection.started.front().is_some_and(|request| !request.is_produce) {
             abandoned = Some(RequestRef { conn, sequence: connection.first_sequence });
+            self.timing.finish(conn, connection, Mono::NEVER);
             connection.started.clear();
             connection.waiting.clear();
         }
         let is_cut = connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut());
-        let produces = connection.waiting.iter().take_while(|frame| !is_cut && is_produce(frame)).count();
+        let produces =
+            connection.waiting.iter().take_while(|(frame, _)| !is_cut && is_produce(frame)).count();
         connection.waiting.truncate(produces);
         if connection.is_over() {
-            self.connections.remove(&conn);
+            self.remove(conn);
         }
         abandoned
     }
@@ -275,6 +284,8 @@ impl Connections {
         if connection.client.throttled_ms == 0 || until <= connection.muted_until {
             return None;
         }
+        connection.client.traffic.throttled_ms +=
+            until.since(connection.muted_until.max(now)).as_millis() as u64;
         connection.muted_until = until;
         connection.pause(conn, effects);
         Some(until)
@@ -284,8 +295,9 @@ impl Connections {
     pub fn on_unmute_timer(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) {
         let waited = |connection: &&mut Connection| connection.muted_until <= now;
         let Some(connection) = self.connections.get_mut(&conn).filter(waited) else { return };
+        connection.timing.free_at = connection.timing.free_at.max(connection.muted_until);
         connection.muted_until = Mono(0);
-        connection.client.throttled_ms = 0;
+        (connection.client.throttled_ms, connection.client.throttled_by) = (0, None);
         connection.maybe_read(conn, effects);
     }
 
@@ -299,14 +311,15 @@ impl Connections {
     /// Dequeues the next request if it may start, and marks it as in flight.
     pub fn start_next(
         &mut self,
+        now: Mono,
         conn: ConnId,
         effects: &mut Effects,
-    ) -> Option<(RequestRef, BytesMut, &mut Client)> {
+    ) -> Option<(RequestRef, BytesMut, &mut Client, &mut Trace)> {
         let connection = self.connections.get_mut(&conn)?;
         if connection.gate != Gate::Open {
             return None;
         }
-        let is_produce = is_produce(connection.waiting.front()?);
+        let is_produce = is_produce(&connection.waiting.front()?.0);
         if connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut()) {
             connection.close_with(conn, &[], effects);
             return None;
@@ -325,11 +338,19 @@ impl Connections {
             effects.push(Effect::Drain { conn });
             return None;
         }
-        let frame = connection.waiting.pop_front()?;
+        let (frame, arrived) = connection.waiting.pop_front()?;
         connection.maybe_read(conn, effects);
         let sequence = connection.first_sequence.wrapping_add(connection.started.len() as u32);
-        connection.started.push_back(Started { is_produce, response: None });
-        Some((RequestRef { conn, sequence }, frame, &mut connection.client))
+        let (arrived, request_size) =
+            (arrived.max(connection.timing.free_at).min(now), frame.len() as u32 + 4);
+        let trace = Trace { arrived, started: now, resumed: now, request_size, ..Trace::default() };
+        connection.started.push_back(Started { is_produce, response: None, trace });
+        Some((
+            RequestRef { conn, sequence },
+            frame,
+            &mut connection.client,
+            &mut connection.started.back_mut()?.trace,
+        ))
     }
 
     /// Completes a request whose response is `effects.bytes[from..]`. If it is next in order, sends it and
@@ -352,6 +373,9 @@ impl Connections {
             connection.fail(sequence);
         }
         let is_sent = matches!(reply, Reply::Bytes) && connection.should_respond(sequence);
+        if is_sent {
+            connection.started[index].trace.response_size += (effects.bytes.len() - from) as u32;
+        }
         if index > 0 {
             let mut kept = Vec::new();
             if is_sent {
@@ -367,6 +391,7 @@ impl Connections {
         } else {
             effects.bytes.truncate(from);
         }
+        self.timing.finish(conn, connection, Mono::NEVER);
         connection.end_first();
         while let Some(mut kept) = connection.started.front_mut().and_then(|request| request.response.take())
         {
@@ -375,6 +400,7 @@ impl Connections {
                 effects.bytes.extend_from_slice(&kept);
                 connection.send_since(conn, from, effects);
             }
+            self.timing.finish(conn, connection, connection.started[0].trace.resumed);
             connection.end_first();
             if (1..=SPARE_SIZE_MAX).contains(&kept.capacity()) && self.spare.len() < SPARE_COUNT_MAX {
                 kept.clear();
@@ -384,7 +410,7 @@ impl Connections {
         connection.maybe_close(conn, effects);
         let has_more = !connection.waiting.is_empty();
         if connection.is_over() {
-            self.connections.remove(&conn);
+            self.remove(conn);
         }
         has_more
     }
@@ -405,19 +431,29 @@ impl Connections {
             return false;
         };
         debug_assert!(connection.started.len() == 1 && connection.first_sequence == request.sequence);
-        let mut sent = from;
+        let (mut sent, mut size) = (from, (effects.bytes.len() - from) as u32);
         for (at, FileRange { file, position, len, copy }) in pieces.drain(..) {
             if at > sent {
                 connection.unsent += at - sent;
                 effects.push(Effect::Send { conn, from: sent as u32, len: (at - sent) as u32 });
             }
-            sent = at;
+            (sent, size) = (at, size + len);
             effects.push(Effect::SendFile { conn, file, position, len, copy });
         }
         connection.send_since(conn, sent, effects);
+        if let Some(started) = connection.started.front_mut() {
+            started.trace.response_size = size;
+        }
+        self.timing.finish(conn, connection, Mono::NEVER);
         connection.end_first();
         connection.maybe_close(conn, effects);
         !connection.waiting.is_empty()
+    }
+
+    fn remove(&mut self, conn: ConnId) {
+        if let Some(connection) = self.connections.remove(&conn) {
+            self.timing.depart(conn, connection.client, connection.timing);
+        }
     }
 }
 
@@ -468,8 +504,8 @@ impl Connection {
 
     /// Puts back the request that has just started. It starts again after [`Connections::on_validated`].
     fn defer(&mut self, conn: ConnId, frame: &[u8], effects: &mut Effects) {
-        self.started.pop_back();
-        self.waiting.push_front(frame.into());
+        let arrived = self.started.pop_back().map_or(Mono::NEVER, |started| started.trace.arrived);
+        self.waiting.push_front((frame.into(), arrived));
         self.gate = Gate::Validating(1);
         self.pause(conn, effects);
     }
@@ -531,256 +567,4 @@ fn is_produce(frame: &BytesMut) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::messages::ids::ListenerId;
-
-    const CONN: ConnId = ConnId(1);
-
-    fn client() -> Client {
-        Client::new(ListenerId(0), "127.0.0.1:1".parse().expect("an address"))
-    }
-
-    fn connections() -> Connections {
-        let mut connections = Connections::default();
-        connections.open(CONN, client());
-        connections
-    }
-
-    fn produce() -> BytesMut {
-        BytesMut::from(&[0u8, 0, 0, 9][..])
-    }
-
-    fn other() -> BytesMut {
-        BytesMut::from(&[0u8, 3, 0, 9][..])
-    }
-
-    fn start_all(connections: &mut Connections, effects: &mut Effects) -> Vec<RequestRef> {
-        std::iter::from_fn(|| connections.start_next(CONN, effects).map(|(request, ..)| request)).collect()
-    }
-
-    fn reply(
-        connections: &mut Connections,
-        request: RequestRef,
-        bytes: &[u8],
-        effects: &mut Effects,
-    ) -> bool {
-        let from = effects.bytes.len();
-        effects.bytes.extend_from_slice(bytes);
-        connections.respond(request, Reply::Bytes, from, effects)
-    }
-
-    fn sent(effects: &Effects) -> Vec<u8> {
-        let mut all = Vec::new();
-        for effect in &effects.list {
-            if let Effect::Send { from, len, .. } = effect {
-                all.extend_from_slice(&effects.bytes[*from as usize..(*from + *len) as usize]);
-            }
-        }
-        all
-    }
-
-    #[test]
-    fn pipelined_produces_get_responses_in_order() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for _ in 0..3 {
-            connections.on_frame(CONN, produce(), &mut effects);
-        }
-        let started: Vec<_> = start_all(&mut connections, &mut effects);
-        assert_eq!(started.len(), 3);
-        reply(&mut connections, started[2], b"c", &mut effects);
-        reply(&mut connections, started[1], b"b", &mut effects);
-        assert_eq!(sent(&effects), b"");
-        reply(&mut connections, started[0], b"a", &mut effects);
-        assert_eq!(sent(&effects), b"abc");
-    }
-
-    #[test]
-    fn no_request_starts_from_a_connection_that_the_watchdog_has_cut() {
-        for (frame, is_closed) in [(produce(), false), (produce(), true), (other(), false)] {
-            let (mut connections, mut effects) = (connections(), Effects::default());
-            connections.share_usage(CONN, &mut effects);
-            let Some(Effect::ShareUsage { usage, .. }) = effects.list.pop() else { panic!("it is shared") };
-            connections.on_frame(CONN, frame, &mut effects);
-            assert!(crate::messages::usage::Handover::default().maybe_cut(&usage));
-            if is_closed {
-                connections.on_closed(CONN);
-            }
-            assert_eq!(start_all(&mut connections, &mut effects), []);
-            assert!(connections.is_empty() || matches!(effects.list[..], [Effect::Close { .. }]));
-        }
-    }
-
-    #[test]
-    fn request_other_than_produce_runs_alone_on_its_connection() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for frame in [produce(), other(), produce()] {
-            connections.on_frame(CONN, frame, &mut effects);
-        }
-        let (first, ..) = connections.start_next(CONN, &mut effects).expect("the produce starts");
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-        assert!(reply(&mut connections, first, b"a", &mut effects));
-        let (second, ..) = connections.start_next(CONN, &mut effects).expect("now the other one starts");
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-        assert!(reply(&mut connections, second, b"b", &mut effects));
-        assert!(connections.start_next(CONN, &mut effects).is_some());
-    }
-
-    #[test]
-    fn unsent_responses_block_requests_until_the_connection_drains() {
-        const SIZE: usize = 100 << 10;
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for _ in 0..10 {
-            connections.on_frame(CONN, other(), &mut effects);
-        }
-        let start_all = |connections: &mut Connections, effects: &mut Effects| {
-            let mut started = 0;
-            while let Some((request, ..)) = connections.start_next(CONN, effects) {
-                reply(connections, request, &[0; SIZE], effects);
-                started += 1;
-            }
-            started
-        };
-        let drains_count = |effects: &Effects| {
-            effects.list.iter().filter(|effect| matches!(effect, Effect::Drain { conn: CONN })).count()
-        };
-        assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-        assert_eq!(drains_count(&effects), 1);
-        connections.on_drained(CONN);
-        assert_eq!(start_all(&mut connections, &mut effects), UNSENT_SIZE_MAX / SIZE + 1);
-        assert_eq!(drains_count(&effects), 2);
-        // A disconnect drops the queued requests.
-        connections.on_closed(CONN);
-        assert!(connections.is_empty());
-    }
-
-    #[test]
-    fn failed_request_closes_the_connection_after_earlier_responses() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for _ in 0..3 {
-            connections.on_frame(CONN, produce(), &mut effects);
-        }
-        let started: Vec<_> = start_all(&mut connections, &mut effects);
-        connections.respond(started[1], Reply::Close, 0, &mut effects);
-        assert!(effects.list.is_empty());
-        reply(&mut connections, started[0], b"a", &mut effects);
-        assert_eq!(sent(&effects), b"a");
-        assert!(matches!(effects.list.last(), Some(Effect::Close { .. })));
-        connections.on_frame(CONN, produce(), &mut effects);
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-    }
-
-    #[test]
-    fn closed_connection_is_removed_once_its_requests_complete() {
-        for closes in 0..3 {
-            let (mut connections, mut effects) = (connections(), Effects::default());
-            for _ in 0..3 {
-                connections.on_frame(CONN, produce(), &mut effects);
-            }
-            let started: Vec<_> = start_all(&mut connections, &mut effects);
-            connections.respond(started[closes], Reply::Close, 0, &mut effects);
-            for (request, name) in started.iter().zip([b"a", b"b", b"c"]) {
-                if *request != started[closes] {
-                    reply(&mut connections, *request, name, &mut effects);
-                }
-            }
-            assert_eq!(sent(&effects), &b"abc"[..closes]);
-            let closed = effects.list.iter().filter(|e| matches!(e, Effect::Close { .. })).count();
-            assert_eq!(closed, 1);
-            assert_eq!(connections.on_closed(CONN), None);
-            assert!(connections.is_empty());
-        }
-    }
-
-    #[test]
-    fn half_closed_connection_gets_its_pending_responses() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for frame in [produce(), other()] {
-            connections.on_frame(CONN, frame, &mut effects);
-        }
-        let (first, ..) = connections.start_next(CONN, &mut effects).expect("the produce starts");
-        connections.on_input_closed(CONN, &mut effects);
-        assert!(reply(&mut connections, first, b"a", &mut effects));
-        assert!(!effects.list.iter().any(|e| matches!(e, Effect::Close { .. })), "a response is pending");
-        let (second, ..) = connections.start_next(CONN, &mut effects).expect("now the other one starts");
-        assert!(!reply(&mut connections, second, b"b", &mut effects));
-        assert_eq!(sent(&effects), b"ab");
-        assert!(matches!(effects.list.last(), Some(Effect::Close { .. })));
-        effects.clear();
-        connections.open(ConnId(2), client());
-        connections.on_input_closed(ConnId(2), &mut effects);
-        assert!(matches!(effects.list[..], [Effect::Close { .. }]), "no response is pending");
-    }
-
-    #[test]
-    fn produces_received_before_a_disconnect_run_without_responses() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for frame in [produce(), produce(), other(), produce()] {
-            connections.on_frame(CONN, frame, &mut effects);
-        }
-        let (first, ..) = connections.start_next(CONN, &mut effects).expect("the first starts");
-        assert_eq!(connections.on_closed(CONN), None);
-        reply(&mut connections, first, b"a", &mut effects);
-        let (second, ..) = connections.start_next(CONN, &mut effects).expect("so does the second");
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-        reply(&mut connections, second, b"b", &mut effects);
-        assert!(effects.list.is_empty());
-        assert!(connections.is_empty());
-    }
-
-    #[test]
-    fn produce_does_not_start_until_all_its_batches_are_validated() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        connections.on_frame(CONN, produce(), &mut effects);
-        connections.validating(CONN, 2);
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-        connections.on_validated(CONN);
-        assert!(connections.start_next(CONN, &mut effects).is_none());
-        connections.on_validated(CONN);
-        assert!(connections.start_next(CONN, &mut effects).is_some());
-    }
-
-    #[test]
-    fn throttled_connection_is_muted_but_starts_queued_requests() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for _ in 0..2 {
-            connections.on_frame(CONN, other(), &mut effects);
-        }
-        let at = |ms| Mono(0).after_ms(ms);
-        for (wait_ms, until) in [(100, Some(at(100))), (300, Some(at(300)))] {
-            let (request, _, client) = connections.start_next(CONN, &mut effects).expect("a frame is queued");
-            client.throttled_ms = wait_ms;
-            assert_eq!(connections.mute(at(0), CONN, &mut effects), until);
-            assert_eq!(connections.mute(at(0), CONN, &mut effects), None, "already muted");
-            reply(&mut connections, request, b"x", &mut effects);
-        }
-        let reading = |effects: &Effects| {
-            let changes = effects.list.iter().filter_map(|effect| match effect {
-                Effect::SetReading { on, .. } => Some(*on),
-                _ => None,
-            });
-            changes.collect::<Vec<_>>()
-        };
-        connections.on_unmute_timer(at(100), CONN, &mut effects);
-        assert_eq!(reading(&effects), [false], "the throttle time was extended");
-        connections.on_unmute_timer(at(300), CONN, &mut effects);
-        assert_eq!(reading(&effects), [false, true]);
-    }
-
-    #[test]
-    fn a_connection_with_many_waiting_frames_is_not_read_until_they_have_started() {
-        let (mut connections, mut effects) = (connections(), Effects::default());
-        for _ in 0..WAITING_PAUSE_COUNT {
-            connections.on_frame(CONN, other(), &mut effects);
-        }
-        assert!(matches!(effects.list[..], [Effect::SetReading { on: false, .. }]));
-        effects.clear();
-        while let Some((request, ..)) = connections.start_next(CONN, &mut effects) {
-            reply(&mut connections, request, b"x", &mut effects);
-        }
-        let resumed =
-            effects.list.iter().filter(|e| matches!(e, Effect::SetReading { on: true, .. })).count();
-        assert_eq!(resumed, 1);
-    }
-}
+mod tests;

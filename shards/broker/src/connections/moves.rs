@@ -44,6 +44,7 @@ impl Connections {
             return Departure::Pending;
         }
         let connection = self.connections.remove(&conn).expect("it was found above");
+        self.timing.depart(conn, connection.client.clone(), connection.timing);
         Departure::Left(Box::new(ConnectionState {
             client: connection.client,
             sasl,

@@ -30,6 +30,9 @@ pub struct Client {
     pub request: Option<protocol::ApiKey>,
     /// The throttle time of its next response.
     pub throttled_ms: i32,
+    /// The quota that `throttled_ms` comes from, if it is one that shards count.
+    pub throttled_by: Option<super::quota::QuotaKind>,
+    pub traffic: Traffic,
     /// Its last Fetch was an authorized replica fetch, which client quotas do not apply to.
     pub is_follower: bool,
     /// Whether its frames must go through `Connections::admit`: it has not authenticated yet, or its SASL
@@ -48,4 +51,17 @@ pub struct Client {
     pub affinity: Affinity,
     /// Set for the connections of shards.
     pub usage: Option<Arc<Usage>>,
+}
+
+/// A connection's totals.
+#[derive(Clone, Copy, Default, Debug, PartialEq, Eq)]
+pub struct Traffic {
+    /// The wall clock when it was accepted.
+    pub connected_ms: i64,
+    pub requests: u64,
+    pub bytes_in: u64,
+    pub bytes_out: u64,
+    pub slow_requests: u64,
+    /// For how long it was muted.
+    pub throttled_ms: u64,
 }

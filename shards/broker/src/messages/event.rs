@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 
 use bytes::{Bytes, BytesMut};
+use protocol::Mono;
 use storage::store::StoreResult;
 
 use super::ids::{ConnId, CoreId, ListenerId, Token};
@@ -33,6 +34,8 @@ pub enum Event {
     Load { busy_percent: u8 },
     /// Completes `Effect::Dial`. From here on the connection is like an accepted one.
     Dialed { token: Token, result: Result<ConnId, DialError> },
+    /// The connection's frames that follow in this pass could have been read at `since`.
+    Waited { conn: ConnId, since: Mono },
     /// A whole frame without its size prefix. It is not empty and, for a request, within
     /// `socket.request.max.bytes`.
     Frame { conn: ConnId, frame: BytesMut },

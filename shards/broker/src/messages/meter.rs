@@ -33,6 +33,8 @@ pub struct Meter {
     window: Window,
     /// A shard has dropped the meter as idle, so the others must stop using it.
     is_retired: AtomicBool,
+    /// The quota when usage was last counted, as the bits of an `f64`.
+    limit: AtomicU64,
     /// The sequence number of the current sample. Modulo the slot count, it is the index into `slots`.
     current: AtomicU64,
     /// Two slots more than the window has samples: the oldest may straddle its start, and one is empty.
@@ -46,6 +48,9 @@ struct Sample {
     expires_ms: AtomicU64,
     /// The bits of an `f64`.
     amount: AtomicU64,
+    /// The sum and the count of nonzero throttle times.
+    throttled_ms: AtomicU64,
+    throttles_count: AtomicU64,
 }
 
 impl Default for Window {
@@ -80,7 +85,14 @@ impl Meter {
         let slots_count = window.samples_count.min(SAMPLES_COUNT_MAX) + 2;
         let slots: Box<[Sample]> = (0..slots_count).map(|_| Sample::default()).collect();
         slots[0].begin_ms.store(ms(now), Relaxed);
-        Self { origin: (now, core), window, is_retired: false.into(), current: 0.into(), slots }
+        Self {
+            origin: (now, core),
+            window,
+            is_retired: false.into(),
+            limit: 0.into(),
+            current: 0.into(),
+            slots,
+        }
     }
 
     /// Counts usage. `now` may be a little behind that of another shard.
@@ -95,6 +107,8 @@ impl Meter {
                 Ok(_) => {
                     slot(number + 2).expires_ms.store(0, Relaxed);
                     slot(number + 2).amount.store(0, Relaxed);
+                    slot(number + 2).throttled_ms.store(0, Relaxed);
+                    slot(number + 2).throttles_count.store(0, Relaxed);
                     number + 1
                 }
                 Err(newer) => newer,
@@ -106,10 +120,41 @@ impl Meter {
         sample.amount.fetch_update(Relaxed, Relaxed, added).expect("there is always a new value");
     }
 
-    /// The throttle time that brings the rate down to `per_second`. The rate is measured over at least all
-    /// samples but the current one.
+    /// Keeps the quota and the throttle time of the last usage, for the metrics.
+    pub fn on_charged(&self, per_second: f64, throttle_ms: u64) {
+        if self.limit.load(Relaxed) != per_second.to_bits() {
+            self.limit.store(per_second.to_bits(), Relaxed);
+        }
+        if throttle_ms > 0 {
+            let sample = &self.slots[(self.current.load(Acquire) % self.slots.len() as u64) as usize];
+            sample.throttled_ms.fetch_add(throttle_ms, Relaxed);
+            sample.throttles_count.fetch_add(1, Relaxed);
+        }
+    }
+
+    #[must_use]
+    pub fn limit(&self) -> f64 {
+        f64::from_bits(self.limit.load(Relaxed))
+    }
+
+    /// The average of the nonzero throttle times in the window.
+    #[must_use]
+    pub fn throttle_ms(&self, now: Mono) -> f64 {
+        let sum = |of: fn(&Sample) -> &AtomicU64| self.live(now).map(|it| of(it).load(Relaxed)).sum::<u64>();
+        sum(|it| &it.throttled_ms) as f64 / sum(|it| &it.throttles_count).max(1) as f64
+    }
+
+    /// The throttle time that brings the rate down to `per_second`.
     #[must_use]
     pub fn excess_ms(&self, now: Mono, per_second: f64) -> u64 {
+        let (rate, measured_ms) = self.rate(now);
+        if rate > per_second { ((rate - per_second) / per_second * measured_ms).round() as u64 } else { 0 }
+    }
+
+    /// The usage per second, and the milliseconds that it is measured over: at least all samples but the
+    /// current one.
+    #[must_use]
+    pub fn rate(&self, now: Mono) -> (f64, f64) {
         let (mut begin_ms, mut amount) = (ms(now), 0.0);
         for sample in self.live(now) {
             begin_ms = begin_ms.min(sample.begin_ms.load(Relaxed));
@@ -119,8 +164,7 @@ impl Meter {
         let elapsed_ms = ms(now) - begin_ms;
         let missing = (samples_count - 1).saturating_sub(elapsed_ms / sample_ms);
         let measured_ms = elapsed_ms.saturating_add(missing.saturating_mul(sample_ms)).max(1) as f64;
-        let rate = amount / measured_ms * 1000.0;
-        if rate > per_second { ((rate - per_second) / per_second * measured_ms).round() as u64 } else { 0 }
+        (amount / measured_ms * 1000.0, measured_ms)
     }
 
     /// Removes and returns all unexpired usage. If several shards call this at once, each amount is returned

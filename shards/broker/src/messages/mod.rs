@@ -31,9 +31,11 @@ pub mod security;
 pub mod series;
 pub mod share;
 pub mod share_session;
+pub mod slow;
 pub mod telemetry;
 pub mod tiered;
 pub mod timer;
+pub mod trace;
 pub mod usage;
 
 // `tests/races` compiles `idle` and `share_session` with loom's atomics in place of these.

@@ -214,6 +214,7 @@ pub enum ShardResponse {
         log_append_time: Timestamp,
         log_start: Offset,
         details: Option<Box<ErrorDetails>>,
+        progress: super::trace::Progress,
     },
     /// The planned end after the batch.
     Append(Result<Offset, ErrorCode>),

@@ -17,10 +17,11 @@ pub enum QuotaKind {
 }
 
 impl QuotaKind {
-    pub(crate) const ALL: [Self; 3] = [Self::Produce, Self::Fetch, Self::Request];
+    pub const ALL: [Self; 3] = [Self::Produce, Self::Fetch, Self::Request];
 
     /// The config key of the quota.
-    pub(crate) fn key(self) -> &'static str {
+    #[must_use]
+    pub fn key(self) -> &'static str {
         match self {
             Self::Produce => "producer_byte_rate",
             Self::Fetch => "consumer_byte_rate",
@@ -35,4 +36,18 @@ pub struct QuotaMeter {
     pub(crate) kind: QuotaKind,
     pub(crate) payer: QuotaKey,
     pub(crate) meter: Arc<Meter>,
+}
+
+/// One quota entity's usage of one quota.
+#[derive(Clone, Debug)]
+pub struct QuotaReport {
+    pub kind: QuotaKind,
+    /// Empty if the entity has no such part.
+    pub user: String,
+    pub client_id: String,
+    pub limit: f64,
+    /// Bytes per second, or percent of one core's time.
+    pub rate: f64,
+    /// The average of the throttle times in the quota window.
+    pub throttle_ms: f64,
 }

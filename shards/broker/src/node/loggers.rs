@@ -38,11 +38,20 @@ pub struct Loggers {
     are_set: bool,
     /// Whether the audit log is at DEBUG; cached because every authorization asks.
     logs_grants: bool,
+    /// Whether the request logger itself is at DEBUG. As in Kafka's logging config, it inherits no such
+    /// level.
+    logs_requests: bool,
 }
 
 impl Default for Loggers {
     fn default() -> Self {
-        Self { root: INFO, levels: [None; LOGGERS.len()], are_set: false, logs_grants: false }
+        Self {
+            root: INFO,
+            levels: [None; LOGGERS.len()],
+            are_set: false,
+            logs_grants: false,
+            logs_requests: false,
+        }
     }
 }
 
@@ -73,6 +82,14 @@ impl Loggers {
         }
         self.are_set = self.root != INFO || self.levels.iter().any(Option::is_some);
         self.logs_grants = self.level("kafka.authorizer.logger").unwrap_or(self.root) > INFO;
+        self.logs_requests =
+            number("kafka.request.logger").and_then(|at| self.levels[usize::from(at)]) > Some(INFO);
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn logs_requests(&self) -> bool {
+        self.logs_requests
     }
 
     #[must_use]

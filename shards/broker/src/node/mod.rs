@@ -15,6 +15,7 @@ pub mod log_limiter;
 mod logger_names;
 pub mod loggers;
 pub mod moves;
+pub mod old_clients;
 pub mod owners;
 pub mod quotas;
 pub mod reconfigure;
@@ -24,6 +25,7 @@ pub mod retention_hold;
 pub mod scrub;
 pub mod shared;
 pub mod slow_broker;
+pub mod stalls;
 pub mod token_credentials;
 
 use std::collections::VecDeque;
@@ -57,6 +59,7 @@ use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::meter::Window;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::{Timer, Wheel};
+use crate::messages::trace::{STALL_NS_MIN, Span};
 use crate::metrics::{Metrics, TopicSlot};
 use crate::node::authentication::Authentication;
 use crate::node::found::FoundPartitions;
@@ -297,6 +300,8 @@ pub struct Node {
     pub subscriptions_offset: Offset,
     /// The static config, overlaid with the cluster-wide and per-broker dynamic configs.
     pub layers: Arc<Layers>,
+    /// `corelog.slow.request.ms` of `layers`, in nanoseconds.
+    pub slow_request_ns: u64,
     /// Seeded at construction.
     pub rng: Rng,
     /// The broker epoch of this run, -1 before registration.
@@ -358,6 +363,7 @@ impl Node {
             metadata_offset: Offset::NONE,
             features_offset: Offset::NONE,
             subscriptions_offset: Offset::NONE,
+            slow_request_ns: slow_request_ns(&layers),
             layers: Arc::new(layers),
             listeners: identity.listeners.iter().cloned().map(Arc::new).collect(),
             rng,
@@ -427,6 +433,13 @@ impl Node {
         self.stuck_shards.extend(is_stuck.then_some(shard));
     }
 
+    /// Remembers a wait that took long, for the requests that it may have delayed.
+    pub fn maybe_record_stall(&self, kind: &stalls::StallKind, from: Mono, to: Mono) {
+        if Span::new(from, to).ns() >= STALL_NS_MIN {
+            self.identity.shared.stalls.record(self.core, kind, Span::new(from, to));
+        }
+    }
+
     /// Queues a message for a core, which may be this one.
     pub fn send(&mut self, to: CoreId, message: Mesh) {
         self.outbox.push_back((to, message));
@@ -482,6 +495,7 @@ impl Node {
             let cluster = self.image.cluster_config().cloned().unwrap_or_default();
             let broker = self.image.broker_config(self.identity.id).cloned().unwrap_or_default();
             self.layers = Arc::new(Layers::resolve(&self.identity.config, &cluster, &broker));
+            self.slow_request_ns = slow_request_ns(&self.layers);
             self.plain_topic = Arc::new(TopicConfig::resolve(&self.layers, &Props::new()));
             if is_first {
                 self.configure_authentication();
@@ -563,4 +577,8 @@ impl Node {
         self.by_name.insert(Arc::clone(&entry.name), Arc::clone(&entry));
         entry
     }
+}
+
+fn slow_request_ns(layers: &Layers) -> u64 {
+    Mono(0).after_ms(metadata::config::slow_requests::threshold_ms(&layers.originals)).0
 }

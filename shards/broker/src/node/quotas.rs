@@ -16,7 +16,8 @@ use std::sync::Arc;
 
 use crate::messages::ids::CoreId;
 use crate::messages::meter::{Meter, Window};
-use crate::messages::quota::{QuotaKind, QuotaMeter};
+use crate::messages::quota::{QuotaKind, QuotaMeter, QuotaReport};
+use crate::messages::slow::printable;
 use metadata::access::{self, QuotaKey};
 use metadata::config::static_quotas::{MinFreeSpace, StaticQuotas};
 use metadata::image::Image;
@@ -181,7 +182,39 @@ impl Quotas {
         meter.add(now, amount);
         let wait_ms = meter.excess_ms(now, per_second);
         let longest = if kind == QuotaKind::Request { self.window.sample_ms } else { i32::MAX as u64 };
+        meter.on_charged(per_second, wait_ms.min(longest));
         wait_ms.min(longest) as i32
+    }
+
+    /// The usage of each entity, in an order that holds while no entity comes or goes. `None` for an idle
+    /// one.
+    pub fn report(&self, now: Mono, from: usize) -> impl Iterator<Item = Option<QuotaReport>> {
+        self.usages.iter().skip(from).map(move |((kind, payer), meter)| {
+            meter.is_used(now).then(|| report(*kind, payer, meter.limit(), Some(meter), now))
+        })
+    }
+
+    /// The quotas that apply to a client.
+    #[must_use]
+    pub fn report_client(
+        &self,
+        image: &Image,
+        (user, client_id): (&str, &str),
+        now: Mono,
+    ) -> Vec<QuotaReport> {
+        let kinds = QuotaKind::ALL.into_iter().filter(|kind| self.are_set(*kind));
+        let reports = kinds.filter_map(|kind| {
+            let cached = self.limits.get(user).and_then(|clients| clients.get(client_id));
+            let (payer, limit) = match (&self.shared, cached) {
+                (Some(shared), _) if shared.quotas.excluded.iter().any(|it| it == user) => return None,
+                (Some(shared), _) => (shared.payer.clone(), shared.per_second(kind)),
+                (None, Some(limits)) => limits[kind as usize].clone().map(|it| (it.payer, it.per_second))?,
+                (None, None) => access::quota_of(image, kind.key(), user, client_id)?,
+            };
+            let key = (kind, payer);
+            Some(report(kind, &key.1, limit, self.usages.get(&key).map(|meter| &**meter), now))
+        });
+        reports.collect()
     }
 
     /// Whether the entity has or may get a meter. Removes idle meters once per window.
@@ -245,6 +278,17 @@ impl Quotas {
         self.limits.entry(user.into()).or_default().insert(client_id.into(), limits);
         self.limits_size += LIMITS_ENTRY_SIZE + user.len() + client_id.len();
         limit
+    }
+}
+
+fn report(kind: QuotaKind, payer: &QuotaKey, limit: f64, meter: Option<&Meter>, now: Mono) -> QuotaReport {
+    QuotaReport {
+        kind,
+        user: printable(&payer.user),
+        client_id: printable(&payer.client_id),
+        limit,
+        rate: meter.map_or(0.0, |meter| meter.rate(now).0),
+        throttle_ms: meter.map_or(0.0, |meter| meter.throttle_ms(now)),
     }
 }
 

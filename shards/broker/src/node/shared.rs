@@ -6,12 +6,14 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 
 use super::bucket::Bucket;
 use super::moves::Loads;
+use super::old_clients::OldClients;
 use super::owners::Owners;
 use super::recovery_progress::RecoveryProgress;
 use super::replica_counts::ReplicaCounts;
 use super::retention_hold::RetentionHold;
 use super::scrub::ScrubLimits;
 use super::slow_broker::SlowBroker;
+use super::stalls::Stalls;
 use crate::messages::idle::StaleCounts;
 
 pub struct Shared {
@@ -30,6 +32,8 @@ pub struct Shared {
     pub fetch_sessions_count: Arc<AtomicUsize>,
     pub loads: Loads,
     pub stale_counts: StaleCounts,
+    pub stalls: Stalls,
+    pub old_clients: OldClients,
 }
 
 impl Shared {
@@ -48,6 +52,8 @@ impl Shared {
             fetch_sessions_count: Arc::default(),
             loads: Loads::new(shards),
             stale_counts: StaleCounts::new(shards),
+            stalls: Stalls::new(shards),
+            old_clients: OldClients::default(),
         }
     }
 }

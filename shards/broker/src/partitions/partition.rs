@@ -9,6 +9,8 @@
 //!   data after a missing batch, not even in the next segment.
 //! - No batch that was planned after a failed write is kept or acknowledged.
 
+mod progress;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +31,7 @@ use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::io::IoResult;
 use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
+use crate::messages::trace::Progress;
 use crate::metrics::TopicSlot;
 
 use super::assignment::Assignment;
@@ -66,6 +69,8 @@ struct Produce {
     acks: Acks,
     /// When the wait for replicas times out.
     deadline: Mono,
+    /// Since when it waits only for replicas; `NEVER` before that.
+    written_at: Mono,
 }
 
 impl Produce {
@@ -241,6 +246,7 @@ impl Partition {
                     log_append_time: seen.timestamp,
                     acks,
                     deadline,
+                    written_at: if seen.last_offset < self.safe_end() { now.mono } else { Mono::NEVER },
                 });
             }
             Err(rejection) => {
@@ -254,7 +260,16 @@ impl Partition {
         };
         let (base, log_append_time) = (placement.base, placement.append_time);
         let end = self.enqueue(placement, records.freeze(), spare);
-        let produce = Produce { requester, is_marker: false, end, base, log_append_time, acks, deadline };
+        let produce = Produce {
+            requester,
+            is_marker: false,
+            end,
+            base,
+            log_append_time,
+            acks,
+            deadline,
+            written_at: Mono::NEVER,
+        };
         self.queue_of(acks).push_back(produce);
         None
     }
@@ -303,7 +318,16 @@ impl Partition {
         let acks = Acks::All { timeout_ms };
         let deadline = self.deadline(now, acks);
         let log_append_time = Timestamp::NONE;
-        let waiting = Produce { requester, is_marker: true, end, base, log_append_time, acks, deadline };
+        let waiting = Produce {
+            requester,
+            is_marker: true,
+            end,
+            base,
+            log_append_time,
+            acks,
+            deadline,
+            written_at: Mono::NEVER,
+        };
         self.queue_of(acks).push_back(waiting);
         None
     }
@@ -454,6 +478,7 @@ impl Partition {
             log_append_time: produce.log_append_time,
             log_start: self.log.log_start(),
             details: None,
+            progress: self.progress(produce),
         }
     }
 
@@ -470,6 +495,7 @@ impl Partition {
             log_append_time: Timestamp::NONE,
             log_start: self.log.log_start(),
             details,
+            progress: Progress::NONE,
         }
     }
 
@@ -766,6 +792,7 @@ pub fn error_response(error: ErrorCode, details: Option<Box<ErrorDetails>>) -> S
         log_append_time: Timestamp::NONE,
         log_start: Offset::NONE,
         details,
+        progress: Progress::NONE,
     }
 }
 

@@ -25,6 +25,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::stalls::StallKind;
 use crate::txn_verification::{Decided, ProducerPartition};
 
 /// A batch of a Produce that is part of a transaction.
@@ -255,6 +256,9 @@ impl Partitions {
                 continue;
             };
             retry_at = retry_at.or(next_retry);
+            if let Some((first, _)) = decided.first() {
+                node.maybe_record_stall(&StallKind::Verification, first.arrived_at, now.mono);
+            }
             self.decide(now, producer_partition.partition, decided);
         }
         if let Some(at) = retry_at {

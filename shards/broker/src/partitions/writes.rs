@@ -3,7 +3,7 @@
 //! Invariant: a failed write is rolled back before another batch is planned.
 
 use bytes::Bytes;
-use protocol::{ErrorCode, Now};
+use protocol::{ErrorCode, Mono, Now};
 use storage::Rollback;
 use storage::jobs::perform;
 use storage::names::DirName;
@@ -20,8 +20,10 @@ use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
+use crate::messages::slow::DiskOperation;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::stalls::StallKind;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::idle::Idle;
@@ -148,6 +150,7 @@ impl Partitions {
         Schedule::mark_changed(self, key);
         self.watch_produces(node, key);
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
+            partition.stamp_written(now.mono);
             let dropped = partition.log.producers().dropped_count();
             if dropped != std::mem::replace(&mut partition.producers_dropped, dropped) {
                 let what = "corelog.producers.max exceeded; evicted the producers that were idle longest";
@@ -227,6 +230,9 @@ impl Partitions {
             }
             let took = partition.on_synced(plan.upto, now, result, &mut self.responses);
             node.metrics.syncs.record(took.as_micros() as u64);
+            // The event loop does not time the syncs that run as jobs.
+            let began = Mono(now.mono.0.saturating_sub(took.as_nanos() as u64));
+            node.maybe_record_stall(&StallKind::Disk(partition.dir, DiskOperation::Sync), began, now.mono);
             partition.fire(&mut self.fired);
             let dir = partition.dir;
             if let Err(failure) = result {

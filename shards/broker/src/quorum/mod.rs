@@ -63,6 +63,7 @@ use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityUpdate;
+use crate::messages::trace::{Delay, Span, TurnEnd};
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
 use crate::report::{RaftCounts, Report, ReportRequest};
@@ -552,11 +553,12 @@ impl Machine for Quorum {
             // Controller listeners do not change at run time.
             Event::ListenerAdded { .. } | Event::Security(_) => {}
             Event::Accepted { conn, listener, address } => {
-                self.connections.accept(now.mono, &self.node, (conn, listener, address), effects);
+                self.connections.accept(now, &self.node, (conn, listener, address), effects);
             }
             Event::Certified { conn, user } => self.connections.certify(conn, &user),
+            Event::Waited { conn, since } => self.connections.on_waited(now.mono, conn, since),
             Event::Frame { conn, frame } => {
-                self.connections.on_frame(conn, frame, effects);
+                self.connections.on_frame(now.mono, conn, frame, effects);
                 self.ready.push_back(conn);
             }
             Event::InputClosed { conn } => {
@@ -656,12 +658,28 @@ impl Machine for Quorum {
         match request {
             ReportRequest::Alive => Some(Report::Alive),
             ReportRequest::Core => Some(Report::Core(self.core_report())),
+            ReportRequest::SlowRequests(after) => Some(self.connections.report_slow_requests(*after)),
+            ReportRequest::Connections(behind) => Some(self.connections.report(&self.node, *behind)),
             ReportRequest::Topics(_)
+            | ReportRequest::Quotas(_)
             | ReportRequest::Partitions(_)
             | ReportRequest::Positions(_)
             | ReportRequest::Brokers => None,
             ReportRequest::Groups(_) | ReportRequest::Clients(_) | ReportRequest::GroupEvents(_) => None,
         }
+    }
+
+    fn on_pass_end(&mut self, pass: Span) {
+        self.connections.on_pass_end(pass);
+    }
+
+    fn on_turn_end(&mut self, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        self.connections.on_turn_end(&mut self.node, turn, effects);
+        self.node.loggers.filter(effects);
+    }
+
+    fn on_delay(&self, span: Span, delay: Delay<'_>) {
+        self.connections.on_delay(&self.node, span, delay);
     }
 
     fn deadline(&self) -> Mono {

@@ -18,6 +18,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
+use crate::messages::trace::Awaited;
 use crate::node::ListenerKind;
 
 /// The most request bytes that start in one pass, and the minimum that a request counts for.
@@ -149,7 +150,7 @@ impl Quorum {
         while size < PUMPED_SIZE_MAX
             && let Some(conn) = self.ready.pop_front()
         {
-            if let Some((request, frame, client)) = self.connections.start_next(conn, effects) {
+            if let Some((request, frame, client, _)) = self.connections.start_next(now.mono, conn, effects) {
                 size += frame.len().max(REQUEST_SIZE_MIN);
                 if client.needs_admission
                     && self.connections.admit(now, &mut self.node, request, &frame, effects)
@@ -164,14 +165,24 @@ impl Quorum {
     }
 
     pub(super) fn start(&mut self, now: Now, request: RequestRef, frame: &[u8], effects: &mut Effects) {
-        let Some(client) = self.connections.client_mut(request.conn) else { return };
+        let Some((client, trace)) = self.connections.in_flight(request) else { return };
         let outcome = match api::head(frame, client, ListenerKind::Controller, false, &mut effects.bytes) {
             Ok((head, body_at)) => {
-                self.node.metrics.request(head, frame.len(), false);
+                self.node.metrics.request(head, frame.len());
+                trace.head = Some(head);
+                trace.awaits = match table::by(head.key, ListenerKind::Controller) {
+                    _ if head.key == ApiKey::Fetch => Some(Awaited::Requested),
+                    Handler::Node(_) => None,
+                    _ => Some(Awaited::Controller),
+                };
                 match self.serve(now, request, head, &frame[body_at..], effects) {
                     Some(outcome) => outcome,
                     None => return,
                 }
+            }
+            Err(api::Outcome::Close) => {
+                api::unsupported::maybe_log(now.mono, &mut self.node, client, frame, effects);
+                api::Outcome::Close
             }
             Err(outcome) => outcome,
         };

@@ -46,6 +46,9 @@ impl Report {
             ReportRequest::Clients(behind) => requests.clients(*behind),
             ReportRequest::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),
             ReportRequest::Positions(from) => coordinators.report_positions(from),
+            ReportRequest::SlowRequests(after) => requests.all_connections().report_slow_requests(*after),
+            ReportRequest::Connections(behind) => requests.all_connections().report(node, *behind),
+            ReportRequest::Quotas(from) => Self::quotas(node, *from),
             ReportRequest::Brokers => {
                 let method = node.authentication.config.inter_broker.clone();
                 Self::Brokers(Box::new(BrokersReport {

@@ -6,6 +6,7 @@
 use broker::machine::Machine;
 use broker::messages::event::Event;
 use broker::messages::mesh::Mesh;
+use broker::messages::trace::{Span, TurnEnd};
 use broker::{Effects, Shard};
 use metadata::image::Image;
 use protocol::{Mono, Now};
@@ -32,6 +33,14 @@ impl Machine for Watched<'_> {
 
     fn finish(&mut self, now: Now, effects: &mut Effects) {
         self.shard.finish(now, effects);
+    }
+
+    fn on_pass_end(&mut self, pass: Span) {
+        self.shard.on_pass_end(pass);
+    }
+
+    fn on_turn_end(&mut self, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        self.shard.on_turn_end(turn, effects);
     }
 
     fn deadline(&self) -> Mono {

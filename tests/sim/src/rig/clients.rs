@@ -119,6 +119,12 @@ impl Rig {
         self.clients[conn.0].name = Some(name);
     }
 
+    /// The connection's id on its core.
+    #[must_use]
+    pub fn id_of(&self, conn: ConnRef) -> broker::ConnId {
+        self.stage.net.get(conn.0).id
+    }
+
     /// The core that owns the connection, or the target of its move.
     #[must_use]
     pub fn core_of(&self, conn: ConnRef) -> u16 {

@@ -103,7 +103,6 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
         return top_error(cx, *code);
     }
     let mut fetch = cx.waiting.fetch(cx.head);
-    fetch.since = cx.now.mono;
     fetch.by = fetched_by(cx, request);
     cx.client.is_follower =
         fetch.is_from_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);

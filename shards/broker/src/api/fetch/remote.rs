@@ -42,6 +42,7 @@ pub(super) fn read(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> bool {
             fetch.fill(index as u32, result);
         }
     }
+    fetch.is_reading_remote = has_started && fetch.missing > 0;
     has_started
 }
 

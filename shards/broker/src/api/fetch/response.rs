@@ -56,11 +56,12 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
         return Outcome::Responded(from);
     }
     let text = out.split_off(from);
+    cx.trace.response_size = (text.len() + ranges.size) as u32;
     let files = ranges.files.drain(..).map(|(at, range)| (at - from, Source::File(range)));
     let cold = ranges.cold.into_iter().map(|(at, range)| (at - from, Source::Cold(range)));
     let mut parts: VecDeque<(usize, Source)> = files.chain(cold).collect();
     parts.make_contiguous().sort_by_key(|(at, _)| *at);
-    let stream = Stream::new(fetch.head, fetch.since, text, parts);
+    let stream = Stream::new(fetch.head, text, parts);
     cx.waiting.cold.release(std::mem::take(&mut fetch.held));
     cx.waiting.cold.take(stream.held());
     stream::resume(cx, stream)

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use protocol::{LeaderEpoch, Mono};
+use protocol::LeaderEpoch;
 use storage::checker::CorruptBatch;
 
 use crate::api::fetch::cold::ColdRange;
@@ -123,8 +123,6 @@ pub enum Source {
 /// A Fetch response that is being streamed.
 pub struct Stream {
     pub head: RequestHead,
-    /// When the request started.
-    pub since: Mono,
     /// The encoded response without its records, and how many of those bytes were sent.
     text: Vec<u8>,
     text_sent: usize,
@@ -141,11 +139,17 @@ pub struct Stream {
 impl Stream {
     /// `text` is the encoded response without its records.
     #[must_use]
-    pub fn new(head: RequestHead, since: Mono, text: Vec<u8>, parts: VecDeque<(usize, Source)>) -> Box<Self> {
+    pub fn new(head: RequestHead, text: Vec<u8>, parts: VecDeque<(usize, Source)>) -> Box<Self> {
         let held =
             |part: &(usize, Source)| if let (_, Source::Cold(range)) = part { range.held() } else { 0 };
         let ahead = parts.iter().map(held).sum();
-        Box::new(Self { head, since, text, text_sent: 0, parts, requested: 0, reading: 0, ahead, unsent: 0 })
+        Box::new(Self { head, text, text_sent: 0, parts, requested: 0, reading: 0, ahead, unsent: 0 })
+    }
+
+    /// Whether the last piece has yet to leave the send queue.
+    #[must_use]
+    pub fn awaits_client(&self) -> bool {
+        self.unsent > 0
     }
 
     /// The bytes that count against [`ColdMemory`].

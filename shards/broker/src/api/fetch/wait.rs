@@ -123,8 +123,10 @@ pub struct FetchTopic {
 /// A pending Fetch request.
 pub struct FetchWait {
     pub head: RequestHead,
-    /// When the request started.
-    pub since: Mono,
+    /// Since when in this wait every partition has had a result; `NEVER` before that.
+    pub answered_at: Mono,
+    /// The missing results are reads from remote storage.
+    pub is_reading_remote: bool,
     /// When the fetch completes even without `min_bytes`.
     pub deadline: Mono,
     /// Bytes to wait for.
@@ -173,7 +175,8 @@ impl FetchWait {
     pub fn new(head: RequestHead) -> Box<Self> {
         Box::new(Self {
             head,
-            since: Mono(0),
+            answered_at: Mono::NEVER,
+            is_reading_remote: false,
             deadline: Mono(0),
             min_bytes: 0,
             max_bytes: 0,
@@ -202,6 +205,7 @@ impl FetchWait {
     /// Clears the fetch for reuse and keeps its allocations.
     pub fn reset(&mut self, head: RequestHead) {
         self.head = head;
+        self.is_reading_remote = false;
         self.session = 0;
         self.incremental = false;
         self.has_idle_partitions = false;

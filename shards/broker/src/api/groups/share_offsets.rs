@@ -24,7 +24,7 @@ use protocol::client::describe_share_group_offsets::{
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, PartitionIndex, Timestamp, Uuid};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, Timestamp, Uuid};
 
 use super::share::{TOPIC_DENIED, check_group};
 use super::{Part, REPEATS_COUNT_MAX, allows_topic, repeats_count, route, sliced};
@@ -52,7 +52,6 @@ const UNKNOWN: i64 = -1;
 /// A request in progress.
 pub struct Lookup {
     pub head: RequestHead,
-    pub since: Mono,
     groups: Vec<Group<'static>>,
     step: Step,
     /// The first item of the step that was not requested yet.
@@ -109,7 +108,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     }
     let lookup = Lookup {
         head: cx.head,
-        since: cx.now.mono,
         groups,
         step: Step::ListPartitions,
         next: 0,

@@ -40,7 +40,6 @@ pub trait Collector: Send {
 /// A request in progress.
 pub struct Sliced {
     pub head: RequestHead,
-    pub since: Mono,
     /// When the next slice starts, while none is in flight.
     pub resume_at: Option<Mono>,
     collector: Box<dyn Collector>,
@@ -68,7 +67,6 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut, decode: Decode, collector: Box<dyn
     let slices = cx.node.identity.slices;
     let sliced = Box::new(Sliced {
         head: cx.head,
-        since: cx.now.mono,
         resume_at: None,
         collector,
         remaining: Vec::new().into_iter(),

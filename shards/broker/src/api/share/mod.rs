@@ -16,7 +16,7 @@ use protocol::client::share_acknowledge::ShareAcknowledgeRequest;
 use protocol::client::share_fetch::ShareFetchRequest;
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{ErrorCode, Mono, Offset, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
 
 use super::waiting::Wait;
 use super::{Cx, Outcome};
@@ -42,7 +42,6 @@ const FINAL_EPOCH: i32 = -1;
 /// A pending ShareFetch or ShareAcknowledge.
 pub struct ShareWait {
     pub head: RequestHead,
-    pub since: Mono,
     group: Arc<str>,
     member: Arc<str>,
     is_final: bool,
@@ -171,7 +170,6 @@ impl ShareWait {
         let member = member.filter(|id| (1..=MEMBER_ID_CHARS_MAX).contains(&id.chars().count()));
         Ok(Box::new(Self {
             head: cx.head,
-            since: cx.now.mono,
             group: group.into(),
             member: member.ok_or(ErrorCode::InvalidRequest)?.into(),
             is_final: epoch == FINAL_EPOCH,

@@ -74,6 +74,7 @@ fn send(cx: &mut Cx<'_>, row: u32, key: PartitionKey, request: Request) {
     let requester = Requester::row_of(cx.node.core, cx.request, row);
     cx.vote(cx.node.identity.owner(key), REQUEST_VOTES);
     cx.client.record_use(key, Access::Unrepeatable);
+    cx.trace.partition = Some(key);
     coordinators::send_request(cx.node, requester, key, Client { version, ..Client::default() }, request);
 }
 

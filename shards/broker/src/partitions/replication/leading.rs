@@ -128,7 +128,9 @@ impl Partitions {
             if partition.isr.on_fetch(replica, params.offset, &context) {
                 self.replication.proposed.push(key);
             }
+            let before = self.responses.len();
             partition.advance(&mut self.responses);
+            Partition::credit(replica.id, &mut self.responses[before..]);
         }
         let is_withheld = partition.assignment.is_throttled
             && params.offset < partition.log.end()

@@ -1,0 +1,410 @@
+//! Times the requests of a core, from when they could have been read until their responses are in the socket.
+//!
+//! A request carries a [`Trace`]. Once its response is queued it is [`Finished`], and the end of the turn,
+//! which knows when the loop sent, splits its time into stages and counts them. Only a slow request costs
+//! more: [`cause`] explains it, and [`slow_log`] keeps and logs it. No clock is read here.
+//!
+//! Invariants:
+//! - every request that `Metrics::request` has counted is timed exactly once;
+//! - no stage is negative, and the stages add up to the total.
+
+mod cause;
+mod report;
+mod request_log;
+mod slow_log;
+
+use std::collections::VecDeque;
+use std::path::Path;
+use std::sync::Arc;
+
+use protocol::{ApiKey, Mono, Now};
+
+use self::cause::Evidence;
+use self::slow_log::SlowLog;
+use super::{Connection, Connections};
+use crate::messages::client::Client;
+use crate::messages::effect::Effects;
+use crate::messages::ids::{ConnId, CoreId, RequestRef};
+use crate::messages::quota::QuotaKind;
+use crate::messages::slow::{Cause, Task, Times, Work, printable};
+use crate::messages::trace::{Awaited, Backlog, Delay, Span, Trace, TurnEnd, Worker};
+use crate::node::Node;
+use crate::node::stalls::{Stall, StallKind};
+use crate::report::log_dir_name;
+
+/// The most unsent responses of a connection that are followed. The time of an older one ends early.
+const UNSENT_COUNT_MAX: usize = 64;
+/// The capacity of the list of finished requests that is kept between turns.
+const FINISHED_KEPT_MAX: usize = 4096;
+
+/// A request that has its response.
+#[derive(Clone, Copy, Debug)]
+pub struct Finished {
+    conn: ConnId,
+    trace: Trace,
+    /// When its response was complete; `NEVER` until the pass has ended.
+    completed: Mono,
+    throttle_ms: u32,
+    quota: Option<QuotaKind>,
+    is_replica_fetch: bool,
+}
+
+/// A core's share of the timing.
+#[derive(Default)]
+pub(super) struct Timing {
+    /// The requests that have finished in this turn, in the order of their responses.
+    finished: Vec<Finished>,
+    /// How many of them earlier passes have finished.
+    completed_count: usize,
+    /// The connections that were removed in this turn.
+    departed: Vec<(ConnId, Client, ConnectionTiming)>,
+    /// The connections with a backlog.
+    backlogged_count: usize,
+    slow: SlowLog,
+    stalls: Vec<Stall>,
+    dirs: Vec<Arc<str>>,
+    verdict: Option<Verdict>,
+    /// A request whose stages did not add up.
+    inconsistent: Option<Box<(Finished, Span)>>,
+}
+
+/// A connection's share of the timing.
+#[derive(Default)]
+pub(super) struct ConnectionTiming {
+    /// The frames of the pass at the first time have been in the socket since the second.
+    waited: (Mono, Mono),
+    /// No request could have started earlier: the client was throttled, or had asked for a wait.
+    pub(super) free_at: Mono,
+    /// The bytes that the socket has not taken.
+    backlog_size: usize,
+    /// The send buffer has been full since `unsent` was last empty.
+    was_blocked: bool,
+    /// The requests whose responses are in the backlog, each with the time of the first attempt to send it.
+    unsent: VecDeque<(Finished, Mono)>,
+    last_slow: Option<(Span, Cause)>,
+}
+
+/// The last cause that was worked out. A stall delays many requests alike, and they share that work.
+struct Verdict {
+    kind: (ApiKey, Option<CoreId>, Option<u16>, Option<Awaited>),
+    times: Times,
+    ended: Mono,
+    cause: Cause,
+}
+
+impl Finished {
+    #[inline]
+    fn times(&self, sending: Span) -> Times {
+        let Trace { arrived, started, remote_ns, client_ns, .. } = self.trace;
+        Times([
+            Span::new(arrived, started).ns(),
+            Span::new(started, self.completed).ns().saturating_sub(remote_ns + client_ns),
+            remote_ns,
+            self.throttle_ns(),
+            Span::new(self.completed, sending.from).ns(),
+            sending.ns() + client_ns,
+        ])
+    }
+
+    fn throttle_ns(&self) -> u64 {
+        u64::from(self.throttle_ms) * 1_000_000
+    }
+
+    fn total_ns(&self, ended: Mono) -> u64 {
+        Span::new(self.trace.arrived, ended).ns() + self.throttle_ns()
+    }
+
+    fn delay_ns(&self, ended: Mono) -> u64 {
+        self.total_ns(ended).saturating_sub(self.trace.requested.ns())
+    }
+}
+
+impl ConnectionTiming {
+    /// When a frame of the pass at `now` could have been read.
+    #[inline]
+    pub(super) fn arrival(&self, now: Mono) -> Mono {
+        if self.waited.0 == now { self.waited.1 } else { now }
+    }
+}
+
+impl Timing {
+    /// Takes over a request that leaves its connection. `completed` is `NEVER` for this pass.
+    #[inline]
+    pub(super) fn finish(&mut self, conn: ConnId, connection: &mut Connection, completed: Mono) {
+        let Some(trace) = connection.started.front().map(|started| &started.trace) else { return };
+        let Some(head) = trace.head else { return };
+        let client = &mut connection.client;
+        client.traffic.requests += 1;
+        client.traffic.bytes_in += u64::from(trace.request_size);
+        client.traffic.bytes_out += u64::from(trace.response_size);
+        connection.timing.free_at = connection.timing.free_at.max(trace.requested.to);
+        self.finished.push(Finished {
+            conn,
+            trace: *trace,
+            completed,
+            throttle_ms: client.throttled_ms.max(0) as u32,
+            quota: client.throttled_by,
+            is_replica_fetch: client.replicates(head.key),
+        });
+    }
+
+    /// Keeps what the end of the turn needs of a connection that has closed or moved.
+    pub(super) fn depart(&mut self, conn: ConnId, client: Client, timing: ConnectionTiming) {
+        self.backlogged_count -= usize::from(timing.backlog_size > 0);
+        self.departed.push((conn, client, ConnectionTiming { backlog_size: 0, ..timing }));
+    }
+
+    /// Counts a request. Returns whether [`Self::examine`] has anything to do.
+    #[inline]
+    fn count(&mut self, node: &mut Node, request: &Finished, sending: Span) -> bool {
+        let Some(head) = request.trace.head else { return false };
+        let (times, total_ns) = (request.times(sending), request.total_ns(sending.to));
+        if times.0.iter().sum::<u64>() != total_ns {
+            self.on_inconsistent(request, sending);
+        }
+        node.metrics.api(head.key).record_times(&times, total_ns);
+        if request.is_replica_fetch {
+            node.metrics.follower_fetches.record_times(&times, total_ns);
+        }
+        node.loggers.logs_requests()
+            || (total_ns >= node.slow_request_ns && request.delay_ns(sending.to) >= node.slow_request_ns)
+    }
+
+    #[cold]
+    fn on_inconsistent(&mut self, request: &Finished, sending: Span) {
+        debug_assert!(false, "the stages do not add up: {request:?}, sent {sending:?}");
+        self.inconsistent = Some(Box::new((*request, sending)));
+    }
+
+    /// Logs a request, and explains it if it is slow.
+    #[cold]
+    fn examine(
+        &mut self,
+        (now, node, effects): (Now, &mut Node, &mut Effects),
+        (client, connection): (&mut Client, &mut ConnectionTiming),
+        request: &Finished,
+        sending: Span,
+    ) {
+        let (times, delay_ns) = (request.times(sending), request.delay_ns(sending.to));
+        if node.loggers.logs_requests() {
+            request_log::log(node, client, &request.trace, &times, effects);
+        }
+        if delay_ns >= node.slow_request_ns {
+            let cause = self.explain(node, connection, request, sending);
+            client.traffic.slow_requests += 1;
+            self.slow.record((now, node, effects), client, &request.trace, (times, delay_ns), &cause);
+            connection.last_slow = Some((Span::new(request.trace.arrived, sending.to), cause));
+        }
+    }
+
+    fn explain(
+        &mut self,
+        node: &Node,
+        connection: &ConnectionTiming,
+        request: &Finished,
+        sending: Span,
+    ) -> Cause {
+        let (trace, times) = (&request.trace, request.times(sending));
+        let Some(head) = trace.head else { return Cause::Unknown };
+        let owner = trace.partition.and_then(|key| node.identity.shared.owners.assigned(key));
+        let (kind, span) =
+            ((head.key, owner, trace.dir, trace.awaited), Span::new(trace.arrived, sending.to));
+        let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
+        let is_shared = earlier.is_none() && !connection.was_blocked && request.throttle_ms == 0;
+        let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending.to) / 8;
+        if let Some(last) = &self.verdict
+            && is_shared
+            && last.kind == kind
+            && is_near(last.ended.0, sending.to.0)
+            && last.times.0.iter().zip(times.0).all(|(last, own)| is_near(*last, own))
+        {
+            return last.cause.clone();
+        }
+        if self.dirs.is_empty() {
+            let dirs = node.identity.dirs.iter().map(|dir| &*dir.path);
+            let metadata_dir = node.identity.metadata_dir.parent().unwrap_or(Path::new(""));
+            self.dirs = dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect();
+        }
+        self.stalls.clear();
+        for core in [Some(node.core), owner.filter(|owner| *owner != node.core)].into_iter().flatten() {
+            node.identity.shared.stalls.collect(core, span, &mut self.stalls);
+        }
+        let (was_blocked, core) = (connection.was_blocked, node.core);
+        let (stalls, dirs) = (&self.stalls[..], &self.dirs[..]);
+        let cause = Evidence { request, times, sending, was_blocked, core, stalls, earlier, dirs }.cause();
+        if is_shared {
+            self.verdict = Some(Verdict { kind, times, ended: sending.to, cause: cause.clone() });
+        }
+        cause
+    }
+
+    /// Times the requests whose responses have left the connection's backlog.
+    fn release(
+        &mut self,
+        (now, node, effects): (Now, &mut Node, &mut Effects),
+        client: &mut Client,
+        connection: &mut ConnectionTiming,
+    ) {
+        let size_of = |(request, _): &(Finished, Mono)| request.trace.response_size as usize;
+        let mut later_size: usize = connection.unsent.iter().map(size_of).sum();
+        while let Some(first) = connection.unsent.front() {
+            later_size -= size_of(first);
+            if later_size < connection.backlog_size && connection.unsent.len() <= UNSENT_COUNT_MAX {
+                return;
+            }
+            let Some((request, from)) = connection.unsent.pop_front() else { return };
+            let sending = Span::new(from, now.mono);
+            count_unsent(node, &request, -1);
+            if self.count(node, &request, sending) {
+                self.examine((now, node, effects), (client, connection), &request, sending);
+            }
+        }
+        connection.was_blocked &= connection.backlog_size > 0;
+    }
+}
+
+impl Connections {
+    /// The client and the stamps of a request in flight.
+    #[inline]
+    pub fn in_flight(&mut self, request: RequestRef) -> Option<(&mut Client, &mut Trace)> {
+        let connection = self.connections.get_mut(&request.conn)?;
+        let index = request.sequence.wrapping_sub(connection.first_sequence) as usize;
+        Some((&mut connection.client, &mut connection.started.get_mut(index)?.trace))
+    }
+
+    /// The connection's frames of this pass have been in its socket since `since`.
+    pub fn on_waited(&mut self, now: Mono, conn: ConnId, since: Mono) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.timing.waited = (now, since.min(now));
+        }
+    }
+
+    /// Completes the requests that have finished in a pass.
+    #[inline]
+    pub fn on_pass_end(&mut self, pass: Span) {
+        let timing = &mut self.timing;
+        for request in &mut timing.finished[timing.completed_count..] {
+            if let Some(awaited) = request.trace.awaits {
+                request.trace.on_waited(awaited, Mono(0), Mono::NEVER, pass.from);
+            }
+            request.completed = request.completed.min(pass.to);
+        }
+        timing.completed_count = timing.finished.len();
+    }
+
+    /// Times the requests whose responses the loop has sent.
+    #[inline]
+    pub fn on_turn_end(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        node.metrics.latency.record_turn(turn.now.wall, Span::new(turn.began, turn.now.mono).ns());
+        let timing = &mut self.timing;
+        if timing.backlogged_count > 0 || !turn.backlogs.is_empty() || !timing.departed.is_empty() {
+            return self.settle(node, turn, effects);
+        }
+        let sending = Span::new(turn.sending, turn.now.mono);
+        let mut finished = std::mem::take(&mut timing.finished);
+        for request in &finished {
+            if timing.count(node, request, sending)
+                && let Some(Connection { client, timing: own, .. }) = self.connections.get_mut(&request.conn)
+            {
+                timing.examine((turn.now, node, effects), (client, own), request, sending);
+            }
+        }
+        finished.clear();
+        (timing.finished, timing.completed_count) = (finished, 0);
+    }
+
+    /// Ends a turn in which some connection has a backlog or has left.
+    #[inline(never)]
+    fn settle(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
+        let Self { timing, connections, .. } = self;
+        for &Backlog { conn, size, is_blocked } in turn.backlogs {
+            let Some(Connection { timing: own, .. }) = connections.get_mut(&conn) else { continue };
+            timing.backlogged_count += usize::from(size > 0);
+            timing.backlogged_count -= usize::from(own.backlog_size > 0);
+            (own.backlog_size, own.was_blocked) = (size, own.was_blocked || is_blocked);
+        }
+        let sending = Span::new(turn.sending, turn.now.mono);
+        let (mut finished, mut departed) =
+            (std::mem::take(&mut timing.finished), std::mem::take(&mut timing.departed));
+        departed.sort_by_key(|(conn, ..)| *conn);
+        for (_, client, own) in &mut departed {
+            timing.release((turn.now, node, effects), client, own);
+        }
+        for request in &finished {
+            let connection = match connections.get_mut(&request.conn) {
+                Some(Connection { client, timing: own, .. }) => Some((client, own)),
+                None => {
+                    let index = departed.binary_search_by_key(&request.conn, |(conn, ..)| *conn).ok();
+                    index.map(|index| &mut departed[index]).map(|(_, client, own)| (client, own))
+                }
+            };
+            match connection {
+                Some((client, own))
+                    if request.trace.response_size > 0
+                        && (own.backlog_size > 0 || !own.unsent.is_empty()) =>
+                {
+                    count_unsent(node, request, 1);
+                    own.unsent.push_back((*request, turn.sending));
+                    if own.unsent.len() > UNSENT_COUNT_MAX {
+                        timing.release((turn.now, node, effects), client, own);
+                    }
+                }
+                connection => {
+                    if timing.count(node, request, sending)
+                        && let Some(connection) = connection
+                    {
+                        timing.examine((turn.now, node, effects), connection, request, sending);
+                    }
+                }
+            }
+        }
+        for backlog in turn.backlogs {
+            if let Some(Connection { client, timing: own, .. }) = connections.get_mut(&backlog.conn) {
+                timing.release((turn.now, node, effects), client, own);
+            }
+        }
+        finished.clear();
+        finished.shrink_to(FINISHED_KEPT_MAX);
+        (timing.finished, timing.completed_count) = (finished, 0);
+    }
+
+    /// Remembers something that has taken long, for the requests that it may have delayed.
+    pub fn on_delay(&self, node: &Node, span: Span, delay: Delay<'_>) {
+        let index_of = |path: &Path| {
+            let index = node.identity.dirs.iter().position(|dir| dir.path == path);
+            index.map_or(u16::MAX, |index| index as u16)
+        };
+        let kind = match delay {
+            Delay::Blocked(dir) => StallKind::Blocked(index_of(dir)),
+            Delay::Disk(dir, operation) => StallKind::Disk(index_of(dir), operation),
+            Delay::Host => StallKind::Host,
+            Delay::Busy(Worker::Task(task)) => StallKind::Busy(Work::Task(task)),
+            Delay::Busy(Worker::Connection(conn)) => {
+                let departed = || self.timing.departed.iter().find(|(other, ..)| *other == conn);
+                StallKind::Busy(match self.client(conn).or_else(|| departed().map(|(_, client, _)| client)) {
+                    Some(client) => {
+                        Work::Client { id: printable(&client.id).into(), address: client.address }
+                    }
+                    // The connection is one that this broker has opened, to fetch from a leader.
+                    None => Work::Task(Task::Replication),
+                })
+            }
+        };
+        node.identity.shared.stalls.record(node.core, &kind, span);
+    }
+
+    /// Asserts that the stages of every request so far have added up to its total.
+    pub fn check_times(&self) {
+        assert!(self.timing.inconsistent.is_none(), "stages do not add up: {:?}", self.timing.inconsistent);
+    }
+}
+
+fn count_unsent(node: &mut Node, request: &Finished, change: i64) {
+    let Some(head) = request.trace.head else { return };
+    let api = node.metrics.api(head.key);
+    api.unsent = api.unsent.saturating_add_signed(change);
+    if request.is_replica_fetch {
+        let api = &mut node.metrics.follower_fetches;
+        api.unsent = api.unsent.saturating_add_signed(change);
+    }
+}

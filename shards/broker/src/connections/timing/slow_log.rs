@@ -1,0 +1,117 @@
+//! Counts the slow requests of a core, keeps the worst of the last seconds, and logs a few.
+//!
+//! Each cause has its own limits, so that a throttled client cannot hide a slow disk. A request that is
+//! neither kept nor logged allocates nothing here. The admin server collects the requests and keeps them longer.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::logging::Window;
+use protocol::{Mono, Now};
+
+use super::request_log::{milliseconds, partition_of};
+use crate::messages::client::Client;
+use crate::messages::effect::Effects;
+use crate::messages::log::Level;
+use crate::messages::slow::{Cause, SlowRequest, Stage, Times, printable};
+use crate::messages::trace::Trace;
+use crate::node::Node;
+use crate::report::SLICE_COUNT;
+
+const PERIOD_MS: i64 = 5_000;
+const PERIODS_COUNT: usize = 6;
+/// Requests kept per cause and period.
+const KEPT_COUNT_MAX: usize = 24;
+const LOG_WINDOW_MS: i64 = 10_000;
+/// Warnings per cause and window.
+const LOGGED_COUNT_MAX: u64 = 2;
+
+#[derive(Default)]
+pub struct SlowLog {
+    count: u64,
+    /// The last periods that had a slow request, oldest first.
+    periods: VecDeque<Period>,
+    warnings: [Window; Cause::NAMES.len()],
+}
+
+struct Period {
+    end: Mono,
+    /// By cause, the longest delay first.
+    worst: [Vec<Arc<SlowRequest>>; Cause::NAMES.len()],
+}
+
+impl SlowLog {
+    pub fn record(
+        &mut self,
+        (now, node, effects): (Now, &mut Node, &mut Effects),
+        client: &Client,
+        trace: &Trace,
+        (times, delay_ns): (Times, u64),
+        cause: &Cause,
+    ) {
+        let (Some(head), delay) = (trace.head, Duration::from_nanos(delay_ns)) else { return };
+        self.count += 1;
+        node.metrics.latency.slow[cause.index()] += 1;
+        if self.periods.back().is_none_or(|period| period.end <= now.mono) {
+            self.periods.push_back(Period { end: now.mono.after_ms(PERIOD_MS), worst: Default::default() });
+            self.periods.drain(..self.periods.len().saturating_sub(PERIODS_COUNT));
+        }
+        let worst = &mut self.periods.back_mut().expect("a period was added above").worst[cause.index()];
+        let rank = worst.partition_point(|other| other.delay >= delay);
+        let suppressed = self.warnings[cause.index()].admit(now.mono, LOG_WINDOW_MS, LOGGED_COUNT_MAX);
+        if rank == KEPT_COUNT_MAX && suppressed.is_none() {
+            return;
+        }
+        let request = SlowRequest {
+            shard: node.core.0,
+            number: self.count,
+            ended_at: now.wall,
+            api: head.key,
+            version: head.version,
+            client_id: printable(&client.id),
+            principal: printable(&client.principal),
+            address: client.address,
+            listener: node.listener(client.listener).name.clone(),
+            partition: partition_of(node, trace),
+            times,
+            delay,
+            cause: cause.clone(),
+        };
+        if let Some(suppressed) = suppressed {
+            effects.log(Level::Warn, "slow request", fields(&request, suppressed));
+        }
+        worst.insert(rank, Arc::new(request));
+        worst.truncate(KEPT_COUNT_MAX);
+    }
+
+    /// One slice of the requests whose number is above `after`.
+    pub fn report(&self, after: u64) -> Vec<Arc<SlowRequest>> {
+        if after >= self.count {
+            return Vec::new();
+        }
+        let all = self.periods.iter().flat_map(|period| period.worst.iter().flatten());
+        let mut requests: Vec<_> = all.filter(|request| request.number > after).cloned().collect();
+        requests.sort_unstable_by_key(|request| request.number);
+        requests.truncate(SLICE_COUNT);
+        requests
+    }
+}
+
+fn fields(request: &SlowRequest, suppressed: u64) -> Vec<(&'static str, String)> {
+    const NAMES: [&str; 6] =
+        ["queue_ms", "local_ms", "remote_ms", "throttle_ms", "response_queue_ms", "send_ms"];
+    let mut fields = vec![
+        ("cause", request.cause.name().to_owned()),
+        ("culprit", request.cause.to_string()),
+        ("api", request.api.name().to_owned()),
+        ("id", request.client_id.clone()),
+        ("principal", request.principal.clone()),
+        ("client", request.address.to_string()),
+    ];
+    fields.extend(request.partition.iter().map(|(topic, index)| ("partition", format!("{topic}-{index}"))));
+    fields.push(("total_ms", milliseconds(request.times.total())));
+    fields.extend(NAMES.into_iter().zip(Stage::ALL.map(|stage| milliseconds(request.times.of(stage)))));
+    fields.extend((suppressed > 0).then(|| ("suppressed", suppressed.to_string())));
+    fields
+}

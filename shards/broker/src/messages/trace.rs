@@ -1,0 +1,160 @@
+//! The stamps that a request carries, and what the event loop tells a machine about its time.
+//!
+//! Invariant: `arrived <= started <= resumed`, and every remote wait lies between `started` and `resumed`.
+
+use std::path::Path;
+
+use protocol::{BrokerId, Mono, Now};
+
+use super::ids::{ConnId, PartitionKey};
+use super::request_head::RequestHead;
+use super::slow::{DiskOperation, Task};
+
+/// Work and disk operations that take less are not worth remembering.
+pub const STALL_NS_MIN: u64 = 2_000_000;
+
+/// A stretch of time; empty unless `from < to`.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct Span {
+    pub from: Mono,
+    pub to: Mono,
+}
+
+/// What a request waits for, other than a shard, a job or the disk.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Awaited {
+    /// Records, or the other members of a group. The client has asked for this wait.
+    Requested,
+    Follower(BrokerId),
+    /// Replicas, of which none is known to be the last.
+    Replicas,
+    GroupCoordinator,
+    TransactionCoordinator,
+    ShareCoordinator,
+    Controller,
+    RemoteStore,
+    /// The client has to read a part of the response before the next is sent.
+    Client,
+}
+
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Trace {
+    /// `None` for a frame that is not a valid request, and for authentication. Those are not timed.
+    pub head: Option<RequestHead>,
+    /// When it could have been read.
+    pub arrived: Mono,
+    pub started: Mono,
+    /// The last time that a handler ran for it.
+    pub resumed: Mono,
+    /// The sum of its waits, without those for the client.
+    pub remote_ns: u64,
+    pub client_ns: u64,
+    /// From the first to the last wait that the client has asked for.
+    pub requested: Span,
+    /// From the first to the last of its other waits, and what that one was for.
+    pub waited: Span,
+    pub awaited: Option<Awaited>,
+    /// A wait that lasts until the response, for a handler that is never resumed.
+    pub awaits: Option<Awaited>,
+    pub partition: Option<PartitionKey>,
+    /// The log dir of `partition`, if its owner has reported it.
+    pub dir: Option<u16>,
+    pub request_size: u32,
+    pub response_size: u32,
+}
+
+/// How far a batch had come on the partition's owner, and when.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Progress {
+    /// When the batch began to wait only for replicas; `NEVER` if it did not have to.
+    pub written_at: Mono,
+    /// The last replica that it waited for.
+    pub follower: BrokerId,
+    pub dir: Option<u16>,
+}
+
+/// Who an event's work is done for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Worker {
+    Connection(ConnId),
+    Task(Task),
+}
+
+/// What took at least [`STALL_NS_MIN`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Delay<'a> {
+    /// An inline write to this log dir blocked the core.
+    Blocked(&'a Path),
+    /// An operation on another thread, or in the kernel.
+    Disk(&'a Path, DiskOperation),
+    Busy(Worker),
+    /// The core had work and did not run.
+    Host,
+}
+
+/// The end of a turn.
+#[derive(Clone, Copy, Debug)]
+pub struct TurnEnd<'a> {
+    pub began: Mono,
+    /// When the loop began to send responses.
+    pub sending: Mono,
+    pub now: Now,
+    /// The connections that have sent, or have waited for their turn to send, and that had or have a backlog.
+    pub backlogs: &'a [Backlog],
+}
+
+/// The bytes that a connection's socket has not taken yet.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Backlog {
+    pub conn: ConnId,
+    pub size: usize,
+    /// The send buffer is full.
+    pub is_blocked: bool,
+}
+
+impl Span {
+    #[must_use]
+    pub fn new(from: Mono, to: Mono) -> Self {
+        Self { from, to }
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn ns(self) -> u64 {
+        self.to.0.saturating_sub(self.from.0)
+    }
+
+    /// The time that both have in common.
+    #[must_use]
+    pub fn within(self, other: Self) -> Self {
+        Self { from: self.from.max(other.from), to: self.to.min(other.to) }
+    }
+
+    /// Extends the span to the end of a later one.
+    fn extend(&mut self, later: Self) {
+        *self = if self.ns() == 0 { later } else { Self { from: self.from, to: later.to } };
+    }
+}
+
+impl Trace {
+    /// The request has waited for `awaited` since `from`, and before that for local work. A requested wait
+    /// was due to end at `deadline`.
+    #[inline]
+    pub fn on_waited(&mut self, awaited: Awaited, from: Mono, deadline: Mono, now: Mono) {
+        let span = Span::new(from.max(self.resumed), now);
+        if span.ns() == 0 {
+            return;
+        }
+        *if awaited == Awaited::Client { &mut self.client_ns } else { &mut self.remote_ns } += span.ns();
+        if awaited != Awaited::Requested {
+            self.waited.extend(span);
+            self.awaited = Some(awaited);
+        } else if span.from < deadline {
+            self.requested.extend(Span::new(span.from, now.min(deadline)));
+        }
+    }
+}
+
+impl Progress {
+    pub const NONE: Self = Self { written_at: Mono::NEVER, follower: BrokerId::NONE, dir: None };
+}
