@@ -192,7 +192,12 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
         }
-        self.stopwatch.on_woken(began, self.sockets.timing.earliest, &self.machine);
+        self.stopwatch.on_woken(
+            began,
+            self.sockets.timing.earliest,
+            self.backend.bell().rung_at(),
+            &self.machine,
+        );
         self.channels.drain(&mut self.events, &mut self.backend);
         self.take_commands();
         // Moved connections are adopted after the inbox commands, so that this core already knows their

@@ -31,19 +31,21 @@ impl Stopwatch {
         Self { lap_from: now, sample: thread::usage(), sampled_at: now, lapped_ns: 0, sleeps_until: None }
     }
 
-    /// Ends the lap between two turns, after this turn's reads. `earliest` is when their data had arrived.
+    /// Ends the lap between two turns, after this turn's reads. `earliest` is when their data had arrived,
+    /// and `rung_at` when another thread last woke the loop.
     #[inline]
-    pub fn on_woken(&mut self, now: Mono, earliest: Option<Mono>, machine: &impl Machine) {
+    pub fn on_woken(&mut self, now: Mono, earliest: Option<Mono>, rung_at: Mono, machine: &impl Machine) {
         let gap = Span::new(std::mem::replace(&mut self.lap_from, now), now);
-        let ready_at = self.sleeps_until.take().map_or(gap.from, |until| until.min(earliest.unwrap_or(now)));
+        let woken_at = earliest.unwrap_or(now).min(if rung_at >= gap.from { rung_at } else { now });
+        let ready_at = self.sleeps_until.take().map_or(gap.from, |until| until.min(woken_at));
         let late = Span::new(ready_at, now).within(gap);
         if late.ns() >= KERNEL_WAIT_NS_MIN {
             machine.on_delay(late, Delay::Host);
         }
     }
 
-    /// Ends a lap that was spent on `worker`, if it was spent on work. `may_read` is true if the thread may have
-    /// waited in `sendfile`.
+    /// Ends a lap that was spent on `worker`, if it was spent on work. `may_read` is true if the thread may
+    /// have waited in `sendfile`.
     #[inline]
     pub fn lap(
         &mut self,

@@ -62,9 +62,9 @@ pub fn run_pass<M: Machine>(
         effects.list.is_empty() && effects.bytes.is_empty(),
         "effects of the last turn were not performed"
     );
-    let nobody = (Worker::Task(Task::Requests), 0);
+    let routine = (Worker::Task(Task::Requests), 0);
     let mut laps =
-        Laps { lap_from: now.mono, run: (ConnId(0), 0), current: nobody, longest: nobody, total_ns: 0 };
+        Laps { lap_from: now.mono, run: (ConnId(0), 0), current: routine, longest: routine, total_ns: 0 };
     for event in events.drain(..) {
         let worker = laps.worker_of(&event);
         machine.handle(now, event, effects);
@@ -79,7 +79,7 @@ pub fn run_pass<M: Machine>(
     machine.finish(now, effects);
     let pass = Span::new(now.mono, clock());
     machine.on_pass_end(pass);
-    (pass.to, if laps.total_ns * 2 > pass.ns() { laps.longest.0 } else { nobody.0 })
+    (pass.to, if laps.total_ns * 2 > pass.ns() { laps.longest.0 } else { routine.0 })
 }
 
 impl Laps {

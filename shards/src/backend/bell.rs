@@ -6,7 +6,9 @@
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering, fence};
+
+use protocol::Mono;
 
 use crate::sys::wait;
 
@@ -16,6 +18,8 @@ use crate::sys::wait;
 pub struct Bell {
     sleeping: AtomicBool,
     is_stuck: AtomicBool,
+    /// When a thread last woke the core.
+    rung_at: AtomicU64,
     event: OwnedFd,
     /// The core's io_uring descriptor, which other rings can message directly; -1 without io_uring.
     ring: AtomicI32,
@@ -27,6 +31,7 @@ impl Bell {
         Ok(Self {
             sleeping: AtomicBool::new(false),
             is_stuck: AtomicBool::new(false),
+            rung_at: AtomicU64::new(0),
             event: wait::eventfd()?,
             ring: AtomicI32::new(-1),
         })
@@ -55,7 +60,15 @@ impl Bell {
     /// Whether the caller must wake the core. True for at most one caller per sleep.
     pub fn must_wake(&self) -> bool {
         fence(Ordering::SeqCst);
-        self.sleeping.load(Ordering::Relaxed) && self.sleeping.swap(false, Ordering::SeqCst)
+        let is_first = self.sleeping.load(Ordering::Relaxed) && self.sleeping.swap(false, Ordering::SeqCst);
+        if is_first {
+            self.rung_at.store(crate::clock::mono().0, Ordering::Relaxed);
+        }
+        is_first
+    }
+
+    pub fn rung_at(&self) -> Mono {
+        Mono(self.rung_at.load(Ordering::Relaxed))
     }
 
     /// Wakes the core if it sleeps. Cores themselves use `Backend::wake`.

@@ -1,9 +1,9 @@
 //! Finds out how long requests have waited in their sockets, and which responses still wait to be sent.
 //!
-//! A request that the loop reads soon after its last look at the sockets counts from when the loop saw it. After
-//! a longer gap, the kernel is asked when the connection's last data arrived, at one system call per read. So a
-//! request is never charged with the part of a stall before its arrival; one that is followed by more data is
-//! charged less than it has waited.
+//! A request that the loop reads soon after its last look at the sockets counts from when the loop saw it.
+//! After a longer gap, the kernel is asked when the connection's last data arrived, at one system call per
+//! read. So a request is never charged with the part of a stall before its arrival; one that is followed by
+//! more data is charged less than it has waited.
 
 use std::os::fd::AsFd;
 

@@ -2,7 +2,7 @@
 //!
 //! Each suspect is charged with the part of the request's time that it explains:
 //! - A core that was blocked, busy or not running explains the time in which the request needed it. While the
-//!   request waited for somebody else, that is only a stall at the end of the wait, which hid the wait's end.
+//!   request waited for another party, that is only a stall at the end of the wait, which hid the wait's end.
 //! - A disk operation on another thread explains local time, if the request needs that kind of operation.
 //! - A follower, coordinator, remote store or client explains the rest of the wait for it.
 //! - The previous slow request of the connection passes its cause on to the time spent behind it.

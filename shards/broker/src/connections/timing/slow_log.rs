@@ -1,7 +1,8 @@
 //! Counts the slow requests of a core, keeps the worst of the last seconds, and logs a few.
 //!
 //! Each cause has its own limits, so that a throttled client cannot hide a slow disk. A request that is
-//! neither kept nor logged allocates nothing here. The admin server collects the requests and keeps them longer.
+//! neither kept nor logged allocates nothing here. The admin server collects the requests and keeps them
+//! longer.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -20,8 +20,8 @@ impl Partition {
         written.take_while(|produce| produce.written_at == Mono::NEVER).for_each(|it| it.written_at = now);
     }
 
-    /// A wait that no fetch has ended has timed out on a member of the ISR, or has outlasted the follower that
-    /// has just left it.
+    /// A wait that no fetch has ended has timed out on a member of the ISR, or has outlasted the follower
+    /// that has just left it.
     #[inline]
     pub(super) fn progress(&self, produce: &Produce) -> Progress {
         let mut progress = Progress { written_at: produce.written_at, dir: Some(self.dir), ..Progress::NONE };
