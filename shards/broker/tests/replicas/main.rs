@@ -12,4 +12,5 @@ mod resigning;
 mod script;
 mod slow;
 mod tail;
+mod timing;
 mod truncation;

@@ -114,7 +114,9 @@ fn pod_starts_without_a_warning_and_exposes_only_its_state_and_metrics() {
     assert_eq!(status(pod.agent, "/v1/broker-state/"), 403);
     assert_eq!(["/metrics", "/jolokia/version", "/"].map(|path| status(metrics, path)), [200, 404, 404]);
     let log = log_so_far(&pod.node);
-    assert!(!log.contains("level=warn") && !log.contains("level=error"), "{log}");
+    // A loaded machine makes requests slow.
+    let mut lines = log.lines().filter(|line| !line.contains("msg=\"slow request\""));
+    assert!(!lines.any(|line| line.contains("level=warn") || line.contains("level=error")), "{log}");
     let quotas = ["cpu.max", "cpu/cpu.cfs_quota_us"].map(|it| std::fs::read(format!("/sys/fs/cgroup/{it}")));
     let has_cpu_limit = quotas.iter().flatten().any(|text| text[0].is_ascii_digit());
     assert_eq!(

@@ -1,0 +1,177 @@
+//! The times of requests and the causes of slow ones, on a leader with two followers and two shards.
+
+use std::sync::Arc;
+
+use broker::messages::client::ANONYMOUS;
+use broker::node::loggers;
+use broker::report::{Report, ReportRequest, SlowRequest, Stage};
+use broker::{CoreId, Event};
+use metadata::access::QuotaEntity;
+use metadata::records::{Record, Resource};
+use protocol::client::fetch::{FetchRequest, ReplicaState};
+use protocol::client::metadata::MetadataRequest;
+use protocol::{ApiKey, BrokerId, Mono, Offset};
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use sim::rig::clients::PLAIN;
+use sim::rig::records::config;
+
+use crate::script::{broker_of, code, fetch, isr, produce, row, write};
+
+fn leader() -> Rig {
+    let mut rig = broker_of(1, Shape { shards: 2, ..Shape::default() }, &[1, 2, 3], 2);
+    for (follower, index) in [(2, 0), (2, 1), (3, 0), (3, 1)] {
+        reach(&mut rig, follower, index, Offset::ZERO);
+    }
+    rig
+}
+
+fn reach(rig: &mut Rig, replica_id: i32, index: i32, offset: Offset) {
+    let replica_state = ReplicaState { replica_id, replica_epoch: replica_id.into() };
+    let mut request = FetchRequest { replica_state, ..fetch(offset.0) };
+    request.topics[0].partitions[0].partition = index;
+    assert_eq!(row(rig, &request).error_code, 0);
+}
+
+fn reports(rig: &Rig, request: &ReportRequest) -> Vec<Report> {
+    (0..rig.running().shards()).filter_map(|core| rig.running().look(core, request)).collect()
+}
+
+fn slow(rig: &Rig) -> Vec<Arc<SlowRequest>> {
+    let rows = |report| if let Report::SlowRequests(rows) = report { rows } else { panic!("another report") };
+    reports(rig, &ReportRequest::SlowRequests(0)).into_iter().flat_map(rows).collect()
+}
+
+/// Each slow request with its stages in milliseconds.
+fn described(rig: &Rig) -> Vec<String> {
+    let describe = |it: Arc<SlowRequest>| {
+        format!("{} {:?} {}", it.api.name(), Stage::ALL.map(|stage| it.times.of(stage).as_millis()), it.cause)
+    };
+    slow(rig).into_iter().map(describe).collect()
+}
+
+#[test]
+fn produce_waits_locally_for_the_disk_and_remotely_for_the_last_follower_on_any_shard() {
+    for (index, [first, last]) in [(0, [2, 3]), (1, [3, 2])] {
+        let mut rig = leader();
+        rig.hold().appends = true;
+        let sent = produce(&mut rig, index);
+        rig.pass(40);
+        rig.release();
+        rig.pass(10);
+        reach(&mut rig, first, index, Offset(1));
+        rig.pass(290);
+        reach(&mut rig, last, index, Offset(1));
+        assert_eq!(code(&mut rig, sent), Some(0));
+        assert_eq!(described(&rig), [format!("Produce [0, 40, 300, 0, 0, 0] broker {last}")]);
+        let request = &slow(&rig)[0];
+        assert_eq!((&request.partition, &*request.principal), (&Some(("t".into(), index)), ANONYMOUS));
+        assert_eq!(rig.lines(&format!("slow request cause=follower culprit=broker {last} api=Produce")), 1);
+    }
+}
+
+#[test]
+fn follower_that_leaves_the_isr_is_named_for_the_wait_before_that() {
+    let mut rig = leader();
+    produce(&mut rig, 0);
+    reach(&mut rig, 2, 0, Offset(1));
+    rig.pass(500);
+    rig.apply(&[isr(&[1, 2])]);
+    assert_eq!(described(&rig), ["Produce [0, 0, 500, 0, 0, 0] broker 3"]);
+}
+
+#[test]
+fn fetch_that_waits_for_records_is_not_slow_nor_is_the_request_behind_it() {
+    for core in [0, 1] {
+        let mut rig = leader();
+        let conn = rig.connect(core, PLAIN);
+        rig.send_over(conn, 18, &FetchRequest { max_wait_ms: 500, min_bytes: 1, ..fetch(0) });
+        let behind = rig.send_over(conn, 9, &MetadataRequest::default());
+        rig.pass(510);
+        assert!(rig.take_response(behind).is_some());
+        assert_eq!(described(&rig), [""; 0]);
+        let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else { panic!() };
+        let (_, api) = report.apis.iter().find(|(key, _)| *key == ApiKey::Fetch).expect("it has fetched");
+        let [remote, local] = [Stage::Remote, Stage::Local].map(|stage| api.stage(stage).quantile(1.0));
+        assert!(remote > 400_000.0 && local == 0.0 && api.pending() == 0, "{remote} {local}");
+    }
+}
+
+#[test]
+fn wait_in_the_socket_is_queue_time_and_the_threshold_changes_at_run_time() {
+    let mut rig = leader();
+    rig.pass(1000);
+    for (threshold, expected) in [("301", 0), ("300", 1)] {
+        rig.apply(&[config(Resource::broker(BrokerId(1)), "corelog.slow.request.ms", threshold)]);
+        let conn = rig.connect(0, PLAIN);
+        rig.pass(1);
+        let since = Mono(rig.now().mono.0 - 300_000_000);
+        rig.deliver(0, Event::Waited { conn: rig.id_of(conn), since });
+        rig.send_over(conn, 9, &MetadataRequest::default());
+        assert_eq!(described(&rig), vec!["Metadata [300, 0, 0, 0, 0, 0] unknown"; expected]);
+    }
+}
+
+#[test]
+fn throttle_time_counts_once_and_shows_in_the_quota_reports() {
+    let mut rig = leader();
+    let entity = QuotaEntity::new([("client-id".to_owned(), None)]);
+    rig.apply(&[Record::ClientQuota { entity, key: "producer_byte_rate".to_owned(), value: Some(100.0) }]);
+    write(&mut rig, &"v".repeat(600));
+    let throttle_ms = slow(&rig)[0].times.of(Stage::Throttle).as_millis();
+    assert_eq!(described(&rig), [format!("Produce [0, 0, 0, {throttle_ms}, 0, 0] producer_byte_rate")]);
+    let Some(Report::Quotas { rows, next: None }) = rig.running().look(1, &ReportRequest::Quotas(0)) else {
+        panic!("one slice")
+    };
+    assert_eq!((rows.len(), rows[0].limit, rows[0].throttle_ms), (1, 100.0, throttle_ms as f64));
+    let rows_of = |report| if let Report::Connections { rows, .. } = report { rows } else { Vec::new() };
+    let mut connections = reports(&rig, &ReportRequest::Connections(None)).into_iter().flat_map(rows_of);
+    let loud = connections.find(|row| row.slow_requests == 1).expect("it is connected");
+    assert_eq!((loud.requests, u128::from(loud.throttled_ms)), (1, throttle_ms));
+    assert!(loud.bytes_in > 1200 && loud.bytes_out > 0 && loud.quotas[0].rate > 120.0, "{loud:?}");
+}
+
+#[test]
+fn log_and_memory_stay_bounded_when_every_request_is_slow() {
+    let mut rig = leader();
+    (0..100).for_each(|_| _ = produce(&mut rig, 0));
+    rig.pass(200);
+    [2, 3].into_iter().for_each(|follower| reach(&mut rig, follower, 0, Offset(100)));
+    let count = |report| if let Report::Core(it) = report { it.latency.slow.iter().sum() } else { 0 };
+    assert_eq!(reports(&rig, &ReportRequest::Core).into_iter().map(count).sum::<u64>(), 100);
+    assert!((1..=48).contains(&slow(&rig).len()) && (1..=4).contains(&rig.lines("slow request")));
+}
+
+#[test]
+fn request_logger_logs_no_record_and_only_while_its_own_level_is_debug() {
+    let mut rig = leader();
+    for (logger, level, count) in
+        [("root", "DEBUG", 0), ("kafka.request.logger", "DEBUG", 1), ("kafka.request.logger", "WARN", 1)]
+    {
+        let (logger, level) = (loggers::number(logger).expect("it exists"), loggers::level(level));
+        for core in 0..rig.running().shards() {
+            let message = broker::messages::mesh::Mesh::SetLogLevel { logger, level };
+            rig.deliver(core, Event::Mesh { from: CoreId(core), message });
+        }
+        write(&mut rig, "secret");
+        assert_eq!(rig.lines("Completed request requestApiKey=0 requestApiVersion=11"), count);
+    }
+    assert!(rig.seen().lines.iter().all(|line| !line.contains("secret")));
+}
+
+#[test]
+fn client_of_a_removed_version_is_logged_once_on_all_shards() {
+    let mut rig = leader();
+    for (core, id) in [(0, "old"), (1, "old"), (0, "old"), (1, "other\n")] {
+        let conn = rig.connect(core, PLAIN);
+        rig.set_client_id(conn, id.to_owned());
+        let sent = rig.send_body(conn, ApiKey::Produce, 2, &[0; 10]);
+        assert!(rig.is_closed(sent));
+    }
+    let logged = |id| {
+        rig.lines(&format!(
+            "unsupported API version; closing the connection api=Produce version=2 supported=3-13 id={id} "
+        ))
+    };
+    assert_eq!([logged("old"), logged("other?")], [1, 1]);
+}
