@@ -5,6 +5,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use benches::allocations::{self, Counting};
 use benches::harness::{self, Harness};
@@ -33,6 +34,10 @@ const ACLS_PERCENT_MAX: f64 = 3.0;
 /// After this many requests, all reused buffers have their final capacity.
 const WARM_COUNT: usize = 20_000;
 const COUNTED: usize = 6_400;
+
+/// Several tests share these, since a run under callgrind takes seconds.
+static PRODUCES: LazyLock<Profile> = LazyLock::new(|| profile_requests("produce"));
+static FETCHES: LazyLock<Profile> = LazyLock::new(|| profile_requests("fetch"));
 
 /// Counts a warm shard's allocations over `COUNTED` requests, `per_turn` in each turn. Allocations for jobs,
 /// such as writing index entries every few megabytes, are not per request and are excluded.
@@ -163,10 +168,10 @@ fn a_request_keeps_to_its_budget_of_instructions() {
         return;
     }
     let program = release_build();
-    for (work, budget) in [("produce", PRODUCE_INSTRUCTIONS_MAX), ("fetch", FETCH_INSTRUCTIONS_MAX)] {
-        // Subtracting two runs removes the cost of startup.
-        let (few, many) = (instructions(&program, work, 3_200), instructions(&program, work, 9_600));
-        let each = (many - few) / 6_400;
+    for (work, requests, budget) in
+        [("produce", &PRODUCES, PRODUCE_INSTRUCTIONS_MAX), ("fetch", &FETCHES, FETCH_INSTRUCTIONS_MAX)]
+    {
+        let each = requests.total / 6_400;
         println!("{work}: {each} instructions a request, at most {budget}");
         assert!(each <= budget, "{work}: {each} instructions a request, at most {budget}");
         assert!(each >= budget / 2, "{work}: {each} instructions a request: lower the budget of {budget}");
@@ -181,9 +186,7 @@ fn a_hundred_thousand_acls_add_few_instructions_to_a_produce() {
     if skips::is_missing("valgrind") {
         return;
     }
-    let program = release_build();
-    let [plain, authorized] = ["produce", "produce-acls"]
-        .map(|work| (instructions(&program, work, 9_600) - instructions(&program, work, 3_200)) / 6_400);
+    let (plain, authorized) = (PRODUCES.total / 6_400, profile_requests("produce-acls").total / 6_400);
     let percent = 100.0 * (authorized as f64 / plain as f64 - 1.0);
     println!("produce: {authorized} instructions with ACLs, {plain} without, {percent:.2} % more");
     assert!(authorized > plain, "the authorizer is not called");
@@ -204,9 +207,7 @@ fn metrics_take_a_small_part_of_the_instructions_of_a_request() {
         return;
     }
     let program = release_build();
-    for work in ["produce", "fetch"] {
-        let (few, many) = (Profile::of(&program, work, 3_200), Profile::of(&program, work, 9_600));
-        let requests = many.without(&few);
+    for (work, requests) in [("produce", &PRODUCES), ("fetch", &FETCHES)] {
         let (all, metrics) =
             (requests.total / 6_400, requests.count_lines(&program, counts_for_metrics) / 6_400);
         let percent = 100.0 * metrics as f64 / all as f64;
@@ -242,6 +243,12 @@ fn release_build() -> PathBuf {
     assert!(built.success(), "the release build failed");
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
     target.join("release/pattern")
+}
+
+/// Profiles 6,400 requests. Subtracting two runs removes the cost of startup.
+fn profile_requests(work: &str) -> Profile {
+    let program = release_build();
+    Profile::of(&program, work, 9_600).without(&Profile::of(&program, work, 3_200))
 }
 
 fn instructions(program: &Path, work: &str, count: u32) -> u64 {
