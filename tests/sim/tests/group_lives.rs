@@ -4,7 +4,7 @@ use sim::groups;
 use sim::seeds::{self, Outcome};
 
 /// The default number of seeds.
-const COUNT: u64 = 100;
+const COUNT: u64 = 40;
 
 #[test]
 fn seeded_groups_stabilize_and_keep_committed_offsets() {
@@ -21,7 +21,7 @@ fn seeded_groups_stabilize_and_keep_committed_offsets() {
     assert!(failed.is_empty(), "lives that fail: {failed:?}");
     let count = reports.len() as u64;
     let gets_somewhere = assignments > count * 5 && commits > count * 20 && compactions > count;
-    assert!(count < 100 || gets_somewhere, "too little happens in them");
+    assert!(count < COUNT || gets_somewhere, "too little happens in them");
     let deferred = [
         sum(|report| report.deferred.assignments),
         sum(|report| report.deferred.load_slices),

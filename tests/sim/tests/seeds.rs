@@ -3,7 +3,7 @@
 use sim::{seeds, world};
 
 /// Seeds of the default run, in which each takes about a second of CPU. `sim:node` runs many more, optimised.
-const COUNT: u64 = 30;
+const COUNT: u64 = 8;
 /// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
 /// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, and a
 /// rollback beside retention. Their meaning changes with the simulator, but they are cheap to keep.

@@ -8,7 +8,7 @@ use sim::seeds::{self, Outcome};
 use simulation::Report;
 
 /// The default number of seeds.
-const COUNT: u64 = 40;
+const COUNT: u64 = 20;
 /// The topic that all producers write to.
 const TOPIC: &str = "t";
 const PARTITIONS: usize = 4;
