@@ -5,11 +5,11 @@
 . tests/tools.sh
 
 # In the order in which they start. The slowest of those that need the binary come first.
-DEFAULT="build fmt lint test sim clippy fuzz cases smoke clients exchange it cluster tools transactions programs
-  secured mechanisms consoles browser answers container budgets packages deny"
-# The default tier has all of these in `it` and `sim`.
-QUICK_ONLY="startup seeds"
-QUICK="fmt lint test clippy $QUICK_ONLY"
+DEFAULT="build fmt lint test clippy cases smoke browser exchange it answers clients cluster tools transactions programs
+  secured mechanisms consoles container budgets packages deny sim"
+# The default tier has the first two in `it` and `sim`. The third is also the long part `fuzz:lint`.
+NOT_DEFAULT="startup seeds fuzz"
+QUICK="fmt lint test clippy startup seeds"
 CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
@@ -42,24 +42,25 @@ long_parts() {
     it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits} \
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
-    exchange:{untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
+    exchange:{turns,untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
     suites:{kgo,librdkafka,librdkafka-consumer} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
-    cases:slow smoke:{all,scram,mtls} transactions:all \
+    cases:slow answers:all smoke:{all,scram,mtls} transactions:all \
     tools:{kafka,ours,cluster} \
     container:all \
     strimzi:{pod,cluster,switch} \
-    browser:scale \
+    browser:{all,scale} \
     prometheus:all quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
-    fuzz:{jaas,sasl,jks,subject,path,rules}
+    fuzz:{lint,differential,jaas,sasl,jks,subject,path,rules}
 }
 
 # lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
 lane() {
   case $1 in
     sim:* | packages:* | fuzz:* | cluster:upgrade) echo cpu;;
+    sim) echo sim;;
     year:*) echo it;;
     strimzi:*) echo container;;
     *) if has "$CPU_BOUND" "$1"; then echo cpu; else echo "${1%%:*}"; fi;;
@@ -69,11 +70,13 @@ lane() {
 # Every cargo command of the default tier selects corelog too. Cargo then chooses the same features as for the whole
 # workspace, and compiles no crate twice. --examples adds those of the dev-dependencies; there are no examples.
 build_compat() { cargo build -q -p compat -p corelog --bin compat --examples; }
-# The driver of the clients, the binary, and the program whose instructions are counted.
+# The binary, and the program whose instructions are counted.
+build_release() { cargo build -q --release -p corelog -p benches --bin corelog --bin pattern; }
+# Those, and the driver of the clients.
 build() {
   build_compat || return
   if [ -z "${TESTED_BINARY:-}" ]; then
-    cargo build -q --release -p corelog -p benches --bin corelog --bin pattern
+    build_release
   else
     local version
     version=$("$BINARY" --version) && echo "TESTED_BINARY=${version##* }" >> "${COUNTS_FILE:-/dev/null}"
@@ -124,6 +127,12 @@ browser() {
   need node npm python3 openssl "${CHROMIUM:-chromium}"
   tests/console/install && CORELOG_BIN=$BINARY node "$@"
 }
+# browser_tests [NAME...]: all files of tests/console but the named ones.
+browser_tests() {
+  local path paths=()
+  for path in tests/console/*.test.js; do has "$*" "$(basename "$path" .test.js)" || paths+=("$path"); done
+  browser --test --test-concurrency=1 --test-reporter=spec "${paths[@]}"
+}
 need_release() { git cat-file -e '7404ebe6^{commit}' 2> /dev/null || skip needs release 7404ebe6, which a shallow clone lacks; }
 need_mounts() { unshare --mount true 2> /dev/null || skip needs root to mount small disks; }
 # count VARIABLE DEFAULT NIGHTLY_VALUE: exports how much a long part runs, unless the caller has, and notes it for its row.
@@ -165,14 +174,16 @@ short_part() {
     fmt) cargo fmt --all --check;;
     lint) need shellcheck python3 node npm; tests/lint;;
     deny) need cargo-deny; cargo-deny --workspace --locked check licenses bans sources;;
-    clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
+    clippy) cargo clippy -q --workspace --exclude differential --all-targets --keep-going -- -D warnings;;
     test)
       want weed
       # Selected with the others, loom would change the features of shared dependencies, and so rebuild the workspace.
       local status=0
-      cargo_test --workspace --exclude it --exclude sim --exclude races -- --skip instructions || status=1
-      cargo_test -p races && return $status;;
-    sim) choose_seeds fixed; crate_test sim;;
+      cargo_test --workspace --exclude it --exclude sim --exclude races --exclude differential -- --skip instructions || status=1
+      # Its variant of regex-automata is not worth optimising.
+      cargo_test --config profile.dev.package.regex-automata.opt-level=0 -p races -p corelog --test protocols && return $status;;
+    # `sim:cluster` and `sim:failover` run these two.
+    sim) choose_seeds fixed; crate_test sim -- --skip seeded_calm_clusters --skip seeded_stuttering_brokers;;
     seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
     startup)
       cargo build -q -p corelog --bins --examples &&
@@ -191,7 +202,8 @@ short_part() {
       [ -z "${TESTED_BINARY:-}" ] || unset IS_BUILT
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
         cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
-    it) it;;
+    # `it:limits` has both backends.
+    it) it -- --skip exhaust_its_memory_on_epoll;;
     container) container -k 60_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
@@ -199,7 +211,7 @@ short_part() {
       CORELOG_BIN=$BINARY tests/packages/builders && tests/packages/version;;
     browser)
       [ -n "${IS_BUILT:-}" ] || build || return
-      browser --test --test-concurrency=1 --test-reporter=spec tests/console/*.test.js;;
+      browser_tests access-changes balancer brokers certificate coordinators nodes search sign-in;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
@@ -254,7 +266,7 @@ long_part() {
     # One test is about a kernel that rejects what glommio needs.
     it:glommio) CORELOG_RUNTIME=glommio it -- --skip falls_back_to_epoll;;
     smoke:scram | smoke:mtls) compat smoke "$2";;
-    cases:* | smoke:* | transactions:*) compat "$1" --full;;
+    cases:* | answers:* | smoke:* | transactions:*) compat "$1" --full;;
     cluster:upgrade)
       [ -n "${RELEASED_CORELOG_BIN:-}" ] || need_release
       need_mounts; compat cluster upgrade;;
@@ -270,6 +282,7 @@ long_part() {
     clients:rejections) compat rejections;;
     clients:*) count CLIENTS_RECORDS 100000 1000000; compat clients "$2" --full;;
     programs:* | cluster:*) compat "$1" "$2" --full;;
+    exchange:turns) compat exchange turns;;
     exchange:untouched) compat untouched;;
     exchange:groups) compat share-streams handover;;
     kafka-tests:tiered) compat kafka-tests own @tiered;;
@@ -288,6 +301,7 @@ long_part() {
       need etcd kube-apiserver
       local classpath
       classpath=$(tests/compat/peer/kafka classpath) && KAFKA_CLASSPATH=$classpath container "strimzi.test_$2";;
+    browser:all) browser_tests;;
     browser:scale) browser tests/console/scale.js;;
     prometheus:*) need prometheus; compat dashboards;;
     packages:debian)
@@ -305,6 +319,8 @@ long_part() {
       APPLIANCE_BIN=${BINARY%/*}/appliance CORELOG_BIN=$BINARY \
         cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
+    fuzz:lint) short_part fuzz && cargo clippy -q -p differential -p corelog --test codec -- -D warnings;;
+    fuzz:differential) cargo_test -p differential -p corelog --test codec;;
     fuzz:*) count FUZZ_SECONDS 300 1200; fuzz "$2";;
     bench:kafka) compat bench;;
     bench:agreement) compat bench --full;;

@@ -78,6 +78,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("sim", &["protocol", "security", "storage", "raft", "metadata", "broker", "history"]),
+    ("differential", &[]),
     ("history", &[]),
     ("races", &["protocol"]),
     ("skips", &[]),

@@ -1,5 +1,5 @@
-//! Tests that treat every message alike: Kafka's own encodings, captured traffic, random and hostile bytes,
-//! and a second implementation.
+//! Tests that treat every message alike: Kafka's own encodings, captured traffic, random and hostile bytes.
+//! `tests/differential` compares them with a second implementation.
 //!
 //! The messages come from `protocol::for_each_message`, and the crate `bodies` generates random bodies from
 //! `protocol/schema`. The golden bytes were written by Kafka.
@@ -12,7 +12,6 @@ mod framing;
 mod golden;
 mod hostile;
 mod hot;
-mod peer;
 mod random;
 
 use std::fs;

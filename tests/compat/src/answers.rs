@@ -64,7 +64,7 @@ fn with_settings<T>(list: &str, more: &[(&str, &str)], run: impl FnOnce(&[(&str,
 
 /// Compares the responses, or rewrites the tables with `record`. An argument selects a list by name, or
 /// requests by label prefix. Returns how many runs failed.
-pub fn run(words: &[&str]) -> u32 {
+pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("answers");
     let (named, words): (Vec<&str>, Vec<&str>) = words.iter().partition(|word| LISTS.contains(word));
     let lists = if named.is_empty() { LISTS.to_vec() } else { named };
@@ -91,10 +91,10 @@ pub fn run(words: &[&str]) -> u32 {
         }
         return report.close();
     }
-    let ways: &[(&str, &str)] = if words.is_empty() {
-        &[("1", "ring"), ("2", "epoll"), ("4", "epoll"), ("8", "ring")]
-    } else {
-        &[("1", "ring")]
+    let ways: &[(&str, &str)] = match (words.is_empty(), is_full) {
+        (true, true) => &[("1", "ring"), ("2", "epoll"), ("4", "epoll"), ("8", "ring")],
+        (true, false) => &[("1", "ring"), ("4", "epoll")],
+        (false, _) => &[("1", "ring")],
     };
     for (shards, backend) in ways {
         let settings = [("corelog.shards", *shards), ("corelog.runtime", *backend)];

@@ -17,10 +17,10 @@ const SETTINGS: [(&str, &str); 4] = [
     ("broker.heartbeat.interval.ms", "500"),
 ];
 
-/// Runs with clean shutdowns and with kill -9. Returns how many checks failed.
-pub fn run() -> u32 {
+/// Runs with kill -9, and if `is_full` also with clean shutdowns. Returns how many checks failed.
+pub fn run(is_full: bool) -> u32 {
     let mut report = Report::new("books");
-    for how in ["clean stop", "kill -9"] {
+    for how in ["kill -9"].into_iter().chain(is_full.then_some("clean stop")) {
         let is_clean = how == "clean stop";
         let mut node = Node::up("books", &SETTINGS);
         let mut books = open(&node);

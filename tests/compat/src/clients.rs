@@ -2,8 +2,8 @@
 //! number of shards, and after kill -9.
 //!
 //! By default each client runs every codec once with few records, spread over the four runtime
-//! configurations, plus one run with a kill. `--full` produces `CLIENTS_RECORDS` per language and codec with
-//! a kill in the middle, and 20,000 in every other combination.
+//! configurations, and two clients run with a kill. With `--full` all do; it also produces `CLIENTS_RECORDS`
+//! per language and codec with a kill in the middle, and 20,000 in every other combination.
 
 use crate::here;
 use crate::report::Report;
@@ -16,6 +16,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 /// Number of shards and backend.
 const RUNTIMES: [(&str, &str); 4] = [("1", "ring"), ("4", "epoll"), ("4", "ring"), ("1", "epoll")];
+/// The clients that meet a kill without `--full`: one with idempotence, and one without.
+const KILLED_BY_DEFAULT: [&str; 2] = ["java", "kafkajs"];
 
 struct Client {
     name: &'static str,
@@ -64,7 +66,9 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
                 let count = if is_full { 20_000 } else { 3_000 };
                 report.check(&title, || plain(&node, client, codec, count));
             }
-            if !is_full && at % RUNTIMES.len() == way {
+            let is_killed =
+                if is_full { is_selected("lz4") } else { KILLED_BY_DEFAULT.contains(&client.name) };
+            if is_killed && at % RUNTIMES.len() == way {
                 let title = format!("{} kill -9 {shards} shards {backend}", client.name);
                 report.check(&title, || killed(&mut node, client, "lz4", 100_000_000, 20_000, Some(7)));
             }

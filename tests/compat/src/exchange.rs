@@ -25,13 +25,13 @@ const DUMP_ERRORS: [&str; 8] = [
     "out of order",
 ];
 
-/// Runs with a clean shutdown and with kill -9. Returns how many checks failed.
-pub fn run() -> u32 {
+/// Runs with clean shutdowns, and if `is_full` also with kill -9. Returns how many checks failed.
+pub fn run(is_full: bool) -> u32 {
     let mut report = Report::new("exchange");
     if !report.check("programs are built", || clients::build(&["librdkafka", "java"])) {
         return report.close();
     }
-    for how in ["clean stop", "kill -9"] {
+    for how in ["clean stop"].into_iter().chain(is_full.then_some("kill -9")) {
         let mut node = Node::up("exchange", &[]);
         let time = now_ms();
         let is_clean = how == "clean stop";

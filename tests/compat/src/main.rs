@@ -11,7 +11,8 @@
 //!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
 //!                   `smoke mtls` over TLS
 //!   compat suites   public test suites of clients, the tests of `suites/`
-//!   compat exchange one directory used by Kafka and the binary in turn
+//!   compat exchange one directory used by Kafka and the binary in turn; `exchange turns` runs it and
+//!                   `books` with both clean stops and kills
 //!   compat books    the same with a ledger of every record, on either side killed in the middle of writing;
 //!                   part of `exchange`
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6;
@@ -89,7 +90,7 @@ fn main() -> ExitCode {
     let words: Vec<&str> = args.iter().map(String::as_str).filter(|a| *a != "--full").collect();
     let failed = match words.as_slice() {
         ["cases", only @ ..] => cases::run(only, is_full),
-        ["answers", only @ ..] => answers::run(only),
+        ["answers", only @ ..] => answers::run(only, is_full),
         ["clients", only @ ..] => clients::run(only, is_full),
         ["rejections", only @ ..] => rejections::run(only),
         ["consoles", only @ ..] => consoles::run(only),
@@ -98,8 +99,8 @@ fn main() -> ExitCode {
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
         ["exchange"] if is_full => {
-            exchange::run()
-                + books::run()
+            exchange::run(true)
+                + books::run(true)
                 + untouched::run()
                 + rounds::run(&[], is_full)
                 + rounds::past::run(&[])
@@ -109,10 +110,11 @@ fn main() -> ExitCode {
         ["share-streams", only @ ..] => share_streams::run(only),
         ["tiered", only @ ..] => tiered::run(only, is_full),
         ["untouched"] => untouched::run(),
-        ["exchange"] => exchange::run() + books::run() + tiered::run(&["handover"], false),
+        ["exchange"] => exchange::run(false) + books::run(false) + tiered::run(&["handover"], false),
+        ["exchange", "turns"] => exchange::run(true) + books::run(true),
         ["bench"] => bench::run(is_full),
         ["past", only @ ..] => rounds::past::run(only),
-        ["books"] => books::run(),
+        ["books"] => books::run(true),
         ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
         ["tools", only @ ..] => tools::run(only, is_full),

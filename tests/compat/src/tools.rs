@@ -22,7 +22,10 @@ enum Mode {
 }
 
 /// These scripts run only with `--full`, since each command starts a JVM.
-const LONG: [&str; 9] = [
+const LONG: [&str; 12] = [
+    "1-topics",
+    "2-configs",
+    "5-administration",
     "6-groups",
     "7-cluster",
     "8-partitions",

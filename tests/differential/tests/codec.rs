@@ -1,11 +1,13 @@
 //! Compares our codec with the crate `kafka-protocol`, for every message and version that both support.
 //! LeaderChangeMessage and VotersRecord are left out, because that crate rejects them in every version.
 
+#[expect(dead_code, reason = "the tests of `protocol` use the other fields")]
+#[path = "../../../protocol/tests/messages/entries.rs"]
+mod entries;
+
 use bodies::{Tables, random};
 use kafka_protocol::protocol::{Decodable, Encodable, Message};
 use protocol::Rng;
-
-use crate::{entries, hex};
 
 /// A message's codec in `kafka-protocol`.
 struct Peer {
@@ -52,7 +54,7 @@ fn encoding_matches_the_kafka_protocol_crate() {
                 let (rest, theirs) = (peer.round_trip)(&bytes, version);
                 let what = format!("{} v{version}", peer.name);
                 assert_eq!(rest, 0, "{what}");
-                assert_eq!(hex(&ours.expect(&what)), hex(&theirs), "{what}");
+                assert_eq!(ours.expect(&what), theirs, "{what}");
             }
         }
     }
