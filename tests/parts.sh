@@ -5,11 +5,11 @@
 . tests/tools.sh
 
 # In the order in which they start. The slowest of those that need the binary come first.
-DEFAULT="build fmt lint test clippy cases smoke browser exchange it answers clients cluster tools transactions programs
+DEFAULT="build fmt lint test clippy fuzz cases smoke browser exchange it answers clients cluster tools transactions programs
   secured mechanisms consoles container budgets packages deny sim"
-# The default tier has the first two in `it` and `sim`. The third is also the long part `fuzz:lint`.
-NOT_DEFAULT="startup seeds fuzz"
-QUICK="fmt lint test clippy startup seeds"
+# The default tier has all of these in `it` and `sim`.
+QUICK_ONLY="startup seeds"
+QUICK="fmt lint test clippy $QUICK_ONLY"
 CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
@@ -53,7 +53,7 @@ long_parts() {
     prometheus:all quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
-    fuzz:{lint,differential,jaas,sasl,jks,subject,path,rules}
+    fuzz:{differential,jaas,sasl,jks,subject,path,rules}
 }
 
 # lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
@@ -174,7 +174,7 @@ short_part() {
     fmt) cargo fmt --all --check;;
     lint) need shellcheck python3 node npm; tests/lint;;
     deny) need cargo-deny; cargo-deny --workspace --locked check licenses bans sources;;
-    clippy) cargo clippy -q --workspace --exclude differential --all-targets --keep-going -- -D warnings;;
+    clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
     test)
       want weed
       # Selected with the others, loom would change the features of shared dependencies, and so rebuild the workspace.
@@ -319,7 +319,6 @@ long_part() {
       APPLIANCE_BIN=${BINARY%/*}/appliance CORELOG_BIN=$BINARY \
         cargo_test -p appliance -p corelog --test qemu -- --nocapture --test-threads 1 "$@";;
     memory:remote-index) REMOTE_SEGMENTS=1000000 cargo_test -p storage -p corelog --test remote_memory -- --nocapture;;
-    fuzz:lint) short_part fuzz && cargo clippy -q -p differential -p corelog --test codec -- -D warnings;;
     fuzz:differential) cargo_test -p differential -p corelog --test codec;;
     fuzz:*) count FUZZ_SECONDS 300 1200; fuzz "$2";;
     bench:kafka) compat bench;;
