@@ -1,5 +1,5 @@
-//! A blocking HTTP/1.1 client, with or without TLS, for identity providers and the Kubernetes API. It must
-//! not run on a shard.
+//! A blocking HTTP/1.1 client, with or without TLS, for identity providers, the Kubernetes API and the
+//! web console. It must not run on a shard.
 //!
 //! Each request has a connection of its own. Redirects are not followed, and no proxy is used.
 //!
@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use ureq_proto::BodyMode;
 use ureq_proto::client::state::RecvResponse;
 use ureq_proto::client::{Call, RecvResponseResult, SendRequestResult};
-use ureq_proto::http::header::RETRY_AFTER;
+use ureq_proto::http::header::{RETRY_AFTER, SET_COOKIE};
 use ureq_proto::http::{Method, Request, Uri};
 
 use crate::{Context, Session, Settings};
@@ -41,6 +41,8 @@ pub struct Response {
     pub body: Vec<u8>,
     /// `Retry-After`, if it is a number of seconds.
     pub retry_after: Option<Duration>,
+    /// `NAME=VALUE` of the first `Set-Cookie`.
+    pub cookie: Option<String>,
 }
 
 /// A request without a complete response.
@@ -70,14 +72,24 @@ impl Client {
 
     /// [`Self::get`] for a caller that retries.
     pub fn try_get(&self, url: &str, headers: &[(&str, &str)]) -> Result<Response, Failure> {
-        self.request(url, headers, None)
+        self.request(Method::GET, url, headers, None)
     }
 
     pub fn post(&self, url: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Response, String> {
-        self.request(url, headers, Some(body)).map_err(|failure| failure.message)
+        self.request(Method::POST, url, headers, Some(body)).map_err(|failure| failure.message)
     }
 
-    fn request(&self, url: &str, headers: &[(&str, &str)], body: Option<&[u8]>) -> Result<Response, Failure> {
+    pub fn delete(&self, url: &str, headers: &[(&str, &str)]) -> Result<Response, String> {
+        self.request(Method::DELETE, url, headers, None).map_err(|failure| failure.message)
+    }
+
+    fn request(
+        &self,
+        method: Method,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: Option<&[u8]>,
+    ) -> Result<Response, Failure> {
         let invalid = |message: &str| Failure { message: message.into(), is_transient: false };
         let uri: Uri = url.parse().map_err(|_| invalid("the URL is malformed"))?;
         let (host, has_tls) = match (uri.host(), uri.scheme_str()) {
@@ -86,7 +98,7 @@ impl Client {
         };
         let port = port(&uri, has_tls).map_err(invalid)?;
         let exchange = || {
-            let (request, call) = encode(&uri, headers, body)?;
+            let (request, call) = encode(method, &uri, headers, body)?;
             let mut stream = self.connect(host, port, has_tls)?;
             stream.send(&request)?;
             self.receive(call, &mut stream)
@@ -143,7 +155,9 @@ impl Client {
             }
         }
         let seconds = head.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
-        Ok(Response { status: head.status().as_u16(), body, retry_after: seconds.map(Duration::from_secs) })
+        let cookie = head.headers().get(SET_COOKIE).and_then(|value| value.to_str().ok()?.split(';').next());
+        let (retry_after, cookie) = (seconds.map(Duration::from_secs), cookie.map(str::to_owned));
+        Ok(Response { status: head.status().as_u16(), body, retry_after, cookie })
     }
 }
 
@@ -160,17 +174,18 @@ fn port(uri: &Uri, has_tls: bool) -> Result<u16, &'static str> {
 
 /// The request's bytes, and the parser of its response.
 fn encode(
+    method: Method,
     uri: &Uri,
     headers: &[(&str, &str)],
     body: Option<&[u8]>,
 ) -> Outcome<(Vec<u8>, Call<RecvResponse>)> {
     const UNENCODABLE: &str = "the request cannot be encoded";
-    let mut request = Request::builder().uri(uri).header("connection", "close");
+    let mut request = Request::builder().method(method).uri(uri).header("connection", "close");
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
     if let Some(body) = body {
-        request = request.method(Method::POST).header("content-length", body.len());
+        request = request.header("content-length", body.len());
     }
     let mut call = Call::new(request.body(())?)?.proceed();
     let (mut bytes, mut buffer) = (Vec::new(), vec![0; UNPARSED_SIZE_MAX]);

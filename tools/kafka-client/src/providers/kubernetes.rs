@@ -178,7 +178,12 @@ mod tests {
     #[test]
     fn only_transient_failures_are_retried_and_only_while_time_is_left() {
         let response = |status, seconds: Option<u64>| {
-            Ok(Response { status, body: Vec::new(), retry_after: seconds.map(Duration::from_secs) })
+            Ok(Response {
+                status,
+                body: Vec::new(),
+                retry_after: seconds.map(Duration::from_secs),
+                cookie: None,
+            })
         };
         let failure = |is_transient| Err(Failure { message: String::new(), is_transient });
         for (result, delay_ms) in [
