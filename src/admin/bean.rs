@@ -47,6 +47,8 @@ impl<'a> Pattern<'a> {
     /// Whether some beans of a metric may match. A `*` in the table stands for any value.
     pub fn may_match(&self, metric: &Metric) -> bool {
         let (domain, keys) = parts_of(metric.bean);
+        let is_named = |key: &str| self.keys.iter().any(|(named, _)| *named == key);
+        let keys = keys.filter(|(key, value)| *value != "*" || !metric.omits_empty_keys() || is_named(key));
         self.matches_by(domain, &keys.collect::<Vec<_>>(), |globs, value| {
             value == "*" || is_like(globs, value)
         })

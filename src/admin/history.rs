@@ -3,7 +3,7 @@
 //! Views are taken only on request, so an unmonitored node does no work here. Without an earlier view, the
 //! baseline is the node's start.
 //!
-//! Bounds: one view a minute for 15 minutes, without partitions and client telemetry.
+//! Bounds: one view a minute for 15 minutes, without partitions, quotas and client telemetry.
 
 use crate::admin::metric::{Metric, Value};
 use crate::admin::view::View;
@@ -45,7 +45,7 @@ impl History {
         if self.views.back().is_some_and(|last| view.at.duration_since(last.at) < SPACING) {
             return;
         }
-        (view.partitions, view.clients, view.lag) = Default::default();
+        (view.partitions, view.clients, view.quotas, view.lag) = Default::default();
         if self.views.len() == VIEWS_MAX {
             self.views.pop_front();
         }
@@ -138,6 +138,8 @@ mod tests {
             shard: None,
             quorum: None,
             watchdog: None,
+            latency: Default::default(),
+            slow_request_ms: 100,
         };
         let (traffic, loop_) = (Vec::new(), shards::Snapshot::default());
         View {
@@ -169,6 +171,7 @@ mod tests {
             offsets_count: 0,
             lag: Arc::default(),
             clients: Vec::new(),
+            quotas: Vec::new(),
             image,
             process: Process::read(),
             drops: Vec::new(),

@@ -408,6 +408,7 @@ fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Bean
             let mut stars_left = stars.iter().copied();
             let keys: Vec<(&str, &str)> = keys
                 .map(|(key, value)| (key, if value == "*" { stars_left.next().unwrap_or("") } else { value }))
+                .filter(|(_, value)| !value.is_empty() || !metric.omits_empty_keys())
                 .collect();
             if !pattern.matches(domain, &keys) {
                 return;

@@ -83,7 +83,8 @@ pub const MICROSECONDS: f64 = 0.001;
 /// Converts the shards' time unit to milliseconds.
 pub const CORE_TIME: f64 = TIME_NS as f64 / 1e6;
 
-const PLAIN: Parts = Parts { topics: false, partitions: false, groups: false, clients: false, lag: false };
+const PLAIN: Parts =
+    Parts { topics: false, partitions: false, groups: false, clients: false, lag: false, quotas: false };
 
 impl Metric {
     const fn new(bean: &'static str, attribute: &'static str, kind: Kind, fill: Fill) -> Self {
@@ -124,6 +125,17 @@ impl Metric {
     pub const fn of_lag(mut self) -> Self {
         self.parts.lag = true;
         self
+    }
+
+    /// Needs the use of client quotas.
+    pub const fn of_quotas(mut self) -> Self {
+        self.parts.quotas = true;
+        self
+    }
+
+    /// Whether a bean lacks the keys whose values are empty, as Kafka's beans of quotas do.
+    pub fn omits_empty_keys(&self) -> bool {
+        self.parts.quotas
     }
 
     /// Sets the help text from a doc comment.

@@ -18,6 +18,7 @@ The admin listener and the metrics listener serve these metrics at `/metrics` fo
   each value of a key, and becomes a Prometheus label.
 - A meter is a Prometheus counter. Its MBean has `Count`, `MeanRate`, `OneMinuteRate`, `FiveMinuteRate` and `FifteenMinuteRate`.
 - A summary has a `quantile` label and the series `NAME_count` and `NAME_count_total`. Quantiles cover the scrapes of the last five minutes.
+- The MBean of a quota has the keys `user` and `client-id` only if the quota is for them. Its other label is empty.
 - Only nodes with the controller role report the `kafka.controller` domain.
 - A *core* is an event loop thread: the shards, numbered from 0, and then the quorum thread.
 ";

@@ -6,6 +6,7 @@
 //! Each row's doc comment is its `# HELP` text and its description in `docs/reference/metrics.md`. Where rows
 //! share a Prometheus name, the first row's text must fit them all.
 
+mod latency;
 mod remote_store;
 mod services;
 mod values;
@@ -16,12 +17,13 @@ use crate::admin::metric::{
 };
 use crate::settings::KAFKA_VERSION;
 use shards::metrics::Histogram;
+use shards::report::Stage;
 use std::sync::LazyLock;
 use values::{
     all, authentications, authorizer, calls, camel_case, checks, cores, count, delayed, each, errors, groups,
     idle, is_at_min_isr, is_under_min_isr, is_under_replicated, leader, mean_load, most, of_shards, one,
     one_level, partitions, quorum, quorum_idle, raft_rate, rebalance_rate, requests, states, sum, throttled,
-    throttles, times, traffic, uncleanable, zeros,
+    times, traffic, uncleanable,
 };
 
 /// The JMX exporter's current and former name for this metric.
@@ -41,7 +43,7 @@ macro_rules! table {
 use table;
 
 pub static TABLE: LazyLock<Vec<Metric>> =
-    LazyLock::new(|| [ROWS, remote_store::ROWS, services::ROWS].concat());
+    LazyLock::new(|| [ROWS, latency::ROWS, remote_store::ROWS, services::ROWS].concat());
 
 static ROWS: &[Metric] = table! {
     // Produce and fetch traffic, in total and by topic.
@@ -95,30 +97,31 @@ static ROWS: &[Metric] = table! {
     meter("kafka.server:type=BrokerTopicMetrics,name=NoKeyCompactedTopicRecordsPerSec", "requests", |v, out| one(out, sum(v, |core| core.report.faults.missing_keys)));
     /// Always 0: a batch with a wrong magic byte is rejected without being counted here.
     meter("kafka.server:type=BrokerTopicMetrics,name=InvalidMagicNumberRecordsPerSec", "requests", |_, out| one(out, 0_u64));
-    // Requests. The clock is read once per turn, so a request that completes within its turn takes 0 ms.
+    // Requests.
     /// Requests received, by API and version.
     meter("kafka.network:type=RequestMetrics,name=RequestsPerSec,request=*,version=*", "requests", requests);
     /// Error codes in responses, by API. NONE counts successes.
     meter("kafka.network:type=RequestMetrics,name=ErrorsPerSec,request=*,error=*", "requests", errors);
-    /// Milliseconds from reading a request to queueing its response; 0 if both happen in one event loop turn.
+    /// Milliseconds from when a request could be read until its response was sent: the sum of its six other times.
     histogram("kafka.network:type=RequestMetrics,name=TotalTimeMs,request=*", |v, out| times(v, out, |api| api.times.clone(), CORE_TIME));
-    /// Milliseconds that a request waited, such as for replication or new records. Equals the total time.
-    histogram("kafka.network:type=RequestMetrics,name=RemoteTimeMs,request=*", |v, out| times(v, out, |api| api.times.clone(), CORE_TIME));
-    /// Always 0: processing time within one event loop turn is not measured.
-    histogram("kafka.network:type=RequestMetrics,name=LocalTimeMs,request=*", |v, out| times(v, out, zeros, 1.0));
-    /// Always 0: a shard handles the requests that it reads, without a request queue.
-    histogram("kafka.network:type=RequestMetrics,name=RequestQueueTimeMs,request=*", |v, out| times(v, out, zeros, 1.0));
-    /// Always 0: there is no response queue.
-    histogram("kafka.network:type=RequestMetrics,name=ResponseQueueTimeMs,request=*", |v, out| times(v, out, zeros, 1.0));
-    /// Always 0: the time to send a response is not measured.
-    histogram("kafka.network:type=RequestMetrics,name=ResponseSendTimeMs,request=*", |v, out| times(v, out, zeros, 1.0));
+    /// Milliseconds that a request waited for followers, records, a coordinator, the controller or remote
+    /// storage.
+    histogram("kafka.network:type=RequestMetrics,name=RemoteTimeMs,request=*", |v, out| times(v, out, |api| api.stage(Stage::Remote), CORE_TIME));
+    /// Milliseconds that shards worked on a request or waited for a disk.
+    histogram("kafka.network:type=RequestMetrics,name=LocalTimeMs,request=*", |v, out| times(v, out, |api| api.stage(Stage::Local), CORE_TIME));
+    /// Milliseconds that a request waited in its socket, and behind earlier requests of its connection.
+    histogram("kafka.network:type=RequestMetrics,name=RequestQueueTimeMs,request=*", |v, out| times(v, out, |api| api.stage(Stage::Queue), CORE_TIME));
+    /// Milliseconds that a response waited behind earlier responses, and for the end of its turn.
+    histogram("kafka.network:type=RequestMetrics,name=ResponseQueueTimeMs,request=*", |v, out| times(v, out, |api| api.stage(Stage::ResponseQueue), CORE_TIME));
+    /// Milliseconds until the socket had taken the last byte of a response.
+    histogram("kafka.network:type=RequestMetrics,name=ResponseSendTimeMs,request=*", |v, out| times(v, out, |api| api.stage(Stage::Send), CORE_TIME));
     /// Milliseconds for which a quota throttled the client of a request.
-    histogram("kafka.network:type=RequestMetrics,name=ThrottleTimeMs,request=*", |v, out| times(v, out, throttles, 1.0));
+    histogram("kafka.network:type=RequestMetrics,name=ThrottleTimeMs,request=*", |v, out| times(v, out, |api| api.stage(Stage::Throttle), CORE_TIME));
     /// Size of requests in bytes.
     histogram("kafka.network:type=RequestMetrics,name=RequestBytes,request=*", |v, out| times(v, out, |api| api.sizes.clone(), 1.0));
     /// Messages that wait for space in a channel between shards.
     gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.channel_backlog)));
-    /// Always 0: there is no response queue.
+    /// Always 0: responses wait only on their connections.
     gauge("kafka.network:type=RequestChannel,name=ResponseQueueSize", |_, out| one(out, 0_u64));
     /// Produce, Fetch and ShareFetch requests that await their response, and partitions of Fetch and
     /// ListOffsets that wait for remote storage.

@@ -10,7 +10,9 @@ use crate::log;
 use crate::settings::{Settings, wall_clock};
 use metadata::image::Image;
 use shards::metrics::{ApiCounts, TopicCounts};
-use shards::report::{ClientReport, CoreReport, GroupCount, PartitionReport, Report, ReportRequest};
+use shards::report::{
+    ClientReport, CoreReport, GroupCount, PartitionReport, QuotaReport, Report, ReportRequest,
+};
 use shards::{Observation, Observer, Snapshot, Traffic};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,10 +80,12 @@ pub struct Parts {
     pub groups: bool,
     pub clients: bool,
     pub lag: bool,
+    pub quotas: bool,
 }
 
 impl Parts {
-    pub const ALL: Parts = Parts { topics: true, partitions: true, groups: true, clients: true, lag: true };
+    pub const ALL: Parts =
+        Parts { topics: true, partitions: true, groups: true, clients: true, lag: true, quotas: true };
 
     pub fn and(self, other: Parts) -> Parts {
         Parts {
@@ -90,6 +94,7 @@ impl Parts {
             groups: self.groups || other.groups,
             clients: self.clients || other.clients,
             lag: self.lag || other.lag,
+            quotas: self.quotas || other.quotas,
         }
     }
 }
@@ -139,6 +144,7 @@ pub struct View {
     pub lag: Arc<Lags>,
     /// Client telemetry (KIP-714).
     pub clients: Vec<ClientReport>,
+    pub quotas: Vec<QuotaReport>,
     pub image: Arc<Image>,
     /// Listener names, by index.
     pub listeners: Vec<String>,
@@ -227,6 +233,7 @@ impl View {
             offsets_count: 0,
             lag: Arc::default(),
             clients: Vec::new(),
+            quotas: Vec::new(),
             image,
             process,
             drops,
@@ -246,6 +253,14 @@ impl View {
         if parts.groups {
             view.walk(observer, shards.clone().map(|core| (core, ReportRequest::Groups(None))).collect())
                 .await?;
+        }
+        if parts.quotas {
+            // The meters are the node's, so one shard has them all.
+            view.walk(
+                observer,
+                shards.clone().take(1).map(|core| (core, ReportRequest::Quotas(0))).collect(),
+            )
+            .await?;
         }
         if parts.clients {
             view.walk(observer, shards.map(|core| (core, ReportRequest::Clients(None))).collect()).await?;
@@ -282,7 +297,7 @@ impl View {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
             Report::Positions { .. } | Report::Brokers(_) => None,
-            Report::SlowRequests(_) | Report::Connections { .. } | Report::Quotas { .. } => None,
+            Report::SlowRequests(_) | Report::Connections { .. } => None,
             Report::Topics { rows, next } => {
                 for (name, counts) in rows {
                     self.all_topics.add(&counts);
@@ -307,6 +322,10 @@ impl View {
                     }
                 }
                 next.is_some().then_some(ReportRequest::Groups(next))
+            }
+            Report::Quotas { rows, next } => {
+                self.quotas.extend(rows);
+                next.map(ReportRequest::Quotas)
             }
             Report::Clients { rows, next } => {
                 self.clients.extend(rows);

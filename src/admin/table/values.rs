@@ -210,24 +210,10 @@ pub fn times(view: &View, out: &mut Out<'_>, of: fn(&ApiCounts) -> Histogram, un
     apis(view, |name, api| out(&[name], Value::Histogram(&of(api), unit)));
 }
 
-pub fn zeros(api: &ApiCounts) -> Histogram {
-    let mut zeros = Histogram::default();
-    zeros.record_zeros(api.times.count());
-    zeros
-}
-
-pub fn throttles(api: &ApiCounts) -> Histogram {
-    let mut all = api.throttles.clone();
-    all.record_zeros(api.times.count().saturating_sub(all.count()));
-    all
-}
-
 /// Pending requests, the equivalent of Kafka's purgatories.
 pub fn delayed(view: &View, out: &mut Out<'_>) {
     for name in ["Fetch", "Produce", "ShareFetch"] {
-        let api = view.apis.get(name);
-        let waiting = |api: &ApiCounts| api.requests.iter().sum::<u64>().saturating_sub(api.times.count());
-        out(&[name], api.map_or(0, waiting).into());
+        out(&[name], view.apis.get(name).map_or(0, ApiCounts::pending).into());
     }
     out(&["RemoteFetch"], of_shards(view, |shard| shard.remote_reads.pending_fetches).into());
     out(&["RemoteListOffsets"], of_shards(view, |shard| shard.remote_reads.pending_searches).into());
