@@ -66,6 +66,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Core {{ $labels.core }} of {{ $labels.instance }} is over 90 % busy"}
+      - alert: SlowRequests
+        expr: sum by (instance, cause) (increase(corelog_slow_requests_total{cause!~"quota|client"}[10m])) > 10
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} keeps having slow requests with the cause {{ $labels.cause }}"}
       - alert: FileDescriptorsLow
         expr: process_open_fds{job="kafka"} / process_max_fds > 0.8
         for: 5m

@@ -75,6 +75,9 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("A request body", "src/admin/server.rs", "BODY_SIZE_MAX"),
         ("Jolokia requests in one body", "src/admin/jolokia.rs", "REQUESTS_MAX"),
         ("An MBean name or pattern", "src/admin/jolokia.rs", "BEAN_SIZE_MAX"),
+        ("Slow requests kept of each of the last 15 minutes", "src/admin/console/day.rs", "RECENT_REQUESTS_COUNT_MAX"),
+        ("Slow requests kept of each earlier minute, for a day", "src/admin/console/day.rs", "REQUESTS_COUNT_MAX"),
+        ("Clients that a node lists, loudest first", "src/admin/console/clients.rs", "CLIENTS_COUNT_MAX"),
         ("Telemetry series of one client", "shards/broker/src/messages/series.rs", "SERIES_MAX"),
     ]),
 ];

@@ -7,7 +7,7 @@ import { Tab, eventually, launch } from "./support/browser.js";
 import { Cluster } from "./support/cluster.js";
 
 const PAGES = [
-  "overview", "cores", "topics", "topics?sort=size", "topics/wide", "topics/wide/partitions", "topics/wide/configs", "topics/topic-0/groups",
+  "overview", "cores", "slow-requests", "clients", "topics", "topics?sort=size", "topics/wide", "topics/wide/partitions", "topics/wide/configs", "topics/topic-0/groups",
   "groups", "groups?sort=lag", "groups/wide-reader", "groups/wide-reader/rebalances", "groups/wide-queue", "groups/wide-queue/deliveries",
   "groups/wide-queue/configs", "transactions", "access", "brokers", "brokers/2", "brokers/2?sort=size", "brokers/2/load", "brokers/2/reassignments",
   "brokers/2/configs", "overview?node=2", "cores?node=2", "topics/__consumer_offsets",

@@ -73,7 +73,7 @@ test("a link to a page that the ACLs deny shows a message, and the brokers rejec
   await tab.signIn("alice", "wrong");
   await tab.page.getByRole("alert").waitFor();
   await tab.signIn("alice", "alice-secret");
-  for (const address of ["topics/private", "cores", "access"]) {
+  for (const address of ["topics/private", "cores", "slow-requests", "clients", "access"]) {
     await tab.go(address);
     await tab.settled();
     await tab.see("Not authorized.");

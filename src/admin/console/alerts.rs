@@ -1,5 +1,6 @@
 //! Evaluates the alerts of `deploy/monitoring/alerts.yaml` that need this node's metrics, because Kafka's
-//! admin APIs do not expose them. A problem is shown at once, without the alert's `for`.
+//! admin APIs do not expose them. A problem is shown at once, without the alert's `for`. `slow.rs` has the
+//! alert on slow requests.
 //!
 //! Samples are taken only while a console is open. A counter that may have risen before the alert's window
 //! causes only a warning, which states the period that it covers.
@@ -316,6 +317,7 @@ fn span(seconds: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::slow;
     use super::*;
 
     /// The alerts that the console derives from Kafka's admin APIs, with the kind of their problem.
@@ -345,6 +347,11 @@ mod tests {
                 );
                 continue;
             }
+            if *name == "SlowRequests" {
+                let condition = format!("[{}m])) > {}\n", slow::WINDOW_MINUTES, slow::PROBLEM_COUNT);
+                assert!(text.contains(&condition) && text.contains("severity: warning"), "{text}");
+                continue;
+            }
             let rule = RULES.iter().find(|rule| rule.kind.replace('_', "") == name.to_lowercase());
             let rule = rule.unwrap_or_else(|| panic!("add the alert {name} to RULES"));
             let parts = match rule.condition {
@@ -363,7 +370,7 @@ mod tests {
                 assert!(text.contains(metric) && METRICS.iter().any(|(name, _)| name == metric), "{metric}");
             }
         }
-        assert_eq!(alerts.len(), RULES.len() + OF_THE_CLUSTER.len());
+        assert_eq!(alerts.len(), RULES.len() + OF_THE_CLUSTER.len() + 1);
     }
 
     #[test]

@@ -1,19 +1,22 @@
 //! The console's routes under `node/`, which report this node's own metrics.
 //! `tools/console/web/types/node.d.ts` defines the responses.
 //!
-//! Invariant: a topic or group is shown only to a user who is authorized to describe it.
+//! Invariant: a topic, group or client is shown only to a user who is authorized to describe it.
 
-use super::alerts::{Alerts, Sample};
+use super::alerts::{self, Alerts};
+use super::clients::{self, Connections};
 use super::query::{Query, no_route};
-use super::readings::{self, Counters, Interval, Replica, Replicas, ShardCounters, image, round, silent};
+use super::readings::{self, Counters, Interval, Replica, Replicas, image, silent};
+use super::sample::{Latency, Sample};
+use super::{day, slow};
 use crate::admin::Lifecycle;
 use crate::admin::lag::history::Recorder;
 use crate::admin::view::{Facts, Parts, State, View};
 use crate::services::balancer;
+use crate::settings::wall_clock;
 use console::call::{Call, Failure};
 use serde_json::{Map, Value, json};
 use shards::Observer;
-use shards::metrics::{Histogram, TIME_NS};
 use shards::report::{GroupEvent, Report, ReportRequest};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
@@ -33,7 +36,10 @@ pub struct Figures {
     facts: Arc<Facts>,
     lifecycle: Lifecycle,
     lag: Recorder,
+    day: Arc<day::Recorder>,
     readings: Mutex<Readings>,
+    /// Apart from the other readings, which would otherwise wait for its first interval.
+    connections: Mutex<Option<Interval<Connections>>>,
     /// The alert state. It is kept when the readings are freed, so that the next console visit does not
     /// report the same events again.
     problems: Mutex<Problems>,
@@ -56,7 +62,17 @@ struct Readings {
 impl Figures {
     pub fn new(observer: Observer, facts: Arc<Facts>, lifecycle: Lifecycle, lag_interval: Duration) -> Self {
         let lag = Recorder::new(lag_interval);
-        Self { observer, facts, lifecycle, lag, readings: Mutex::default(), problems: Mutex::default() }
+        let day = day::Recorder::start(observer.clone(), lifecycle.clone());
+        Self {
+            observer,
+            facts,
+            lifecycle,
+            lag,
+            day,
+            readings: Mutex::default(),
+            connections: Mutex::default(),
+            problems: Mutex::default(),
+        }
     }
 
     /// It may block.
@@ -64,7 +80,10 @@ impl Figures {
         self.maybe_start_lag_history();
         match query.route() {
             "overview" => self.overview(&query.call),
-            "problems" => Ok(json!({"problems": self.problems()?})),
+            "problems" => Ok(json!({"problems": self.problems(query)?})),
+            "history" => self.history(&query.call),
+            "slow-requests" => slow::list(&self.day, query, self.facts.node_id, wall_clock().0),
+            "clients" => self.clients(query),
             "cores" => self.cores(query),
             "topics" => self.topics(query),
             "rebalances" => self.rebalances(query),
@@ -80,7 +99,28 @@ impl Figures {
         }
     }
 
-    pub fn problems(&self) -> Result<Vec<Value>, Failure> {
+    pub fn problems(&self, query: &Query) -> Result<Vec<Value>, Failure> {
+        let (mut problems, now_ms) = (self.alerts()?, wall_clock().0);
+        let since_ms = now_ms - slow::WINDOW_MINUTES * 60_000;
+        let p99 = |(time, it): &(i64, Value)| it["produce"]["p99"].as_f64().filter(|_| *time > since_ms);
+        let p99_ms = self.readings().samples.iter().filter_map(p99).fold(0.0, f64::max);
+        problems.extend(slow::problems(
+            &self.day.slow(since_ms, now_ms),
+            p99_ms,
+            query,
+            self.facts.node_id,
+            now_ms,
+        ));
+        Ok(problems)
+    }
+
+    pub fn release(&self) {
+        *self.readings() = Readings::default();
+        *self.connections.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+
+    /// The problems that are the same for every viewer.
+    fn alerts(&self) -> Result<Vec<Value>, Failure> {
         let Problems { alerts, last } = &mut *self.problems.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(at, _)| at.elapsed() > PROBLEMS_AGE_MAX);
         let (_, problems) = last.get_or_insert_with(|| {
@@ -88,13 +128,23 @@ impl Figures {
             let view = View::take(&self.observer, &self.facts, self.lifecycle.state(), parts, None);
             // This is a blocking thread of the admin server's runtime.
             let view = tokio::runtime::Handle::current().block_on(view).map_err(|core| silent(core.0));
-            (Instant::now(), view.map(|view| alerts.problems(self.facts.node_id, Sample::of(&view))))
+            (Instant::now(), view.map(|view| alerts.problems(self.facts.node_id, alerts::Sample::of(&view))))
         });
         problems.clone()
     }
 
-    pub fn release(&self) {
-        *self.readings() = Readings::default();
+    fn history(&self, call: &Call) -> Result<Value, Failure> {
+        let since_ms = call.parsed::<u32>("seconds")?.map(|it| wall_clock().0 - 1000 * i64::from(it));
+        let mut reply = json!({"nodeId": self.facts.node_id});
+        reply["samples"] = self.day.samples(since_ms.unwrap_or(i64::MIN));
+        Ok(reply)
+    }
+
+    fn clients(&self, query: &Query) -> Result<Value, Failure> {
+        let slot = &mut *self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let interval =
+            Interval::refresh_over(slot, clients::FIRST_INTERVAL, || Connections::read(&self.observer))?;
+        Ok(clients::list(interval, query, self.facts.node_id))
     }
 
     fn lag(&self, query: &Query) -> Value {
@@ -147,7 +197,7 @@ impl Figures {
         let Readings { counters, replicas, samples } = &mut *self.readings();
         let counters = self.sample(counters, samples)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
-        let shards = shards_of(counters).enumerate().map(|(id, (before, after))| {
+        let shards = counters.shards().enumerate().map(|(id, (before, after))| {
             let own = || replicas.after.0.iter().filter(|replica| replica.shard == id);
             json!({
                 "id": id,
@@ -158,7 +208,7 @@ impl Figures {
                 "received": counters.per_second(after.received_bytes.saturating_sub(before.received_bytes)),
                 "sent": counters.per_second(after.sent_bytes.saturating_sub(before.sent_bytes)),
                 "requests": counters.per_second(after.requests.saturating_sub(before.requests)),
-                "produce": latency(&after.produce_times.since(&before.produce_times)),
+                "produce": Latency::of(&after.produce_times.since(&before.produce_times)).to_json(),
             })
         });
         let is_shown =
@@ -246,7 +296,9 @@ impl Figures {
         if samples.back().is_none_or(|(time, _)| *time != interval.time_ms) {
             samples.retain(|(time, _)| *time > interval.time_ms - HISTORY_MS);
             samples.drain(..(samples.len() + 1).saturating_sub(SAMPLES_COUNT_MAX));
-            samples.push_back((interval.time_ms, sample(interval)));
+            let mut sample = Sample::of(interval).to_json();
+            sample["shardLoads"] = interval.shard_loads().into();
+            samples.push_back((interval.time_ms, sample));
         }
         Ok(interval)
     }
@@ -254,36 +306,6 @@ impl Figures {
     fn readings(&self) -> MutexGuard<'_, Readings> {
         self.readings.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn shards_of(interval: &Interval<Counters>) -> impl Iterator<Item = (&ShardCounters, &ShardCounters)> {
-    interval.before.shards.iter().zip(&interval.after.shards)
-}
-
-fn sample(interval: &Interval<Counters>) -> Value {
-    let (mut produces, mut fetches) = (Histogram::default(), Histogram::default());
-    for (before, after) in shards_of(interval) {
-        produces.add(&after.produce_times.since(&before.produce_times));
-        fetches.add(&after.fetch_times.since(&before.fetch_times));
-    }
-    let new = interval.after.total().since(interval.before.total());
-    json!({
-        "time": interval.time_ms,
-        "intervalMs": interval.length.as_millis() as u64,
-        "bytesIn": interval.per_second(new.bytes_in),
-        "bytesOut": interval.per_second(new.bytes_out),
-        "recordsIn": interval.per_second(new.records_in),
-        "produces": interval.per_second(produces.count()),
-        "fetches": interval.per_second(fetches.count()),
-        "produce": latency(&produces),
-        "fetch": latency(&fetches),
-        "shardLoads": shards_of(interval).map(|(before, after)| interval.load(before.busy, after.busy)).collect::<Value>(),
-    })
-}
-
-fn latency(times: &Histogram) -> Value {
-    let ms = |part| (times.count() > 0).then(|| round(times.quantile(part) * TIME_NS as f64 / 1e6, 3));
-    json!({"p50": ms(0.5), "p99": ms(0.99), "p999": ms(0.999)})
 }
 
 fn partition(interval: &Interval<Replicas>, replica: &Replica) -> Value {

@@ -4,16 +4,20 @@
 //! Invariants:
 //! - the admin thread never waits for the console, and half of its connections stay free for probes and
 //!   scrapers;
-//! - while no console is open, only the lag history has a thread and takes samples.
+//! - while no console is open, only the histories of the day and of the lag have a thread and take samples.
 
 mod alerts;
 mod certificate;
+mod clients;
 pub mod config;
+mod day;
 mod figures;
 mod nodes;
 mod peers;
 mod query;
 mod readings;
+mod sample;
+mod slow;
 
 use crate::admin::Lifecycle;
 use crate::admin::view::Facts;

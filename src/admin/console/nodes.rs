@@ -39,7 +39,7 @@ impl console::Node for Nodes {
 
     fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<NodeProblems>, Failure> {
         let query = Query::authorize(&call_of("problems"), permissions, &self.observer)?;
-        let mut nodes = vec![(self.own_id, self.own.problems())];
+        let mut nodes = vec![(self.own_id, self.own.problems(&query))];
         if let Some(peers) = &self.peers {
             let body = query.to_json().to_string().into();
             for (id, outcome) in peers.ids().filter_map(|id| Some((id, peers.get(id, &body)?))) {

@@ -10,14 +10,17 @@ use serde_json::{Value, json};
 use shards::Observer;
 use std::collections::BTreeSet;
 
-/// The query parameters that a peer gets.
-const PARAMS: [&str; 5] = ["since", "seconds", "limit", "shard", "topic"];
+/// The query parameters that a peer gets. A new `nonce` bypasses the cache of the peers' responses.
+const PARAMS: [&str; 8] = ["since", "until", "seconds", "limit", "shard", "topic", "cause", "nonce"];
 
 pub struct Query {
     pub call: Call,
     /// The topics that the viewer may describe; `None` on a cluster without ACLs.
     topics: Option<BTreeSet<String>>,
     pub shows_sizes: bool,
+    pub shows_all_clients: bool,
+    /// The viewer's own, unless all clients are shown.
+    principal: Option<String>,
     /// The requested group, which the viewer may describe. `None` before the cluster has any group.
     pub group: Option<String>,
     pub coordinator: Option<i32>,
@@ -30,10 +33,21 @@ impl Query {
         observer: &Observer,
     ) -> Result<Self, Failure> {
         let topics = permissions.has_acls().then(BTreeSet::new);
-        let mut query =
-            Self { call: call.clone(), topics, shows_sizes: false, group: None, coordinator: None };
+        let mut query = Self {
+            call: call.clone(),
+            topics,
+            shows_sizes: false,
+            shows_all_clients: false,
+            principal: None,
+            group: None,
+            coordinator: None,
+        };
         match query.route() {
-            "overview" | "problems" | "cores" | "balancer" => permissions.check_cluster()?,
+            "overview" | "history" | "cores" | "balancer" => permissions.check_cluster()?,
+            "problems" | "slow-requests" | "clients" => {
+                query.shows_all_clients = permissions.sees_all_clients()?;
+                query.principal = permissions.principal().filter(|_| !query.shows_all_clients);
+            }
             // Sizes need Describe on the cluster, as in DescribeLogDirs.
             "topics" => match permissions.check_cluster() {
                 Err(failure) if failure.kind != Kind::Denied => return Err(failure),
@@ -48,7 +62,9 @@ impl Query {
             }
             _ => return Err(no_route()),
         }
-        if query.has_acls() && matches!(query.route(), "cores" | "balancer" | "topics" | "lag") {
+        if query.has_acls()
+            && matches!(query.route(), "cores" | "balancer" | "topics" | "lag" | "slow-requests")
+        {
             let (visible, image) = (permissions.topics()?, image(observer)?);
             let only = call.param("topic").filter(|_| query.route() == "topics");
             let names = image.topics().values().map(|topic| &*topic.name);
@@ -71,6 +87,11 @@ impl Query {
         self.topics.as_ref().is_none_or(|names| names.contains(topic))
     }
 
+    /// Whether the viewer may see the client id, principal and address of this principal's clients.
+    pub fn shows_client(&self, principal: &str) -> bool {
+        self.shows_all_clients || self.principal.as_deref() == Some(principal)
+    }
+
     pub fn to_json(&self) -> Value {
         let params = PARAMS.iter().filter_map(|name| Some((*name, self.call.param(name)?)));
         json!({
@@ -78,6 +99,8 @@ impl Query {
             "params": params.collect::<Value>(),
             "topics": self.topics.as_ref().map_or(json!("all"), |names| json!(names)),
             "showsSizes": self.shows_sizes,
+            "showsAllClients": self.shows_all_clients,
+            "principal": self.principal,
             "group": self.group,
             "coordinator": self.coordinator,
         })
@@ -91,6 +114,8 @@ impl Query {
             call: Call { query: params.collect(), ..call_of(json["route"].as_str().unwrap_or_default()) },
             topics: (json["topics"] != "all").then(|| names.collect()),
             shows_sizes: json["showsSizes"] == true,
+            shows_all_clients: json["showsAllClients"] == true,
+            principal: text(&json["principal"]),
             group: text(&json["group"]),
             coordinator: json["coordinator"].as_i64().and_then(|id| id.try_into().ok()),
         }
@@ -120,6 +145,7 @@ mod tests {
         for json in [json!(null), json!([1]), json!({"topics": null, "group": 1, "params": 2})] {
             let query = Query::from_json(&json);
             assert!(!query.shows("orders") && !query.shows_sizes && query.group.is_none());
+            assert!(!query.shows_client(""));
         }
     }
 }

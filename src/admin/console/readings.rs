@@ -1,7 +1,7 @@
 //! Reads the shards' counters for the console, and derives rates from two readings.
 //!
 //! Shards count nothing for the console: a partition's rates come from the growth of its log. A reading is
-//! taken only when a request needs it, and is shared by all requests of its interval.
+//! taken once a minute for the history, and when a request needs it. All requests of an interval share it.
 
 use crate::admin::process::Process;
 use crate::settings::wall_clock;
@@ -73,17 +73,31 @@ pub struct Replica {
 impl<T> Interval<T> {
     /// Takes a new reading, unless the last one is less than `INTERVAL_MIN` old.
     pub fn refresh(slot: &mut Option<Self>, read: impl Fn() -> Result<T, Failure>) -> Result<&Self, Failure> {
+        Self::refresh_over(slot, FIRST_INTERVAL, read)
+    }
+
+    /// Like [`Self::refresh`], with another delay between two readings that have no baseline.
+    pub fn refresh_over(
+        slot: &mut Option<Self>,
+        first_interval: Duration,
+        read: impl Fn() -> Result<T, Failure>,
+    ) -> Result<&Self, Failure> {
         let (before, began_at) = match slot.take() {
             Some(last) if last.ended_at.elapsed() < INTERVAL_MIN => return Ok(slot.insert(last)),
             Some(last) if last.ended_at.elapsed() < INTERVAL_MAX => (last.after, last.ended_at),
             _ => {
                 let (began_at, first) = (Instant::now(), read()?);
-                std::thread::sleep(FIRST_INTERVAL.saturating_sub(began_at.elapsed()));
+                std::thread::sleep(first_interval.saturating_sub(began_at.elapsed()));
                 (first, began_at)
             }
         };
         let (ended_at, time_ms, after) = (Instant::now(), wall_clock().0, read()?);
         Ok(slot.insert(Self { before, after, length: ended_at - began_at, time_ms, ended_at }))
+    }
+
+    pub fn ending_now(before: T, after: T, began_at: Instant) -> Self {
+        let ended_at = Instant::now();
+        Self { before, after, length: ended_at - began_at, time_ms: wall_clock().0, ended_at }
     }
 
     pub fn per_second(&self, count: u64) -> f64 {
@@ -93,6 +107,17 @@ impl<T> Interval<T> {
     /// The fraction of the interval that a thread was on a CPU.
     pub fn load(&self, before: Duration, after: Duration) -> f64 {
         round(after.saturating_sub(before).div_duration_f64(self.length).min(1.0), 3)
+    }
+}
+
+impl Interval<Counters> {
+    /// Each shard's counters before and after.
+    pub fn shards(&self) -> impl Iterator<Item = (&ShardCounters, &ShardCounters)> {
+        self.before.shards.iter().zip(&self.after.shards)
+    }
+
+    pub fn shard_loads(&self) -> Vec<f64> {
+        self.shards().map(|(before, after)| self.load(before.busy, after.busy)).collect()
     }
 }
 

@@ -13,6 +13,7 @@ use decode::{Detector, Schemas};
 use kafka_client::cluster::{Cluster, exception_of};
 use metadata::config::Props;
 use schema_registry::{Lookups, SchemaRegistry};
+use security::sasl::Mechanism;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -42,6 +43,8 @@ pub(crate) struct Home {
 #[derive(Debug)]
 pub(crate) struct User {
     pub name: Option<String>,
+    /// `None` for a token, whose principal may come from any of its claims.
+    pub principal: Option<String>,
     has_certificate: bool,
     home: Home,
     /// The client that others are forked from. It holds the credentials and never connects.
@@ -67,6 +70,8 @@ impl User {
         let bootstrap = &home.bootstrap;
         props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let has_certificate = props.contains_key(crate::login::KEY);
+        let has_token = props.get("sasl.mechanism").is_some_and(|it| it == Mechanism::OAuthBearer.name());
+        let principal = (!has_token).then(|| format!("User:{}", name.as_deref().unwrap_or("ANONYMOUS")));
         let mut template = Cluster::new(bootstrap, false, props).map_err(|exception| {
             let cause = exception.cause.as_deref().unwrap_or(&exception).message();
             Failure::unavailable(format!("The console cannot connect to {bootstrap}: {cause}"))
@@ -74,6 +79,7 @@ impl User {
         template.set_quiet();
         Ok(Self {
             name,
+            principal,
             has_certificate,
             home: home.clone(),
             template: Mutex::new(template),

@@ -15,10 +15,12 @@ use std::time::{Duration, Instant};
 const GRANT_AGE_MAX: Duration = Duration::from_secs(10);
 /// The bit of `AclOperation.DESCRIBE` in authorized operations (KIP-430).
 const DESCRIBE: i32 = 1 << 8;
+const DESCRIBE_CONFIGS: i32 = 1 << 10;
 
 /// The permissions of one call.
 pub struct Permissions<'a> {
-    /// `None` on a controller-only node, whose figures name no topic or group.
+    /// `None` on a controller-only node. It cannot check ACLs, so with an authorizer it names no topic or
+    /// client.
     pub(crate) access: Option<&'a mut Access>,
     pub(crate) has_authorizer: bool,
 }
@@ -29,17 +31,36 @@ pub struct Topics(Option<Arc<BTreeSet<String>>>);
 /// Cached authorization results, with their times.
 #[derive(Debug, Default)]
 pub(crate) struct Grants {
-    cluster: Option<Instant>,
+    /// The authorized operations on the cluster, if they include Describe.
+    cluster: Option<(Instant, i32)>,
     topics: Option<(Instant, Arc<BTreeSet<String>>)>,
 }
 
 impl Permissions<'_> {
     /// Fails without Describe on the cluster, and when the user's credentials are no longer valid.
     pub fn check_cluster(&mut self) -> Result<(), Failure> {
+        self.cluster_operations().map(drop)
+    }
+
+    /// Whether the user may see the clients of other principals. As for their quotas, that needs
+    /// DescribeConfigs on the cluster. Fails like [`Self::check_cluster`].
+    pub fn sees_all_clients(&mut self) -> Result<bool, Failure> {
+        Ok(self.cluster_operations()? & DESCRIBE_CONFIGS != 0 || !self.has_authorizer)
+    }
+
+    /// The user's principal, unless only the broker knows it.
+    #[must_use]
+    pub fn principal(&self) -> Option<String> {
+        self.access.as_ref()?.user.principal.clone()
+    }
+
+    /// Empty if there is nothing to check, or no broker to check it.
+    fn cluster_operations(&mut self) -> Result<i32, Failure> {
         let access = self.access.as_mut().filter(|access| self.has_authorizer || access.user().is_some());
-        let Some(access) = access else { return Ok(()) };
-        if lock(&access.user.grants).cluster.is_some_and(|at| at.elapsed() < GRANT_AGE_MAX) {
-            return Ok(());
+        let Some(access) = access else { return Ok(0) };
+        let cached = lock(&access.user.grants).cluster;
+        if let Some((_, operations)) = cached.filter(|(at, _)| at.elapsed() < GRANT_AGE_MAX) {
+            return Ok(operations);
         }
         let request =
             DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
@@ -50,13 +71,13 @@ impl Permissions<'_> {
         if operations & DESCRIBE == 0 {
             return Err(Failure::denied("The node's figures need the Describe permission on the cluster."));
         }
-        lock(&access.user.grants).cluster = Some(Instant::now());
-        Ok(())
+        lock(&access.user.grants).cluster = Some((Instant::now(), operations));
+        Ok(operations)
     }
 
     pub fn topics(&mut self) -> Result<Topics, Failure> {
         let Some(access) = self.access.as_mut().filter(|_| self.has_authorizer) else {
-            return Ok(Topics(None));
+            return Ok(Topics(self.has_authorizer.then(Arc::default)));
         };
         let cached = lock(&access.user.grants).topics.clone();
         if let Some((_, names)) = cached.filter(|(at, _)| at.elapsed() < GRANT_AGE_MAX) {

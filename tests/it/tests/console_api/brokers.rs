@@ -22,10 +22,10 @@ pub fn start(home: i32, settings: &[(&str, &str)]) -> (Cluster, SocketAddr) {
     (cluster, admin)
 }
 
-/// The kinds of reported problems, except `disk_full`, which depends on the machine.
+/// The kinds of reported problems, except `disk_full` and `slow_requests`, which depend on the machine.
 fn problems(overview: &Value) -> Vec<String> {
     let mut kinds = table(&overview["problems"], "kind");
-    kinds.retain(|kind| kind != "disk_full");
+    kinds.retain(|kind| kind != "disk_full" && kind != "slow_requests");
     kinds
 }
 

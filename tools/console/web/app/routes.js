@@ -9,11 +9,13 @@ import { a, h } from "./lib/view.js";
 import { Access } from "./pages/access.js";
 import { Broker } from "./pages/broker/broker.js";
 import { BrokerList } from "./pages/broker/list.js";
+import { Clients } from "./pages/clients.js";
 import { Cores } from "./pages/cores.js";
 import { Group } from "./pages/group/group.js";
 import { Groups } from "./pages/groups.js";
 import { Manual } from "./pages/manual.js";
 import { Overview } from "./pages/overview/overview.js";
+import { SlowRequests } from "./pages/slow-requests.js";
 import { Topic } from "./pages/topic/topic.js";
 import { Topics } from "./pages/topics.js";
 import { Transactions } from "./pages/transactions.js";
@@ -23,6 +25,8 @@ export const SECTIONS = [
   { name: "overview", needsBroker: false },
   { name: "brokers", needsBroker: true },
   { name: "cores", needsBroker: false, needsDescribe: true },
+  { name: "slow-requests", needsBroker: false, needsDescribe: true },
+  { name: "clients", needsBroker: true, needsDescribe: true },
   { name: "topics", needsBroker: true },
   { name: "groups", needsBroker: true },
   { name: "transactions", needsBroker: true },
@@ -48,6 +52,10 @@ export function route(section, name, tab) {
       return name ? h(Broker, { id: name, tab }) : h(BrokerList, {});
     case "cores":
       return h(Cores, {});
+    case "slow-requests":
+      return h(SlowRequests, {});
+    case "clients":
+      return h(Clients, {});
     case "topics":
       return name ? h(Topic, { name, tab }) : h(Topics, {});
     case "groups":

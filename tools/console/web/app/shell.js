@@ -24,7 +24,7 @@ export function Shell({ session }) {
   const content = useRef(/** @type {HTMLElement | null} */ (null));
   const shownPlace = useRef(place);
   useLayoutEffect(() => {
-    document.title = escaped([name, sentence(section), "Corelog"].filter(Boolean).join(" · "));
+    document.title = escaped([name, titleOf(section), "Corelog"].filter(Boolean).join(" · "));
     if (shownPlace.current === place) return;
     shownPlace.current = place;
     content.current?.focus({ preventScroll: true });
@@ -37,7 +37,7 @@ export function Shell({ session }) {
 
   const allowed = SECTIONS.filter(({ needsDescribe }) => !needsDescribe || may("DESCRIBE"));
   const links = allowed.filter(({ needsBroker }) => !needsBroker || session.state !== "controller").map(({ name: to }) =>
-    a({ href: href([to]), "aria-current": to === section ? "page" : undefined }, icon(to), sentence(to)),
+    a({ href: href([to]), "aria-current": to === section ? "page" : undefined }, icon(to), titleOf(to)),
   );
   return div(
     { class: "shell" },
@@ -54,6 +54,11 @@ export function Shell({ session }) {
       session.state !== "unsupported" && (may.isPending ? loading() : h(Boundary, { key: place, section, name, tab })),
     ),
   );
+}
+
+/** @param {string} section */
+function titleOf(section) {
+  return sentence(section.replaceAll("-", " "));
 }
 
 /**

@@ -59,12 +59,14 @@ export interface Problem {
     // From the metrics of the node that serves the page, or of a peer.
     | "log_directory_stuck" | "shard_stuck"
     | "writes_rejected" | "corrupt_log" | "remote_object_bad" | "remote_store_failing" | "hanging_transaction"
-    | "disk_corruption" | "scrub_failing" | "balancer_stalled"
+    | "disk_corruption" | "scrub_failing" | "balancer_stalled" | "slow_requests"
     | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring" | "crl_expiring";
   title: string;
   cause: string;
   /** A page of the manual, relative to `docs/`, such as `recovery.md#a-disk-is-full`. */
   manual: string;
+  /** Selects the slow requests that it is about. */
+  requests?: { node: number; cause: string } | null;
 }
 
 export interface Broker {

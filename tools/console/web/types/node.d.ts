@@ -67,12 +67,14 @@ export interface Latency {
   p50: number | null;
   p99: number | null;
   p999: number | null;
+  /** A peer of an earlier release has none. */
+  max?: number | null;
 }
 
 /** Rates per second since the previous sample. */
-export interface Sample {
+export interface Point {
   time: number;
-  /** The length of the interval. The node takes samples only while a console polls: after a pause, `time - intervalMs` is later than the previous `time`. */
+  /** The length of the interval. The node takes live samples only while a console polls: after a pause, `time - intervalMs` is later than the previous `time`. */
   intervalMs: number;
   bytesIn: number;
   bytesOut: number;
@@ -82,6 +84,11 @@ export interface Sample {
   produce: Latency;
   /** Of consumers. It includes the time that a fetch waits for records (`fetch.max.wait.ms`). */
   fetch: Latency;
+  /** Over the shards, from 0 to 1. A peer of an earlier release has none. */
+  load?: { mean: number; busiest: number };
+}
+
+export interface Sample extends Point {
   /** The busy part of each shard's time, from 0 to 1. */
   shardLoads: number[];
 }

@@ -3,6 +3,7 @@
 import type * as B from "./brokers.js";
 import type * as Edit from "./changes.js";
 import type * as C from "./cluster.js";
+import type * as L from "./latency.js";
 import type * as N from "./node.js";
 import type { LagHistory } from "./nodes.js";
 import type { Permissions, PermissionsQuery } from "./permissions.js";
@@ -17,6 +18,9 @@ export interface Reads {
   permissions: [PermissionsQuery, Permissions];
   "node/overview": [{ since?: number; seconds?: number }, N.NodeOverview];
   "node/problems": [None, { problems: C.Problem[] }];
+  "node/history": [{ seconds?: number }, L.History];
+  "node/slow-requests": [L.SlowRequestsQuery, L.SlowRequests];
+  "node/clients": [None, L.Clients];
   "node/cores": [{ limit?: number; shard?: number }, N.NodeCores];
   "node/topics": [{ topic?: string }, N.NodeTopics];
   "node/rebalances": [{ group: string }, N.Rebalances];

@@ -14,6 +14,8 @@ const LINE_GAP = 0.022;
 const DASH_PERIOD = 10;
 const GRID_COLOR = "#7c859426";
 const HEIGHT = 150;
+/** A click may miss a spike by this part of the plot's width. */
+const CLICK_MARGIN = 0.01;
 const WINDOW_MS_MIN = 30_000;
 /** A step of 2.5 would get rounded labels. */
 const VALUE_STEPS = Array.from({ length: 24 }, (_, index) => [1, 2, 5].map((digit) => Number(`${digit}e${index - 4}`))).flat();
@@ -26,8 +28,9 @@ const TICKS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 10_800, 43_200, 
  * @param {number[]} props.times
  * @param {{ name: string, values: (number | null)[] }[]} props.series At most `SERIES_MAX`. A null leaves a gap.
  * @param {(value: number | null | undefined) => string} props.format
+ * @param {(since: number, until: number) => string} [props.linkOf] The address of the requests of a period, to which a click leads.
  */
-export function Plot({ title, note, times, series, format }) {
+export function Plot({ title, note, times, series, format, linkOf }) {
   const element = useRef(/** @type {HTMLDivElement | null} */ (null));
   const plot = useRef(/** @type {uPlot | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null} */ (null));
@@ -62,17 +65,24 @@ export function Plot({ title, note, times, series, format }) {
   }, [times, series]);
 
   const index = Math.min(pointed ?? Infinity, times.length - 1);
+  const open = () => {
+    const time = times[plot.current?.cursor.idx ?? -1];
+    if (!linkOf || time === undefined) return;
+    const margin = CLICK_MARGIN * (times[times.length - 1] - times[0]);
+    location.assign(linkOf(time - margin, time + margin));
+  };
+  const hint = note ?? (linkOf && "Click a spike for its requests");
   return section(
     { class: "card plot", "aria-label": title },
     header(
       h2(title),
-      span({ class: "muted" }, pointed !== null && index >= 0 ? clock(times[index]) : note),
+      span({ class: "muted" }, pointed !== null && index >= 0 ? clock(times[index]) : hint),
       div(
         { class: "legend" },
         series.map(({ name, values }, at) => span({ class: "swatch", style: { "--swatch": COLORS[at] } }, name, " ", strong(format(values[index])))),
       ),
     ),
-    div({ class: "canvas", ref: element, "aria-hidden": true }),
+    div({ class: linkOf ? "canvas linked" : "canvas", onClick: open, ref: element, "aria-hidden": true }),
   );
 }
 

@@ -88,7 +88,7 @@ export function dataTable({ rows, total }, { label, none, key, sorted }, allColu
  * @returns {("asc" | "desc")[]}
  */
 function ordersOf(sort) {
-  return sort === "name" || sort === "state" ? ["asc", "desc"] : ["desc", "asc"];
+  return ["name", "state", "software"].includes(sort) ? ["asc", "desc"] : ["desc", "asc"];
 }
 
 /** @param {number} total */

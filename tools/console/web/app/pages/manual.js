@@ -10,7 +10,7 @@ import { a, div, span, useLayoutEffect } from "../lib/view.js";
 /** The binary holds the pages that are named here. */
 const PAGES = [
   "acls.md", "balancing.md", "cluster.md", "console.md", "deploy.md", "logging.md", "monitoring.md", "queues.md", "recovery.md", "schemas.md",
-  "scrubbing.md", "security.md", "sick-nodes.md", "sizing.md", "storage.md",
+  "scrubbing.md", "security.md", "sick-nodes.md", "sizing.md", "slow-requests.md", "storage.md",
 ];
 
 /**

@@ -7,9 +7,10 @@ import { exceptDenied, loaded, notice, warnings } from "../../components/notice.
 import { dataTable } from "../../components/table.js";
 import { session } from "../../lib/api.js";
 import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js";
+import { href } from "../../lib/location.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
-import { div, h, strong } from "../../lib/view.js";
+import { a, div, h, strong } from "../../lib/view.js";
 import { manualLink } from "../manual.js";
 import { Moves } from "./balancer.js";
 import { Brokers, disks } from "./brokers.js";
@@ -25,8 +26,9 @@ function ControllerOverview() {
 }
 
 /** @param {Problem} problem */
-export function problemNotice({ severity, title, cause, manual }) {
-  return notice(severity, strong(title), div(cause, " ", manualLink(manual, "What to do")));
+export function problemNotice({ severity, title, cause, manual, requests }) {
+  const link = requests && [a({ href: href(["slow-requests"], requests) }, "Show the requests"), " · "];
+  return notice(severity, strong(title), div(cause, " ", link, manualLink(manual, "What to do")));
 }
 
 function ClusterOverview() {

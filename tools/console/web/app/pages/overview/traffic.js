@@ -1,4 +1,4 @@
-// Live plots: a line for each node, or the details of one.
+// Live plots: a line for each node, or the details of one. `history.js` has the longer periods.
 
 /** @import { NodeOverview, Sample } from "../../../types/node.js" */
 /** @import { NodeResult } from "../../../types/nodes.js" */
@@ -9,10 +9,16 @@ import { loaded, loading } from "../../components/notice.js";
 import { Plot, SERIES_MAX } from "../../components/plot.js";
 import { session } from "../../lib/api.js";
 import { byteRate, bytes, duration, percent, plural, rate } from "../../lib/format.js";
-import { href, hrefWith, param } from "../../lib/location.js";
+import { choiceParam, href, hrefWith, param } from "../../lib/location.js";
 import { isPending } from "../../lib/nodes.js";
 import { a, div, h, h2, header, section } from "../../lib/view.js";
+import { slowRequestsHref } from "../slow-requests.js";
+import { HistoryPlots } from "./history.js";
 import { INTERVAL_MS, aligned, useSamples } from "./samples.js";
+
+const PERIODS = { Live: 0, "1h": 3600, "24h": 86_400 };
+/** A request is in a sample that was taken up to this long after it ended, or that is drawn up to this long before. */
+const SAMPLE_MARGIN_MS = 5000;
 
 export function Traffic() {
   return h(Plots, { only: null });
@@ -24,6 +30,8 @@ export function Plots({ only }) {
   const choices = choicesOf(samples.data?.nodes ?? []);
   const chosen = choices.find(({ key }) => key === param("node")) ?? choices.at(0);
   const shown = chosen?.nodes ?? [];
+  const periods = /** @type {(keyof typeof PERIODS)[]} */ (Object.keys(PERIODS));
+  const period = choiceParam("period", periods);
   return section(
     { class: "stack tight", "aria-label": only === null && choices.length < 2 ? "This node" : "Plots" },
     header(
@@ -32,12 +40,23 @@ export function Plots({ only }) {
       muted(summary(shown)),
       shown.length === 1 && a({ href: href(["cores"], { node: shown[0].id }) }, "Load per core"),
       choices.length > 1 && switcher("segments", "Node", choices.map((it) => [it.title, hrefWith({ node: it.key }), it === chosen])),
+      switcher("segments", "Period", periods.map((it) => [it, hrefWith({ period: it }), it === period])),
     ),
-    loaded(samples, (response) => [
-      shown.length > 1 ? comparison(shown) : shown.map((it) => (it.figures ? plots(it.figures.samples) : isPending(it) && loading())),
-      missingNodes(response, "plots", only ?? undefined),
-    ]),
+    period !== "Live" && shown.length > 0
+      ? h(HistoryPlots, { ids: shown.map(({ id }) => id), seconds: PERIODS[period] })
+      : loaded(samples, (response) => [
+          shown.length > 1 ? comparison(shown) : shown.map((it) => (it.figures ? plots(it.id, it.figures.samples) : isPending(it) && loading())),
+          missingNodes(response, "plots", only ?? undefined),
+        ]),
   );
+}
+
+/**
+ * @param {number} [node]
+ * @returns {(since: number, until: number) => string}
+ */
+function requestsOf(node) {
+  return (since, until) => slowRequestsHref(since - SAMPLE_MARGIN_MS, until + SAMPLE_MARGIN_MS, node);
 }
 
 /**
@@ -70,22 +89,26 @@ function comparison(nodes) {
    * @param {string} title
    * @param {(value: number | null | undefined) => string} format
    * @param {(sample: Sample) => number | null} read
+   * @param {ReturnType<typeof requestsOf>} [linkOf]
    */
-  const plot = (title, format, read) => {
+  const plot = (title, format, read, linkOf) => {
     const series = nodes.map(({ id }, index) => ({ name: `Node ${id}`, values: rows[index].map((sample) => sample && read(sample)) }));
-    return h(Plot, { title, format, times, series });
+    return h(Plot, { title, format, times, series, linkOf });
   };
   return div(
     { class: "columns comparison", "aria-busy": nodes.some(isPending) },
     plot("Bytes in", byteRate, (sample) => sample.bytesIn),
     plot("Bytes out", byteRate, (sample) => sample.bytesOut),
-    plot("Produce p99", duration, (sample) => sample.produce.p99),
+    plot("Produce p99", duration, (sample) => sample.produce.p99, requestsOf()),
     plot("Busiest core", percent, ({ shardLoads }) => Math.max(0, ...shardLoads)),
   );
 }
 
-/** @param {Sample[]} samples */
-function plots(samples) {
+/**
+ * @param {number} node
+ * @param {Sample[]} samples
+ */
+function plots(node, samples) {
   // The node takes samples only while a console is open. A null breaks the line where none was.
   const points = samples.flatMap((sample, index) => {
     const start = sample.time - sample.intervalMs;
@@ -96,11 +119,13 @@ function plots(samples) {
    * @param {string} title
    * @param {(value: number | null | undefined) => string} format
    * @param {Record<string, (sample: Sample) => number | null>} series
+   * @param {ReturnType<typeof requestsOf>} [linkOf]
    */
-  const plot = (title, format, series) =>
+  const plot = (title, format, series, linkOf) =>
     h(Plot, {
       title,
       format,
+      linkOf,
       times: points.map(({ time }) => time),
       series: Object.entries(series).map(([name, read]) => ({ name, values: points.map(({ sample }) => sample && read(sample)) })),
     });
@@ -111,7 +136,7 @@ function plots(samples) {
       p50: (sample) => sample.produce.p50,
       p99: (sample) => sample.produce.p99,
       "p99.9": (sample) => sample.produce.p999,
-    }),
+    }, requestsOf(node)),
     plot("Requests", rate, { Produce: (sample) => sample.produces, Fetch: (sample) => sample.fetches }),
     plot("Core load", percent, {
       Mean: ({ shardLoads }) => shardLoads.reduce((sum, load) => sum + load, 0) / Math.max(shardLoads.length, 1),

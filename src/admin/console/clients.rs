@@ -1,0 +1,177 @@
+//! Groups a node's open connections into clients, loudest first. `tools/console/web/types/latency.d.ts`
+//! defines the JSON.
+//!
+//! Invariant: the clients that a viewer may not see are merged by software, without names or quotas.
+
+use super::query::Query;
+use super::readings::{self, Interval, round, silent};
+use console::call::Failure;
+use serde_json::{Value, json};
+use shards::Observer;
+use shards::report::{ConnectionReport, QuotaReport, Report, ReportRequest};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+/// Without an earlier reading, rates cover this time. A shorter one would miss clients that send in bursts.
+pub const FIRST_INTERVAL: Duration = Duration::from_secs(1);
+const CLIENTS_COUNT_MAX: usize = 1000;
+
+/// By address, listener and time of connection, which stay the same when a connection moves to another shard.
+#[derive(Default)]
+pub struct Connections(BTreeMap<(SocketAddr, String, i64), ConnectionReport>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key<'a> {
+    /// The client id, principal and host; `None` if they are hidden.
+    names: Option<(&'a str, &'a str, IpAddr)>,
+    software: &'a str,
+    version: &'a str,
+    is_follower: bool,
+}
+
+#[derive(Default)]
+struct Client<'a> {
+    connections: u64,
+    /// Requests, bytes in and bytes out, since the connections were opened.
+    totals: [u64; 3],
+    /// The same, since the previous reading.
+    new: [u64; 3],
+    slow_requests: u64,
+    throttled_ms: u64,
+    /// By config key.
+    quotas: BTreeMap<&'static str, &'a QuotaReport>,
+}
+
+impl Connections {
+    pub fn read(observer: &Observer) -> Result<Self, Failure> {
+        let mut all = Self::default();
+        for core in 0..observer.cores_count() {
+            let mut from = None;
+            loop {
+                let report = readings::query(observer, core, ReportRequest::Connections(from))?.report;
+                let Report::Connections { rows, next } = report else { return Err(silent(core)) };
+                all.extend(rows);
+                if next.is_none() {
+                    break;
+                }
+                from = next;
+            }
+        }
+        Ok(all)
+    }
+
+    fn extend(&mut self, rows: impl IntoIterator<Item = ConnectionReport>) {
+        self.0.extend(rows.into_iter().map(|it| ((it.address, it.listener.clone(), it.connected_at.0), it)));
+    }
+}
+
+pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Value {
+    let totals = |it: &ConnectionReport| [it.requests, it.bytes_in, it.bytes_out];
+    let mut clients: BTreeMap<Key, Client> = BTreeMap::new();
+    for (id, it) in &interval.after.0 {
+        let is_shown = query.shows_client(&it.principal);
+        let key = Key {
+            names: is_shown.then(|| (&*it.client_id, &*it.principal, it.address.ip().to_canonical())),
+            software: &it.software_name,
+            version: &it.software_version,
+            is_follower: it.is_follower,
+        };
+        // An older connection without an earlier row was between two shards, and its increase is unknown.
+        let is_new = it.connected_at.0 >= interval.time_ms - interval.length.as_millis() as i64;
+        let before = interval.before.0.get(id).map_or(if is_new { [0; 3] } else { totals(it) }, totals);
+        let client = clients.entry(key).or_default();
+        for (index, total) in totals(it).into_iter().enumerate() {
+            client.totals[index] += total;
+            client.new[index] += total.saturating_sub(before[index]);
+        }
+        client.connections += 1;
+        client.slow_requests += it.slow_requests;
+        client.throttled_ms += it.throttled_ms;
+        // Several principals may share a quota, and DescribeClientQuotas shows it only with this grant.
+        client
+            .quotas
+            .extend(it.quotas.iter().filter(|_| query.shows_all_clients).map(|it| (it.kind.key(), it)));
+    }
+    let mut clients: Vec<_> = clients.into_iter().collect();
+    clients.sort_by_key(|(_, it)| Reverse((it.new[1] + it.new[2], it.totals[1] + it.totals[2])));
+    let rows = clients.iter().take(CLIENTS_COUNT_MAX).map(|(key, client)| {
+        let quotas = client.quotas.iter().map(|(name, quota)| {
+            let (rate, throttle_ms) = (round(quota.rate, 1), round(quota.throttle_ms, 1));
+            json!({"key": name, "limit": quota.limit, "rate": rate, "throttleMs": throttle_ms})
+        });
+        json!({
+            "clientId": key.names.map(|it| it.0),
+            "principal": key.names.map(|it| it.1),
+            "host": key.names.map(|it| it.2.to_string()),
+            "software": key.software,
+            "version": key.version,
+            "isFollower": key.is_follower,
+            "connections": client.connections,
+            "requests": client.totals[0],
+            "bytesIn": client.totals[1],
+            "bytesOut": client.totals[2],
+            "requestRate": interval.per_second(client.new[0]),
+            "bytesInRate": interval.per_second(client.new[1]),
+            "bytesOutRate": interval.per_second(client.new[2]),
+            "slowRequests": client.slow_requests,
+            "throttledMs": client.throttled_ms,
+            "quotas": quotas.collect::<Value>(),
+        })
+    });
+    json!({"nodeId": node_id, "count": clients.len(), "clients": rows.collect::<Value>()})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::Timestamp;
+    use std::time::Instant;
+
+    /// A connection for each port, whose client id is the port.
+    fn connections(ports: std::ops::Range<u16>, bytes_in: impl Fn(u16) -> u64) -> Connections {
+        let mut all = Connections::default();
+        all.extend(ports.map(|port| ConnectionReport {
+            client_id: format!("id-{port}"),
+            principal: format!("User:{}", port % 2),
+            address: ([192, 0, 2, 1], port).into(),
+            listener: "EXTERNAL".into(),
+            software_name: "librdkafka".into(),
+            software_version: "2.6".into(),
+            is_follower: false,
+            connected_at: Timestamp(0),
+            requests: 1,
+            bytes_in: bytes_in(port),
+            bytes_out: 0,
+            slow_requests: 0,
+            throttled_ms: 0,
+            quotas: Vec::new(),
+        }));
+        all
+    }
+
+    fn listed(before: Connections, after: Connections, grants: Value) -> Value {
+        let interval = Interval::ending_now(before, after, Instant::now() - FIRST_INTERVAL);
+        list(&interval, &Query::from_json(&grants), 1)
+    }
+
+    #[test]
+    fn the_list_of_clients_is_bounded_and_starts_with_the_loudest() {
+        let after = connections(0..1201, |port| [5, 9, 1 << 30][usize::from(port.saturating_sub(1198))]);
+        let list = listed(connections(0..1200, |_| 5), after, json!({"showsAllClients": true}));
+        let rows = list["clients"].as_array().unwrap();
+        assert_eq!((rows.len(), &list["count"]), (CLIENTS_COUNT_MAX, &json!(1201)));
+        assert_eq!([&rows[0]["clientId"], &rows[1]["clientId"]], ["id-1199", "id-1200"]);
+        assert_eq!(rows[1]["bytesInRate"], 0.0, "it was between two shards");
+    }
+
+    #[test]
+    fn the_clients_of_other_principals_are_merged_without_names() {
+        let list = listed(connections(0..3, |_| 1), connections(0..3, |_| 1), json!({"principal": "User:1"}));
+        let fields = |row: &Value| format!("{} {} {}", row["clientId"], row["host"], row["connections"]);
+        let rows: Vec<String> = list["clients"].as_array().unwrap().iter().map(fields).collect();
+        assert_eq!(rows, ["null null 2", r#""id-1" "192.0.2.1" 1"#]);
+        assert!(!list.to_string().contains("User:0"));
+    }
+}

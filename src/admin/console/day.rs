@@ -1,0 +1,291 @@
+//! The last day of a node: for each minute a sample for the plots, the count of slow requests by cause, and
+//! the worst of them. A thread records it whether or not a console is open.
+//!
+//! Invariants:
+//! - at most `MINUTES_COUNT_MAX` minutes are kept, each with `REQUESTS_COUNT_MAX` requests, or with
+//!   `RECENT_REQUESTS_COUNT_MAX` if it is among the last `RECENT_MINUTES_COUNT`;
+//! - no core is queried while the lock is held.
+
+use super::readings::{self, Counters, Interval, silent};
+use super::sample::Sample;
+use crate::admin::Lifecycle;
+use crate::admin::view::State;
+use crate::log;
+use crate::settings::wall_clock;
+use console::call::Failure;
+use serde_json::Value;
+use shards::Observer;
+use shards::report::{Cause, Report, ReportRequest, SlowRequest};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+const MINUTE_MS: i64 = 60_000;
+const MINUTES_COUNT_MAX: usize = 1440;
+const RECENT_MINUTES_COUNT: usize = 15;
+const RECENT_REQUESTS_COUNT_MAX: usize = 100;
+const REQUESTS_COUNT_MAX: usize = 10;
+/// A core keeps its slow requests for 25 s. It divides a minute, so that a reading is taken as each begins.
+const READ_INTERVAL_MS: i64 = 10_000;
+/// Enough for all that a core keeps. The bound ends a reading while new slow requests keep coming.
+const SLICES_COUNT_MAX: usize = 6;
+const START_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// By `Cause::index`.
+pub type Counts = [u64; Cause::NAMES.len()];
+
+pub struct Recorder {
+    observer: Observer,
+    day: Mutex<Day>,
+}
+
+/// The slow requests of one or more minutes.
+#[derive(Default)]
+pub struct Slow {
+    /// Of all slow requests, also those that are not kept.
+    pub counts: Counts,
+    /// Slowest first.
+    pub worst: Vec<Arc<SlowRequest>>,
+}
+
+#[derive(Default)]
+struct Day {
+    /// Oldest first.
+    samples: VecDeque<Sample>,
+    /// By minutes since 1970; only those with a slow request.
+    minutes: BTreeMap<i64, Slow>,
+    /// By core.
+    cursors: BTreeMap<usize, Cursor>,
+}
+
+/// How far a core's slow requests have been read.
+#[derive(Clone, Copy, Default)]
+struct Cursor {
+    number: u64,
+    counts: Counts,
+    read_at_ms: Option<i64>,
+}
+
+impl Recorder {
+    /// Starts a thread, which records until the node stops.
+    pub fn start(observer: Observer, lifecycle: Lifecycle) -> Arc<Self> {
+        let recorder = Arc::new(Self { observer, day: Mutex::default() });
+        let own = Arc::clone(&recorder);
+        let thread = std::thread::Builder::new().name("day-history".into());
+        if let Err(error) = thread.spawn(move || own.record(&lifecycle)) {
+            log::warn("cannot record the history of slow requests and plots", &[("error", &error)]);
+        }
+        recorder
+    }
+
+    /// The slow requests of the minutes that overlap this period, which includes both ends. It may block.
+    pub fn slow(&self, since_ms: i64, until_ms: i64) -> Slow {
+        // The history matters most while a core does not respond, so that is no error.
+        let _ = (0..self.observer.cores_count()).try_for_each(|core| self.read(core));
+        self.day().slow(since_ms, until_ms)
+    }
+
+    /// The `Minute`s of `tools/console/web/types/latency.d.ts`.
+    pub fn samples(&self, since_ms: i64) -> Value {
+        let day = self.day();
+        let row = |sample: &Sample| {
+            let minute = day.minutes.get(&minute_of(sample.time_ms - sample.interval_ms / 2));
+            let mut row = sample.to_json();
+            row["slowRequests"] = minute.map_or(0, |it| it.counts.iter().sum::<u64>()).into();
+            row
+        };
+        day.samples.iter().filter(|sample| sample.time_ms > since_ms).map(row).collect()
+    }
+
+    fn record(&self, lifecycle: &Lifecycle) {
+        shards::run_in_background();
+        // A query would wait in the inbox of a shard that recovers its logs.
+        while lifecycle.state() == State::Starting {
+            std::thread::sleep(START_POLL_INTERVAL);
+        }
+        let (mut last, mut sampled_minute): (Option<(Counters, Instant)>, _) = (None, None);
+        while lifecycle.state() == State::Ready {
+            (0..self.observer.cores_count()).for_each(|core| drop(self.read(core)));
+            let minute = Some(minute_of(wall_clock().0));
+            if minute != sampled_minute
+                && let Ok(mut counters) = Counters::read(&self.observer)
+            {
+                if let Some((before, began_at)) = last.take() {
+                    let interval = Interval::ending_now(before, counters, began_at);
+                    self.day().add_sample(Sample::of(&interval));
+                    counters = interval.after;
+                }
+                (last, sampled_minute) = (Some((counters, Instant::now())), minute);
+            }
+            let left_ms = READ_INTERVAL_MS - wall_clock().0.rem_euclid(READ_INTERVAL_MS);
+            std::thread::sleep(Duration::from_millis(left_ms.unsigned_abs()));
+        }
+    }
+
+    fn read(&self, core: usize) -> Result<(), Failure> {
+        let query = |request| readings::query(&self.observer, core, request).map(|seen| seen.report);
+        let mut number = self.day().cursors.get(&core).map_or(0, |cursor| cursor.number);
+        let mut requests = Vec::new();
+        for _ in 0..SLICES_COUNT_MAX {
+            let Report::SlowRequests(slice) = query(ReportRequest::SlowRequests(number))? else {
+                return Err(silent(core));
+            };
+            let Some(last) = slice.last() else { break };
+            number = last.number;
+            requests.extend(slice);
+        }
+        let Report::Core(report) = query(ReportRequest::Core)? else { return Err(silent(core)) };
+        self.day().add(wall_clock().0, core, report.latency.slow, requests);
+        Ok(())
+    }
+
+    fn day(&self) -> MutexGuard<'_, Day> {
+        self.day.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Day {
+    fn add_sample(&mut self, sample: Sample) {
+        // The plots need ascending times, also after the clock was set back.
+        self.samples.retain(|earlier| earlier.time_ms < sample.time_ms);
+        self.samples.drain(..(self.samples.len() + 1).saturating_sub(MINUTES_COUNT_MAX));
+        self.samples.push_back(sample);
+    }
+
+    /// `counts` are the core's totals. Two threads may add the same reading, and it counts once.
+    fn add(&mut self, now_ms: i64, core: usize, counts: Counts, requests: Vec<Arc<SlowRequest>>) {
+        let cursor = self.cursors.entry(core).or_default();
+        // A reading is taken as each minute begins, so the increase belongs to the minute of the last one.
+        let counted_in = minute_of(cursor.read_at_ms.replace(now_ms).unwrap_or(now_ms));
+        for (index, (known, count)) in cursor.counts.iter_mut().zip(counts).enumerate() {
+            if count > *known {
+                self.minutes.entry(counted_in).or_default().counts[index] += count - *known;
+                *known = count;
+            }
+        }
+        let known_number = cursor.number;
+        for request in requests.into_iter().filter(|request| request.number > known_number) {
+            cursor.number = cursor.number.max(request.number);
+            self.minutes.entry(minute_of(request.ended_at.0)).or_default().worst.push(request);
+        }
+        let now = minute_of(now_ms);
+        self.minutes.retain(|minute, _| minute.abs_diff(now) < MINUTES_COUNT_MAX as u64);
+        while self.minutes.len() > MINUTES_COUNT_MAX {
+            self.minutes.pop_last();
+        }
+        for (minute, slow) in &mut self.minutes {
+            let is_recent = minute.abs_diff(now) < RECENT_MINUTES_COUNT as u64;
+            slow.truncate(if is_recent { RECENT_REQUESTS_COUNT_MAX } else { REQUESTS_COUNT_MAX });
+        }
+    }
+
+    fn slow(&self, since_ms: i64, until_ms: i64) -> Slow {
+        let (mut all, wanted) = (Slow::default(), minute_of(since_ms)..=minute_of(until_ms));
+        for (_, minute) in self.minutes.iter().filter(|(minute, _)| wanted.contains(minute)) {
+            all.counts.iter_mut().zip(minute.counts).for_each(|(sum, count)| *sum += count);
+            all.worst.extend(minute.worst.iter().cloned());
+        }
+        all.worst.sort_by_key(|request| Reverse(request.delay));
+        all
+    }
+}
+
+impl Slow {
+    /// Keeps the worst request of each cause first, so that one culprit does not displace all others.
+    fn truncate(&mut self, count_max: usize) {
+        if self.worst.len() <= count_max {
+            return;
+        }
+        self.worst.sort_by_key(|request| Reverse(request.delay));
+        let mut is_seen = [false; Cause::NAMES.len()];
+        let (mut kept, rest): (Vec<_>, Vec<_>) =
+            self.worst.drain(..).partition(|it| !std::mem::replace(&mut is_seen[it.cause.index()], true));
+        kept.extend(rest);
+        kept.truncate(count_max);
+        kept.shrink_to_fit();
+        self.worst = kept;
+    }
+}
+
+fn minute_of(time_ms: i64) -> i64 {
+    time_ms.div_euclid(MINUTE_MS)
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+    use protocol::{ApiKey, Timestamp};
+    use shards::report::Times;
+
+    pub fn request(number: u64, ended_at_ms: i64, delay_ms: u64, cause: Cause) -> SlowRequest {
+        SlowRequest {
+            shard: 0,
+            number,
+            ended_at: Timestamp(ended_at_ms),
+            api: ApiKey::Produce,
+            version: 9,
+            client_id: "app".into(),
+            principal: "User:alice".into(),
+            address: ([192, 0, 2, 1], 50_000).into(),
+            listener: "EXTERNAL".into(),
+            partition: Some(("orders".into(), 3)),
+            times: Times([0, 0, delay_ms * 1_000_000, 0, 0, 0]),
+            delay: Duration::from_millis(delay_ms),
+            cause,
+        }
+    }
+
+    fn unknown(count: u64) -> Counts {
+        std::array::from_fn(|index| if index == Cause::Unknown.index() { count } else { 0 })
+    }
+
+    #[test]
+    fn history_is_bounded_while_every_request_is_slow_and_the_clock_steps() {
+        let mut day = Day::default();
+        let minutes = (0..1500).chain(100..110).chain([-900, 4000]);
+        for (step, minute) in (0..).zip(minutes) {
+            let (now_ms, count) = (minute * MINUTE_MS, if step % 100 == 0 { 200 } else { 11 });
+            let requests = (1..=count).map(|it| request(step * 200 + it, now_ms, 100 + it, Cause::Unknown));
+            day.add(now_ms, 0, unknown((step + 1) * 200), requests.map(Arc::new).collect());
+            if step == 1499 {
+                let all = day.slow(0, now_ms);
+                assert_eq!((day.minutes.len(), all.counts), (MINUTES_COUNT_MAX, unknown(1439 * 200)));
+                assert_eq!(all.worst.len(), 1425 * REQUESTS_COUNT_MAX + 15 * 11);
+            }
+            assert!(day.minutes.len() <= MINUTES_COUNT_MAX);
+            assert_eq!(day.minutes[&minute].worst.len().min(11), 11);
+            assert!(day.minutes[&minute].worst.len() <= RECENT_REQUESTS_COUNT_MAX);
+        }
+        assert_eq!(day.minutes.len(), 1);
+    }
+
+    #[test]
+    fn a_day_of_samples_is_kept_in_ascending_order() {
+        let mut day = Day::default();
+        let add = |day: &mut Day, time_ms| {
+            let mut sample = Sample::default();
+            sample.time_ms = time_ms;
+            day.add_sample(sample);
+        };
+        (0..1450).for_each(|time_ms| add(&mut day, time_ms));
+        assert_eq!((day.samples.len(), day.samples[0].time_ms), (MINUTES_COUNT_MAX, 10));
+        add(&mut day, 12);
+        assert_eq!(day.samples.iter().map(|it| it.time_ms).collect::<Vec<_>>(), [10, 11, 12]);
+    }
+
+    #[test]
+    fn a_minute_keeps_its_worst_requests_and_one_of_each_cause_and_counts_a_reading_once() {
+        let mut day = Day::default();
+        let many = (1..=30).map(|number| request(number, 0, 1000 + number, Cause::Unknown));
+        let requests: Vec<_> = many.chain([request(31, 0, 100, Cause::Client)]).map(Arc::new).collect();
+        day.add(0, 0, unknown(30), requests.clone());
+        day.add(60 * MINUTE_MS, 0, unknown(30), requests);
+        let slow = day.slow(MINUTE_MS - 1, MINUTE_MS);
+        let numbers: Vec<u64> = slow.worst.iter().map(|it| it.number).collect();
+        assert_eq!((numbers, slow.counts), (vec![30, 29, 28, 27, 26, 25, 24, 23, 22, 31], unknown(30)));
+        assert!(
+            day.slow(MINUTE_MS, i64::MAX).worst.is_empty() && day.slow(i64::MAX, i64::MIN).worst.is_empty()
+        );
+    }
+}

@@ -1,0 +1,102 @@
+// Who is connected to each node, and who is loud.
+
+/** @import { Client, QuotaUse } from "../../types/latency.js" */
+/** @typedef {Client & { nodeId: number }} Row */
+import { Search } from "../components/fields.js";
+import { card, page } from "../components/layout.js";
+import { badge, bar, clipped, inline, muted } from "../components/marks.js";
+import { missingNodes } from "../components/nodes.js";
+import { loaded, loading } from "../components/notice.js";
+import { dataTable, pageOf, sortQuery } from "../components/table.js";
+import { UNKNOWN, byteRate, bytes, count, percent, plural, rate } from "../lib/format.js";
+import { param } from "../lib/location.js";
+import { figuresOf, isPending, useNodes } from "../lib/nodes.js";
+import { h, span } from "../lib/view.js";
+
+const SORTS = /** @type {const} */ (["bytes", "in", "out", "requests", "slow", "quota", "name", "software"]);
+/** @type {Record<typeof SORTS[number], (row: Row) => number | string>} */
+const SORT_KEYS = {
+  bytes: (row) => row.bytesInRate + row.bytesOutRate,
+  in: (row) => row.bytesInRate,
+  out: (row) => row.bytesOutRate,
+  requests: (row) => row.requestRate,
+  slow: (row) => row.slowRequests,
+  quota: (row) => Math.max(-1, ...row.quotas.map(used)),
+  name: (row) => row.clientId ?? "",
+  software: (row) => softwareOf(row),
+};
+
+export function Clients() {
+  return page(
+    { title: "Clients" },
+    loaded(useNodes("node/clients", {}, "all", 3000), (response) => {
+      const nodes = figuresOf(response);
+      const rows = nodes.flatMap(({ nodeId, clients }) => clients.map((row) => ({ ...row, nodeId })));
+      const total = nodes.reduce((sum, node) => sum + node.count, 0);
+      return [missingNodes(response, "clients"), connected(rows, total), response.nodes.some(isPending) && loading()];
+    }),
+  );
+}
+
+/**
+ * @param {Row[]} all
+ * @param {number} total
+ */
+function connected(all, total) {
+  const sorted = sortQuery(SORTS);
+  const search = (param("search") ?? "").toLowerCase();
+  const rows = all.filter((row) => [row.clientId, row.principal, row.host, softwareOf(row)].some((text) => text?.toLowerCase().includes(search)));
+  rows.sort((one, other) => {
+    const [left, right] = [one, other].map(SORT_KEYS[sorted.sort]);
+    const order = typeof left === "number" ? left - Number(right) : left.localeCompare(String(right), "en", { numeric: true });
+    return sorted.order === "asc" ? order : -order;
+  });
+  const connections = plural(all.reduce((sum, row) => sum + row.connections, 0), "connection");
+  return card(
+    {
+      title: "Connected",
+      note: total > all.length ? `The loudest ${count(all.length)} of ${count(total)}` : connections,
+      actions: h(Search, { label: "Search clients" }),
+    },
+    dataTable(pageOf(rows), { label: "Clients", none: search ? "No client matches the search." : "No client is connected.", sorted }, [
+      { title: "Client", sort: "name", fills: true, cell: names },
+      { title: "Software", sort: "software", isMinor: true, cell: (row) => span({ class: "narrow" }, clipped(softwareOf(row) || UNKNOWN)) },
+      { title: "Node", isNumber: true, cell: (row) => span({ title: plural(row.connections, "connection") }, row.nodeId) },
+      { title: "In", sort: "in", isNumber: true, cell: (row) => withTotal(byteRate(row.bytesInRate), bytes(row.bytesIn)) },
+      { title: "Out", sort: "out", isNumber: true, cell: (row) => withTotal(byteRate(row.bytesOutRate), bytes(row.bytesOut)) },
+      { title: "Requests", sort: "requests", isMinor: true, isNumber: true, cell: (row) => withTotal(rate(row.requestRate), count(row.requests)) },
+      { title: "Slow", sort: "slow", isMinor: true, isNumber: true, cell: (row) => count(row.slowRequests) },
+      { title: "Quota", sort: "quota", cell: (row) => (row.quotas.length === 0 ? muted(UNKNOWN) : span({ class: "lines" }, row.quotas.map(quota))) },
+    ]),
+  );
+}
+
+/** @param {Client} row */
+function names({ clientId, principal, host, isFollower }) {
+  const name = clientId === null ? muted("Hidden clients") : clipped(clientId || UNKNOWN);
+  return span({ class: "lines" }, inline(name, isFollower && badge("Follower")), clientId !== null && muted(clipped(`${principal} · ${host}`)));
+}
+
+/** @param {Client} row */
+function softwareOf({ software, version }) {
+  return `${software} ${version}`.trim();
+}
+
+/**
+ * @param {string} current
+ * @param {string} total
+ */
+function withTotal(current, total) {
+  return span({ class: "lines" }, current, span({ class: "muted", title: "Since its connections were opened" }, total));
+}
+
+/** @param {QuotaUse} use */
+function quota(use) {
+  const label = inline(bar(used(use)), percent(used(use)), use.throttleMs > 0 && badge("Throttled", "warning"));
+  return [label, span({ class: "muted", title: `${count(use.rate)} of ${count(use.limit)}` }, use.key)];
+}
+
+/** @param {QuotaUse} use */
+function used({ rate: current, limit }) {
+  return limit > 0 ? current / limit : 0;
+}
