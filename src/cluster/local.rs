@@ -8,6 +8,7 @@
 
 use super::resize::resize;
 use super::secure::{self, CLIENT_FILE, Secrets};
+use crate::admin::console_view::{PEERS, SECRET};
 use crate::cli::FormatArgs;
 use crate::format::Plan;
 use crate::settings::{self, Settings};
@@ -215,15 +216,18 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
     let (cluster_id, add_scram) =
         (Uuid::random(&mut rng).to_string(), secrets.iter().flat_map(Secrets::users).collect());
     let args = FormatArgs { cluster_id, add_scram, ..FormatArgs::default() };
+    let peers = peer_properties(count, port, spec.is_secure)?;
     for (id, folder) in (1..).zip(folders(count)) {
         if let Some(secrets) = &secrets {
             // Only the owner may read the folder, since the metadata log contains the SCRAM credentials.
             std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed)?;
-            let text = properties(id, count, port, &folder, "SASL_SSL") + &secrets.add_node(&dir, &folder)?;
+            let text = properties(id, count, port, &folder, "SASL_SSL")
+                + &peers
+                + &secrets.add_node(&dir, &folder)?;
             secure::write_private(&folder.join(FILE), text.as_bytes())?;
         } else {
             std::fs::create_dir_all(&folder).map_err(failed)?;
-            std::fs::write(folder.join(FILE), properties(id, count, port, &folder, "PLAINTEXT"))
+            std::fs::write(folder.join(FILE), properties(id, count, port, &folder, "PLAINTEXT") + &peers)
                 .map_err(failed)?;
         }
         let settings = load(&folder, &[])?;
@@ -267,6 +271,14 @@ fn properties(id: u16, count: u16, first_port: u16, folder: &Path, protocol: &st
         address(id, 0),
         address(id, 2),
     )
+}
+
+/// Connects the nodes' consoles. Without `--secure`, the secret guards nothing that is not open on this host.
+fn peer_properties(count: u16, first_port: u16, has_tls: bool) -> Result<String, String> {
+    let scheme = if has_tls { "https" } else { "http" };
+    let url = |id: u16| format!("{id}@{scheme}://127.0.0.1:{}", first_port + PORTS_PER_NODE * (id - 1) + 2);
+    let peers: Vec<String> = (1..=count).map(url).collect();
+    Ok(format!("{PEERS}={}\n{SECRET}={}\n", peers.join(","), secure::password()?))
 }
 
 /// Text as the value of a properties file, which is read as Latin-1.

@@ -93,7 +93,7 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> Result<(), String> {
 }
 
 /// 128 random bits.
-fn password() -> Result<String, String> {
+pub fn password() -> Result<String, String> {
     let random = client::random_secret().map_err(|error| format!("/dev/urandom: {error}"))?;
     Ok(random.expose()[..16].iter().fold(String::new(), |mut text, byte| {
         let _ = write!(text, "{byte:02x}");

@@ -10,7 +10,7 @@ import { suite } from "./support/suite.js";
 const NOON = Date.parse("2020-02-03T12:00:00+05:30");
 const SMALL_INTERNAL_TOPICS = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"].map((topic) => `${topic}.num.partitions=1`);
 
-const test = suite({ overrides: SMALL_INTERNAL_TOPICS }, async (cluster) => {
+const test = suite({ overrides: [...SMALL_INTERNAL_TOPICS, "corelog.console.peers=", "corelog.console.peers.secret="] }, async (cluster) => {
   await cluster.createTopic("orders", 3, "--config", "retention.ms=-1");
   const order = (_, index) => ({
     partition: index % 3,
@@ -291,7 +291,7 @@ test("a dialog is worked by keyboard, and returns the focus", async (tab) => {
 
 test("no page is wider than a narrow screen", async (tab) => {
   await tab.page.setViewportSize({ width: 360, height: 700 });
-  for (const address of ["overview", "cores", "topics", "topics/orders?open=2:29", "topics/orders/configs", "groups", "transactions", "access", "manual/recovery.md"]) {
+  for (const address of ["overview", "cores", "slow-requests", "clients", "topics", "topics/orders?open=2:29", "topics/orders/configs", "groups", "transactions", "access", "manual/recovery.md"]) {
     await tab.go(address);
     await tab.settled();
     assert.equal(await tab.page.evaluate(() => document.documentElement.scrollWidth), 360, address);
