@@ -5,7 +5,7 @@
 
 use crate::inspect::remote::RemoteOptions;
 use crate::log::{Format, Level};
-use crate::{cluster, help};
+use crate::{cluster, help, traffic};
 
 #[derive(Debug, PartialEq)]
 pub enum Command {
@@ -47,6 +47,8 @@ pub enum Command {
     /// Create links with the names of Kafka's scripts in this directory.
     LinkTools(String),
     Doctor(crate::doctor::Options),
+    /// `slow-requests` or `clients`.
+    Traffic(traffic::Options),
     Generate(crate::generate::Output),
 }
 
@@ -177,6 +179,8 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         Some("appliance") => crate::appliance::parse(rest()),
         Some("strimzi") => crate::strimzi::parse(rest()),
         Some("doctor") => crate::doctor::parse(rest()),
+        Some("slow-requests") => traffic::parse(traffic::Subject::SlowRequests, rest()),
+        Some("clients") => traffic::parse(traffic::Subject::Clients, rest()),
         Some("generate") => crate::generate::parse(rest()),
         Some("bench") => Ok(bench::help(rest().as_slice())
             .map_or_else(|| Command::Bench(rest().collect()), |text| Command::Help(text.into()))),

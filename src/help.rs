@@ -209,7 +209,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 28] = [
+pub const COMMANDS: [(&str, &str); 30] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -237,17 +237,21 @@ pub const COMMANDS: [(&str, &str); 28] = [
     ("link-tools", LINK_TOOLS),
     ("strimzi", crate::strimzi::HELP),
     ("doctor", crate::doctor::HELP),
+    ("slow-requests", crate::traffic::SLOW_REQUESTS_HELP),
+    ("clients", crate::traffic::CLIENTS_HELP),
     ("generate", crate::generate::HELP),
 ];
 
 /// The commands that the overview lists above the tools.
-const LISTED: [&str; 12] = [
+const LISTED: [&str; 14] = [
     "start",
     "stop",
     "storage",
     "config check",
     "inspect",
     "doctor",
+    "slow-requests",
+    "clients",
     "cluster",
     "appliance",
     "strimzi",

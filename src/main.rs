@@ -44,6 +44,7 @@ mod storage_tool;
 mod strimzi;
 mod systemd;
 mod thread_dump;
+mod traffic;
 
 use cli::Command;
 use std::process::ExitCode;
@@ -89,6 +90,7 @@ fn main() -> ExitCode {
         Command::Tool { name, args } => tool(name, &args),
         Command::LinkTools(dir) => link_tools::run(&dir),
         Command::Doctor(options) => doctor::run(&options),
+        Command::Traffic(options) => traffic::run(&options),
         Command::Generate(output) => generate::run(&output),
     };
     ExitCode::from(code)

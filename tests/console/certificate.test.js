@@ -77,6 +77,13 @@ test("peers' plots and alerts arrive through metrics listeners with TLS and user
   await tab.page.getByRole("region", { name: "Busiest core" }).getByText(/Node 1 \d.*Node 2 \d.*Node 3 \d/).waitFor();
 });
 
+test("`corelog clients` sends a certificate only when it is given one to sign in with", async (_, cluster) => {
+  await assert.rejects(cluster.tool("clients"), /pass --certificate/);
+  const { nodes, clients } = JSON.parse(await cluster.tool("clients --json --certificate", join(cluster.dir, "ops.pem")));
+  assert.deepEqual(nodes, NODES);
+  assert.deepEqual(new Set(clients.map(({ principal }) => principal)), new Set([null, "User:ops"]));
+});
+
 test("the session ends when the listener no longer accepts the certificate", async (tab, cluster) => {
   tab.expectFailureOf("topics", "permissions");
   await tab.go("");

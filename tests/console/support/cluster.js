@@ -118,6 +118,10 @@ export class Cluster {
     await this.#producers.get(topic).send({ topic, messages });
   }
 
+  signal(node, name) {
+    process.kill(this.#pids[node - 1], name);
+  }
+
   kill(node) {
     process.kill(this.#pids[node - 1], "SIGKILL");
     this.#pids[node - 1] = null;

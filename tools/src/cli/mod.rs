@@ -2,7 +2,7 @@
 
 pub(crate) mod given;
 pub mod help;
-pub(crate) mod numbers;
+pub mod numbers;
 pub mod options;
 pub(crate) mod progress;
 pub(crate) mod table;

@@ -9,7 +9,7 @@ use std::time::Duration;
 pub type Response = Result<Value, String>;
 
 pub struct Api {
-    address: SocketAddr,
+    pub address: SocketAddr,
     cookie: String,
     token: String,
 }

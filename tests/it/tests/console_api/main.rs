@@ -7,6 +7,7 @@ mod groups;
 mod records;
 mod restricted;
 mod schemas;
+mod slow;
 mod topics;
 
 use api::Api;

@@ -8,7 +8,7 @@ use it::node::Node;
 use serde_json::json;
 
 /// Starts a node with the SASL users `admin`, who is a super user, and `bob`.
-fn start_secured() -> (Node, Api) {
+pub fn start_secured() -> (Node, Api) {
     let jaas =
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_admin=\"a\" user_bob=\"b\";";
     start(&[

@@ -350,6 +350,11 @@ fn console_sign_in_accepts_a_bearer_token_unless_the_node_sets_oauth_access_toke
     let valid = form(json!({"sub": "alice", "exp": 200_000_000_000_i64}));
     assert_eq!(browser.sign_in(&valid).get("session").json()["user"], "alice");
     assert_eq!(browser.post_session(&form(json!({"sub": "alice", "exp": 1}))).error(), "401 unauthenticated");
+    let login = entry.replace(';', " unsecuredLoginStringClaim_sub=\"bob\";");
+    let properties = format!("sasl.mechanism=OAUTHBEARER\nsasl.jaas.config={login}\n");
+    let file = node.folder().file("client.properties", &properties);
+    let line = format!("clients --url {} --command-config {}", browser.address, file.display());
+    assert!(it::cluster::corelog(&line).unwrap().contains("User:bob"));
 
     node.stop();
     node.start_with(|command| _ = command.env("OAUTH_ACCESS_TOKEN", valid["token"].as_str().unwrap()));

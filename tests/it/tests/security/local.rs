@@ -55,6 +55,16 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
                 .metadata(None)
                 .is_err()
         );
+        let mut clients = Command::new(it::binary());
+        let words =
+            format!("clients --json --bootstrap-server 127.0.0.1:{port} --command-config admin.properties");
+        let done = clients.args(words.split(' ')).current_dir(&dir).output().unwrap();
+        let report: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap_or_default();
+        assert_eq!(
+            report["nodes"].as_array().map(Vec::len),
+            Some(1 + usize::from(options == "-n 2")),
+            "{done:?}"
+        );
         if options == "-n 2" {
             balancer_fills_broker_2(&dir, port);
         }

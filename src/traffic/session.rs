@@ -1,0 +1,209 @@
+//! A session with one node's web console, as its page has one.
+//!
+//! Invariant: credentials are sent only when the console asks for them, and only over TLS or to this host.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hyper::Uri;
+use mechanisms::oauth::message::Initial;
+use mechanisms::{Environment, Registry};
+use metadata::config::Props;
+use security::sasl::Mechanism;
+use security::sasl::client::Method;
+use security::sasl::external::Provider;
+use security::sasl::settings::Source;
+use serde_json::{Value, json};
+use std::net::IpAddr;
+use std::time::Duration;
+use tls::http::{Client, Response};
+
+/// `NAME:PASSWORD` of a user in `corelog.admin.users`.
+const ADMIN_USER: &str = "CORELOG_ADMIN_USER";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(30);
+const RESPONSE_SIZE_MAX: usize = 256 << 20;
+
+pub struct Credentials {
+    client: Client,
+    props: Props,
+    /// The PEM of `--certificate`.
+    certificate: Option<String>,
+}
+
+/// It signs out when dropped, because a user's sessions are limited, and one that is left over would displace
+/// that of a browser.
+pub struct Session<'a> {
+    credentials: &'a Credentials,
+    /// The scheme and authority, and the prefix of a proxy.
+    url: String,
+    is_private: bool,
+    /// The `Session` of `tools/console/web/types/node.d.ts`.
+    state: Value,
+    authorization: Option<String>,
+    cookie: Option<String>,
+}
+
+impl Credentials {
+    pub fn new(mut props: Props, certificate: Option<&str>) -> Result<Self, String> {
+        kafka_client::providers::resolve(&mut props).map_err(|error| error.message)?;
+        let mut client = Client::new(&tls::Settings::of_client(&|key| props.get(key).map(String::as_str))?)?;
+        (client.connect_timeout, client.timeout, client.body_size_max) =
+            (CONNECT_TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
+        let read = |path: &str| std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"));
+        Ok(Self { client, props, certificate: certificate.map(read).transpose()? })
+    }
+
+    /// The `SignIn` of `tools/console/web/types/node.d.ts`.
+    fn form(&self, mechanisms: &Value) -> Result<Value, String> {
+        if mechanisms[0] == "SSL" {
+            let pem = self
+                .certificate
+                .as_ref()
+                .ok_or("the console needs a client certificate: pass --certificate")?;
+            return Ok(json!({"mechanism": "SSL", "pem": pem}));
+        }
+        let get = |key: &str| self.props.get(key).map(String::as_str);
+        let wanted =
+            || format!("the console needs a sign-in: pass --command-config with one of {mechanisms}");
+        get("sasl.mechanism").ok_or_else(wanted)?;
+        let file = if get("sasl.jaas.config").is_some() { None } else { client::jaas_file()? };
+        match (Source { get: &get, file: file.as_ref() }).client_login()? {
+            Method::Password(login) if !login.is_token => {
+                let password = String::from_utf8_lossy(login.password.expose());
+                Ok(json!({"mechanism": login.mechanism.name(), "username": login.user, "password": password}))
+            }
+            Method::External(spec) if spec.mechanism == Mechanism::OAuthBearer => {
+                let registry = Registry::new(Environment::of_process(), |_, _| ());
+                let message = registry.client(&spec, "")?.step(&[])?.unwrap_or_default();
+                let initial = Initial::parse(&message).ok_or("the OAuth login returned no token")?;
+                Ok(json!({"mechanism": spec.mechanism.name(), "token": initial.token}))
+            }
+            _ => Err(wanted()),
+        }
+    }
+}
+
+impl<'a> Session<'a> {
+    /// Reads the console's state, and does not sign in yet.
+    pub fn open(given: &str, credentials: &'a Credentials) -> Result<Self, String> {
+        // An address that is copied from a browser ends with the path of a page.
+        let base = given.split('#').next().unwrap_or_default().trim_end_matches('/');
+        let base = base.strip_suffix("/console").filter(|it| !it.ends_with('/')).unwrap_or(base);
+        let url = if base.contains("://") { base.to_owned() } else { format!("http://{base}") };
+        if url.contains('@') {
+            return Err(format!("the URL must not have a user; set {ADMIN_USER}"));
+        }
+        let uri: Uri = url.parse().map_err(|_| format!("{given} is not a URL"))?;
+        let is_private = uri.scheme_str() == Some("https") || uri.host().is_some_and(is_loopback);
+        let mut session =
+            Self { credentials, url, is_private, state: Value::Null, authorization: None, cookie: None };
+        let mut response = session.send("session", None)?;
+        if response.status == 401 {
+            let user = std::env::var(ADMIN_USER)
+                .map_err(|_| format!("{} needs a user: set {ADMIN_USER}=NAME:PASSWORD", session.url))?;
+            session.check_private()?;
+            session.authorization = Some(format!("Basic {}", STANDARD.encode(user)));
+            response = session.send("session", None)?;
+        }
+        session.state = session.decode(&response)?;
+        Ok(session)
+    }
+
+    pub fn is_of(&self, cluster_id: &str, node_id: i64) -> bool {
+        self.state["clusterId"] == cluster_id && self.state["nodeId"] == node_id
+    }
+
+    /// Does nothing if the console has no sign-in.
+    pub fn sign_in(&mut self) -> Result<(), String> {
+        if self.state["state"] == "signed_out" {
+            self.check_private()?;
+            let response = self.send("session", Some(&self.credentials.form(&self.state["mechanisms"])?))?;
+            self.state = self.decode(&response)?;
+            self.cookie = response.cookie;
+        }
+        Ok(())
+    }
+
+    pub fn get(&self, route: &str) -> Result<Value, String> {
+        self.decode(&self.send(route, None)?)
+    }
+
+    fn check_private(&self) -> Result<(), String> {
+        if self.is_private {
+            return Ok(());
+        }
+        Err(format!("{} needs credentials, and has no TLS. Use https://, or a tunnel to localhost", self.url))
+    }
+
+    fn send(&self, route: &str, body: Option<&Value>) -> Result<Response, String> {
+        let (client, url) = (&self.credentials.client, self.url_of(route));
+        match body {
+            Some(body) => client.post(&url, &self.headers(), body.to_string().as_bytes()),
+            None => client.get(&url, &self.headers()),
+        }
+        .map_err(|why| format!("cannot reach the web console at {why}"))
+    }
+
+    fn url_of(&self, route: &str) -> String {
+        format!("{}/console/api/{route}", self.url)
+    }
+
+    fn headers(&self) -> Vec<(&str, &str)> {
+        let all = [
+            ("content-type", Some("application/json")),
+            ("authorization", self.authorization.as_deref()),
+            ("cookie", self.cookie.as_deref()),
+            ("x-csrf-token", self.state["csrfToken"].as_str()),
+        ];
+        all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+
+    fn decode(&self, response: &Response) -> Result<Value, String> {
+        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        let why = match (response.status, body["error"]["message"].as_str()) {
+            (_, Some(message)) => message.to_owned(),
+            (200, _) if body.is_object() => return Ok(body),
+            (200 | 404, _) => "it serves no web console; see corelog.console.enable".to_owned(),
+            (status, _) => {
+                format!("HTTP status {status}: {}", String::from_utf8_lossy(&response.body).trim())
+            }
+        };
+        Err(format!("{}: {why:.300}", self.url))
+    }
+}
+
+impl Drop for Session<'_> {
+    fn drop(&mut self) {
+        if self.cookie.is_some() {
+            // After a failure, the session expires.
+            let _ = self.credentials.client.delete(&self.url_of("session"), &self.headers());
+        }
+    }
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|it: IpAddr| it.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credentials_are_not_sent_to_another_host_without_tls() {
+        let credentials = Credentials::new(Props::new(), None).unwrap();
+        let mut session = Session {
+            credentials: &credentials,
+            url: "http://kafka.invalid".into(),
+            is_private: false,
+            state: json!({"state": "signed_out"}),
+            authorization: None,
+            cookie: None,
+        };
+        assert!(session.sign_in().unwrap_err().contains("has no TLS"));
+        assert_eq!(
+            ["localhost", "[::1]", "localhost.example", "192.0.2.1"].map(is_loopback),
+            [true, true, false, false]
+        );
+    }
+}

@@ -1,0 +1,113 @@
+//! The tables of `corelog slow-requests` and `corelog clients`.
+//!
+//! Invariant: every cell is escaped, since clients choose their own names.
+
+use super::{fullest_quota, number};
+use crate::output::visible;
+use serde_json::Value;
+use std::fmt::Write as _;
+use tools::cli::numbers::size;
+
+/// A heading, and the cell of a row.
+type Column = (&'static str, fn(&Value) -> String);
+
+const CAUSES: [Column; 5] = [
+    ("NODE", |row| text(&row["nodeId"])),
+    ("CAUSE", |row| text(&row["cause"])),
+    ("REQUESTS", |row| text(&row["count"])),
+    ("WORST-MS", |row| ms(&row["worstMs"])),
+    ("CULPRIT", |row| text(&row["culprit"])),
+];
+
+const REQUESTS: [Column; 16] = [
+    ("TIME", |row| kafka_client::calendar::log_time(row["time"].as_i64().unwrap_or_default())),
+    ("NODE", |row| text(&row["nodeId"])),
+    ("API", |row| text(&row["api"])),
+    ("TOTAL-MS", |row| ms(&row["totalMs"])),
+    ("CAUSE", |row| text(&row["cause"])),
+    ("CULPRIT", |row| text(&row["culprit"])),
+    ("PARTITION", |row| row["topic"].as_str().map_or(NONE.into(), |it| format!("{it}-{}", row["partition"]))),
+    ("CLIENT-ID", |row| text(&row["clientId"])),
+    ("PRINCIPAL", |row| text(&row["principal"])),
+    ("ADDRESS", |row| text(&row["address"])),
+    ("QUEUE", |row| ms(&row["queueMs"])),
+    ("LOCAL", |row| ms(&row["localMs"])),
+    ("REMOTE", |row| ms(&row["remoteMs"])),
+    ("THROTTLE", |row| ms(&row["throttleMs"])),
+    ("RESPONSE-QUEUE", |row| ms(&row["responseQueueMs"])),
+    ("SEND", |row| ms(&row["sendMs"])),
+];
+
+const CLIENTS: [Column; 14] = [
+    ("NODE", |row| text(&row["nodeId"])),
+    ("CLIENT-ID", |row| if row["clientId"].is_null() { "(hidden)".into() } else { text(&row["clientId"]) }),
+    ("PRINCIPAL", |row| text(&row["principal"])),
+    ("HOST", |row| text(&row["host"])),
+    ("SOFTWARE", |row| text(&row["software"])),
+    ("VERSION", |row| text(&row["version"])),
+    ("CONNECTIONS", |row| text(&row["connections"])),
+    ("IN/S", |row| size(number(row, "bytesInRate") as u64)),
+    ("OUT/S", |row| size(number(row, "bytesOutRate") as u64)),
+    ("REQUESTS/S", |row| text(&row["requestRate"])),
+    ("BYTES", |row| size((number(row, "bytesIn") + number(row, "bytesOut")) as u64)),
+    ("REQUESTS", |row| text(&row["requests"])),
+    ("SLOW", |row| text(&row["slowRequests"])),
+    ("QUOTA", |row| {
+        fullest_quota(row).map_or(NONE.into(), |(key, part)| format!("{:.0}% of {key}", 100.0 * part))
+    }),
+];
+
+const NONE: &str = "-";
+
+pub fn slow_requests(report: &Value) -> String {
+    if report["count"] == 0 {
+        return format!("No slow requests on {}.\n", nodes(report));
+    }
+    let lists = [table(&CAUSES, &report["causes"]), table(&REQUESTS, &report["requests"])].join("\n");
+    lists + &footer(report, "requests", "slow requests")
+}
+
+pub fn clients(report: &Value) -> String {
+    table(&CLIENTS, &report["clients"]) + &footer(report, "clients", "clients")
+}
+
+fn footer(report: &Value, list: &str, things: &str) -> String {
+    let shown = report[list].as_array().map_or(0, Vec::len);
+    format!("\n{shown} of {} {things} on {}.\n", report["count"], nodes(report))
+}
+
+fn nodes(report: &Value) -> String {
+    let ids: Vec<String> = report["nodes"].as_array().into_iter().flatten().map(text).collect();
+    format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, ids.join(", "))
+}
+
+fn table(columns: &[Column], rows: &Value) -> String {
+    let mut lines: Vec<Vec<String>> =
+        vec![columns.iter().map(|(heading, _)| (*heading).to_owned()).collect()];
+    for row in rows.as_array().into_iter().flatten() {
+        lines.push(columns.iter().map(|(_, cell)| visible(&cell(row))).collect());
+    }
+    let width = |index: usize| lines.iter().map(|line| line[index].chars().count()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..columns.len()).map(width).collect();
+    let mut text = String::new();
+    for line in &lines {
+        for (cell, width) in line.iter().zip(&widths) {
+            let _ = write!(text, "{cell}{}  ", " ".repeat(width - cell.chars().count()));
+        }
+        text.truncate(text.trim_end().len());
+        text.push('\n');
+    }
+    text
+}
+
+fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) if !text.is_empty() => text.clone(),
+        Value::Number(number) => number.to_string(),
+        _ => NONE.to_owned(),
+    }
+}
+
+fn ms(value: &Value) -> String {
+    value.as_f64().map_or(NONE.to_owned(), |ms| format!("{ms:.0}"))
+}

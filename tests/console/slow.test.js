@@ -1,0 +1,73 @@
+// Slow requests and clients, on a cluster as `corelog cluster start` connects it. Node 2 leads the partition, node 3 is the follower
+// that stutters, and the tests use the console of node 1.
+
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import kafkajs from "kafkajs";
+import { eventually } from "./support/browser.js";
+import { suite } from "./support/suite.js";
+
+const CLIENT_ID = "<img src=x onerror=alert(1)>\u202e";
+const SHOWN_ID = "<img src=x onerror=alert(1)>\\u202e";
+
+let producer;
+const send = () => producer.send({ topic: "orders", acks: -1, messages: [{ value: "x" }] });
+
+const test = suite({}, async (cluster) => {
+  await cluster.tool("topics --create --topic orders --replica-assignment 2:3:1");
+  await cluster.tool("configs --alter --client-defaults --add-config producer_byte_rate=100000");
+  cluster.kafka = new kafkajs.Kafka({ clientId: CLIENT_ID, brokers: [`127.0.0.1:${cluster.port}`], logLevel: kafkajs.logLevel.NOTHING });
+  producer = await cluster.producer();
+  await eventually(send);
+});
+
+test("the overview names another node's slow follower, and a spike leads to its requests", async (tab, cluster) => {
+  await tab.go("overview");
+  const plot = tab.page.getByRole("region", { name: "Produce p99" });
+  await tab.page.getByRole("region", { name: "Busiest core" }).getByText(/Node 2 \d/).waitFor();
+  const stutter = () => {
+    cluster.signal(3, "SIGSTOP");
+    return Promise.all([send(), sleep(900).then(() => cluster.signal(3, "SIGCONT"))]);
+  };
+  await stutter();
+  await tab.see(/Node 2 has slow requests: follower \(broker 3/);
+  assert.equal(await tab.page.getByText("No problems").count(), 0);
+  // The newest point is at the right edge.
+  await stutter();
+  const area = plot.locator(".u-over");
+  await area.click({ position: { x: (await area.boundingBox()).width - 2, y: 20 } });
+  await tab.page.getByRole("heading", { name: "Slow requests" }).waitFor();
+  await eventually(async () => {
+    const rows = await tab.rows("Slowest requests", ["Node", "Request", "Cause", "Client"]);
+    assert.ok(rows.some((row) => row.join(" ").startsWith(`2 Produceorders0 followerbroker 3 ${SHOWN_ID}User:ANONYMOUS`)), String(rows));
+  });
+  const { nodes, causes } = JSON.parse(await cluster.tool("slow-requests --json --cause follower"));
+  assert.deepEqual([nodes, causes[0].nodeId], [[1, 2, 3], 2]);
+});
+
+test("the clients page has a client of another node with its quota", async (tab) => {
+  await tab.go("clients?sort=quota&search=onerror");
+  await eventually(async () => {
+    await send();
+    const rows = await tab.rows("Clients", ["Node", "Client", "Quota"]);
+    assert.ok(rows.some(([node, name, quota]) => node === "2" && name.startsWith(SHOWN_ID) && quota.endsWith("producer_byte_rate")), String(rows));
+  });
+});
+
+test("a minute of the day's plots leads to its requests", async (tab) => {
+  // A node's first sample can take a minute.
+  const time = Math.floor(Date.now() / 60_000) * 60_000;
+  const samples = [{ time, intervalMs: 60_000, bytesIn: 1, bytesOut: 1, produce: { p99: 3, max: 900 }, slowRequests: 7 }];
+  await tab.page.route("**/api/node/history*", (route) => route.fulfill({ json: { ids: [2], unlisted: [], nodes: [{ id: 2, figures: { nodeId: 2, samples }, error: null }] } }));
+  await tab.go("overview?node=2&period=24h");
+  const plot = tab.page.getByRole("region", { name: "Slowest produce" });
+  await plot.getByText("900 ms").waitFor();
+  await plot.locator(".u-over").click();
+  await tab.page.waitForURL(new RegExp(`slow-requests\\?since=${time - 60_000}&until=${time - 60_000}&node=2$`));
+});
+
+test("the commands name a node that they did not see", async (_, cluster) => {
+  cluster.kill(3);
+  const { nodes, unseen } = JSON.parse(await cluster.tool("clients --json"));
+  assert.deepEqual([nodes, unseen.map(({ nodeId }) => nodeId)], [[1, 2], [3]]);
+});
