@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, replicated, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, groups, growth, idle, manual, many, planning, recovery, runtimes, scrape,
-    search, security, share, tiered, transactions,
+    compaction, console, cores, groups, growth, idle, manual, many, neighbours, planning, recovery, runtimes,
+    scrape, search, security, share, tiered, transactions,
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
@@ -54,6 +54,13 @@ perf beside [--quick] [--cases 1,3] [--rounds N] [--seconds S] [--cold-mib N] [-
         what small produces feel of readers of cold segments, of segments that roll, and of clients that do not take
         their answers; in each case Kafka first, then Corelog with the others held to Kafka's rates, or to those given;
         a table in perf/results
+perf neighbours [--quick] [--only ROW,...] [--tls] [--replicas 1|3] [--binary FILE] [--baseline FILE] [--set KEY=VALUE]
+                  [--servers bare,corelog] [--rounds N] [--seconds S] [--no-tuning] [--dir DIR] [--out DIR] [--no-preheat]
+                  [--no-save] [--note TEXT]
+        a small producer beside a loud neighbour, against the same producer alone. Rows: paced (100 batches of 1 MB a
+        second), requests and batches (floods); on one node also fetches (of 1 MiB) and small, against the bare server.
+        --baseline is a second binary of Corelog, measured in alternating rounds; --set, which may be repeated, is a
+        config of the first binary only
 perf many [--servers corelog,kafka] [--topics N] [--kafka-topics N] [--partitions N] [--seconds S] [--rounds N]
                   [--warm-seconds S] [--no-tuning] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         thousands of partitions: until they take records, idle, a clean stop and a start, the bare filesystem beside it
@@ -111,7 +118,7 @@ perf planning [--rounds N] [--replicas N] [--no-save] [--note TEXT]
 perf controllers [--servers corelog,kafka] [--topics N] [--binary FILE] [--dir DIR] [--no-save] [--note TEXT]
         three controllers with 100,000 partitions and played brokers: fail-over, a start, the loss of a broker
 perf load WORK --at HOST:PORT [--seconds S] [--cpu N] [--connections N] [--in-flight N] [--partitions N]
-                  [--records N] [--value-size N] [--rate N] [--idempotent] [--command-config FILE]
+                  [--records N] [--value-size N] [--rate N] [--idempotent] [--fetch-kib N] [--command-config FILE]
         one piece of work (large, small, single, fetch, end-to-end) against the broker at that address; FILE has Kafka's
         client properties for TLS and SASL
 perf bare --port N --dir DIR [--cpu N] [--role leader|follower]
@@ -151,6 +158,7 @@ fn main() -> ExitCode {
             "idle" => idle(&options),
             "growth" => growth(&options),
             "beside" => beside(&options),
+            "neighbours" => neighbours(&options),
             "many" => many(&options),
             "transactions" => small_transactions(&options),
             "groups" => groups(&options),
@@ -210,6 +218,16 @@ impl<'a> Options<'a> {
         let named = |name: &str| servers::ALL.into_iter().find(|server: &Server| server.name() == name);
         let unknown = |name: &str| io::Error::other(format!("'{name}' is unknown\n\n{HELP}"));
         names.split(',').map(|name| named(name).ok_or_else(|| unknown(name))).collect()
+    }
+
+    /// The value of each `--set KEY=VALUE`.
+    fn settings(&self) -> io::Result<Vec<(&'static str, String)>> {
+        let positions = (0..self.args.len()).filter(|at| self.args[*at] == "--set");
+        let settings = positions.map(|at| {
+            let (key, value) = self.args.get(at + 1)?.split_once('=')?;
+            Some((&*key.to_owned().leak(), value.to_owned()))
+        });
+        settings.collect::<Option<_>>().ok_or_else(|| io::Error::other("--set wants KEY=VALUE"))
     }
 
     fn setup(&self) -> io::Result<Setup> {
@@ -432,6 +450,29 @@ fn beside(options: &Options<'_>) -> io::Result<()> {
         cold_mib: options.number("--cold-mib")?.unwrap_or(if is_quick { 4096 } else { 12_288 }),
     };
     options.conclude(&run.setup, beside::compare(&run))
+}
+
+fn neighbours(options: &Options<'_>) -> io::Result<()> {
+    let is_quick = options.has("--quick");
+    let run = neighbours::Run {
+        setup: options.setup()?,
+        rows: options.rows(&neighbours::ROWS, neighbours::Row::name)?,
+        rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
+        seconds: options.positive("--seconds", if is_quick { 0.5 } else { 2.0 })?,
+        baseline: options.baseline_with(baseline::ALL_CORES, 1.0)?,
+        before: options.path("--baseline")?,
+        settings: options.settings()?,
+        has_tls: options.has("--tls"),
+        is_replicated: match options.number("--replicas")? {
+            None | Some(1) => false,
+            Some(3) => true,
+            Some(count) => return Err(io::Error::other(format!("--replicas is 1 or 3, not {count}"))),
+        },
+    };
+    if run.is_replicated && !run.rows.iter().any(|row| matches!(row, neighbours::Row::Beside(_))) {
+        return Err(io::Error::other("fetches and small are measured on one node: leave out --replicas 3"));
+    }
+    options.conclude(&run.setup, neighbours::compare(&run))
 }
 
 fn security(options: &Options<'_>) -> io::Result<()> {
@@ -675,7 +716,11 @@ fn load(options: &Options<'_>) -> io::Result<()> {
         rate: options.number("--rate")?.unwrap_or(0.0),
         idempotent: options.has("--idempotent"),
         codec: None,
+        fetch_size: options.number::<usize>("--fetch-kib")?.unwrap_or(0).saturating_mul(1024),
     };
+    if !workload::is_fetch_size(shape.fetch_size) {
+        return Err(io::Error::other("--fetch-kib must be a multiple of 16, and at most 32768"));
+    }
     let seconds = options.number("--seconds")?.unwrap_or(5.0);
     let address: String = options.required("--at")?;
     let at = match options.has("--command-config") {

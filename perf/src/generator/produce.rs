@@ -105,6 +105,27 @@ impl Client {
     }
 }
 
+/// A load whose connections are open, so that several loads can begin together.
+pub struct Connected<'a> {
+    load: &'a ProduceLoad,
+    epoll: Epoll,
+    clients: Vec<Client>,
+}
+
+impl<'a> Connected<'a> {
+    /// `leaders` has each partition's leader, or one leader for all.
+    pub fn new(load: &'a ProduceLoad, leaders: &[Endpoint]) -> io::Result<Self> {
+        let epoll = Epoll::new()?;
+        let sent_max = if let Until::Count(count) = load.until { count } else { u64::MAX };
+        Ok(Self { clients: connect(load, leaders, &epoll, sent_max)?, load, epoll })
+    }
+
+    /// See [`run_sleeping`].
+    pub fn run_sleeping(self, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
+        drive(self, false, on_window)
+    }
+}
+
 /// Runs the load, and counts the responses inside the measurement window.
 pub fn run(load: &ProduceLoad) -> io::Result<Outcome> {
     run_with_window(load, &mut |_| {})
@@ -112,12 +133,12 @@ pub fn run(load: &ProduceLoad) -> io::Result<Outcome> {
 
 /// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn run_with_window(load: &ProduceLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
-    drive(load, std::slice::from_ref(&load.at), true, on_window)
+    drive(Connected::new(load, std::slice::from_ref(&load.at))?, true, on_window)
 }
 
 /// Like [`run_with_window`], but an open loop sleeps between requests and leaves its CPU to other threads.
 pub fn run_sleeping(load: &ProduceLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Outcome> {
-    drive(load, std::slice::from_ref(&load.at), false, on_window)
+    Connected::new(load, std::slice::from_ref(&load.at))?.run_sleeping(on_window)
 }
 
 /// Like [`run_with_window`] for a cluster. `leaders` has each partition's leader, or one leader for all.
@@ -127,23 +148,20 @@ pub fn run_on(
     on_window: &mut dyn FnMut(bool),
 ) -> io::Result<Outcome> {
     let leaders: Vec<Endpoint> = leaders.iter().map(|&leader| leader.into()).collect();
-    drive(load, &leaders, leaders.len() == 1, on_window)
+    drive(Connected::new(load, &leaders)?, leaders.len() == 1, on_window)
 }
 
 fn drive(
-    load: &ProduceLoad,
-    leaders: &[Endpoint],
+    Connected { load, epoll, mut clients }: Connected<'_>,
     spins: bool,
     on_window: &mut dyn FnMut(bool),
 ) -> io::Result<Outcome> {
-    let epoll = Epoll::new()?;
     let mut outcome = Outcome { target_rate: load.rate, ..Outcome::default() };
     let (warm, counted, each_max) = match load.until {
         Until::Time { warm, counted } => (warm, counted, u64::MAX),
         Until::Count(count) => (0, u64::MAX, count),
     };
     let max = each_max.saturating_mul(load.connections as u64);
-    let mut clients = connect(load, leaders, &epoll, each_max)?;
     let mut ready = vec![Ready::NONE; clients.len()];
     let begin = clock::now();
     let (from, end) = (begin + warm, (begin + warm).saturating_add(counted));

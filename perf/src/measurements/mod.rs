@@ -11,6 +11,7 @@ pub mod headline;
 pub mod idle;
 pub mod manual;
 pub mod many;
+pub mod neighbours;
 pub mod planning;
 pub mod recovery;
 pub mod runtimes;

@@ -2,7 +2,8 @@
 //! thread is running. The latency of a request in flight during a pause does not reflect the server.
 //!
 //! A real-time thread on each CPU sleeps for short intervals. No other thread can delay it, so a very late
-//! wake-up means a pause.
+//! wake-up means a pause. A tail figure is *the host's* if the probe's delay at the same quantile is over a third
+//! of it.
 
 use std::io;
 use std::ops::Range;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use crate::clock;
 use crate::generator::outcome::Outcome;
+use crate::rig::results::Figures;
 use crate::sys::{self, Cpus};
 
 pub struct PauseProbe {
@@ -27,7 +29,22 @@ pub struct ProbeResult {
     /// The p99 of the wake-up delay on the worst CPU. Wake-ups that were due during a pause count too, like
     /// the requests of an open loop.
     pub late_p99_us: u64,
+    /// The wake-up delays of each CPU.
+    lateness: Vec<Outcome>,
 }
+
+/// Each tail figure, the probe's figure that stands beside it, and their quantile.
+const TAILS: [(&str, &str, f64); 5] = [
+    ("p90_ms", "probe_p90_ms", 0.9),
+    ("p99_ms", "probe_p99_ms", 0.99),
+    ("p999_ms", "probe_p999_ms", 0.999),
+    ("p9999_ms", "probe_p9999_ms", 0.9999),
+    ("max_ms", "probe_max_ms", 1.0),
+];
+/// Follows a figure that is the host's.
+pub const HOSTS_MARK: &str = "§";
+pub const HOSTS_NOTE: &str =
+    "§ The host's: the probe, a real-time thread that only sleeps, was late by over a third of this figure.";
 
 const SLEEP: Duration = Duration::from_millis(1);
 /// A longer delay is not the kernel's own work: it processes packets for at most 2 ms at a time.
@@ -53,9 +70,31 @@ impl PauseProbe {
             let one = thread.join().map_err(|_| io::Error::other("a watching thread has ended"))??;
             all.pauses.extend(one.pauses);
             all.late_p99_us = all.late_p99_us.max(one.late_p99_us);
+            all.lateness.extend(one.lateness);
         }
         Ok(all)
     }
+}
+
+impl ProbeResult {
+    /// A quantile of the wake-up delay on the worst CPU.
+    #[must_use]
+    pub fn late_ms(&self, quantile: f64) -> f64 {
+        self.lateness.iter().map(|lateness| lateness.quantile_ms(quantile)).fold(0.0, f64::max)
+    }
+
+    /// The probe's figure for each tail among `figures`: `probe_p99_ms` for `p99_ms`, and so on.
+    #[must_use]
+    pub fn beside(&self, figures: &[(&str, f64)]) -> Figures {
+        let tails = TAILS.into_iter().filter(|(tail, ..)| figures.iter().any(|(name, _)| name == tail));
+        tails.map(|(_, name, quantile)| (name, self.late_ms(quantile))).collect()
+    }
+}
+
+/// Whether the host's pauses explain a tail, given the probe's delay at the same quantile.
+#[must_use]
+pub fn is_hosts(tail: f64, probe: f64) -> bool {
+    probe > tail / 3.0
 }
 
 impl Drop for PauseProbe {
@@ -77,7 +116,7 @@ fn probe_cpu(cpu: usize, is_over: &AtomicBool) -> io::Result<ProbeResult> {
             pauses.push(due..woken);
         }
     }
-    Ok(ProbeResult { pauses, late_p99_us: lateness.quantile(0.99) })
+    Ok(ProbeResult { pauses, late_p99_us: lateness.quantile(0.99), lateness: vec![lateness] })
 }
 
 /// Whether a request was in flight during a pause.

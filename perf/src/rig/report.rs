@@ -13,6 +13,7 @@ use crate::clock;
 use crate::generator::outcome::Outcome;
 use crate::rig::baseline::{Baseline, WarmUp};
 use crate::rig::machine::{self, CpuTime};
+use crate::rig::pauses::{HOSTS_MARK, HOSTS_NOTE};
 use crate::rig::results::{self, Results, median, number, sorted};
 use crate::rig::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION};
 use crate::rig::table::{Table, cells, text};
@@ -51,6 +52,8 @@ pub enum Against {
     /// The bound is on the figure itself.
     Nothing,
     Kafka,
+    /// The same quantity of another side.
+    Side(&'static str),
     /// Corelog's same quantity in another row.
     Row(&'static str),
     /// Another quantity of Corelog in the same row.
@@ -119,6 +122,10 @@ impl Report {
         median(&self.values(row, side, quantity))
     }
 
+    fn is_hosts(&self, row: &str, side: &str, quantity: &str) -> bool {
+        self.results.is_hosts(row, &format!("{side}.{quantity}"))
+    }
+
     #[must_use]
     pub fn markdown(&self) -> String {
         text(|out| {
@@ -155,11 +162,15 @@ impl Report {
             Table::begin(out, [cells!["", "median (range)"], self.sides.clone(), ratios].concat());
         let mut lines: Vec<_> = self.lines.iter().collect();
         lines.sort_by_key(|(row, _)| self.lines.iter().position(|line| line.0 == *row));
-        let mut above = "";
+        let (mut above, mut has_mark) = ("", false);
         for (row, quantity) in lines {
             let is_repeated = std::mem::replace(&mut above, row) == row;
             let mut cells = cells![if is_repeated { "" } else { row }, format!("`{quantity}`")];
-            cells.extend(self.sides.iter().map(|side| range(&self.values(row, side, quantity))));
+            for side in &self.sides {
+                let is_hosts = self.is_hosts(row, side, quantity);
+                has_mark |= is_hosts;
+                cells.push(range(&self.values(row, side, quantity)) + if is_hosts { HOSTS_MARK } else { "" });
+            }
             let ratio = |side| Some(self.median(row, first, quantity)? / self.median(row, side, quantity)?);
             cells.extend(
                 others
@@ -167,6 +178,9 @@ impl Report {
                     .map(|side| ratio(side).filter(|it| it.is_finite()).map(number).unwrap_or_default()),
             );
             table.push(cells);
+        }
+        if has_mark {
+            writeln!(out, "\n{HOSTS_NOTE}")?;
         }
         if self.sides.iter().any(|side| side == "kafka") {
             writeln!(
@@ -192,6 +206,7 @@ impl Report {
         let (other, name) = match goal.against {
             Against::Nothing => (None, String::new()),
             Against::Kafka => (Some((own.0, "kafka", own.2)), " / Kafka's".to_owned()),
+            Against::Side(side) => (Some((own.0, side, own.2)), format!(" / that of {side}")),
             Against::Row(row) => (Some((row, own.1, own.2)), format!(" / that of {row}")),
             Against::Own(quantity) => (Some((own.0, own.1, quantity)), format!(" / `{quantity}`")),
         };
@@ -206,6 +221,7 @@ impl Report {
             _ if is_of_kafka && ours.last() >= theirs.first() && theirs.last() >= ours.first() => {
                 "ranges overlap"
             }
+            false if self.is_hosts(own.0, own.1, own.2) => "no, but the figure is the host's",
             false => "no",
             true if is_of_kafka && !self.warm_ups.iter().all(WarmUp::is_complete) => {
                 "Kafka was not fully warmed"
@@ -304,6 +320,23 @@ mod tests {
         report.add("idle", "corelog", &[("bytes", 1100.0)]);
         report.goal("idle", "bytes", Against::Nothing, AtMost(1024.0));
         check(&report, "| idle | `bytes` | 1,100 | at most 1024 | no |");
+    }
+
+    #[test]
+    fn tail_is_marked_as_the_hosts_if_the_probe_explains_over_a_third_of_it() {
+        let mut report = Report::default();
+        for (row, probe) in [("ours", 3.0), ("paused", 3.1)] {
+            report.add(row, "corelog", &[("p99_ms", 9.0), ("probe_p99_ms", probe), ("p99_times_quiet", 4.0)]);
+            report.goal(row, "p99_ms", Against::Nothing, AtMost(1.0));
+            assert_eq!(report.markdown().contains(HOSTS_NOTE), row == "paused");
+        }
+        check(&report, "| ours | `p99_ms` | 9 |\n");
+        check(
+            &report,
+            "| paused | `p99_ms` | 9§ |\n|  | `probe_p99_ms` | 3.1 |\n|  | `p99_times_quiet` | 4§ |",
+        );
+        check(&report, "| ours | `p99_ms` | 9 | at most 1 | no |");
+        check(&report, "| at most 1 | no, but the figure is the host's |");
     }
 
     #[test]

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::generator::outcome::Outcome;
 use crate::rig::machine::CpuTime;
+use crate::rig::pauses;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Results(pub(crate) Value);
@@ -46,6 +47,15 @@ impl Results {
 
     pub(crate) fn median(&self, row: impl Display, series: &str) -> Option<f64> {
         median(&sorted(self.values(row, series)))
+    }
+
+    /// Whether the series is a tail with the probe beside it, and the host's. A ratio such as
+    /// `p99_times_quiet` is judged by its `p99_ms`.
+    pub(crate) fn is_hosts(&self, row: impl Display, series: &str) -> bool {
+        let Some((side, quantity)) = series.rsplit_once('.') else { return false };
+        let tail = quantity.replace("_times_quiet", "_ms");
+        let [tail, probe] = ["", "probe_"].map(|prefix| self.median(&row, &format!("{side}.{prefix}{tail}")));
+        tail.zip(probe).is_some_and(|(tail, probe)| pauses::is_hosts(tail, probe))
     }
 }
 

@@ -57,6 +57,8 @@ pub struct Shape {
     pub idempotent: bool,
     /// The codec of the produced batches. If it is set, the values are compressible text.
     pub codec: Option<Codec>,
+    /// The size of the records in a Fetch response; it must pass [`is_fetch_size`].
+    pub fetch_size: usize,
 }
 
 impl Workload {
@@ -103,7 +105,7 @@ impl Workload {
             Self::Single => {
                 Shape { connections: 1, in_flight: 1, partitions: 1, records: 1, value_size: 100, ..shape }
             }
-            Self::Fetch => Shape { in_flight: 1, ..shape },
+            Self::Fetch => Shape { in_flight: 1, fetch_size: FETCH_SIZE, ..shape },
             Self::EndToEnd => Shape { records: 1, value_size: 100, rate: 1650.0, ..shape },
         }
     }
@@ -147,8 +149,9 @@ impl Workload {
                 Ok(outcome)
             }
             Self::Fetch => {
-                let (batch, batches) = (Batch::of_size(FETCH_BATCH_SIZE), FETCH_SIZE / FETCH_BATCH_SIZE);
-                let responses_count = FETCHED_SIZE / FETCH_SIZE;
+                let (batch, batches) =
+                    (Batch::of_size(FETCH_BATCH_SIZE), shape.fetch_size / FETCH_BATCH_SIZE);
+                let responses_count = FETCHED_SIZE / shape.fetch_size;
                 produce::fill(at.clone(), &topic, batch.clone(), responses_count * batches)?;
                 wait_for_end(
                     &mut connection,
@@ -160,7 +163,7 @@ impl Workload {
                     topic,
                     connections: shape.connections,
                     in_flight: shape.in_flight,
-                    max_bytes: FETCH_SIZE as i32,
+                    max_bytes: shape.fetch_size as i32,
                     records: batches as u64 * u64::from(batch.record_count()),
                     responses_count: responses_count as u64,
                     until,
@@ -186,6 +189,12 @@ const FETCH_BATCH_SIZE: usize = 16 * 1024;
 /// How much of each partition is read.
 const FETCHED_SIZE: usize = 64 * 1024 * 1024;
 
+/// Whether a response of `size` holds whole batches, and a partition has that many.
+#[must_use]
+pub fn is_fetch_size(size: usize) -> bool {
+    size.is_multiple_of(FETCH_BATCH_SIZE) && size <= FETCHED_SIZE / 2
+}
+
 impl Shape {
     fn with(self, changed: &Self) -> Self {
         let pick = |defaults: usize, changed: usize| if changed == 0 { defaults } else { changed };
@@ -198,6 +207,7 @@ impl Shape {
             rate: if changed.rate > 0.0 { changed.rate } else { self.rate },
             idempotent: changed.idempotent,
             codec: changed.codec,
+            fetch_size: pick(self.fetch_size, changed.fetch_size),
         }
     }
 }
