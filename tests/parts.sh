@@ -39,7 +39,7 @@ long_parts() {
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
     soak:{cluster,healthy} \
-    it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits} \
+    it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     exchange:{turns,untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
@@ -259,7 +259,8 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile_limits;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test group_crash;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing:: --skip slow_requests::;;
+    it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
     it:queue) count QUEUE_KILLS 40 100; it --test cluster a_share_group;;

@@ -98,6 +98,11 @@ impl Fuse {
     pub fn fail(&self, what: Failing) {
         *self.failing.lock().expect("the lock is not poisoned") = what;
     }
+
+    /// Makes every operation hang until the result is dropped.
+    pub fn hang(&self) -> impl Drop {
+        self.failing.lock().expect("the lock is not poisoned")
+    }
 }
 
 impl Drop for Fuse {

@@ -4,3 +4,4 @@ mod balancer;
 mod balancing;
 mod hung_disk;
 mod network;
+mod slow_requests;
