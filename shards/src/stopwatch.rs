@@ -22,13 +22,22 @@ pub struct Stopwatch {
     sampled_at: Mono,
     /// The short laps since the sample, all of which may have been CPU time.
     lapped_ns: u64,
+    /// The last gap between two turns that was long enough to hide a late wake-up.
+    long_gap: Span,
     /// When the loop wanted to wake, if it has gone to sleep.
     pub sleeps_until: Option<Mono>,
 }
 
 impl Stopwatch {
     pub fn new(now: Mono) -> Self {
-        Self { lap_from: now, sample: thread::usage(), sampled_at: now, lapped_ns: 0, sleeps_until: None }
+        Self {
+            lap_from: now,
+            sample: thread::usage(),
+            sampled_at: now,
+            lapped_ns: 0,
+            long_gap: Span::default(),
+            sleeps_until: None,
+        }
     }
 
     /// Ends the lap between two turns, after this turn's reads. `earliest` is when their data had arrived,
@@ -36,9 +45,13 @@ impl Stopwatch {
     #[inline]
     pub fn on_woken(&mut self, now: Mono, earliest: Option<Mono>, rung_at: Mono, machine: &impl Machine) {
         let gap = Span::new(std::mem::replace(&mut self.lap_from, now), now);
-        let woken_at = earliest.unwrap_or(now).min(if rung_at >= gap.from { rung_at } else { now });
+        let woken_at = if rung_at >= gap.from { rung_at } else { now };
         let ready_at = self.sleeps_until.take().map_or(gap.from, |until| until.min(woken_at));
-        let late = Span::new(ready_at, now).within(gap);
+        if gap.ns() >= KERNEL_WAIT_NS_MIN {
+            self.long_gap = gap;
+        }
+        // Data from the gap may be found a few turns after it.
+        let late = Span::new(ready_at.max(gap.from).min(earliest.unwrap_or(now)), now).within(self.long_gap);
         if late.ns() >= KERNEL_WAIT_NS_MIN {
             machine.on_delay(late, Delay::Host);
         }

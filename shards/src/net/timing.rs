@@ -16,12 +16,16 @@ use crate::sys;
 
 /// The kernel's time has the resolution of a timer tick, at most 10 ms. A shorter wait is not told from none.
 pub const KERNEL_WAIT_NS_MIN: u64 = 12_000_000;
+/// The poll that ends a gap can miss sockets: a signal interrupts it, or more are ready than it returns. So
+/// this many further turns reckon with data from that gap.
+const TURNS_AFTER_GAP_COUNT: u8 = 3;
 
 /// The state of a core.
 #[derive(Default)]
 pub struct SocketTiming {
-    /// The starts of the previous turn and of this one.
+    /// From the start of the last turn that has surely seen all data, to the start of this one.
     polls: Span,
+    turns_after_gap_left: u8,
     /// The earliest arrival of the data that this turn has found; `None` if all of it is recent.
     pub earliest: Option<Mono>,
     /// For the machine, at the end of the turn.
@@ -47,7 +51,15 @@ impl ConnTiming {
 
 impl SocketTiming {
     pub fn on_turn(&mut self, now: Mono) {
-        (self.polls, self.earliest) = (Span::new(self.polls.to, now), None);
+        let since_last = Span::new(self.polls.to, now);
+        if since_last.ns() >= KERNEL_WAIT_NS_MIN {
+            (self.polls.from, self.turns_after_gap_left) = (since_last.from, TURNS_AFTER_GAP_COUNT);
+        } else if self.turns_after_gap_left > 0 {
+            self.turns_after_gap_left -= 1;
+        } else {
+            self.polls.from = since_last.from;
+        }
+        (self.polls.to, self.earliest) = (now, None);
         self.backlogs.clear();
     }
 

@@ -82,11 +82,12 @@ impl Stalls {
         entry.version.fetch_add(1, Relaxed);
         fence(Release);
         entry.last_from.store(span.from.0, Relaxed);
-        entry.to.store(span.to.0, Relaxed);
         if continued.is_some() {
+            entry.to.fetch_max(span.to.0, Relaxed);
             entry.from.fetch_min(span.from.0, Relaxed);
         } else {
             entry.from.store(span.from.0, Relaxed);
+            entry.to.store(span.to.0, Relaxed);
             entry.kind.iter().zip(words).for_each(|(word, value)| word.store(value, Relaxed));
         }
         entry.version.fetch_add(1, Release);
