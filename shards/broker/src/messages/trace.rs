@@ -146,6 +146,10 @@ impl Trace {
             return;
         }
         *if awaited == Awaited::Client { &mut self.client_ns } else { &mut self.remote_ns } += span.ns();
+        // A response that is streamed after a wait for the remote store keeps that wait.
+        if awaited == Awaited::Client && self.awaited.is_some_and(|other| other != awaited) {
+            return;
+        }
         if awaited != Awaited::Requested {
             self.waited.extend(span);
             self.awaited = Some(awaited);

@@ -313,7 +313,9 @@ mod tests {
         commit().beside(1, Disk(1, Write), 1, 390).is("disk: write in /b");
         let create = request(ApiKey::CreateTopics, 0, 400).waits(Awaited::Controller, 0, 0);
         create.beside(0, Disk(u16::MAX, Sync), 1, 390).is("disk: sync in /metadata");
-        let remote = request(ApiKey::Fetch, 0, 400).waits(Awaited::RemoteStore, 0, 0);
+        let mut remote = request(ApiKey::Fetch, 0, 400).waits(Awaited::RemoteStore, 0, 0);
+        remote.request.trace.on_waited(Awaited::Client, at(400), Mono::NEVER, at(401));
+        remote.request.completed = at(401);
         remote.is("remote-store: read from the remote store");
         request(ApiKey::DeleteRecords, 0, 400).waits(Awaited::Replicas, 0, 0).is("unknown: unknown");
     }
