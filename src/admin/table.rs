@@ -102,7 +102,8 @@ static ROWS: &[Metric] = table! {
     meter("kafka.network:type=RequestMetrics,name=RequestsPerSec,request=*,version=*", "requests", requests);
     /// Error codes in responses, by API. NONE counts successes.
     meter("kafka.network:type=RequestMetrics,name=ErrorsPerSec,request=*,error=*", "requests", errors);
-    /// Milliseconds from when a request could be read until its response was sent: the sum of its six other times.
+    /// Milliseconds from when a request could be read until its response was sent: the sum of its six other
+    /// times.
     histogram("kafka.network:type=RequestMetrics,name=TotalTimeMs,request=*", |v, out| times(v, out, |api| api.times.clone(), CORE_TIME));
     /// Milliseconds that a request waited for followers, records, a coordinator, the controller or remote
     /// storage.

@@ -40,7 +40,7 @@ const REQUESTS: [Column; 16] = [
 
 const CLIENTS: [Column; 14] = [
     ("NODE", |row| text(&row["nodeId"])),
-    ("CLIENT-ID", |row| if row["clientId"].is_null() { "(hidden)".into() } else { text(&row["clientId"]) }),
+    ("CLIENT-ID", client_id),
     ("PRINCIPAL", |row| text(&row["principal"])),
     ("HOST", |row| text(&row["host"])),
     ("SOFTWARE", |row| text(&row["software"])),
@@ -98,6 +98,11 @@ fn table(columns: &[Column], rows: &Value) -> String {
         text.push('\n');
     }
     text
+}
+
+fn client_id(client: &Value) -> String {
+    let id = if client["clientId"].is_null() { "(hidden)".into() } else { text(&client["clientId"]) };
+    if client["isFollower"] == true { id + " (follower)" } else { id }
 }
 
 fn text(value: &Value) -> String {
