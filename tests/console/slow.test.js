@@ -22,6 +22,8 @@ const test = suite({}, async (cluster) => {
 });
 
 test("the overview names another node's slow follower, and a spike leads to its requests", async (tab, cluster) => {
+  const first = await (await tab.page.request.get(`${tab.url}api/overview`)).json();
+  assert.ok(first.hasPendingNodes, "the page may not say that there are no problems before the peers have responded");
   await tab.go("overview");
   const plot = tab.page.getByRole("region", { name: "Produce p99" });
   await tab.page.getByRole("region", { name: "Busiest core" }).getByText(/Node 2 \d/).waitFor();

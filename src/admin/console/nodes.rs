@@ -39,15 +39,18 @@ impl console::Node for Nodes {
 
     fn problems(&self, permissions: &mut Permissions<'_>) -> Result<Vec<NodeProblems>, Failure> {
         let query = Query::authorize(&call_of("problems"), permissions, &self.observer)?;
-        let mut nodes = vec![(self.own_id, self.own.problems(&query))];
+        let mut nodes = vec![(self.own_id, Some(self.own.problems(&query)))];
         if let Some(peers) = &self.peers {
             let body = query.to_json().to_string().into();
-            for (id, outcome) in peers.ids().filter_map(|id| Some((id, peers.get(id, &body)?))) {
-                let problems = outcome.map_err(Failure::unavailable).map(|figures| {
-                    let listed = figures["problems"].as_array().into_iter().flatten();
-                    listed.filter(|it| it.is_object()).cloned().collect()
-                });
-                nodes.push((id, problems));
+            let problems_of = |figures: Value| {
+                let listed = figures["problems"].as_array().into_iter().flatten();
+                listed.filter(|it| it.is_object()).cloned().collect()
+            };
+            for id in peers.ids() {
+                nodes.push((
+                    id,
+                    peers.get(id, &body).map(|it| it.map(problems_of).map_err(Failure::unavailable)),
+                ));
             }
         }
         Ok(nodes)

@@ -28,8 +28,8 @@ use std::time::Instant;
 const CONTROLLER_NOTICE: &str =
     "This node is only a controller. Topics, groups and the other nodes are in the console of any broker.";
 
-/// A node's id, and the problems that its own metrics show.
-pub type NodeProblems = (i32, Result<Vec<Value>, Failure>);
+/// A node's id, and the problems that its own metrics show; `None` while its response is pending.
+pub type NodeProblems = (i32, Option<Result<Vec<Value>, Failure>>);
 
 /// The console's interface to the node that serves it.
 pub trait Node: Send + Sync {

@@ -56,9 +56,10 @@ pub fn add_node_problems(overview: &mut Value, nodes: Result<Vec<NodeProblems>, 
         let mut brokers = overview["brokers"].as_array().into_iter().flatten();
         let is_reported_down = brokers.any(|broker| broker["id"] == id && broker["state"] != "up");
         match result {
-            Ok(rows) => problems.extend(rows),
-            Err(_) if is_reported_down => {}
-            Err(failure) => warnings.add(&format!("The problems of node {id} are unknown"), &failure),
+            Some(Ok(rows)) => problems.extend(rows),
+            _ if is_reported_down => {}
+            None => overview["hasPendingNodes"] = true.into(),
+            Some(Err(failure)) => warnings.add(&format!("The problems of node {id} are unknown"), &failure),
         }
     }
     for (key, rows) in [("problems", problems.into()), ("warnings", warnings.to_json())] {

@@ -42,6 +42,8 @@ export interface Overview {
   clusterId: string | null;
   /** Critical ones first. */
   problems: Problem[];
+  /** A peer's problems have not arrived yet. */
+  hasPendingNodes?: true;
   brokers: Broker[];
   quorum: Quorum | null;
   topicCount: number;

@@ -2,7 +2,7 @@
 
 /** @import { CauseSummary, SlowRequest } from "../../types/latency.js" */
 import { card, page, switcher, toolbar } from "../components/layout.js";
-import { badge, brokerLink, clipped, inline, muted, topicLink } from "../components/marks.js";
+import { badge, clipped, inline, muted, topicLink } from "../components/marks.js";
 import { missingNodes } from "../components/nodes.js";
 import { empty, loaded, loading } from "../components/notice.js";
 import { dataTable, pageOf } from "../components/table.js";
@@ -78,7 +78,7 @@ function summary(causes) {
       actions: manualLink("slow-requests.md#causes", "What to do"),
     },
     dataTable({ rows }, { label: "Causes", none: "" }, [
-      { title: "Node", cell: (row) => brokerLink(row.nodeId) },
+      { title: "Node", cell: (row) => row.nodeId },
       { title: "Cause", cell: (row) => a({ href: hrefWith({ node: row.nodeId, cause: row.cause, skip: null }) }, row.cause) },
       { title: "Culprit", wraps: true, cell: (row) => row.culprit ?? UNKNOWN },
       { title: "Requests", isNumber: true, cell: (row) => count(row.count) },

@@ -5,16 +5,19 @@ import { card, page, stats } from "../../components/layout.js";
 import { badge, muted, replicaList, topicLink } from "../../components/marks.js";
 import { exceptDenied, loaded, notice, warnings } from "../../components/notice.js";
 import { dataTable } from "../../components/table.js";
-import { session } from "../../lib/api.js";
+import { get, session } from "../../lib/api.js";
 import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js";
 import { href } from "../../lib/location.js";
 import { mayOnCluster } from "../../lib/permissions.js";
-import { useGet } from "../../lib/poll.js";
+import { useGet, usePoll } from "../../lib/poll.js";
 import { a, div, h, strong } from "../../lib/view.js";
 import { manualLink } from "../manual.js";
 import { Moves } from "./balancer.js";
 import { Brokers, disks } from "./brokers.js";
 import { Traffic } from "./traffic.js";
+
+const INTERVAL_MS = 5000;
+const PENDING_INTERVAL_MS = 500;
 
 export function Overview() {
   const heading = { title: "Overview", beside: muted(`Cluster ${session?.clusterId}`) };
@@ -32,7 +35,15 @@ export function problemNotice({ severity, title, cause, manual, requests }) {
 }
 
 function ClusterOverview() {
-  const overview = useGet("overview", {});
+  let isPending = false;
+  /** @param {AbortSignal} signal */
+  const load = async (signal) => {
+    isPending = false;
+    const cluster = await get("overview", {}, signal);
+    isPending = cluster.hasPendingNodes === true;
+    return cluster;
+  };
+  const overview = usePoll("overview", load, () => (isPending ? PENDING_INTERVAL_MS : INTERVAL_MS));
   const { data } = overview;
   const mayDescribe = mayOnCluster("DESCRIBE");
   return div(
@@ -56,7 +67,7 @@ function problems(cluster, isCurrent) {
   const missing = exceptDenied(cluster.warnings);
   const isComplete = missing.length === cluster.warnings.length;
   const scope = isComplete ? "all replicas are in sync. This node has no alert." : "the topics that you may describe are in sync.";
-  const isHealthy = isCurrent && cluster.problems.length === 0 && missing.length === 0;
+  const isHealthy = isCurrent && !cluster.hasPendingNodes && cluster.problems.length === 0 && missing.length === 0;
   return div(
     { class: "stack tight", role: "region", "aria-label": "Problems" },
     cluster.problems.map(problemNotice),
