@@ -12,7 +12,7 @@ usage() {
 Usage: deploy/${0##*/} [--binary FILE] [--out DIR]${has_kafka_name:+ [--kafka-name] [--top-dir NAME]}
 
   --binary FILE  Package this binary, which must run here; also CORELOG_BIN.
-                 Default: cargo build --profile dist --locked
+                 Default: that of deploy/build-binary
   --out DIR      Where the package goes. Default: target
 EOF
   [ -z "${has_kafka_name:-}" ] || cat << EOF
@@ -47,11 +47,7 @@ trap 'rm -rf "$work"' EXIT
 
 # install_binary PATH: builds it if none was given, and sets version, commit and SOURCE_DATE_EPOCH.
 install_binary() {
-  if [ -z "$binary" ]; then
-    need cargo
-    cargo build --profile dist --locked --target-dir "$target" >&2
-    binary=$target/dist/corelog
-  fi
+  [ -n "$binary" ] || binary=$(deploy/build-binary)
   [[ -f $binary && -x $binary ]] || fail "$binary is not an executable file"
   [[ $("$binary" --version) =~ ^corelog\ ([^ ]+)\ .*\ commit\ ([0-9a-z]+)$ ]] ||
     fail "$binary --version does not name a Corelog version and commit"

@@ -33,7 +33,7 @@ long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,failover,on-off,share,tiered,days,balance,bugs} \
     appliance:{qemu,network,management,disks,board,rolling} \
-    cluster:upgrade packages:{debian,cargo-install,targets} \
+    cluster:upgrade packages:{pgo,pgo-script,debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed} \
@@ -310,6 +310,10 @@ long_part() {
       [ "$(id -u)" = 0 ] || skip needs root
       build && CORELOG_BIN=$BINARY tests/packages/debian;;
     packages:cargo-install) need git python3; tests/packages/cargo-install;;
+    packages:pgo*)
+      need strip python3
+      [ -n "${LLVM_PROFDATA:-}" ] || rustup -q component add llvm-tools || skip "needs rustup's llvm-tools, or LLVM_PROFDATA"
+      if [ "$2" = pgo ]; then tests/packages/pgo corelog; else tests/packages/pgo script; fi;;
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
       [ "$2" != management ] || need nc
