@@ -140,6 +140,7 @@ impl<'a> Options<'a> {
             kafka: rig::repository().join("tests/compat/peer/kafka"),
             preheat: !self.has("--no-preheat"),
             note: self.text("--note").unwrap_or_default().to_owned(),
+            has_zgc: false,
         })
     }
 
@@ -211,6 +212,10 @@ impl<'a> Options<'a> {
         Ok(Baseline { warm_seconds_max, tuning: if self.has("--no-tuning") { &[] } else { tuning } })
     }
 
+    fn adds_zgc(&self) -> bool {
+        !self.has("--no-zgc") && !self.has("--no-tuning")
+    }
+
     fn required<T: std::str::FromStr>(&self, name: &str) -> io::Result<T> {
         self.number(name)?.ok_or_else(|| io::Error::other(format!("{name} is missing\n\n{HELP}")))
     }
@@ -243,6 +248,7 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
             merges: options.has("--only"),
             is_quick,
             is_tuned: !options.has("--no-tuning"),
+            adds_zgc: options.adds_zgc(),
             rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
             seconds: options.positive("--seconds", if is_quick { 0.3 } else { 1.25 })?,
             warm_seconds: options
@@ -262,8 +268,12 @@ fn headline(options: &Options<'_>) -> io::Result<()> {
         failed = result?;
         removed?;
     }
-    let results =
-        Results::read(&file)?.with_keyed(&Results::read_or_default(&file.with_file_name("keyed.json"))?);
+    let keyed_file = file.with_file_name("keyed.json");
+    let keyed = Results::read_or_default(&keyed_file)?;
+    if options.has("--render") && keyed_file.exists() {
+        std::fs::write(keyed_file.with_extension("md"), keyed::report::markdown(&keyed))?;
+    }
+    let results = Results::read(&file)?.with_keyed(&keyed);
     println!("\n{}\nsaved as {}", pages::figures(&results), file.display());
     pages::save(&results, &file)?;
     if out.is_none() {
@@ -280,6 +290,7 @@ fn keyed(options: &Options<'_>) -> io::Result<()> {
         rounds: options.positive("--rounds", if is_quick { 1 } else { 3 })?,
         seconds: options.positive("--seconds", if is_quick { 0.5 } else { 4.0 })?,
         baseline: options.baseline_with(baseline::ALL_CORES, if is_quick { 0.5 } else { 420.0 })?,
+        adds_zgc: options.adds_zgc(),
         before: options.path("--baseline")?,
     };
     let has_all_servers = servers::ALL.iter().all(|server| run.setup.servers.contains(server));

@@ -18,12 +18,45 @@ pub struct Outcome {
     pub latencies: Histogram<u64>,
     /// The requests per second of an open loop; `None` for a closed loop.
     pub target_rate: Option<f64>,
+    pub probe: Lateness,
+}
+
+/// The probe's wake-up delays on each CPU, in microseconds. It is empty if no probe ran.
+#[derive(Clone, Debug, Default)]
+pub struct Lateness(pub Vec<Histogram<u64>>);
+
+impl Lateness {
+    /// A quantile on the worst CPU.
+    #[must_use]
+    pub fn quantile(&self, quantile: f64) -> Option<u64> {
+        self.0.iter().map(|cpu| cpu.value_at_quantile(quantile)).max()
+    }
+
+    #[must_use]
+    pub fn quantile_ms(&self, quantile: f64) -> Option<f64> {
+        self.quantile(quantile).map(|us| us as f64 / 1e3)
+    }
+
+    fn add(&mut self, other: &Self) {
+        for (own, other) in self.0.iter_mut().zip(&other.0) {
+            own.add(other).expect("all have the same bounds");
+        }
+        self.0.extend(other.0.iter().skip(self.0.len()).cloned());
+    }
 }
 
 impl Default for Outcome {
     fn default() -> Self {
         let latencies = Histogram::new_with_bounds(1, 60_000_000, 3).expect("the bounds are valid");
-        Self { requests: 0, records: 0, bytes: 0, elapsed: 0, latencies, target_rate: None }
+        Self {
+            requests: 0,
+            records: 0,
+            bytes: 0,
+            elapsed: 0,
+            latencies,
+            target_rate: None,
+            probe: Lateness::default(),
+        }
     }
 }
 
@@ -43,6 +76,7 @@ impl Outcome {
         self.bytes += other.bytes;
         self.elapsed = self.elapsed.max(other.elapsed);
         self.latencies.add(&other.latencies).expect("all have the same bounds");
+        self.probe.add(&other.probe);
     }
 
     /// Records the latency so far of the requests still pending when the window ends, so that a stall at the

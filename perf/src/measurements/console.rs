@@ -18,7 +18,7 @@ use crate::measurements::many::{create_large_topic, produce_to_all};
 use crate::rig::machine::CpuUsage;
 use crate::rig::report::Bound::AtMost;
 use crate::rig::report::{Against, Report};
-use crate::rig::results::Figures;
+use crate::rig::results::{Figures, tail};
 use crate::rig::servers::Server;
 use crate::rig::workload::{connect, create_topic};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, http_get};
@@ -142,13 +142,17 @@ fn poll(admin: SocketAddr, route: &str, interval_seconds: u64) -> io::Result<u64
 impl Measured {
     fn figures(&self, seconds: u64) -> Figures {
         let [without, with] = &self.produces;
-        vec![
+        let costs = vec![
             ("longest_response_ms", self.wait_max as f64 / 1e6),
             ("added_shard_ms_per_s", (self.shard[1] as f64 - self.shard[0] as f64) / 1e6 / seconds as f64),
-            ("quiet_p99_ms", without.quantile_ms(0.99)),
-            ("p99_ms", with.quantile_ms(0.99)),
-            ("quiet_p999_ms", without.quantile_ms(0.999)),
-            ("p999_ms", with.quantile_ms(0.999)),
+        ];
+        [
+            costs,
+            tail("quiet_p99_ms", without, 0.99),
+            tail("p99_ms", with, 0.99),
+            tail("quiet_p999_ms", without, 0.999),
+            tail("p999_ms", with, 0.999),
         ]
+        .concat()
     }
 }

@@ -12,9 +12,9 @@ use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::Batch;
 use crate::rig::machine::{CpuTime, PageCache};
 use crate::rig::report::Report;
-use crate::rig::results::cpu_shares;
+use crate::rig::results::{cpu_shares, tail};
 use crate::rig::servers::{RunningServer, Server};
-use crate::rig::{Setup, with_cpu_time, workload};
+use crate::rig::{Setup, with_cpu_time_and_probe, workload};
 use crate::sys::{self, Cpus};
 
 #[derive(Clone)]
@@ -66,12 +66,13 @@ pub fn measure(run: &Run) -> io::Result<Report> {
             // Keeps the write-back of the saturated load out of the paced one's p99.
             sys::sync_filesystem(&fs::File::open(&plan.dir)?)?;
             let (paced, _) = load(run, &node, shards, Some(saturated.requests_per_second() / 2.0))?;
-            let figures = vec![
-                ("records_per_s", saturated.per_second(saturated.records)),
-                ("p99_us", saturated.quantile(0.99) as f64),
-                ("paced_p99_us", paced.quantile(0.99) as f64),
+            let figures = [
+                vec![("records_per_s", saturated.per_second(saturated.records))],
+                tail("p99_us", &saturated, 0.99),
+                tail("paced_p99_us", &paced, 0.99),
+                cpu_shares(&saturated, &cpu),
             ];
-            report.add(row(shards), Server::Corelog, &[figures, cpu_shares(&saturated, &cpu)].concat());
+            report.add(row(shards), Server::Corelog, &figures.concat());
             if !paced.held_rate() {
                 report.note(format!("With {shards} shards, half the rate was not held."));
             }
@@ -118,7 +119,7 @@ fn load(
         let rate = rate.map(|rate| rate.max(1.0) / threads as f64);
         loads.push(ProduceLoad { connections: CONNECTIONS_COUNT, rate, ..load });
     }
-    with_cpu_time(node, |on_window| {
+    with_cpu_time_and_probe(node, |on_window| {
         std::thread::scope(|scope| {
             let others: Vec<_> = loads[1..].iter().map(|load| scope.spawn(|| produce::run(load))).collect();
             let mut outcome =

@@ -12,22 +12,23 @@ use super::cluster::controllers::BROKER_CRASH;
 use super::cluster::trouble::results::duration;
 use super::cluster::trouble::{self, Event};
 use super::headline::{Row, pages};
-use crate::rig::machine;
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};
+use crate::rig::{machine, pauses};
 
 /// A line of a table: its label, its command, and the row, quantity and unit of each of its figures. A
 /// quantity that names a side is shown under Corelog.
 type Line = (&'static str, &'static str, &'static [(&'static str, &'static str, &'static str)]);
 
 /// The rows of `headline` and `keyed` that a user decides by.
-const README: [(Row, &str); 6] = [
+const README: [(Row, &str); 7] = [
     (Row::Keyed, "cpu_percent"),
-    (Row::Keyed, "p99_ms"),
     (Row::Steady, "p99_ms"),
+    (Row::Requests, "p50_ms"),
     (Row::Saturated, "mb_per_s"),
     (Row::Saturated, "p999_ms"),
+    (Row::SaturatedXfs, "p999_ms"),
     (Row::Cold, "read_mb_per_s"),
 ];
 const FEATURES: [Line; 10] = [
@@ -133,13 +134,13 @@ fn render(repository: &Path) -> io::Result<[(&'static str, String); 2]> {
             .iter()
             .filter_map(|(name, json)| Some((name.to_string(), machine::cpus(&json["environment"])?))),
     );
-    let against = |figures: [Option<f64>; 2]| figures.map(|it| show(it, " ms")).join(" against ");
-    let saturated =
-        ["corelog.p999_ms", "kafka.p999_ms"].map(|series| headline.median(Row::Saturated, series));
+    let against =
+        |times: [Option<String>; 2]| times.map(|it| it.unwrap_or_else(|| show(None, ""))).join(" against ");
+    let saturated = pages::figures_of(&headline, Row::Saturated, "p999_ms");
     let block = |text: String| format!("\n\n{text}\n");
     let manual = [
         ("saturated", against(saturated)),
-        ("reassign", against(["p99_ms", "quiet_p99_ms"].map(|name| trouble.figure(Event::Reassign, name)))),
+        ("reassign", against(["p99_ms", "quiet_p99_ms"].map(|name| trouble.time(Event::Reassign, name)))),
         ("machine", machines(all_machines)),
         ("headline", block(pages::comparison(&headline, |_, _| true))),
         ("trouble", block(trouble.manual())),
@@ -180,6 +181,11 @@ fn show(figure: Option<f64>, unit: &str) -> String {
     }
 }
 
+fn with_probe(figure: Option<f64>, probe: Option<f64>, unit: &str) -> String {
+    let suffix = figure.map(|tail| pauses::suffix(tail, probe, |probe| show(Some(probe), unit)));
+    show(figure, unit) + &suffix.unwrap_or_default()
+}
+
 fn table(lines: &[Line], reports: &BTreeMap<&str, Value>) -> String {
     let mut out = String::new();
     let mut table = Table::begin(&mut out, cells!["", "Corelog", "Kafka"]);
@@ -191,8 +197,10 @@ fn table(lines: &[Line], reports: &BTreeMap<&str, Value>) -> String {
                 let own_side = || results.median(row, quantity).filter(|_| side == "corelog");
                 results.median(row, &format!("{side}.{quantity}")).or_else(own_side)
             };
-            let cell =
-                figures.iter().map(|figure| show(median(figure), figure.2)).collect::<Vec<_>>().join("; ");
+            let shown = |figure @ (row, quantity, unit): &(&str, &str, &str)| {
+                with_probe(median(figure), results.probe(row, &format!("{side}.{quantity}")), unit)
+            };
+            let cell = figures.iter().map(shown).collect::<Vec<_>>().join("; ");
             if figures.iter().any(|figure| median(figure).is_some()) { cell } else { String::new() }
         });
         let mut warm_ups = json["baseline"]["warm_ups"].as_array().into_iter().flatten();

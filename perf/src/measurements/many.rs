@@ -24,7 +24,9 @@ use crate::generator::template::{Batch, Topic};
 use crate::rig::Setup;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::CpuUsage;
+use crate::rig::pauses;
 use crate::rig::report::Report;
+use crate::rig::results::tail;
 use crate::rig::servers::{RunningServer, Server};
 use crate::rig::workload::{connect, create_topic};
 use crate::sys;
@@ -121,8 +123,9 @@ fn measure_server(run: &Run, server: Server, report: &mut Report) -> io::Result<
         for (quantity, node, topic) in
             [("few_p999_ms", &beside, &few_topic), ("p999_ms", &running, &many_topic)]
         {
-            let outcome = warmed.during(|| produce_small(node, topic, Some(RATE), run.seconds))?;
-            report.add("steady", server, &[(quantity, outcome.quantile_ms(0.999))]);
+            let outcome =
+                pauses::probed(|_| warmed.during(|| produce_small(node, topic, Some(RATE), run.seconds)))?;
+            report.add("steady", server, &tail(quantity, &outcome, 0.999));
         }
     }
     beside.stop()?;

@@ -59,7 +59,7 @@ pub enum Neighbour {
 
 /// The nodes that a small producer and its neighbour send to.
 #[derive(Clone, Copy)]
-pub(crate) enum Nodes<'a> {
+enum Nodes<'a> {
     One(&'a RunningServer),
     Three(&'a Cluster),
 }
@@ -237,9 +237,33 @@ fn alone(running: &RunningServer, client: &Props, row: Row, seconds: f64) -> io:
     Ok(figures)
 }
 
+/// Measures the small producer alone, and then beside `neighbour`. The first figures get the prefix `quiet_`.
+pub(crate) fn against_quiet(
+    running: &RunningServer,
+    neighbour: Neighbour,
+    seconds: f64,
+    on_window: &mut dyn FnMut(bool),
+) -> io::Result<Figures> {
+    let mut measure = |neighbour| beside(Nodes::One(running), &Props::new(), neighbour, seconds, on_window);
+    let quiet = measure(None)?;
+    let mut figures = with_ratios(measure(Some(neighbour))?, &quiet);
+    figures.extend(quiet.iter().filter_map(|(name, value)| {
+        let name = match *name {
+            "p50_ms" => "quiet_p50_ms",
+            "p90_ms" => "quiet_p90_ms",
+            "p99_ms" => "quiet_p99_ms",
+            "probe_p90_ms" => "probe_quiet_p90_ms",
+            "probe_p99_ms" => "probe_quiet_p99_ms",
+            _ => return None,
+        };
+        Some((name, *value))
+    }));
+    Ok(figures)
+}
+
 /// Measures the small producer for `seconds`, after a warm-up of a quarter of that. `client` has the
 /// properties of both clients.
-pub(crate) fn beside(
+fn beside(
     nodes: Nodes<'_>,
     client: &Props,
     neighbour: Option<Neighbour>,
@@ -267,7 +291,7 @@ pub(crate) fn beside(
         });
         // A thread without real-time priority reads `/proc`, so that the small producer is not delayed.
         std::thread::sleep(Duration::from_secs_f64(seconds / 4.0));
-        let (probe, before) = (PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]), nodes.cpu_time());
+        let (probe, before) = (PauseProbe::start_on_both(), nodes.cpu_time());
         on_window(false);
         let small = small.join().expect("a load does not panic");
         on_window(true);
@@ -289,7 +313,7 @@ pub(crate) fn beside(
 }
 
 /// Adds each quantile divided by that of `quiet`. Both are results of [`beside`].
-pub(crate) fn with_ratios(mut loud: Figures, quiet: &Figures) -> Figures {
+fn with_ratios(mut loud: Figures, quiet: &Figures) -> Figures {
     let ratios = QUANTILES.iter().zip(loud.iter().zip(quiet));
     let ratios: Figures = ratios.map(|((_, name, _), (loud, quiet))| (*name, loud.1 / quiet.1)).collect();
     loud.extend(ratios);

@@ -8,7 +8,7 @@ use crate::rig::report::Report;
 use crate::rig::results::load_figures;
 use crate::rig::servers::Server;
 use crate::rig::workload::{Shape, Workload};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time_and_probe};
 use crate::sys::Cpus;
 
 /// The values of `corelog.runtime`.
@@ -33,7 +33,7 @@ pub fn compare(run: &Comparison) -> io::Result<Report> {
             cache.as_mut().map_or(Ok(()), PageCache::fill)?;
             let running = Server::Corelog.start(&plan)?;
             for &workload in &run.workloads {
-                let (outcome, cpu) = with_cpu_time(&running, |on_window| {
+                let (outcome, cpu) = with_cpu_time_and_probe(&running, |on_window| {
                     workload.run(running.at, run.seconds, &Shape::default(), on_window)
                 })?;
                 report.add(workload.name(), runtime, &load_figures(&outcome, &cpu));

@@ -25,6 +25,7 @@ use crate::measurements::beside::load::{self, MixedLoad};
 use crate::measurements::groups::offsets;
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::report::{Against, Report};
+use crate::rig::results::tail;
 use crate::rig::servers::{self, Server};
 use crate::rig::workload::{connect, create_topic};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, http_get, machine};
@@ -107,7 +108,7 @@ pub fn measure(setup: &Setup, scale: Scale) -> io::Result<Report> {
             report.add(
                 row,
                 Server::Corelog,
-                &[("quiet_p99_ms", without.quantile_ms(0.99)), ("p99_ms", with.quantile_ms(0.99))],
+                &[tail("quiet_p99_ms", without, 0.99), tail("p99_ms", with, 0.99)].concat(),
             );
             report.goal(row, "mb_per_s", Against::Own("consumer_mb_per_s"), AtLeast(0.5));
             report.goal(row, "p99_ms", Against::Own("quiet_p99_ms"), AtMost(1.5));

@@ -13,7 +13,7 @@ use crate::rig::report::{self, Against, Report};
 use crate::rig::results::load_figures;
 use crate::rig::servers::{Plan, RunningServer, Server};
 use crate::rig::workload::{Shape, Workload};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, alternating, with_cpu_time};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, alternating, with_cpu_time_and_probe};
 use crate::sys::Cpus;
 
 #[derive(Clone, Debug)]
@@ -121,7 +121,7 @@ pub(super) fn add_workload(
     workload: Workload,
     seconds: f64,
 ) -> io::Result<()> {
-    let (outcome, cpu) = with_cpu_time(running, |on_window| {
+    let (outcome, cpu) = with_cpu_time_and_probe(running, |on_window| {
         workload.run(at, seconds, &Shape::default(), &mut warmed.wrap(on_window))
     })?;
     report.add(workload.name(), running.server(), &load_figures(&outcome, &cpu));

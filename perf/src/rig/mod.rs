@@ -14,7 +14,9 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
+use crate::generator::outcome::Outcome;
 use crate::rig::machine::{CpuTime, PageCache};
 use crate::rig::report::Report;
 use crate::rig::servers::{Plan, RunningServer, Server};
@@ -33,6 +35,8 @@ pub struct Setup {
     pub preheat: bool,
     /// A note to include in the report.
     pub note: String,
+    /// Whether Kafka runs with ZGC in place of G1.
+    pub has_zgc: bool,
 }
 
 impl Setup {
@@ -65,6 +69,7 @@ impl Setup {
             is_verbose: false,
             voters: Vec::new(),
             is_broker: true,
+            has_zgc: self.has_zgc,
         })
     }
 }
@@ -82,6 +87,7 @@ pub(crate) fn alternating<T: Copy>(rounds: usize, sides: &[T]) -> impl Iterator<
 /// Returns the body of the response to a GET from a node's admin listener.
 pub(crate) fn http_get(admin: SocketAddr, path: &str) -> io::Result<String> {
     let (mut stream, mut response) = (TcpStream::connect(admin)?, String::new());
+    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
     stream.write_all(
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").as_bytes(),
     )?;
@@ -109,6 +115,21 @@ pub(crate) fn with_cpu_time<T>(
         }
     })?;
     Ok((outcome, spent))
+}
+
+/// [`with_cpu_time`], beside the probe.
+pub(crate) fn with_cpu_time_and_probe(
+    running: &RunningServer,
+    load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Outcome>,
+) -> io::Result<(Outcome, CpuTime)> {
+    with_cpu_time(running, |on_cpu_window| {
+        pauses::probed(|on_probe_window| {
+            load(&mut |is_end| {
+                on_cpu_window(is_end);
+                on_probe_window(is_end);
+            })
+        })
+    })
 }
 
 /// Returns the first of two consecutive free ports, a new pair each time. They are below the ephemeral range,

@@ -13,13 +13,14 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use crate::clock;
-use crate::generator::outcome::Outcome;
+use crate::generator::outcome::{Lateness, Outcome};
 use crate::rig::results::Figures;
+use crate::rig::{GENERATOR_CPU, SERVER_CPU};
 use crate::sys::{self, Cpus};
 
 pub struct PauseProbe {
     is_over: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<io::Result<ProbeResult>>>,
+    threads: Vec<JoinHandle<io::Result<Vec<Range<u64>>>>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -29,18 +30,13 @@ pub struct ProbeResult {
     /// The p99 of the wake-up delay on the worst CPU. Wake-ups that were due during a pause count too, like
     /// the requests of an open loop.
     pub late_p99_us: u64,
-    /// The wake-up delays of each CPU.
-    lateness: Vec<Outcome>,
+    /// For each CPU, the time from each due wake-up to the real one.
+    wake_ups: Vec<Vec<Range<u64>>>,
 }
 
-/// Each tail figure, the probe's figure that stands beside it, and their quantile.
-const TAILS: [(&str, &str, f64); 5] = [
-    ("p90_ms", "probe_p90_ms", 0.9),
-    ("p99_ms", "probe_p99_ms", 0.99),
-    ("p999_ms", "probe_p999_ms", 0.999),
-    ("p9999_ms", "probe_p9999_ms", 0.9999),
-    ("max_ms", "probe_max_ms", 1.0),
-];
+const TAILS: [(&str, f64); 5] =
+    [("p90_ms", 0.9), ("p99_ms", 0.99), ("p999_ms", 0.999), ("p9999_ms", 0.9999), ("max_ms", 1.0)];
+const ALWAYS: Range<u64> = 0..u64::MAX;
 /// Follows a figure that is the host's.
 pub const HOSTS_MARK: &str = "§";
 pub const HOSTS_NOTE: &str =
@@ -62,33 +58,72 @@ impl PauseProbe {
         Self { threads: threads.collect(), is_over }
     }
 
+    /// Starts a probe thread on the server's CPU and on the generator's.
+    #[must_use]
+    pub fn start_on_both() -> Self {
+        Self::start(&[SERVER_CPU, GENERATOR_CPU])
+    }
+
     /// Stops the probe. Fails if real-time priority was denied.
     pub fn end(mut self) -> io::Result<ProbeResult> {
         self.is_over.store(true, Ordering::Relaxed);
         let mut all = ProbeResult::default();
         for thread in std::mem::take(&mut self.threads) {
-            let one = thread.join().map_err(|_| io::Error::other("a watching thread has ended"))??;
-            all.pauses.extend(one.pauses);
-            all.late_p99_us = all.late_p99_us.max(one.late_p99_us);
-            all.lateness.extend(one.lateness);
+            all.wake_ups.push(thread.join().map_err(|_| io::Error::other("a watching thread has ended"))??);
         }
+        all.pauses =
+            all.wake_ups.iter().flatten().filter(|it| it.end > it.start + LATE_NS).cloned().collect();
+        all.late_p99_us = all.during(ALWAYS).quantile(0.99).unwrap_or(0);
         Ok(all)
     }
 }
 
 impl ProbeResult {
-    /// A quantile of the wake-up delay on the worst CPU.
+    /// The delays of the wake-ups that were due in `interval`, which is in the time of [`clock::now`].
     #[must_use]
-    pub fn late_ms(&self, quantile: f64) -> f64 {
-        self.lateness.iter().map(|lateness| lateness.quantile_ms(quantile)).fold(0.0, f64::max)
+    pub fn during(&self, interval: Range<u64>) -> Lateness {
+        let of_cpu = |wake_ups: &Vec<Range<u64>>| {
+            let mut delays = Outcome::default();
+            for Range { start, end } in wake_ups.iter().cloned() {
+                let due = (start..=end).step_by(SLEEP.as_nanos() as usize);
+                delays.record_pending(end, due.filter(|time| interval.contains(time)));
+            }
+            delays.latencies
+        };
+        Lateness(self.wake_ups.iter().map(of_cpu).collect())
     }
 
     /// The probe's figure for each tail among `figures`: `probe_p99_ms` for `p99_ms`, and so on.
     #[must_use]
     pub fn beside(&self, figures: &[(&str, f64)]) -> Figures {
-        let tails = TAILS.into_iter().filter(|(tail, ..)| figures.iter().any(|(name, _)| name == tail));
-        tails.map(|(_, name, quantile)| (name, self.late_ms(quantile))).collect()
+        beside(&self.during(ALWAYS), figures)
     }
+}
+
+/// Runs a load beside the probe, which is ignored outside the measurement window. The load marks that window
+/// as for [`super::with_cpu_time`], or not at all.
+pub fn probed(load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Outcome>) -> io::Result<Outcome> {
+    let (probe, mut window) = (PauseProbe::start_on_both(), ALWAYS);
+    let outcome =
+        load(&mut |is_end| *(if is_end { &mut window.end } else { &mut window.start }) = clock::now())?;
+    Ok(Outcome { probe: probe.end().unwrap_or_default().during(window), ..outcome })
+}
+
+/// See [`ProbeResult::beside`].
+pub(crate) fn beside(probe: &Lateness, figures: &[(&str, f64)]) -> Figures {
+    let tails = TAILS.into_iter().filter(|(tail, _)| figures.iter().any(|(name, _)| name == tail));
+    tails.filter_map(|(tail, quantile)| Some((name_beside(tail), probe.quantile_ms(quantile)?))).collect()
+}
+
+/// The name of the probe's figure beside `tail`. A run leaks a few bytes for each round.
+pub(crate) fn name_beside(tail: &str) -> &'static str {
+    format!("probe_{tail}").leak()
+}
+
+/// What follows a tail in a table for users: the mark if it is the host's, and the probe's figure.
+pub(crate) fn suffix(tail: f64, probe: Option<f64>, show: impl Fn(f64) -> String) -> String {
+    let mark = |probe| if is_hosts(tail, probe) { HOSTS_MARK } else { "" };
+    probe.map_or(String::new(), |probe| format!("{} (probe {})", mark(probe), show(probe)))
 }
 
 /// Whether the host's pauses explain a tail, given the probe's delay at the same quantile.
@@ -103,20 +138,16 @@ impl Drop for PauseProbe {
     }
 }
 
-fn probe_cpu(cpu: usize, is_over: &AtomicBool) -> io::Result<ProbeResult> {
+fn probe_cpu(cpu: usize, is_over: &AtomicBool) -> io::Result<Vec<Range<u64>>> {
     Cpus::one(cpu).enter()?;
     sys::set_realtime_priority()?;
-    let (mut pauses, mut lateness) = (Vec::new(), Outcome::default());
+    let mut wake_ups = Vec::new();
     while !is_over.load(Ordering::Relaxed) {
         let due = clock::now() + SLEEP.as_nanos() as u64;
         std::thread::sleep(SLEEP);
-        let woken = clock::now();
-        lateness.record_pending(woken, (due..=woken.max(due)).step_by(SLEEP.as_nanos() as usize));
-        if woken > due + LATE_NS {
-            pauses.push(due..woken);
-        }
+        wake_ups.push(due..clock::now().max(due));
     }
-    Ok(ProbeResult { pauses, late_p99_us: lateness.quantile(0.99), lateness: vec![lateness] })
+    Ok(wake_ups)
 }
 
 /// Whether a request was in flight during a pause.
@@ -128,6 +159,18 @@ pub fn overlaps(pauses: &[Range<u64>], in_flight: &Range<u64>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn pause_counts_for_each_wake_up_that_it_delayed_in_the_interval() {
+        const MS: u64 = 1_000_000;
+        let punctual = |from: u64| (from..100).map(|ms| ms * MS..ms * MS + 50_000);
+        let paused = std::iter::once(0..MS * 3 / 2).chain(punctual(2)).collect();
+        let probed = ProbeResult { wake_ups: vec![punctual(0).collect(), paused], ..ProbeResult::default() };
+        let figures = probed.beside(&[("p50_ms", 1.0), ("p99_ms", 1.0), ("max_ms", 1.0)]);
+        assert_eq!(figures, [("probe_p99_ms", 0.5), ("probe_max_ms", 1.5)]);
+        assert_eq!(probed.during(2 * MS..100 * MS).quantile(1.0), Some(50));
+        assert_eq!(ProbeResult::default().beside(&[("p99_ms", 1.0)]), []);
+    }
 
     #[test]
     fn request_is_disturbed_only_if_it_overlaps_a_pause() {

@@ -49,13 +49,18 @@ impl Results {
         median(&sorted(self.values(row, series)))
     }
 
+    /// The median of the probe's series beside a tail.
+    pub(crate) fn probe(&self, row: impl Display, series: &str) -> Option<f64> {
+        let (side, quantity) = series.rsplit_once('.')?;
+        self.median(row, &format!("{side}.probe_{quantity}"))
+    }
+
     /// Whether the series is a tail with the probe beside it, and the host's. A ratio such as
     /// `p99_times_quiet` is judged by its `p99_ms`.
     pub(crate) fn is_hosts(&self, row: impl Display, series: &str) -> bool {
-        let Some((side, quantity)) = series.rsplit_once('.') else { return false };
-        let tail = quantity.replace("_times_quiet", "_ms");
-        let [tail, probe] = ["", "probe_"].map(|prefix| self.median(&row, &format!("{side}.{prefix}{tail}")));
-        tail.zip(probe).is_some_and(|(tail, probe)| pauses::is_hosts(tail, probe))
+        let series = series.replace("_times_quiet", "_ms").replace("_ratio", "_ms");
+        let figures = self.median(&row, &series).zip(self.probe(&row, &series));
+        figures.is_some_and(|(tail, probe)| pauses::is_hosts(tail, probe))
     }
 }
 
@@ -73,10 +78,19 @@ pub fn latencies(outcome: &Outcome) -> Figures {
     let quantiles =
         [("p50_ms", 0.5), ("p99_ms", 0.99), ("p999_ms", 0.999), ("p9999_ms", 0.9999), ("max_ms", 1.0)];
     let mut figures = quantiles.map(|(name, quantile)| (name, outcome.quantile_ms(quantile))).to_vec();
+    figures.extend(pauses::beside(&outcome.probe, &figures));
     let rate = outcome.requests_per_second();
     figures.push(("requests_per_s", rate));
     figures.extend(outcome.target_rate.map(|target| ("held_percent", 100.0 * rate / target)));
     figures
+}
+
+/// A quantile of the latencies, and the same of the probe. `name` ends with `_ms` or `_us`.
+#[must_use]
+pub fn tail(name: &'static str, outcome: &Outcome, quantile: f64) -> Figures {
+    let in_unit = |us: u64| us as f64 / if name.ends_with("_us") { 1.0 } else { 1e3 };
+    let probe = outcome.probe.quantile(quantile).map(|us| (pauses::name_beside(name), in_unit(us)));
+    [(name, in_unit(outcome.quantile(quantile)))].into_iter().chain(probe).collect()
 }
 
 /// Who used the CPUs during a load. The server's and the generator's shares are of one CPU, the

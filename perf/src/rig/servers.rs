@@ -51,6 +51,8 @@ pub struct Plan {
     pub voters: Vec<u16>,
     /// False for a node that has only the controller role.
     pub is_broker: bool,
+    /// Whether Kafka runs with ZGC in place of G1.
+    pub has_zgc: bool,
 }
 
 impl Plan {
@@ -61,8 +63,13 @@ impl Plan {
     /// Gives the node an admin listener, and returns its address.
     pub fn add_admin_listener(&mut self) -> io::Result<SocketAddr> {
         let admin = SocketAddr::from(([127, 0, 0, 1], super::free_port()?));
-        self.settings.push(("corelog.admin.listener", admin.to_string()));
+        self.settings.push((ADMIN_LISTENER, admin.to_string()));
         Ok(admin)
+    }
+
+    #[must_use]
+    pub fn admin_listener(&self) -> Option<SocketAddr> {
+        self.settings.iter().find(|(key, _)| *key == ADMIN_LISTENER)?.1.parse().ok()
     }
 
     /// The broker listener, or the controller listener of a node that is no broker.
@@ -92,6 +99,7 @@ pub struct RunningServer {
     pub first_use: u64,
 }
 
+const ADMIN_LISTENER: &str = "corelog.admin.listener";
 pub(crate) const DELETE_DELAY: &str = "log.segment.delete.delay.ms";
 pub(crate) const CLUSTER_ID: &str = "cGVyZi1jbHVzdGVyLWlkMQ";
 /// The version of Kafka that is compared with.
@@ -99,6 +107,13 @@ pub const KAFKA_VERSION: &str = "4.4.0";
 /// Kafka's heap size and other JVM options.
 pub const KAFKA_HEAP: &str = "1g";
 pub const KAFKA_OPTIONS: &str = "-XX:ActiveProcessorCount=1";
+/// The side of the Kafka that is tuned for latency.
+pub(crate) const KAFKA_ZGC: &str = "kafka-zgc";
+/// ZGC collects while the program allocates, and stalls it without spare heap.
+const ZGC_HEAP: &str = "2g";
+/// Only Java 21 to 23 know `ZGenerational`.
+const ZGC_OPTIONS: &str =
+    "-XX:-UseG1GC -XX:+UseZGC -XX:+AlwaysPreTouch -XX:+IgnoreUnrecognizedVMOptions -XX:+ZGenerational";
 
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -214,8 +229,9 @@ impl Server {
             Self::Kafka => {
                 // The heap has its full size from the start, as with `kafka-server-start.sh`.
                 let pinned = if plan.cpu.is_some() { KAFKA_OPTIONS } else { "" };
-                command.env("JVM_OPTS", format!("-Xms{KAFKA_HEAP} {pinned}"));
-                let version = ["--version", KAFKA_VERSION, "--heap", KAFKA_HEAP];
+                let (heap, collector) = if plan.has_zgc { (ZGC_HEAP, ZGC_OPTIONS) } else { (KAFKA_HEAP, "") };
+                command.env("JVM_OPTS", format!("-Xms{heap} {pinned} {collector}"));
+                let version = ["--version", KAFKA_VERSION, "--heap", heap];
                 command.arg("start").arg(properties).args(version).args(KAFKA_TIMEOUT_OPTION)
             }
         };

@@ -99,7 +99,6 @@ impl Measurement {
             ("unqueued_p99_ms", self.unqueued.quantile_ms(0.99)),
             ("send_delay_p99_ms", self.send_delays.quantile_ms(0.99)),
         ]);
-        figures.extend(self.probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)));
         figures
     }
 
@@ -354,7 +353,9 @@ pub fn run_with_window(load: &MixedLoad, on_window: &mut dyn FnMut(bool)) -> io:
     }
     let probed = probe.end().ok();
     result.probe_p99_us = probed.as_ref().map(|probed| probed.late_p99_us);
-    let pauses = probed.unwrap_or_default().pauses;
+    let probed = probed.unwrap_or_default();
+    result.small.probe = probed.during(from..now);
+    let pauses = probed.pauses;
     let (disturbed, others): (Vec<_>, Vec<_>) =
         small_times.into_iter().partition(|time| pauses::overlaps(&pauses, time));
     for time in others {

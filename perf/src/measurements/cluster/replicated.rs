@@ -13,7 +13,7 @@ use crate::rig::machine::{CpuTime, PageCache};
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::report::{Against, Report};
 use crate::rig::results::latencies;
-use crate::rig::{Setup, with_cpu_time};
+use crate::rig::{Setup, with_cpu_time_and_probe};
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -117,7 +117,8 @@ impl Load {
         // Followers may take a while to find a new partition.
         produce::run_on(&ProduceLoad { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
         let first = cluster.running().next().expect("no node was killed");
-        let result = with_cpu_time(first, |on_window| produce::run_on(&load, &addresses, on_window))?;
+        let result =
+            with_cpu_time_and_probe(first, |on_window| produce::run_on(&load, &addresses, on_window))?;
         if leaders(addresses[0], &load.topic, NODES_COUNT) != Some(led_by) {
             return Err(io::Error::other("a replica fell out of sync, or a leader changed"));
         }

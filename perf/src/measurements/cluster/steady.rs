@@ -14,8 +14,7 @@ use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
 use crate::rig::machine::CpuTime;
-use crate::rig::pauses::PauseProbe;
-use crate::rig::{GENERATOR_CPU, SERVER_CPU};
+use crate::rig::pauses;
 use crate::sys;
 
 pub(crate) struct Steady<'a> {
@@ -27,8 +26,6 @@ pub(crate) struct Window {
     pub outcome: Outcome,
     /// `server` is the sum of all nodes.
     pub cpu: CpuTime,
-    /// `None` where real-time priority is denied.
-    pub probe_p99_us: Option<u64>,
     /// Whether a segment rolled in the window. It does unless the broker fell far behind the rate.
     pub has_rolled: bool,
 }
@@ -75,18 +72,18 @@ impl<'a> Steady<'a> {
 
     pub(crate) fn window(&self) -> io::Result<Window> {
         let (addresses, segment) = (self.leaders()?, self.active_segment()?);
-        let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
         let mut cpu_times = [CpuTime::default(); 2];
-        let outcome = produce::run_on(&self.load, &addresses, &mut |is_end| {
-            let server = self.cluster.running().flat_map(|node| sys::cpu_seconds(node.pid)).sum();
-            cpu_times[usize::from(is_end)] = CpuTime { server, ..CpuTime::now(std::process::id()) };
+        let outcome = pauses::probed(|_| {
+            produce::run_on(&self.load, &addresses, &mut |is_end| {
+                let server = self.cluster.running().flat_map(|node| sys::cpu_seconds(node.pid)).sum();
+                cpu_times[usize::from(is_end)] = CpuTime { server, ..CpuTime::now(std::process::id()) };
+            })
         })?;
-        let probe_p99_us = probe.end().ok().map(|probed| probed.late_p99_us);
         if leaders(addresses[0], &self.load.topic, NODES_COUNT).is_none() {
             return Err(io::Error::other("a replica fell out of sync"));
         }
         let has_rolled = self.active_segment()? != segment;
-        Ok(Window { outcome, cpu: cpu_times[1].since(&cpu_times[0]), probe_p99_us, has_rolled })
+        Ok(Window { outcome, cpu: cpu_times[1].since(&cpu_times[0]), has_rolled })
     }
 
     fn leaders(&self) -> io::Result<Vec<SocketAddr>> {

@@ -21,7 +21,7 @@ use crate::rig::report::{self, Against, Report};
 use crate::rig::results::{Figures, cpu_shares, latencies};
 use crate::rig::servers::{Plan, RunningServer, Server};
 use crate::rig::workload::{connect, create_topic};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, with_cpu_time_and_probe};
 use crate::sys::Cpus;
 
 #[derive(Clone, Debug)]
@@ -120,7 +120,7 @@ fn measure_server(run: &Run, server: Server, plan: &Plan, report: &mut Report) -
         }
     }
     let counted = (run.seconds * SECOND as f64) as u64;
-    let (commits, cpu) = with_cpu_time(&running, |on_window| {
+    let (commits, cpu) = with_cpu_time_and_probe(&running, |on_window| {
         offsets::commit(running.at, &topic, (counted / 4, counted), &mut warmed.wrap(on_window))
     })?;
     let rate = vec![("offsets_per_s", commits.per_second(commits.records))];

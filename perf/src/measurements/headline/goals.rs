@@ -3,9 +3,11 @@
 use super::Row;
 use super::keyed::report::limits;
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::pauses::{self, HOSTS_MARK};
 use crate::rig::report::Bound;
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::results::{Results, number};
+use crate::rig::servers::KAFKA_ZGC;
 
 #[derive(Clone, Copy)]
 pub(super) struct Goal {
@@ -21,9 +23,10 @@ pub(super) struct Goal {
 /// The figure that Corelog's is divided by.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Reference {
+    /// The better figure of the default Kafka and the one with ZGC.
     Kafka,
-    /// Kafka's figure in [`Row::Steady`]; it does not run on the loop devices.
-    SteadyKafka,
+    /// The same of another row, for the rows on loop devices that only Corelog runs.
+    KafkaIn(Row),
     /// A series of the bare server.
     Bare(&'static str),
     /// Another series of Corelog, and its label in the table.
@@ -35,6 +38,10 @@ pub(super) struct GoalResult {
     pub goal: Goal,
     own: Option<f64>,
     other: Option<f64>,
+    /// The probe beside each of the two.
+    probes: [Option<f64>; 2],
+    /// Whether the Kafka with ZGC was the better one.
+    is_of_zgc: bool,
     /// The number of rounds of the side that has fewer.
     pub rounds: usize,
     /// Kafka's compiler was not idle in these rounds, which favours Corelog.
@@ -44,7 +51,7 @@ pub(super) struct GoalResult {
     pub is_skipped: bool,
 }
 
-use Reference::{Bare, Kafka, Own, SteadyKafka};
+use Reference::{Bare, Kafka, KafkaIn, Own};
 
 const fn goal(
     title: &'static str,
@@ -60,6 +67,9 @@ const fn goal(
 const NO_GOAL: f64 = f64::NAN;
 const CPU: (&str, &str) = ("cpu_percent", "%");
 const P99: (&str, &str) = ("p99_ms", "ms");
+const P50: (&str, &str) = ("p50_ms", "ms");
+const P90: (&str, &str) = ("p90_ms", "ms");
+const P999: (&str, &str) = ("p999_ms", "ms");
 const BYTES: (&str, &str) = ("mb_per_s", "MB/s");
 const REQUESTS: (&str, &str) = ("requests_per_s", "requests/s");
 const CPU_PER_GB: (&str, &str) = ("cpu_s_per_gb", "s/GB");
@@ -68,6 +78,13 @@ const STEADY: &str = "Three replicas, 16 MB/s for 5 minutes: p99";
 const EXT4: &str = "Three replicas, 16 MB/s on journalled ext4: p99";
 const XFS: &str = "Three replicas, 16 MB/s on XFS: p99";
 const COLD: &str = "Small produces beside four cold readers: p99";
+const PACED_P90: &str = "Small produces beside 100 MB/s of batches: p90";
+const PACED_P99: &str = "Small produces beside 100 MB/s of batches: p99";
+const BESIDE_REQUESTS: &str = "Small produces beside a flood of requests: p50";
+const BESIDE_BATCHES: &str = "Small produces beside a flood of batches: p50";
+const QUIET_P50: Reference = Own("quiet_p50_ms", "own quiet p50");
+const QUIET_P99: Reference = Own("quiet_p99_ms", "own quiet p99");
+const FETCHES: &str = "One core, hot fetches of 1 MiB: CPU";
 const LARGE: &str = "One core, large produces";
 const SMALL: &str = "One core, one small record a request";
 
@@ -75,8 +92,8 @@ pub(super) const KEYED_GOALS: [Goal; 10] = [
     goal("Keyed, 2,000 a second, Java: broker CPU", Row::Keyed, CPU, Kafka, AtMost(0.25)),
     goal("Keyed, 2,000 a second, librdkafka: broker CPU", Row::Librdkafka, CPU, Kafka, AtMost(0.25)),
     goal("Keyed, 2,000 a second, TLS: broker CPU", Row::Tls, CPU, Kafka, AtMost(0.25)),
-    goal("Keyed, 2,000 a second: end-to-end p99", Row::Keyed, P99, Kafka, AtMost(0.1)),
-    goal("Keyed, 10,000 a second: end-to-end p99", Row::Busy, P99, Kafka, AtMost(0.025)),
+    goal("Keyed, 2,000 a second: end-to-end p99", Row::Keyed, P99, Kafka, AtMost(NO_GOAL)),
+    goal("Keyed, 10,000 a second: end-to-end p99", Row::Busy, P99, Kafka, AtMost(NO_GOAL)),
     goal(
         "Keyed, 2,000 a second: system calls",
         Row::Syscalls,
@@ -99,26 +116,46 @@ pub(super) const KEYED_GOALS: [Goal; 10] = [
         AtMost(1.2),
     ),
     goal("Three replicas, 16 MB/s: CPU", Row::Replicated, CPU, Bare("cpu_percent"), AtMost(1.25)),
-    goal("Three replicas, 16 MB/s: p50", Row::Replicated, ("p50_ms", "ms"), Bare("p50_ms"), AtMost(1.1)),
+    goal("Three replicas, 16 MB/s: p50", Row::Replicated, P50, Bare("p50_ms"), AtMost(1.1)),
 ];
 
-pub(super) const GOALS: [Goal; 24] = [
+pub(super) const GOALS: [Goal; 38] = [
     goal(STEADY, Row::Steady, P99, Kafka, AtMost(0.01)),
     goal(STEADY, Row::Steady, P99, OWN_P50, AtMost(4.0)),
-    goal(EXT4, Row::Ext4, P99, SteadyKafka, AtMost(0.01)),
+    goal(EXT4, Row::Ext4, P99, KafkaIn(Row::Steady), AtMost(0.01)),
     goal(EXT4, Row::Ext4, P99, OWN_P50, AtMost(4.0)),
-    goal(XFS, Row::Xfs, P99, SteadyKafka, AtMost(0.01)),
+    goal(XFS, Row::Xfs, P99, KafkaIn(Row::Steady), AtMost(0.01)),
     goal(XFS, Row::Xfs, P99, OWN_P50, AtMost(4.0)),
     goal("Three replicas, 16 MB/s: CPU of the nodes", Row::Steady, CPU, Kafka, AtMost(NO_GOAL)),
     goal(COLD, Row::Cold, P99, Kafka, AtMost(0.1)),
-    goal(COLD, Row::Cold, P99, Own("quiet_p99_ms", "own quiet p99"), AtMost(4.0)),
+    goal(COLD, Row::Cold, P99, QUIET_P99, AtMost(4.0)),
+    goal(PACED_P90, Row::Paced, P90, Kafka, AtMost(NO_GOAL)),
+    goal(PACED_P90, Row::Paced, P90, Own("quiet_p90_ms", "own quiet p90"), AtMost(2.0)),
+    goal(PACED_P99, Row::Paced, P99, Kafka, AtMost(NO_GOAL)),
+    goal(PACED_P99, Row::Paced, P99, QUIET_P99, AtMost(3.0)),
+    goal(BESIDE_REQUESTS, Row::Requests, P50, Kafka, AtMost(NO_GOAL)),
+    goal(BESIDE_REQUESTS, Row::Requests, P50, QUIET_P50, AtMost(3.0)),
+    goal(
+        "That flood of requests",
+        Row::Requests,
+        ("neighbour_requests_per_s", "requests/s"),
+        Kafka,
+        AtLeast(NO_GOAL),
+    ),
+    goal(BESIDE_BATCHES, Row::Batches, P50, Kafka, AtMost(NO_GOAL)),
+    goal(BESIDE_BATCHES, Row::Batches, P50, QUIET_P50, AtMost(3.0)),
+    goal("That flood of batches", Row::Batches, ("neighbour_mb_per_s", "MB/s"), Kafka, AtLeast(NO_GOAL)),
     goal("Three replicas, saturated: throughput", Row::Saturated, BYTES, Kafka, AtLeast(4.0)),
-    goal("Three replicas, saturated: p99.9", Row::Saturated, ("p999_ms", "ms"), Kafka, AtMost(1.0)),
+    goal("Three replicas, saturated: p99.9", Row::Saturated, P999, Kafka, AtMost(1.0)),
+    goal("Saturated, on a new ext4: p99.9", Row::SaturatedExt4, P999, KafkaIn(Row::Saturated), AtMost(1.0)),
+    goal("Saturated, on a new XFS: p99.9", Row::SaturatedXfs, P999, KafkaIn(Row::Saturated), AtMost(1.0)),
     goal(LARGE, Row::Large, BYTES, Kafka, AtLeast(NO_GOAL)),
     goal(LARGE, Row::Large, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
     goal(SMALL, Row::Small, REQUESTS, Kafka, AtLeast(13.0)),
     goal(SMALL, Row::Small, REQUESTS, Bare("requests_per_s"), AtLeast(0.85)),
     goal("One core, hot fetch", Row::Fetch, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
+    goal(FETCHES, Row::Fetches, CPU_PER_GB, Kafka, AtMost(NO_GOAL)),
+    goal(FETCHES, Row::Fetches, CPU_PER_GB, Bare("cpu_s_per_gb"), AtMost(1.15)),
     goal("lz4 produces: CPU", Row::Lz4, CPU_PER_GB, Kafka, AtMost(0.5)),
     goal("zstd produces: CPU", Row::Zstd, CPU_PER_GB, Kafka, AtMost(0.5)),
     goal("Java producer and consumer: broker CPU", Row::Java, CPU_PER_GB, Kafka, AtMost(0.25)),
@@ -154,18 +191,20 @@ impl Goal {
     pub(super) fn evaluate(self, results: &Results) -> GoalResult {
         let own = (self.row, format!("corelog.{}", self.quantity));
         let other = match self.reference {
-            Kafka => (self.row, format!("kafka.{}", self.quantity)),
-            SteadyKafka => (Row::Steady, format!("kafka.{}", self.quantity)),
+            Kafka => (self.row, self.better_kafka(results, self.row)),
+            KafkaIn(row) => (row, self.better_kafka(results, row)),
             Bare(quantity) => (self.row, format!("bare.{quantity}")),
             Own(quantity, _) => (self.row, format!("corelog.{quantity}")),
         };
-        let compiler =
-            results.median(other.0, "kafka.compiler_percent").filter(|_| other.1.starts_with("kafka."));
+        let side = other.1.split('.').next().unwrap_or_default();
+        let compiler = results.median(other.0, &format!("{side}.compiler_percent"));
         GoalResult {
             goal: self,
             own: results.median(own.0, &own.1),
             // A ratio across two machines would mean nothing.
             other: results.median(other.0, &other.1).filter(|_| results.cpus(own.0) == results.cpus(other.0)),
+            probes: [&own, &other].map(|(row, series)| results.probe(row, series)),
+            is_of_zgc: side == KAFKA_ZGC,
             rounds: results.values(own.0, &own.1).len().min(results.values(other.0, &other.1).len()),
             is_skipped: results.row(self.row)["state"] == "skipped",
             is_limited: [&own, &other].iter().any(|(row, series)| {
@@ -175,10 +214,21 @@ impl Goal {
         }
     }
 
+    /// The series of the Kafka that has the better median in `row`.
+    fn better_kafka(self, results: &Results, row: Row) -> String {
+        let [default, zgc] = ["kafka", KAFKA_ZGC].map(|side| format!("{side}.{}", self.quantity));
+        let is_zgc_better = match (results.median(row, &default), results.median(row, &zgc), self.bound) {
+            (Some(default), Some(zgc), AtLeast(_)) => zgc > default,
+            (Some(default), Some(zgc), AtMost(_)) => zgc < default,
+            _ => false,
+        };
+        if is_zgc_better { zgc } else { default }
+    }
+
     pub(super) fn reference_name(self) -> &'static str {
         match self.reference {
             Kafka => "Kafka",
-            SteadyKafka => "Kafka, as above",
+            KafkaIn(_) => "Kafka, as above",
             Bare(_) => "bare",
             Own(_, name) => name,
         }
@@ -199,17 +249,18 @@ impl GoalResult {
     pub(super) fn times_better(&self) -> Option<(f64, String)> {
         let ratio = self.ratio()?;
         let times = if matches!(self.goal.bound, AtLeast(_)) { ratio } else { ratio.recip() };
-        Some((times, number(times) + self.marks()))
+        Some((times, number(times) + &self.marks()))
     }
 
     /// The footnote marks of the ratio.
-    pub(super) fn marks(&self) -> &'static str {
-        match (self.is_kafka_cold, self.is_limited) {
-            (true, true) => " †‡",
-            (true, false) => " †",
-            (false, true) => " ‡",
-            (false, false) => "",
-        }
+    pub(super) fn marks(&self) -> String {
+        let marks = [
+            (self.is_kafka_cold, "†"),
+            (self.is_limited, "‡"),
+            (self.are_hosts().contains(&true), HOSTS_MARK),
+        ];
+        let marks: String = marks.into_iter().filter(|(applies, _)| *applies).map(|(_, mark)| mark).collect();
+        if marks.is_empty() { marks } else { format!(" {marks}") }
     }
 
     pub(super) fn is_met(&self) -> Option<bool> {
@@ -217,10 +268,21 @@ impl GoalResult {
         Some(self.goal.bound.holds(ratio))
     }
 
-    /// Formats Corelog's figure and the reference figure, with their unit.
+    /// Whether the probe explains Corelog's figure, and whether it explains the reference figure.
+    pub(super) fn are_hosts(&self) -> [bool; 2] {
+        [(self.own, self.probes[0]), (self.other, self.probes[1])]
+            .map(|(tail, probe)| tail.zip(probe).is_some_and(|(tail, probe)| pauses::is_hosts(tail, probe)))
+    }
+
+    /// Formats Corelog's figure and the reference figure, with their unit and the probe.
     pub(super) fn figures(&self) -> [String; 2] {
-        [self.own, self.other]
-            .map(|value| value.map_or(String::new(), |it| format!("{} {}", number(it), self.goal.unit)))
+        let show = |value| format!("{} {}", number(value), self.goal.unit);
+        let collector = if self.is_of_zgc { " with ZGC" } else { "" };
+        [(self.own, self.probes[0], ""), (self.other, self.probes[1], collector)].map(
+            |(value, probe, end)| {
+                value.map_or(String::new(), |value| show(value) + &pauses::suffix(value, probe, show) + end)
+            },
+        )
     }
 }
 

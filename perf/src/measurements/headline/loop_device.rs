@@ -17,7 +17,7 @@ pub(crate) struct LoopDevice {
     pub dir: PathBuf,
 }
 
-const IMAGE_SIZE: u64 = 8 << 30;
+const IMAGE_SIZE: u64 = 10 << 30;
 /// The inode tables and the journal are written now, and not by a kernel thread during the measurement.
 const EXT4_OPTIONS: [&str; 6] =
     ["-O", "has_journal", "-N", "16384", "-E", "lazy_itable_init=0,lazy_journal_init=0"];
@@ -31,7 +31,11 @@ impl LoopDevice {
         File::create(&device.image)?.set_len(IMAGE_SIZE)?;
         let options = if filesystem == "ext4" { &EXT4_OPTIONS[..] } else { &[] };
         run(Command::new(format!("mkfs.{filesystem}")).arg("-q").args(options).arg(&device.image))?;
-        run(Command::new("mount").args(["-t", filesystem, "-o", "loop"]).args([&device.image, &device.dir]))?;
+        // Without `lazytime`, XFS journals each change of a segment's modification time.
+        let options = if filesystem == "xfs" { "loop,noatime,lazytime" } else { "loop" };
+        run(Command::new("mount")
+            .args(["-t", filesystem, "-o", options])
+            .args([&device.image, &device.dir]))?;
         Ok(device)
     }
 

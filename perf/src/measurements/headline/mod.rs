@@ -1,6 +1,7 @@
 //! `perf headline`: measures all headline figures in one run.
 //!
-//! The rows are measured in four stages, each in a process of its own, and one Kafka serves a whole stage.
+//! The rows are measured in four stages, each in a process of its own, and one Kafka serves a whole stage,
+//! after one with ZGC has served its latency rows.
 //! This process only supervises them. So a stage that panics or hangs costs no other stage, and whatever it
 //! started is killed.
 
@@ -12,6 +13,7 @@ pub mod pages;
 mod plot;
 mod results;
 mod three_nodes;
+mod zgc;
 
 use std::fmt;
 use std::fs::{self, File};
@@ -25,12 +27,14 @@ use kafka_client::signals;
 use crate::clock::{self, SECOND};
 use crate::measurements::groups::members::Protocol;
 use crate::measurements::idle::{self, Windows};
+use crate::measurements::neighbours::Neighbour;
 use crate::rig::Setup;
 use crate::rig::machine::{self, CpuUsage, PageCache};
 use crate::rig::results::Results;
 use crate::rig::servers::{DELETE_DELAY, Plan, Server};
-use crate::sys;
+use crate::sys::{self, Cpus};
 use results::Recorder;
+use zgc::TunedKafka;
 
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -40,10 +44,12 @@ pub struct Run {
     pub merges: bool,
     pub is_quick: bool,
     pub is_tuned: bool,
+    /// Whether the latency rows also run on a Kafka with ZGC.
+    pub adds_zgc: bool,
     pub rounds: usize,
     /// The duration of a round on one core. The other short rounds are multiples of it.
     pub seconds: f64,
-    /// The cap of each stage's warm-up. Without one, the caps are chosen so that the run ends in time.
+    /// The cap of each Kafka's warm-up. Without one, the caps are chosen so that the run ends in time.
     pub warm_seconds: Option<f64>,
     /// The JSON result.
     pub file: PathBuf,
@@ -56,14 +62,20 @@ pub enum Row {
     Large,
     Small,
     Fetch,
+    Fetches,
     Lz4,
     Zstd,
     Java,
     Compaction,
     Transactions,
     Cold,
+    Paced,
+    Requests,
+    Batches,
     Ext4,
     Xfs,
+    SaturatedExt4,
+    SaturatedXfs,
     Saturated,
     Steady,
     // The rows of `perf keyed`.
@@ -86,33 +98,43 @@ enum Stage {
 }
 
 /// In the order of a run.
-pub const ROWS: [Row; 14] = [
+pub const ROWS: [Row; 20] = [
     Row::Idle,
     Row::Large,
     Row::Small,
     Row::Fetch,
+    Row::Fetches,
     Row::Lz4,
     Row::Zstd,
     Row::Java,
     Row::Compaction,
     Row::Transactions,
     Row::Cold,
+    Row::Paced,
+    Row::Requests,
+    Row::Batches,
     Row::Ext4,
     Row::Xfs,
+    Row::SaturatedExt4,
+    Row::SaturatedXfs,
     Row::Saturated,
     Row::Steady,
 ];
 /// Each stage with its timeout in seconds, not counting its warm-up. The three JVMs come last, so that their
 /// warm-up gets the remaining time.
-const STAGES: [(Stage, f64); 4] =
-    [(Stage::Idle, 150.0), (Stage::OneCore, 900.0), (Stage::LoopDevices, 240.0), (Stage::ThreeNodes, 1100.0)];
+const STAGES: [(Stage, f64); 4] = [
+    (Stage::Idle, 150.0),
+    (Stage::OneCore, 1600.0),
+    (Stage::LoopDevices, 480.0),
+    (Stage::ThreeNodes, 1700.0),
+];
 /// Set for the process of a stage: its index in [`STAGES`], and the cap of its warm-up.
 const STAGE_VARIABLE: &str = "PERF_HEADLINE_STAGE";
-const RUN_SECONDS_MAX: f64 = 29.0 * 60.0;
-/// The duration of the last stage without its warm-up: two times five minutes, the starts, the saturated
+const RUN_SECONDS_MAX: f64 = 49.0 * 60.0;
+/// The duration of the last stage without its warm-ups: three times five minutes, the starts, the saturated
 /// rounds, and a last pass.
-const THREE_NODES_SECONDS: f64 = 685.0;
-const ONE_CORE_WARM_SECONDS: f64 = 135.0;
+const THREE_NODES_SECONDS: f64 = 1050.0;
+const ONE_CORE_WARM_SECONDS: f64 = 170.0;
 const THREE_NODES_WARM_SECONDS_MIN: f64 = 120.0;
 /// The warm-up limit with `--only`, which has time to spare.
 const WARM_SECONDS_MAX: f64 = 420.0;
@@ -127,13 +149,32 @@ impl fmt::Display for Row {
 impl Row {
     #[must_use]
     pub fn name(self) -> String {
-        format!("{self:?}").to_lowercase()
+        match self {
+            Self::SaturatedExt4 => "saturated-ext4".to_owned(),
+            Self::SaturatedXfs => "saturated-xfs".to_owned(),
+            _ => format!("{self:?}").to_lowercase(),
+        }
+    }
+
+    fn neighbour(self) -> Option<Neighbour> {
+        match self {
+            Self::Paced => Some(Neighbour::Paced),
+            Self::Requests => Some(Neighbour::Requests),
+            Self::Batches => Some(Neighbour::Batches),
+            _ => None,
+        }
+    }
+
+    /// Whether Kafka's latency is published for this row.
+    fn compares_latency(self) -> bool {
+        self.neighbour().is_some()
+            || matches!(self, Self::Cold | Self::Saturated | Self::Steady | Self::Keyed | Self::Busy)
     }
 
     fn stage(self) -> Stage {
         match self {
             Self::Idle => Stage::Idle,
-            Self::Ext4 | Self::Xfs => Stage::LoopDevices,
+            Self::Ext4 | Self::Xfs | Self::SaturatedExt4 | Self::SaturatedXfs => Stage::LoopDevices,
             Self::Saturated | Self::Steady => Stage::ThreeNodes,
             _ => Stage::OneCore,
         }
@@ -154,7 +195,7 @@ impl Run {
             _ if self.is_quick => 1.0,
             _ if self.merges => WARM_SECONDS_MAX,
             Stage::ThreeNodes => {
-                (RUN_SECONDS_MAX - THREE_NODES_SECONDS - elapsed).max(THREE_NODES_WARM_SECONDS_MIN)
+                ((RUN_SECONDS_MAX - THREE_NODES_SECONDS - elapsed) / 2.0).max(THREE_NODES_WARM_SECONDS_MIN)
             }
             _ => ONE_CORE_WARM_SECONDS,
         })
@@ -173,13 +214,26 @@ pub fn maybe_measure_stage(run: &Run) -> io::Result<bool> {
     fs::create_dir_all(&run.setup.dir)?;
     bench::raise_open_files_limit();
     let mut recorder = Recorder::open(run)?;
-    match stage {
-        Stage::Idle => measure_idle(run, &mut recorder),
-        Stage::OneCore => one_core::measure(run, warm_seconds_max, &mut recorder)?,
-        Stage::LoopDevices => three_nodes::measure_on_loop_devices(run, &mut recorder),
-        Stage::ThreeNodes => three_nodes::measure(run, warm_seconds_max, &mut recorder)?,
+    let measure = match stage {
+        Stage::OneCore => one_core::measure,
+        Stage::ThreeNodes => three_nodes::measure,
+        Stage::Idle => {
+            measure_idle(run, &mut recorder);
+            return Ok(true);
+        }
+        Stage::LoopDevices => return three_nodes::measure_on_loop_devices(run, &mut recorder).map(|()| true),
+    };
+    let rows: Vec<Row> = run.rows_of(stage).into_iter().filter(|row| row.compares_latency()).collect();
+    if run.adds_zgc && run.has(Server::Kafka) && !rows.is_empty() {
+        let (kafka, cpus) = (TunedKafka::prepare(&run.setup), Cpus::current()?);
+        kafka.note.iter().for_each(|note| rows.iter().for_each(|row| recorder.note(*row, note)));
+        fs::create_dir_all(&kafka.setup.dir)?;
+        recorder.has_zgc = true;
+        measure(&Run { setup: kafka.setup.clone(), rows, ..run.clone() }, warm_seconds_max, &mut recorder)?;
+        recorder.has_zgc = false;
+        cpus.enter()?;
     }
-    Ok(true)
+    measure(run, warm_seconds_max, &mut recorder).map(|()| true)
 }
 
 /// Runs each stage as this program with the same arguments. `dir_of` names the data folder of the process
@@ -220,7 +274,7 @@ pub fn supervise(run: &Run, dir_of: impl Fn(u32) -> PathBuf) -> io::Result<Vec<R
         command.args(std::env::args_os().skip(1)).env(STAGE_VARIABLE, format!("{index} {warm_seconds_max}"));
         let mut child = command.spawn()?;
         let scale = (run.rounds as f64 / 3.0).max(1.0) * (run.seconds / 1.25).max(1.0);
-        let deadline = clock::now() + ((timeout * scale + warm_seconds_max) * SECOND as f64) as u64;
+        let deadline = clock::now() + ((timeout * scale + 2.0 * warm_seconds_max) * SECOND as f64) as u64;
         let reason = loop {
             available_min = available_min.min(sys::available_size(&disk).unwrap_or(available));
             match child.try_wait() {

@@ -15,19 +15,21 @@ use super::{Row, Run, Stage};
 use crate::clock;
 use crate::measurements::beside::{self, CASES, Pace};
 use crate::measurements::groups::offsets;
-use crate::measurements::{compaction, transactions};
+use crate::measurements::{compaction, neighbours, transactions};
 use crate::rig::baseline::{self, Baseline, Compiler, Tuning, Warmed};
 use crate::rig::machine::PageCache;
-use crate::rig::results::{Figures, load_figures};
+use crate::rig::results::{Figures, load_figures, tail};
 use crate::rig::servers::{self, RunningServer, Server};
 use crate::rig::workload::{self, Shape, Workload, connect, create_topic};
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time_and_probe};
 use crate::sys::{self, Cpus};
 
 /// The amount of work in a round.
 #[derive(Clone, Copy)]
 struct Size {
     seconds: f64,
+    /// Each of the two windows of a row with a neighbour.
+    neighbour_seconds: f64,
     java_records: u64,
     compacted_mib: usize,
     cold_mib: usize,
@@ -42,12 +44,15 @@ const SERVERS: [Server; 3] = [Server::Kafka, Server::Corelog, Server::Bare];
 pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder) -> io::Result<()> {
     let rows = run.rows_of(Stage::OneCore);
     let baseline_of = |row| {
-        let tuning = if row == Row::Cold { baseline::COLD_READS } else { baseline::ONE_CORE };
+        let tuning = if has_large_pools(row) { baseline::COLD_READS } else { baseline::ONE_CORE };
         Baseline { warm_seconds_max, tuning: if run.is_tuned { tuning } else { &[] } }
     };
+    let (seconds, neighbour_seconds) = (run.seconds, 2.0 * run.seconds);
     let size = match run.is_quick {
-        true => Size { seconds: run.seconds, java_records: 5000, compacted_mib: 8, cold_mib: 512 },
-        false => Size { seconds: run.seconds, java_records: 150_000, compacted_mib: 256, cold_mib: 4096 },
+        true => Size { seconds, neighbour_seconds, java_records: 5000, compacted_mib: 8, cold_mib: 512 },
+        false => {
+            Size { seconds, neighbour_seconds, java_records: 150_000, compacted_mib: 256, cold_mib: 4096 }
+        }
     };
     let mut cache = run.setup.page_cache()?;
     Cpus::one(GENERATOR_CPU).enter()?;
@@ -60,7 +65,7 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
             .inspect_err(|error| kafka_rows.iter().for_each(|row| recorder.fail(*row, Server::Kafka, error)))
             .ok(),
     };
-    let (mut warm_seconds_left, mut is_new) = (warm_seconds_max, true);
+    let (mut warm_seconds_left, mut is_new, mut has_grown) = (warm_seconds_max, true, false);
 
     for row in rows {
         let mut servers: Vec<Server> =
@@ -71,7 +76,11 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
             let reserved = WARM_SECONDS_RESERVED * kafka_rows.len() as f64;
             let share = warm_seconds_left / (kafka_rows.len() + 1) as f64;
             row_servers.baseline.warm_seconds_max = (warm_seconds_left - reserved).max(share).max(0.0);
-            match warm(kafka, row, &row_servers.baseline, size, std::mem::take(&mut is_new)) {
+            let grows = has_large_pools(row) && !std::mem::replace(&mut has_grown, true);
+            let grown = if grows { grow_thread_pools(kafka, row_servers.baseline.tuning) } else { Ok(()) };
+            match grown
+                .and_then(|()| warm(kafka, row, &row_servers.baseline, size, std::mem::take(&mut is_new)))
+            {
                 Ok(warmed) => {
                     warm_seconds_left -= warmed.warm_up().map_or(0.0, |warm_up| warm_up.seconds);
                     recorder.baseline(row, &row_servers.baseline, &warmed);
@@ -92,7 +101,7 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
             }
         } else {
             // Filling the page cache takes longer than a round, and only these rounds free gigabytes of it.
-            let writes_much = matches!(row, Row::Large | Row::Lz4 | Row::Zstd);
+            let writes_much = matches!(row, Row::Large | Row::Lz4 | Row::Zstd | Row::Batches);
             let mut is_filled = false;
             for _ in 0..run.rounds {
                 for &server in &servers {
@@ -113,10 +122,15 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
     kafka.map_or(Ok(()), RunningServer::kill)
 }
 
+/// These rows come last. With one network thread, a loud client would delay Kafka's others more than it must.
+fn has_large_pools(row: Row) -> bool {
+    row == Row::Cold || row.neighbour().is_some()
+}
+
 fn is_measured(run: &Run, row: Row, server: Server) -> bool {
     run.has(server)
         && match server {
-            Server::Bare => matches!(row, Row::Large | Row::Small | Row::Fetch),
+            Server::Bare => matches!(row, Row::Large | Row::Small | Row::Fetch | Row::Fetches),
             // The goal for transactions compares Corelog with itself.
             Server::Kafka => row != Row::Transactions,
             Server::Corelog => true,
@@ -200,9 +214,6 @@ fn warm(
         )
         .map(drop)
     };
-    if row == Row::Cold {
-        grow_thread_pools(kafka, baseline.tuning)?;
-    }
     baseline.warm_on(&[kafka], || {
         let mut rows = [Row::Small, Row::Fetch].into_iter().filter(|_| is_new).chain([row]);
         let result = rows.try_for_each(|row| {
@@ -229,6 +240,10 @@ fn round(
     size: Size,
     on_window: &mut dyn FnMut(bool),
 ) -> io::Result<Figures> {
+    if let Some(neighbour) = row.neighbour() {
+        return neighbours::against_quiet(running, neighbour, size.neighbour_seconds, on_window);
+    }
+    let fetch_size = if row == Row::Fetches { neighbours::FETCH_SIZE } else { 0 };
     let (workload, codec) = match row {
         Row::Java => return java(running, size.java_records, on_window),
         Row::Compaction => {
@@ -245,16 +260,21 @@ fn round(
             return Ok(vec![("one_producer_per_s", rate(1)?), ("producers_64_per_s", rate(64)?)]);
         }
         Row::Small => (Workload::Small, None),
-        Row::Fetch => (Workload::Fetch, None),
+        Row::Fetch | Row::Fetches => (Workload::Fetch, None),
         Row::Lz4 => (Workload::Large, Some(Codec::Lz4)),
         Row::Zstd => (Workload::Large, Some(Codec::Zstd)),
         _ => (Workload::Large, None),
     };
-    let (mut outcome, cpu) = with_cpu_time(running, |on_cpu_window| {
-        workload.run(running.at, size.seconds, &Shape { codec, ..Shape::default() }, &mut |is_end| {
-            on_cpu_window(is_end);
-            on_window(is_end);
-        })
+    let (mut outcome, cpu) = with_cpu_time_and_probe(running, |on_cpu_window| {
+        workload.run(
+            running.at,
+            size.seconds,
+            &Shape { codec, fetch_size, ..Shape::default() },
+            &mut |is_end| {
+                on_cpu_window(is_end);
+                on_window(is_end);
+            },
+        )
     })?;
     if codec.is_some() {
         outcome.bytes = outcome.records * VALUE_SIZE as u64;
@@ -328,9 +348,9 @@ fn cold_rounds(
                     vec![("read_mb_per_s", beside.read_rate / 1e6), ("server_percent", 100.0 * busy_share)];
                 if server == Server::Corelog {
                     let (quiet, _) = case(CASES[0], None, on_window)?;
-                    figures.push(("quiet_p99_ms", quiet.small.quantile_ms(0.99)));
+                    figures.extend(tail("quiet_p99_ms", &quiet.small, 0.99));
                     if kafka_rate.is_some() {
-                        figures.push(("unpaced_p99_ms", beside.small.quantile_ms(0.99)));
+                        figures.extend(tail("unpaced_p99_ms", &beside.small, 0.99));
                         (beside, _) = case(CASES[2], kafka_rate, on_window)?;
                         figures.push(("paced_read_mb_per_s", beside.read_rate / 1e6));
                     }

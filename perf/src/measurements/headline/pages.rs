@@ -7,11 +7,14 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::goals::{self, FETCH, GOALS, GoalResult, KEYED_GOALS, Reference};
+use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
+use super::results::baseline_key;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
+use crate::rig::pauses::HOSTS_NOTE;
 use crate::rig::report::Bound;
 use crate::rig::results::{Results, number};
+use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
 
 pub const ROUNDS_MIN: usize = 3;
@@ -36,27 +39,36 @@ pub(crate) fn quoted(text: &str) -> String {
 fn against_kafka(results: &Results) -> Vec<GoalResult> {
     let goals =
         KEYED_GOALS.into_iter().chain(GOALS).map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
-    goals.filter(|goal| goal.reference == Reference::Kafka).map(|goal| goal.evaluate(results)).collect()
+    let is_compared =
+        |goal: &Goal| matches!(goal.reference, Reference::Kafka | Reference::KafkaIn(Row::Saturated));
+    goals.filter(is_compared).map(|goal| goal.evaluate(results)).collect()
 }
 
 fn ratio_of(result: &GoalResult) -> String {
-    result.ratio().map_or(String::new(), |ratio| goals::ratio(ratio) + result.marks())
+    result.ratio().map_or(String::new(), |ratio| goals::ratio(ratio) + &result.marks())
 }
 
 fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
-    if goal_results.iter().any(|result| result.is_kafka_cold && result.ratio().is_some()) {
+    let cold = format!(
+        "† Kafka's JIT compiler used {COMPILER_PERCENT_MAX} % of a core or more in these rounds, which favours Corelog."
+    );
+    let limited = "‡ The clients or the machine were the limit, or a backlog built up, which lengthens a tail and caps a CPU figure.";
+    let marks: String = goal_results.iter().map(ratio_of).collect();
+    let is_used = |note: &&str| note.chars().next().is_some_and(|mark| marks.contains(mark));
+    let notes: Vec<&str> = [&cold, limited, HOSTS_NOTE].into_iter().filter(is_used).collect();
+    if notes.is_empty() {
+        Ok(())
+    } else {
         writeln!(
             out,
-            "\n† Kafka's JIT compiler used {COMPILER_PERCENT_MAX} % of a core or more in these rounds, which favours Corelog."
-        )?;
+            "
+{}",
+            notes.join(
+                "
+"
+            )
+        )
     }
-    if goal_results.iter().any(|result| result.is_limited && result.ratio().is_some()) {
-        writeln!(
-            out,
-            "\n‡ The clients or the machine were the limit, or a backlog built up, which lengthens a tail and caps a CPU figure."
-        )?;
-    }
-    Ok(())
 }
 
 fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
@@ -65,7 +77,6 @@ fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
         .flat_map(|goal| (goal.row == Row::Fetch).then_some(FETCH).into_iter().chain([goal]));
     let goal_results: Vec<GoalResult> = goals.map(|goal| goal.evaluate(results)).collect();
     put_goals(out, &goal_results)?;
-    put_probe(out, results)?;
     put_conditions(out, results, &ROWS)
 }
 
@@ -77,6 +88,7 @@ pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::R
         let (goal, [own, other]) = (result.goal, result.figures());
         let mut verdict = match result.is_met() {
             Some(true) => "met",
+            Some(false) if result.are_hosts()[0] => "**missed**, the host's",
             Some(false) => "**missed**",
             None if result.ratio().is_some() => "",
             None if result.is_skipped => "skipped",
@@ -94,35 +106,6 @@ pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::R
         table.push(cells![title, own, other, ratio_of(result), limit, verdict]);
     }
     put_footnotes(out, goal_results)
-}
-
-fn put_probe(out: &mut String, results: &Results) -> fmt::Result {
-    writeln!(out)?;
-    let mut table = Table::begin(
-        out,
-        cells![
-            "The host's part of the tail",
-            "Probe's p99 beside Corelog",
-            "Of Corelog's p99",
-            "Beside Kafka"
-        ],
-    );
-    for (title, row) in [
-        ("16 MB/s for 5 minutes", Row::Steady),
-        ("16 MB/s on journalled ext4", Row::Ext4),
-        ("16 MB/s on XFS", Row::Xfs),
-        ("Beside cold readers", Row::Cold),
-        ("Saturated", Row::Saturated),
-    ] {
-        let [probe, kafka, p99] = ["corelog.probe_p99_ms", "kafka.probe_p99_ms", "corelog.p99_ms"]
-            .map(|series| results.median(row, series));
-        let share =
-            probe.zip(p99).map_or(String::new(), |(probe, p99)| format!("{:.0} %", 100.0 * probe / p99));
-        let [probe, kafka] = [probe, kafka].map(|late| late.map(|late| format!("{} ms", number(late))));
-        let probe = probe.unwrap_or_else(|| "not measured".to_owned());
-        table.push(cells![title, probe, share, kafka.unwrap_or_default()]);
-    }
-    Ok(())
 }
 
 pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) -> fmt::Result {
@@ -144,20 +127,22 @@ pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) 
     for (rows, version) in grouped(results, rows, |row| row["corelog"].as_str().map(quoted)) {
         writeln!(out, "- Binary for {rows}: {version}.")?;
     }
-    let warm_up = |row: &Value| {
-        let warm_up = &row["baseline"]["warm_ups"][0];
-        let (seconds, percent) = (warm_up["seconds"].as_f64()?, warm_up["compiler_percent"].as_f64()?);
-        let cap = if warm_up["hit_cap"] == true { ", **ended by the time limit**" } else { "" };
-        Some(format!("{seconds:.0} s ({percent:.1} %{cap})"))
-    };
-    let warm_ups: Vec<_> =
-        grouped(results, rows, warm_up).into_iter().map(|(rows, it)| format!("{rows} {it}")).collect();
-    if !warm_ups.is_empty() {
-        writeln!(
-            out,
-            "- Kafka's warm-up, and its compiler's share of a core in the last pass: {}.",
-            warm_ups.join("; ")
-        )?;
+    for (has_zgc, title) in [(false, "Kafka's warm-up"), (true, "The warm-up of Kafka with ZGC")] {
+        let warm_up = |row: &Value| {
+            let warm_up = &row[baseline_key(has_zgc)]["warm_ups"][0];
+            let (seconds, percent) = (warm_up["seconds"].as_f64()?, warm_up["compiler_percent"].as_f64()?);
+            let cap = if warm_up["hit_cap"] == true { ", **ended by the time limit**" } else { "" };
+            Some(format!("{seconds:.0} s ({percent:.1} %{cap})"))
+        };
+        let warm_ups: Vec<_> =
+            grouped(results, rows, warm_up).into_iter().map(|(rows, it)| format!("{rows} {it}")).collect();
+        if !warm_ups.is_empty() {
+            writeln!(
+                out,
+                "- {title}, and its compiler's share of a core in the last pass: {}.",
+                warm_ups.join("; ")
+            )?;
+        }
     }
     for row in [Row::Steady, Row::Ext4, Row::Xfs, Row::Cold, Row::Replicated] {
         for server in ["corelog", "kafka"] {
@@ -168,6 +153,18 @@ pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) 
                     out,
                     "- `{}`: {server} held only {rate:.0} of 1,000 requests a second.",
                     row.name()
+                )?;
+            }
+        }
+    }
+    for row in rows.iter().filter(|row| row.neighbour().is_some()) {
+        for side in ["corelog", "kafka", KAFKA_ZGC] {
+            if let Some(held) =
+                results.median(row, &format!("{side}.held_percent")).filter(|held| *held < 99.0)
+            {
+                writeln!(
+                    out,
+                    "- `{row}`: {side} held only {held:.0} % of the small produces, so its latencies grow with the round."
                 )?;
             }
         }
@@ -185,8 +182,10 @@ fn grouped(
     describe: impl Fn(&Value) -> Option<String>,
 ) -> Vec<(String, String)> {
     let groups = group(rows.iter().filter_map(|row| Some((format!("`{row}`"), describe(results.row(row))?))));
-    let list =
-        |names: Vec<String>| if names.len() == rows.len() { "all rows".to_owned() } else { names.join(", ") };
+    let measured_count = rows.iter().filter(|row| !results.row(row).is_null()).count();
+    let list = |names: Vec<String>| {
+        if names.len() == measured_count { "all rows".to_owned() } else { names.join(", ") }
+    };
     groups.into_iter().map(|(names, description)| (list(names), description)).collect()
 }
 
@@ -206,6 +205,13 @@ pub(crate) fn group(named: impl Iterator<Item = (String, String)>) -> Vec<(Vec<S
 /// The rows of [`comparison`].
 pub(crate) fn compared_rows() -> impl Iterator<Item = Row> {
     against_kafka(&Results::default()).into_iter().map(|result| result.goal.row)
+}
+
+/// Corelog's and Kafka's cells in one line of [`comparison`].
+pub(crate) fn figures_of(results: &Results, row: Row, quantity: &str) -> [Option<String>; 2] {
+    let mut all = against_kafka(results).into_iter();
+    let cells = all.find(|it| (it.goal.row, it.goal.quantity) == (row, quantity)).map(|it| it.figures());
+    cells.unwrap_or_default().map(|cell| Some(cell).filter(|cell| !cell.is_empty()))
 }
 
 /// Renders the table for users: the plot's ratios, for the rows and quantities that are `wanted`.
@@ -279,15 +285,15 @@ mod tests {
     fn goals_table_has_each_verdict_and_its_caveats() {
         let text = figures(&results());
         for expected in [
-            "| Three replicas, 16 MB/s for 5 minutes: p99 | 3 ms | Kafka: 600 ms | 1/200 | ≤ 1/100 | met |\n\
-             |  |  | own p50: 0.5 ms | 6 | ≤ 4 | **missed** |",
+            "| Three replicas, 16 MB/s for 5 minutes: p99 | 3 ms§ (probe 1.5 ms) | Kafka: 600 ms | 1/200 § | ≤ 1/100 | met |\n\
+             |  |  | own p50: 0.5 ms | 6 § | ≤ 4 | **missed**, the host's |",
             "| 12 ms | Kafka, as above: 600 ms | 1/50 | ≤ 1/100 | **missed** (1 of 3 rounds) |",
             "on XFS: p99 |  | Kafka, as above: 600 ms |  | ≤ 1/100 | skipped |",
             "| 1,200 MB/s | Kafka: 400 MB/s | 3 † |  |  |\n\
              |  |  | bare: 1,250 MB/s | 0.96 | ≥ 0.95 | met |",
             "| Compaction, per core |  | Kafka |  | ≥ 2.5 | not measured |",
             "† Kafka's JIT compiler used 5 % of a core or more",
-            "| 16 MB/s for 5 minutes | 1.5 ms | 50 % |  |",
+            HOSTS_NOTE,
             "in the last pass: `large` 140 s (12.0 %, **ended by the time limit**).",
             "- `steady`: kafka held only 950 of 1,000 requests a second.",
             "- `xfs`: `no 'mkfs.xfs' <b>`\n",
@@ -301,7 +307,7 @@ mod tests {
         let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
         assert_eq!(svg.matches("height=\"16\"").count(), 3, "{svg}");
         for expected in
-            [">200</text>", ">3 †</text>", ">0.5</text>", "<rect x=\"330.0\" y=\"115\" width=\"48.6\""]
+            [">200 §</text>", ">3 †</text>", ">0.5</text>", "<rect x=\"330.0\" y=\"115\" width=\"48.6\""]
         {
             assert!(svg.contains(expected), "{expected}\n\n{svg}");
         }
@@ -315,9 +321,32 @@ mod tests {
         let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
         let lines = table.lines().skip(2).take_while(|line| !line.is_empty());
         let rows: Vec<Vec<&str>> = lines.map(|line| line.split('|').map(str::trim).collect()).collect();
-        assert_eq!(rows.iter().map(|row| row[4]).collect::<Vec<_>>(), ["200", "3 †", "0.5"]);
+        assert_eq!(rows.iter().map(|row| row[4]).collect::<Vec<_>>(), ["200 §", "3 †", "0.5"]);
         for cell in rows.iter().flat_map(|row| [row[1], row[4]]) {
             assert!(svg.contains(&format!(">{cell}</text>")), "{cell}");
+        }
+    }
+
+    #[test]
+    fn each_figure_is_compared_with_the_better_kafka() {
+        let mut results = Results::default();
+        for (side, p999, rate, compiler) in
+            [("corelog", 40.0, 600.0, 0.0), ("kafka", 80.0, 200.0, 9.0), (KAFKA_ZGC, 60.0, 150.0, 1.0)]
+        {
+            results.add_round(
+                Row::Saturated,
+                side,
+                &[("p999_ms", p999), ("mb_per_s", rate), ("compiler_percent", compiler)],
+            );
+        }
+        results.add(Row::SaturatedXfs, "corelog.p999_ms", 30.0);
+        let table = comparison(&results, |_, _| true);
+        for expected in [
+            "saturated: throughput | 600 MB/s | 200 MB/s | 3 † |",
+            "saturated: p99.9 | 40 ms | 60 ms with ZGC | 1.5 |",
+            "on a new XFS: p99.9 | 30 ms | 60 ms with ZGC | 2 |",
+        ] {
+            assert!(table.contains(expected), "{expected}\n\n{table}");
         }
     }
 

@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 
 use super::goals::GoalResult;
 
-const WIDTH: usize = 820;
+const WIDTH: usize = 900;
 const TOP: usize = 58;
 const LINE_HEIGHT: usize = 26;
 /// Where the axis begins, and its length.
@@ -64,10 +64,12 @@ pub(super) fn put_svg(out: &mut String, goal_results: &[GoalResult]) -> fmt::Res
     let is_any_cold = bars.iter().any(|(result, _)| result.is_kafka_cold);
     let is_any_limited = bars.iter().any(|(result, _)| result.is_limited);
     let limited = if is_any_limited { " ‡ Limited by the clients or the machine." } else { "" };
+    let is_any_hosts = bars.iter().any(|(result, _)| result.are_hosts().contains(&true));
+    let hosts = if is_any_hosts { " § A tail is the host's." } else { "" };
     let cold = if is_any_cold { " † Kafka was still compiling, which favours Corelog." } else { "" };
     writeln!(
         out,
-        r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.{cold}{limited}</text>"##,
+        r##"<text x="16" y="{}" fill="#59636e">Below 1, Kafka is ahead.{cold}{limited}{hosts}</text>"##,
         bottom + 40
     )?;
     writeln!(out, "</svg>")

@@ -15,7 +15,7 @@ use super::{Row, Run};
 use crate::clock;
 use crate::rig::baseline::{Baseline, Warmed};
 use crate::rig::results::{Figures, Results, push};
-use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, Server};
+use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, KAFKA_ZGC, Server};
 use crate::rig::{Setup, machine, repository};
 
 /// Saves a stage's measurements to the result file.
@@ -26,7 +26,9 @@ pub(super) struct Recorder {
     dir: PathBuf,
     is_quick: bool,
     /// One entry for each attempt that failed.
-    errors: Vec<(Row, Server)>,
+    errors: Vec<(Row, &'static str)>,
+    /// Set while the Kafka with ZGC is measured. It goes first, so it ends no row.
+    pub has_zgc: bool,
 }
 
 /// After this many failed attempts, a server is left out of the rest of a row.
@@ -142,6 +144,11 @@ impl Results {
     }
 }
 
+/// The field of a row that has Kafka's warm-up.
+pub(super) fn baseline_key(has_zgc: bool) -> &'static str {
+    if has_zgc { "zgc_baseline" } else { "baseline" }
+}
+
 impl Recorder {
     pub(super) fn open(run: &Run) -> io::Result<Self> {
         Ok(Self {
@@ -150,6 +157,7 @@ impl Recorder {
             dir: run.setup.dir.clone(),
             is_quick: run.is_quick,
             errors: Vec::new(),
+            has_zgc: false,
         })
     }
 
@@ -161,26 +169,27 @@ impl Recorder {
         server: Server,
         mut measure: impl FnMut() -> io::Result<Figures>,
     ) {
-        while self.errors_count(row, server) < ERRORS_COUNT_MAX {
+        let side = self.side(server);
+        while self.errors_count(row, side) < ERRORS_COUNT_MAX {
             match measure() {
                 Ok(figures) => return self.add(row, server, &figures),
                 Err(error) => {
-                    self.errors.push((row, server));
-                    self.note(row, &format!("a round of {} failed: {error}", server.name()));
+                    self.errors.push((row, side));
+                    self.note(row, &format!("a round of {side} failed: {error}"));
                 }
             }
         }
     }
 
     pub(super) fn add(&mut self, row: Row, server: Server, figures: &[(&str, f64)]) {
-        self.results.add_round(row, server, figures);
+        self.results.add_round(row, self.side(server), figures);
         self.save();
     }
 
     /// The row fails, and the server is left out of the rest of it.
     pub(super) fn fail(&mut self, row: Row, server: Server, error: &io::Error) {
-        self.errors.extend([(row, server); ERRORS_COUNT_MAX]);
-        self.note(row, &format!("{} failed: {error}", server.name()));
+        self.errors.extend([(row, self.side(server)); ERRORS_COUNT_MAX]);
+        self.note(row, &format!("{} failed: {error}", self.side(server)));
     }
 
     pub(super) fn skip(&mut self, row: Row, reason: &str) {
@@ -199,7 +208,7 @@ impl Recorder {
         if let Some(warm_up) = figures["warm_ups"].get_mut(0).and_then(Value::as_object_mut) {
             warm_up.remove("measured_compiler_percent");
         }
-        self.results.row_mut(row)["baseline"] = figures;
+        self.results.row_mut(row)[baseline_key(self.has_zgc)] = figures;
     }
 
     pub(super) fn median(&self, row: Row, series: &str) -> Option<f64> {
@@ -207,14 +216,20 @@ impl Recorder {
     }
 
     pub(super) fn end(&mut self, row: Row) {
-        let has_failed =
-            self.errors.iter().any(|(_, server)| self.errors_count(row, *server) >= ERRORS_COUNT_MAX);
+        if self.has_zgc {
+            return;
+        }
+        let has_failed = self.errors.iter().any(|(_, side)| self.errors_count(row, side) >= ERRORS_COUNT_MAX);
         self.results.row_mut(row)["state"] = json!(if has_failed { "failed" } else { "done" });
         self.save();
     }
 
-    fn errors_count(&self, row: Row, server: Server) -> usize {
-        self.errors.iter().filter(|error| **error == (row, server)).count()
+    fn side(&self, server: Server) -> &'static str {
+        if self.has_zgc { KAFKA_ZGC } else { server.name() }
+    }
+
+    fn errors_count(&self, row: Row, side: &str) -> usize {
+        self.errors.iter().filter(|error| **error == (row, side)).count()
     }
 
     fn save(&mut self) {
@@ -237,8 +252,14 @@ mod tests {
         let file = dir.join("headline.json");
         let mut results = Results::default();
         results.reset(Row::Large);
-        let mut recorder =
-            Recorder { results, file: file.clone(), dir: dir.clone(), is_quick: false, errors: Vec::new() };
+        let mut recorder = Recorder {
+            results,
+            file: file.clone(),
+            dir: dir.clone(),
+            is_quick: false,
+            errors: Vec::new(),
+            has_zgc: false,
+        };
         let mut attempts = attempts.iter();
         for _ in 0..3 {
             recorder.round(Row::Large, Server::Kafka, || {

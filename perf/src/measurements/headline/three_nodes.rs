@@ -11,12 +11,11 @@ use crate::generator::outcome::Outcome;
 use crate::measurements::cluster::Cluster;
 use crate::measurements::cluster::replicated::{LARGE, SMALL};
 use crate::measurements::cluster::steady::{Steady, Window};
+use crate::rig::Setup;
 use crate::rig::baseline::{self, Baseline, Compiler};
 use crate::rig::machine::PageCache;
-use crate::rig::pauses::PauseProbe;
-use crate::rig::results::{Figures, latencies};
+use crate::rig::results::{Figures, latencies, tail};
 use crate::rig::servers::Server;
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup};
 use crate::sys;
 
 /// The duration of all windows together.
@@ -42,11 +41,7 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
                 if server == Server::Kafka {
                     recorder.baseline(row, &baseline, &warmed);
                 }
-                let mut settle = || {
-                    cluster.clear()?;
-                    sys::sync_filesystem(&File::open(&setup.dir)?)?;
-                    cache.as_mut().map_or(Ok(()), PageCache::fill)
-                };
+                let mut settle = || settle(&cluster, &setup, cache.as_mut());
                 if row == Row::Saturated {
                     for _ in 0..run.rounds {
                         recorder.round(row, server, || {
@@ -75,9 +70,11 @@ pub(super) fn measure(run: &Run, warm_seconds_max: f64, recorder: &mut Recorder)
 }
 
 /// Measures only Corelog.
-pub(super) fn measure_on_loop_devices(run: &Run, recorder: &mut Recorder) {
+pub(super) fn measure_on_loop_devices(run: &Run, recorder: &mut Recorder) -> io::Result<()> {
+    let mut cache = run.setup.page_cache()?;
     for row in run.rows_of(Stage::LoopDevices) {
-        let device = match LoopDevice::mount(&run.setup.dir, &row.name()) {
+        let filesystem = if matches!(row, Row::Ext4 | Row::SaturatedExt4) { "ext4" } else { "xfs" };
+        let device = match LoopDevice::mount(&run.setup.dir, filesystem) {
             Ok(device) => device,
             Err(error) => {
                 recorder.skip(row, &format!("cannot mount a loop device: {error}"));
@@ -88,13 +85,31 @@ pub(super) fn measure_on_loop_devices(run: &Run, recorder: &mut Recorder) {
             recorder.note(row, &format!("the loop device has no direct I/O: {error}"));
         }
         let setup = Setup { dir: device.dir.clone(), ..run.setup.clone() };
-        let result = start(&setup, Server::Corelog, &baseline(run, 0.0))
-            .and_then(|cluster| steady(run, row, Server::Corelog, &cluster, LOOP_DEVICE_SECONDS, recorder));
+        let result = start(&setup, Server::Corelog, &baseline(run, 0.0)).and_then(|cluster| {
+            if matches!(row, Row::Ext4 | Row::Xfs) {
+                return steady(run, row, Server::Corelog, &cluster, LOOP_DEVICE_SECONDS, recorder);
+            }
+            for _ in 0..run.rounds {
+                recorder.round(row, Server::Corelog, || {
+                    settle(&cluster, &setup, cache.as_mut())
+                        .and_then(|()| saturated(&cluster, 2.0 * run.seconds))
+                });
+            }
+            Ok(())
+        });
         if let Err(error) = result {
             recorder.fail(row, Server::Corelog, &error);
         }
         recorder.end(row);
     }
+    Ok(())
+}
+
+/// Keeps the files and the write-back of the previous round out of the next.
+fn settle(cluster: &Cluster, setup: &Setup, cache: Option<&mut PageCache>) -> io::Result<()> {
+    cluster.clear()?;
+    sys::sync_filesystem(&File::open(&setup.dir)?)?;
+    cache.map_or(Ok(()), PageCache::fill)
 }
 
 fn baseline(run: &Run, warm_seconds_max: f64) -> Baseline {
@@ -127,9 +142,8 @@ fn warm_pass(cluster: &Cluster, baseline: &Baseline) -> io::Result<()> {
 
 fn saturated(cluster: &Cluster, seconds: f64) -> io::Result<Figures> {
     with_compiler(cluster, || {
-        let probe = PauseProbe::start(&[SERVER_CPU, GENERATOR_CPU]);
         let (outcome, cpu) = LARGE.run(cluster, seconds)?;
-        let mut figures = probed_latencies(&outcome, probe.end().ok().map(|probed| probed.late_p99_us));
+        let mut figures = latencies(&outcome);
         figures.extend([
             ("mb_per_s", outcome.megabytes_per_second()),
             ("steal_percent", 100.0 * cpu.steal_share()),
@@ -155,10 +169,10 @@ fn steady(
     for _ in 0..run.rounds {
         recorder.round(row, server, || {
             with_compiler(cluster, || {
-                let Window { outcome, cpu, probe_p99_us, has_rolled } = steady.window()?;
+                let Window { outcome, cpu, has_rolled } = steady.window()?;
                 has_always_rolled &= has_rolled;
                 whole.add(&outcome);
-                let mut figures = probed_latencies(&outcome, probe_p99_us);
+                let mut figures = latencies(&outcome);
                 figures.push(("cpu_percent", 1e11 * cpu.server / outcome.elapsed as f64));
                 figures.push(("steal_percent", 100.0 * cpu.steal_share()));
                 Ok(figures)
@@ -169,16 +183,9 @@ fn steady(
         recorder.note(row, &format!("{} rolled no segment in a window", server.name()));
     }
     if whole.requests > 0 {
-        recorder.add(row, server, &[("all_windows_p99_ms", whole.quantile_ms(0.99))]);
+        recorder.add(row, server, &tail("all_windows_p99_ms", &whole, 0.99));
     }
     Ok(())
-}
-
-fn probed_latencies(outcome: &Outcome, probe_p99_us: Option<u64>) -> Figures {
-    latencies(outcome)
-        .into_iter()
-        .chain(probe_p99_us.map(|late| ("probe_p99_ms", late as f64 / 1e3)))
-        .collect()
 }
 
 /// Adds the CPU share of the busiest JIT compiler among the Kafka nodes to the figures.

@@ -20,7 +20,7 @@ use crate::rig::report::{self, Against, Report};
 use crate::rig::results::{cpu_shares, latencies};
 use crate::rig::servers::Server;
 use crate::rig::workload::create_topic;
-use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time};
+use crate::rig::{GENERATOR_CPU, SERVER_CPU, with_cpu_time_and_probe};
 use crate::sys::{self, Cpus};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +97,9 @@ fn round(
             let has_priority = sys::set_realtime_priority().is_ok();
             Ok((
                 has_priority,
-                with_cpu_time(&subject.running, |on_window| produce::run_sleeping(load, on_window))?,
+                with_cpu_time_and_probe(&subject.running, |on_window| {
+                    produce::run_sleeping(load, on_window)
+                })?,
             ))
         }));
         is_over.store(true, Ordering::Relaxed);

@@ -19,9 +19,10 @@ use crate::generator::produce;
 use crate::generator::template::{Batch, Topic};
 use crate::measurements::transactions::{check_code, retry};
 use crate::rig::baseline::Baseline;
+use crate::rig::pauses;
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::report::{Against, Report};
-use crate::rig::results::Figures;
+use crate::rig::results::{Figures, tail};
 use crate::rig::servers::{RunningServer, Server};
 use crate::rig::workload::{connect, create_topic};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, machine};
@@ -177,10 +178,10 @@ fn round(
     }
     let topic = create_topic(&mut connect(running.at)?, "share", 1)?;
     let consumers = Consumers::connect(running.at, &new_group(running, &topic)?, &topic, Shape::DEFAULT)?;
-    let outcome = consumers.follow(running.at, &topic, RATE, duration)?;
+    let outcome = pauses::probed(|_| consumers.follow(running.at, &topic, RATE, duration))?;
     rows.push((
         DELIVERY,
-        vec![("p50_us", outcome.quantile(0.5) as f64), ("p99_us", outcome.quantile(0.99) as f64)],
+        [vec![("p50_us", outcome.quantile(0.5) as f64)], tail("p99_us", &outcome, 0.99)].concat(),
     ));
     Ok(rows)
 }

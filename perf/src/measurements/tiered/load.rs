@@ -16,7 +16,8 @@ use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, FETCH_VERSION, Topic};
 use crate::measurements::cluster::until;
-use crate::rig::results::Figures;
+use crate::rig::pauses;
+use crate::rig::results::{Figures, tail};
 use crate::rig::servers::RunningServer;
 use crate::rig::workload::{self, TOPIC, connect};
 use crate::sys;
@@ -204,15 +205,13 @@ impl Tiered {
         for topic in [&backlog, &small.topic] {
             connection.delete_topic(&topic.name).map_err(io::Error::other)?;
         }
-        let (quiet, busy) = (quiet.quantile_ms(0.99), busy?.0.quantile_ms(0.99));
-        let figures = vec![
-            ("quiet_p99_ms", quiet),
-            ("p99_ms", busy),
-            ("p99_ratio", busy / quiet),
+        let (busy, _) = busy?;
+        let others = vec![
+            ("p99_ratio", busy.quantile_ms(0.99) / quiet.quantile_ms(0.99)),
             ("read_mb_per_s", read? / 1e6),
             ("copied_mb", copied_bytes / 1e6),
         ];
-        Ok((figures, has_priority))
+        Ok(([tail("quiet_p99_ms", &quiet, 0.99), tail("p99_ms", &busy, 0.99), others].concat(), has_priority))
     }
 }
 
@@ -221,7 +220,7 @@ impl Tiered {
 fn probe(load: &ProduceLoad) -> io::Result<(Outcome, bool)> {
     let produce = || {
         let has_priority = sys::set_realtime_priority().is_ok();
-        Ok((produce::run_sleeping(load, &mut |_| {})?, has_priority))
+        Ok((pauses::probed(|on_window| produce::run_sleeping(load, on_window))?, has_priority))
     };
     std::thread::scope(|scope| scope.spawn(produce).join().expect("the producer does not panic"))
 }

@@ -11,8 +11,11 @@ use client::Error;
 use protocol::ErrorCode;
 
 use crate::clock::{self, SECOND};
+use crate::generator::outcome::Outcome;
 use crate::rig::baseline::Baseline;
+use crate::rig::pauses;
 use crate::rig::report::Report;
+use crate::rig::results::tail;
 use crate::rig::workload::{connect, create_topic};
 use crate::rig::{SERVER_CPU, Setup, alternating};
 pub(crate) use producers::load;
@@ -55,16 +58,23 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             run.producers.iter().try_for_each(|&count| load(running.at, &topic, count, seconds).map(drop))
         })?;
         for &producers in &run.producers {
-            let (commits, transactions) =
-                warmed.during(|| load(running.at, &topic, producers, run.seconds))?;
+            let mut commits = Outcome::default();
+            let transactions = pauses::probed(|_| {
+                let outcomes = warmed.during(|| load(running.at, &topic, producers, run.seconds))?;
+                commits = outcomes.0;
+                Ok(outcomes.1)
+            })?;
+            commits.probe = transactions.probe.clone();
             let figures = [
-                ("transactions_per_s", transactions.requests_per_second()),
-                ("commit_p50_ms", commits.quantile_ms(0.5)),
-                ("commit_p99_ms", commits.quantile_ms(0.99)),
-                ("p50_ms", transactions.quantile_ms(0.5)),
-                ("p99_ms", transactions.quantile_ms(0.99)),
+                vec![
+                    ("transactions_per_s", transactions.requests_per_second()),
+                    ("commit_p50_ms", commits.quantile_ms(0.5)),
+                ],
+                tail("commit_p99_ms", &commits, 0.99),
+                vec![("p50_ms", transactions.quantile_ms(0.5))],
+                tail("p99_ms", &transactions, 0.99),
             ];
-            report.add(format!("producers: {producers}"), server, &figures);
+            report.add(format!("producers: {producers}"), server, &figures.concat());
         }
         report.warm_ups.extend(warmed.warm_up());
         running.stop()?;

@@ -16,6 +16,7 @@ use super::{PRODUCER_WARM_SECONDS, ROUND_SECONDS_MAX};
 use crate::measurements::cluster::{Cluster, NODES_COUNT};
 use crate::rig::Setup;
 use crate::rig::machine::PageCache;
+use crate::rig::pauses::PauseProbe;
 use crate::rig::report::Bound::AtMost;
 use crate::rig::report::{Against, Report};
 use crate::rig::results::Figures;
@@ -63,21 +64,21 @@ pub fn measure(run: &Run) -> io::Result<Report> {
 }
 
 fn balance(run: &Run, cluster: &Cluster, placed: &Placed, producer: &mut Producer) -> io::Result<Figures> {
-    let quiet_from = producer.now();
+    let (probe, quiet_from) = (PauseProbe::start_on_both(), producer.now());
     producer.run_for(run.quiet_seconds)?;
     let (begin, server) = (producer.now(), cluster.node(0)?.at.to_string());
     // The nodes share a volume, which other data may have filled past the default limit.
     let args = ["cluster", "balance", "--execute", "--disk-limit", "100", "--bootstrap-server", &server];
     println!("{}", servers::output(Command::new(&run.setup.corelog).args(args))?);
     let end = producer.now();
-    let timeline = producer.end()?;
+    let (timeline, probed) = (producer.end()?, probe.end().unwrap_or_default());
     let copied_mib = placed.size_on(cluster.node(NODES_COUNT)?) >> 20;
     if copied_mib < run.partition_mib {
         return Err(io::Error::other("the command has moved no partition to the new broker"));
     }
     let (quiet, p99) =
         (timeline.quantile_ms(quiet_from..begin, 0.99), timeline.quantile_ms(begin..end, 0.99));
-    Ok(vec![
+    let mut figures = vec![
         ("took_s", end - begin),
         ("copied_mib", copied_mib as f64),
         ("quiet_p99_ms", quiet),
@@ -85,5 +86,15 @@ fn balance(run: &Run, cluster: &Cluster, placed: &Placed, producer: &mut Produce
         ("p99_ratio", p99 / quiet),
         ("longest_ms", timeline.quantile_ms(begin..end, 1.0)),
         ("failed_writes", timeline.writes.iter().filter(|write| write.has_failed).count() as f64),
-    ])
+    ];
+    for (name, interval, quantile) in [
+        ("probe_quiet_p99_ms", quiet_from..begin, 0.99),
+        ("probe_p99_ms", begin..end, 0.99),
+        ("probe_longest_ms", begin..end, 1.0),
+    ] {
+        figures.extend(
+            probed.during(producer.on_clock(interval)).quantile_ms(quantile).map(|late| (name, late)),
+        );
+    }
+    Ok(figures)
 }

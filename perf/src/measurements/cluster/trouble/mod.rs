@@ -4,6 +4,7 @@
 //! of its rounds. The results are saved after every event, and an event that fails keeps its earlier figures.
 
 pub mod balance;
+mod causes;
 mod faults;
 mod plot;
 mod producer;
@@ -201,6 +202,10 @@ impl Rig<'_> {
             self.run.baseline.tune(plan);
             hasten_deletion(plan);
             plan.settings.push(("metadata.log.dir", plan.dir.join("metadata").display().to_string()));
+            if server == Server::Corelog {
+                // Without a port, the round has no causes.
+                let _ = plan.add_admin_listener();
+            }
             if server == Server::Corelog && event.is_fast() {
                 plan.settings.push(("corelog.failover", "fast".to_owned()));
             }

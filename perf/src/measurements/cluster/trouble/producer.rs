@@ -6,6 +6,7 @@
 //! completes or fails all pending writes, and prints `end` with their total count.
 
 use std::io::{self, BufRead, BufReader, Write as _};
+use std::ops::Range;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
@@ -50,6 +51,12 @@ impl Producer {
     /// The time on the timeline.
     pub fn now(&self) -> f64 {
         clock::seconds_since(self.began)
+    }
+
+    /// Converts an interval of the timeline to the time of [`clock::now`].
+    pub fn on_clock(&self, interval: Range<f64>) -> Range<u64> {
+        let convert = |seconds: f64| self.began.saturating_add((seconds * 1e9) as u64);
+        convert(interval.start)..convert(interval.end)
     }
 
     pub fn run_for(&mut self, seconds: f64) -> io::Result<()> {

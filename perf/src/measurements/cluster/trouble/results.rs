@@ -3,15 +3,18 @@
 //! The JSON has a *side* for each event and server: its rounds, and how they were taken. A figure is the
 //! median of the rounds, but one round that was capped, overloaded or had a failed write misses the goal.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fs, io};
 
 use serde_json::{Map, Value};
 
+use super::causes::PHASES;
 use super::{EVENTS, Event, plot};
 use crate::measurements::headline::pages::quoted;
 use crate::rig::machine;
+use crate::rig::pauses::{self, HOSTS_MARK, HOSTS_NOTE};
 use crate::rig::results::{median, number, sorted};
 use crate::rig::servers::Server;
 use crate::rig::table::{Table, cells, text};
@@ -66,9 +69,9 @@ impl Results {
         self.0.values().filter_map(|side| Some(("trouble".to_owned(), machine::cpus(&side["environment"])?)))
     }
 
-    /// One of Corelog's figures.
-    pub(crate) fn figure(&self, event: Event, name: &str) -> Option<f64> {
-        Some(self.side(event, Server::Corelog)?.figure(name))
+    /// One of Corelog's times, with the probe beside it.
+    pub(crate) fn time(&self, event: Event, name: &str) -> Option<String> {
+        Some(self.side(event, Server::Corelog)?.with_probe(name))
     }
 
     /// The event, the label of its figures, and Corelog's and Kafka's figures.
@@ -95,7 +98,17 @@ impl Results {
             table.push([self.cells(event), cells![columns(event).2, result]].concat());
             notes.extend(sides.into_iter().flatten().map(Side::note));
         }
-        out + "\n" + &String::from_iter(notes)
+        if out.contains(HOSTS_MARK) {
+            out += &format!("\n{HOSTS_NOTE}\n");
+        }
+        let causes = EVENTS.into_iter().filter_map(|event| {
+            Some(format!(
+                "- Slow requests in `{}`. {}\n",
+                event.name(),
+                self.side(event, Server::Corelog)?.causes()?
+            ))
+        });
+        out + "\n" + &notes.into_iter().chain(causes).collect::<String>()
     }
 
     pub(super) fn set(&mut self, event: Event, server: Server, side: Value) {
@@ -140,6 +153,30 @@ impl<'a> Side<'a> {
         median(&sorted(self.rounds().filter_map(|round| round[name].as_f64()).collect())).unwrap_or(f64::NAN)
     }
 
+    fn with_probe(self, name: &str) -> String {
+        let probe = Some(self.figure(&format!("probe_{name}"))).filter(|late| !late.is_nan());
+        duration(self.figure(name)) + &pauses::suffix(self.figure(name), probe, duration)
+    }
+
+    /// The slow requests of all rounds by phase, the commonest cause first.
+    fn causes(self) -> Option<String> {
+        self.rounds().find(|round| round["causes"].is_object())?;
+        let phases = PHASES.map(|phase| {
+            let mut sums = BTreeMap::new();
+            for (cause, count) in
+                self.rounds().filter_map(|round| round["causes"][phase].as_object()).flatten()
+            {
+                *sums.entry(cause).or_insert(0) += count.as_u64().unwrap_or(0);
+            }
+            let mut sums = Vec::from_iter(sums);
+            sums.sort_by_key(|(_, count)| Reverse(*count));
+            let causes: Vec<_> =
+                sums.iter().map(|(cause, count)| format!("{count} {}", quoted(cause))).collect();
+            format!("{phase}: {}", if causes.is_empty() { "none".to_owned() } else { causes.join(", ") })
+        });
+        Some(phases.join("; "))
+    }
+
     fn failed_count(self) -> u64 {
         self.rounds().filter_map(|round| round["failed"].as_f64()).sum::<f64>() as u64
     }
@@ -149,7 +186,7 @@ impl<'a> Side<'a> {
     }
 
     fn cell(self, names: &[&str]) -> String {
-        let mut parts: Vec<String> = names.iter().map(|name| duration(self.figure(name))).collect();
+        let mut parts: Vec<String> = names.iter().map(|name| self.with_probe(name)).collect();
         parts.extend((self.failed_count() > 0).then(|| format!("failed writes: {}", self.failed_count())));
         let (figures, marks) = (parts.join("; "), self.marks().join(", "));
         if marks.is_empty() { figures } else { format!("{figures} ({marks})") }
@@ -204,9 +241,9 @@ fn columns(event: Event) -> (&'static str, &'static [&'static str], &'static str
         Event::Controller => election("3 s; 2 s more"),
         Event::Disk => ("Writes resume", &["outage_ms"], "12 s"),
         Event::DiskFast => ("Writes resume", &["outage_ms"], "2 s"),
-        Event::Rebuild => planned("3 times the quiet p99"),
+        Event::Rebuild | Event::Reassign => planned("3 times the quiet p99"),
         Event::Scrub => planned("1.2 times the quiet p99"),
-        Event::Reassign | Event::Delete => planned(""),
+        Event::Delete => planned(""),
         Event::Roll => ("p99.9", &["p999_ms"], "A tenth of Kafka's, no failed write"),
     }
 }
@@ -225,10 +262,10 @@ fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bo
         Event::Controller => elects_within(3000.0),
         Event::Disk => of("outage_ms") <= 12_000.0,
         Event::DiskFast => of("outage_ms") <= 2000.0,
-        Event::Rebuild => of("p99_ms") <= 3.0 * of("quiet_p99_ms"),
+        Event::Rebuild | Event::Reassign => of("p99_ms") <= 3.0 * of("quiet_p99_ms"),
         Event::Scrub => of("p99_ms") <= 1.2 * of("quiet_p99_ms"),
         Event::Roll => of("p999_ms") <= kafka.filter(|it| it.marks().is_empty())?.figure("p999_ms") / 10.0,
-        Event::Reassign | Event::Delete => return None,
+        Event::Delete => return None,
     })
 }
 
@@ -258,6 +295,21 @@ mod tests {
         let (results, round) = (&mut Results::default(), json!({ "p999_ms": 900, "overloaded": true }));
         check(results, Event::Roll, Server::Kafka, round, "| 900 ms (overloaded) |");
         check(results, Event::Roll, Server::Corelog, json!({ "p999_ms": 20 }), "failed write |  |");
+    }
+
+    #[test]
+    fn tails_have_the_probe_beside_them_and_phases_their_causes() {
+        let round = json!({
+            "p99_ms": 20, "probe_p99_ms": 18, "quiet_p99_ms": 1, "probe_quiet_p99_ms": 0.1, "longest_ms": 50,
+            "causes": { "quiet": {}, "event": { "disk": 2, "host": 70 }, "recovery": {} },
+        });
+        for expected in [
+            "| 20 ms§ (probe 18 ms); 1 ms (probe 0.1 ms); 50 ms |",
+            HOSTS_NOTE,
+            "in `rebuild`. quiet: none; event: 70 `host`, 2 `disk`; recovery: none\n",
+        ] {
+            check(&mut Results::default(), Event::Rebuild, Server::Corelog, round.clone(), expected);
+        }
     }
 
     #[test]

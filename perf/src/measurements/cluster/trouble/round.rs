@@ -7,6 +7,7 @@ use std::io;
 
 use serde_json::{Value, json};
 
+use super::causes::{Causes, PHASES};
 use super::faults::Frozen;
 use super::producer::Producer;
 use super::topics::{Placed, SEGMENT_SIZE};
@@ -15,6 +16,7 @@ use crate::measurements::cluster::failover::produce_to_all;
 use crate::measurements::cluster::{Cluster, NODES_COUNT};
 use crate::measurements::headline::loop_device::LoopDevice;
 use crate::rig::machine::PageCache;
+use crate::rig::pauses::{self, PauseProbe};
 use crate::rig::servers::{RunningServer, Server};
 use crate::rig::workload;
 use crate::sys;
@@ -39,7 +41,7 @@ const BACKLOG_SECONDS_MAX: f64 = 0.5;
 const PAUSE_SECONDS: f64 = 1.0;
 
 impl Round<'_> {
-    /// Returns the round's figures, and its latency over time as `series`.
+    /// Returns the round's figures, its latency over time as `series`, and its `causes`.
     pub fn measure(&mut self, event: Event) -> io::Result<Value> {
         let large = match event {
             _ if event.is_compared() => None,
@@ -53,13 +55,17 @@ impl Round<'_> {
         let mut steady = Placed::steady(self.cluster, follower)?;
         let pid = self.cluster.node(victim)?.pid;
         let needs_quiet = large.is_some() || event == Event::Stutter;
+        let (mut causes, probe) = (Causes::begin(self.cluster), PauseProbe::start_on_both());
+        let [quiet, during, recovery] = PHASES.map(Some);
         self.producer.begin(self.cluster, &steady.topic)?;
         let is_overloaded = !self.catch_up(LEAD_SECONDS, FAULT_SECONDS_MAX)?;
+        causes.end_phase(self.cluster, None);
         let quiet_from = self.producer.now();
         self.producer.run_for(if needs_quiet { self.run.seconds } else { PLOT_LEAD_SECONDS })?;
         if !steady.elect(self.cluster.node(victim)?) {
             return Err(io::Error::other("a leader or an ISR changed before the event"));
         }
+        causes.end_phase(self.cluster, quiet);
 
         let (begin, mut figures) = (self.producer.now(), json!({ "overloaded": is_overloaded }));
         match (event, large) {
@@ -68,7 +74,7 @@ impl Round<'_> {
             (Event::Delete, Some(large)) => self.delete(&large)?,
             (Event::Scrub, Some(full)) => figures["scrubbed_mib"] = json!(self.scrub(&full)? >> 20),
             (Event::Stutter, _) => self.stutter(pid)?,
-            (Event::Roll, _) => self.roll(&steady)?,
+            (Event::Roll, _) => self.roll(&steady, &mut causes)?,
             _ => {
                 let _frozen = match (event, self.device) {
                     (Event::Disk | Event::DiskFast, Ok(device)) => Frozen::disk(device)?,
@@ -89,27 +95,37 @@ impl Round<'_> {
             }
         }
         let end = self.producer.now();
+        causes.end_phase(self.cluster, during);
         self.catch_up(end + PAUSE_SECONDS, end + FAULT_SECONDS_MAX)?;
-        let timeline = self.producer.end()?;
+        let (timeline, probed) = (self.producer.end()?, probe.end().unwrap_or_default());
+        causes.end_phase(self.cluster, recovery);
 
-        let quiet_p99_ms = timeline.quantile_ms(quiet_from..begin - BACKLOG_SECONDS_MAX, 0.99);
+        let quiet = quiet_from..begin - BACKLOG_SECONDS_MAX;
         if event == Event::Stutter {
-            let settled_ms = timeline.settled_ms(begin..end, 2.0 * quiet_p99_ms);
+            let settled_ms = timeline.settled_ms(begin..end, 2.0 * timeline.quantile_ms(quiet.clone(), 0.99));
             figures["capped"] = json!(settled_ms.is_none());
             figures["settled_ms"] = json!(settled_ms.unwrap_or(1e3 * (end - begin)));
         }
-        for (name, value) in [
+        let mut values = vec![
             ("seconds", end - begin),
             ("failed", timeline.writes.iter().filter(|write| write.has_failed).count() as f64),
-            ("quiet_p99_ms", quiet_p99_ms),
-            ("p99_ms", timeline.quantile_ms(begin..end, 0.99)),
-            ("p999_ms", timeline.quantile_ms(begin..end, 0.999)),
-            // This includes the writes in flight when the event began, and those during the recovery.
-            ("longest_ms", timeline.quantile_ms(begin - BACKLOG_SECONDS_MAX..f64::INFINITY, 1.0)),
             ("outage_ms", timeline.outage_ms(begin..end)),
+        ];
+        for (name, interval, quantile) in [
+            ("quiet_p99_ms", quiet, 0.99),
+            ("p99_ms", begin..end, 0.99),
+            ("p999_ms", begin..end, 0.999),
+            // This includes the writes in flight when the event began, and those during the recovery.
+            ("longest_ms", begin - BACKLOG_SECONDS_MAX..f64::INFINITY, 1.0),
         ] {
+            let late = probed.during(self.producer.on_clock(interval.clone())).quantile_ms(quantile);
+            values.push((name, timeline.quantile_ms(interval, quantile)));
+            values.extend(late.map(|late| (pauses::name_beside(name), late)));
+        }
+        for (name, value) in values {
             figures[name] = json!((value * 1e3).round() / 1e3);
         }
+        figures["causes"] = causes.phases;
         figures["series"] = json!(timeline.series(begin - PLOT_LEAD_SECONDS));
         Ok(figures)
     }
@@ -133,8 +149,9 @@ impl Round<'_> {
         Ok(())
     }
 
-    fn roll(&mut self, steady: &Placed) -> io::Result<()> {
+    fn roll(&mut self, steady: &Placed, causes: &mut Causes) -> io::Result<()> {
         for id in 0..NODES_COUNT {
+            causes.read(self.cluster.node(id)?);
             self.cluster.nodes[id].take().map_or(Ok(()), stop)?;
             self.producer.run_for(PAUSE_SECONDS)?;
             self.cluster.start_stopped(|_| Ok(()))?;

@@ -16,6 +16,8 @@ use kafka_client::signals;
 use serde_json::json;
 
 use super::Row;
+use super::results::baseline_key;
+use super::zgc::TunedKafka;
 use crate::measurements::cluster::replicated::PARTITIONS;
 use crate::measurements::security::make_key_store;
 use crate::rig::Setup;
@@ -23,7 +25,7 @@ use crate::rig::bare::replicated::BareCluster;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::PageCache;
 use crate::rig::results::{Figures, Results};
-use crate::rig::servers::{self, Server};
+use crate::rig::servers::{self, KAFKA_ZGC, Server};
 use crate::sys;
 use clients::{Client, Library, Load};
 use subject::{Layout, Subject};
@@ -34,6 +36,8 @@ pub struct Run {
     pub rounds: usize,
     pub seconds: f64,
     pub baseline: Baseline,
+    /// Whether the latency rows also run on a Kafka with ZGC.
+    pub adds_zgc: bool,
     /// A second binary of Corelog to compare with.
     pub before: Option<PathBuf>,
 }
@@ -94,7 +98,17 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
     cache.as_mut().map_or(Ok(()), PageCache::fill)?;
     let rows: Vec<Row> = KAFKA_ROWS.into_iter().filter(|row| run.rows.contains(row)).collect();
     if setup.servers.contains(&Server::Kafka) && !rows.is_empty() {
-        rig.attempt(&rows, |rig| rig.measure_kafka(&rows));
+        let latency_rows: Vec<Row> = rows.iter().copied().filter(|row| row.compares_latency()).collect();
+        if run.adds_zgc && !latency_rows.is_empty() {
+            let kafka = TunedKafka::prepare(setup);
+            for (note, row) in
+                kafka.note.iter().flat_map(|note| latency_rows.iter().map(move |row| (note, row)))
+            {
+                rig.results.report(*row, note, &setup.dir);
+            }
+            rig.attempt(&latency_rows, |rig| rig.measure_kafka(&kafka.setup, &latency_rows));
+        }
+        rig.attempt(&rows, |rig| rig.measure_kafka(setup, &rows));
     }
     if setup.servers.contains(&Server::Corelog) {
         for rows in run.rows.chunk_by(|one, other| layouts(*one) == layouts(*other)) {
@@ -142,8 +156,9 @@ impl Rig<'_> {
         }
     }
 
-    fn measure_kafka(&mut self, rows: &[Row]) -> io::Result<()> {
-        let Run { setup, baseline, rounds, seconds, .. } = self.run;
+    fn measure_kafka(&mut self, setup: &Setup, rows: &[Row]) -> io::Result<()> {
+        let Run { baseline, rounds, seconds, .. } = self.run;
+        let side = format!("{}.", if setup.has_zgc { KAFKA_ZGC } else { Server::Kafka.name() });
         let kafka = Subject::start(self.run, setup, Server::Kafka, USUAL)?;
         let warmed = baseline.warm_on(&kafka.cluster.running().collect::<Vec<_>>(), || {
             let seconds = PASS_SECONDS.min(baseline.warm_seconds_max);
@@ -160,10 +175,11 @@ impl Rig<'_> {
             Ok(())
         })?;
         for &row in rows {
-            self.results.row_mut(row)["baseline"] = baseline.figures(warmed.warm_up().as_slice());
+            self.results.row_mut(row)[baseline_key(setup.has_zgc)] =
+                baseline.figures(warmed.warm_up().as_slice());
             self.settle()?;
             for _ in 0..*rounds {
-                self.record(row, "kafka.", |rig| rig.round(row, &kafka, *seconds));
+                self.record(row, &side, |rig| rig.round(row, &kafka, *seconds));
             }
         }
         kafka.remove();

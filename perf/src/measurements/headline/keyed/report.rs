@@ -7,10 +7,12 @@ use std::{fs, io};
 use super::ROWS;
 use crate::measurements::headline::goals::KEYED_GOALS;
 use crate::measurements::headline::{Row, pages};
+use crate::rig::pauses;
 use crate::rig::results::{Results, number};
+use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
 
-const SIDES: [&str; 6] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", "bare"];
+const SIDES: [&str; 7] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", KAFKA_ZGC, "bare"];
 const SATURATED_PERCENT: f64 = 90.0;
 const FOREIGN_PERCENT_MAX: f64 = 10.0;
 const BACKLOG_MS: f64 = 500.0;
@@ -39,7 +41,11 @@ pub fn markdown(results: &Results) -> String {
                     .strip_prefix("corelog")
                     .and_then(|it| results.median(row, &format!("baseline{it}")));
                 let change = before.map(|before| format!(" ({} of the baseline)", number(value / before)));
-                Some(number(value) + &change.unwrap_or_default())
+                Some(
+                    number(value)
+                        + &pauses::suffix(value, results.probe(row, &series), number)
+                        + &change.unwrap_or_default(),
+                )
             });
             if figures.iter().any(Option::is_some) {
                 let [cpu, p50, p99, calls] = figures.map(Option::unwrap_or_default);
@@ -92,7 +98,7 @@ mod tests {
         }
         let text = markdown(&results);
         for expected in [
-            "| 8 ms | Kafka: 160 ms | 1/20 ‡ | ≤ 0.1 | met (1 of 3 rounds) |",
+            "| 8 ms | Kafka: 160 ms | 1/20 ‡ |  |  |",
             "| 8 (0.5 of the baseline) |  | clients: sent late |",
             "| keyed | baseline |  |  | 16 |  |  |",
             "| 160 |  | machine: all CPUs busy |",

@@ -12,6 +12,7 @@ use crate::measurements::cluster::{Cluster, leaders, steady, until};
 use crate::rig::bare::replicated::BareCluster;
 use crate::rig::baseline::Compiler;
 use crate::rig::machine::CpuTime;
+use crate::rig::pauses::{self, PauseProbe};
 use crate::rig::results::Figures;
 use crate::rig::servers::{self, Plan, Server};
 use crate::rig::{Setup, free_port};
@@ -131,12 +132,14 @@ fn with_usage(
     load: impl FnOnce(&mut dyn FnMut(bool)) -> io::Result<Figures>,
 ) -> io::Result<Figures> {
     let (mut compiler, mut marks) = (Compiler::of(nodes), [(0, CpuTime::default()); 2]);
+    let probe = PauseProbe::start_on_both();
     let mut figures = load(&mut compiler.wrap(&mut |is_end| {
         let server = nodes.iter().flat_map(|pid| sys::cpu_seconds(*pid)).sum();
         let cpu = CpuTime::now(client);
         marks[usize::from(is_end)] = (clock::now(), CpuTime { server, generator: cpu.server, ..cpu });
     }))?;
     let [(begin, before), (end, after)] = marks;
+    figures.extend(pauses::beside(&probe.end().unwrap_or_default().during(begin..end), &figures));
     let (seconds, cpu) = ((end - begin) as f64 / SECOND as f64, after.since(&before));
     figures.extend([
         ("cpu_percent", 100.0 * cpu.server / seconds),
