@@ -1,8 +1,8 @@
-//! The checks of each log directory: its file system, its mount options, and the scheduler of the disks below
-//! it.
+//! The checks of each log directory: its file system, its mount options, whether an append can block a shard,
+//! and the scheduler of the disks below it.
 
 use super::host::Host;
-use super::{Finding, table};
+use super::{Finding, Node, kernel, table};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -17,11 +17,11 @@ struct Mount {
     options: Vec<String>,
 }
 
-pub fn check(host: &Host, dirs: &[PathBuf]) -> Vec<Finding> {
+pub fn check(host: &Host, node: &Node) -> Vec<Finding> {
     let table = host.read("/proc/self/mountinfo").unwrap_or_default();
     let mounts: Vec<Mount> = table.lines().filter_map(Mount::parse).collect();
     let (mut findings, mut disks) = (Vec::new(), BTreeSet::new());
-    for dir in dirs {
+    for dir in &node.dirs {
         let (real, subject) = (host.resolve(dir), dir.to_string_lossy());
         // Of several mounts on one point the last is visible, and `max_by_key` returns the last.
         let above = mounts.iter().filter(|mount| real.starts_with(&mount.point));
@@ -31,6 +31,7 @@ pub fn check(host: &Host, dirs: &[PathBuf]) -> Vec<Finding> {
         };
         findings.push(file_system(mount, &real).about(&subject));
         findings.extend(mount_options(mount).into_iter().map(|finding| finding.about(&subject)));
+        findings.extend(appends(host, node, mount).map(|finding| finding.about(&subject)));
         // Btrfs reports a virtual device number, so the mount's source device is tried as a fallback.
         let source = host.resolve(Path::new(&mount.source));
         let source = source.file_name().unwrap_or_default().to_string_lossy();
@@ -115,6 +116,31 @@ fn mount_options(mount: &Mount) -> Vec<Finding> {
         findings.retain(|finding| finding.advice.is_some());
     }
     findings
+}
+
+/// `None` for a file system that has a finding of its own. A warning needs a kernel on which the change helps.
+fn appends(host: &Host, node: &Node, mount: &Mount) -> Option<Finding> {
+    const CHECK: &str = "appends";
+    const WHY: &str = "An append that waits for the disk can block its shard, with all its partitions.";
+    if !["xfs", "ext4"].contains(&mount.kind.as_str()) {
+        return None;
+    }
+    let (is_xfs, is_lazy) = (mount.kind == "xfs", mount.options.iter().any(|option| option == "lazytime"));
+    let is_recent = kernel::release(host).1.is_some_and(|version| version >= (7, 0));
+    let blocking = Finding::ok(CHECK, "the kernel cannot refuse one that would block");
+    Some(match node.offloads_appends {
+        Some(true) => Finding::ok(CHECK, "worker threads write all"),
+        _ if is_recent && is_xfs && is_lazy => Finding::ok(CHECK, "the kernel refuses one that would block"),
+        _ if !is_recent => {
+            Finding::ok(CHECK, format!("{}; that takes Linux 7.0 and XFS with lazytime", blocking.found))
+        }
+        _ if is_xfs => blocking.warn(WHY, &format!("mount {} with lazytime", mount.point.display())),
+        Some(false) => blocking,
+        None => blocking.warn(
+            WHY,
+            "use XFS mounted with noatime,lazytime; or set corelog.appends.offload, to true for the cost of more CPU or to false to accept this",
+        ),
+    })
 }
 
 /// Adds the whole disks below a block device: a partition's disk, or the members of a RAID or device mapper

@@ -8,10 +8,17 @@ use shards::cpus::{self, Layout, Usable};
 
 const CPUS: &str = "/sys/devices/system/cpu";
 
-pub fn version(host: &Host) -> Finding {
+/// The kernel's release, with its major and minor number.
+pub fn release(host: &Host) -> (String, Option<(u32, u32)>) {
     let release = host.read("/proc/sys/kernel/osrelease").unwrap_or_default();
     let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map(|number| number.parse::<u32>().ok());
-    match numbers.next().flatten().zip(numbers.next().flatten()) {
+    let version = numbers.next().flatten().zip(numbers.next().flatten());
+    (release, version)
+}
+
+pub fn version(host: &Host) -> Finding {
+    let (release, version) = release(host);
+    match version {
         None => Finding::skipped("kernel", "the release is unknown"),
         Some(version) if version < (5, 15) => Finding::ok("kernel", release).fail(
             "Corelog needs Linux 5.15 or later.",

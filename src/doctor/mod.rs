@@ -54,6 +54,8 @@ struct Node {
     shards: Option<u16>,
     cpus: Option<Vec<usize>>,
     wants_epoll: bool,
+    /// `corelog.appends.offload`
+    offloads_appends: Option<bool>,
     is_pod_without_cpu_limit: bool,
 }
 
@@ -185,6 +187,7 @@ fn read_node(options: &Options) -> Result<Node, String> {
             shards: settings.shards,
             cpus: settings.cpus,
             wants_epoll,
+            offloads_appends: settings.offloads_appends,
             ..node
         };
     }
@@ -202,7 +205,7 @@ fn read_node(options: &Options) -> Result<Node, String> {
 fn examine(host: &Host, node: &Node) -> Vec<Finding> {
     let mut findings = vec![kernel::version(host), kernel::io_uring(host, node)];
     findings.extend(kernel::limits(host, node));
-    findings.extend(disks::check(host, &node.dirs));
+    findings.extend(disks::check(host, node));
     findings.extend([kernel::governor(host), kernel::interrupts(host, node), kernel::huge_pages(host)]);
     findings.extend([kernel::clock_sync(host), kernel::clock_source(host)]);
     findings.extend(kernel::sysctls(host));

@@ -215,6 +215,33 @@ fn file_systems_that_lose_data_are_problems_and_slow_ones_warnings() {
 }
 
 #[test]
+fn xfs_with_lazytime_is_recommended_where_the_kernel_can_refuse_an_append() {
+    let mut fake = Fake::new("appends");
+    for (release, kind, options, setting, status, words) in [
+        ("7.0.1", "xfs", "rw,lazytime", None, Status::Ok, "the kernel refuses"),
+        ("7.0.1", "xfs", "rw", None, Status::Warning, "Change: mount /mnt/big disk with lazytime"),
+        (
+            "7.0.1",
+            "ext4",
+            "rw,lazytime",
+            None,
+            Status::Warning,
+            "Change: use XFS mounted with noatime,lazytime",
+        ),
+        ("7.0.1", "ext4", "rw", Some(true), Status::Ok, "worker threads"),
+        ("7.0.1", "ext4", "rw", Some(false), Status::Ok, "cannot refuse"),
+        ("6.18.0", "xfs", "rw,lazytime", None, Status::Ok, "takes Linux 7.0 and XFS with lazytime"),
+    ] {
+        fake.write("/proc/sys/kernel/osrelease", release);
+        fake.mount(kind, "rw,noatime", options);
+        fake.node.offloads_appends = setting;
+        let mut findings = fake.findings();
+        findings.retain(|finding| finding.check == "appends");
+        assert!(findings[0].status == status && text(&findings).contains(words), "{findings:?}");
+    }
+}
+
+#[test]
 fn settings_that_do_not_matter_on_this_host_are_not_reported() {
     let mut fake = Fake::new("moot");
     fake.write("/proc/sys/vm/swappiness", "60");

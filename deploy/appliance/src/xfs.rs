@@ -101,7 +101,7 @@ fn try_mount(uuid: &str, disk: Option<&Disk>) -> Result<(), String> {
             os::unmount(&dir)?;
         }
         create_mount_point(&uuid)?;
-        let flags = libc::MS_NOATIME | libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV;
+        let flags = libc::MS_NOATIME | libc::MS_LAZYTIME | libc::MS_NOEXEC | libc::MS_NOSUID | libc::MS_NODEV;
         os::mount(&device.ok_or("no single readable disk holds it")?, &dir, "xfs", flags, "")?;
         let boot_id = os::read("/proc/sys/kernel/random/boot_id");
         let result = check(Path::new(&dir)).and_then(|()| mark_remount(Path::new(&dir), &boot_id));
