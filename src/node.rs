@@ -59,6 +59,7 @@ pub fn run(
         locks: dirs.locks.clone(),
         host: if needs_host_name { os::host_name() } else { os::short_host_name() },
         runtime: settings.runtime,
+        offloads_appends: settings.offloads_appends,
         shards: crate::container::shards_count(settings),
         cpus: settings.cpus.clone(),
         seed: rng.next_u64(),

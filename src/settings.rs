@@ -32,6 +32,8 @@ pub struct Settings {
     pub notices: Notices,
     /// `corelog.runtime`; `None` selects the backend automatically.
     pub runtime: Option<Runtime>,
+    /// `corelog.appends.offload`.
+    pub offloads_appends: Option<bool>,
     /// `corelog.shards`.
     pub shards: Option<u16>,
     /// `corelog.cpus`.
@@ -58,6 +60,7 @@ pub struct Settings {
 }
 
 const RUNTIME: &str = "corelog.runtime";
+const OFFLOAD: &str = "corelog.appends.offload";
 const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
@@ -97,10 +100,17 @@ pub fn is_secret(key: &str) -> bool {
             .any(|end| key.ends_with(end))
 }
 
-pub const OWN_KEYS: [OwnKey; 46] = [
+pub const OWN_KEYS: [OwnKey; 47] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
+    },
+    OwnKey {
+        name: OFFLOAD,
+        doc: [
+            "[Depends on the disks](../sizing.md#disks)",
+            "Whether worker threads write all appends, so that a slow disk never blocks a shard",
+        ],
     },
     OwnKey { name: SHARDS, doc: ["One per CPU; CPUs - 1 with four or more", "The number of shards"] },
     OwnKey { name: CPUS, doc: ["All that the process may use", "The CPUs to run on, such as `0-3,8`"] },
@@ -450,6 +460,8 @@ pub fn from_props(
     let runtimes =
         if cfg!(target_env = "musl") { "Must be ring or epoll" } else { "Must be ring, epoll or glommio" };
     let runtime = own(&props, RUNTIME, runtimes, |text| Runtime::parse(&text.to_ascii_lowercase()))?;
+    let offloads_appends =
+        own(&props, OFFLOAD, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
     let shards = own(&props, SHARDS, &format!("Must be a number from 1 to {SHARDS_MAX}"), |text| {
         text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count))
     })?;
@@ -485,6 +497,7 @@ pub fn from_props(
         config,
         notices,
         runtime,
+        offloads_appends,
         shards,
         cpus,
         admin,

@@ -27,6 +27,7 @@ use storage::jobs::dir::LockedDir;
 use crate::cpus::Layout;
 use crate::event_loop::Notify;
 use crate::files::disk::RealDisk;
+use crate::files::volume::Volume;
 use crate::net::{limits, listeners};
 use crate::node::{Running, run};
 use crate::observer::Observer;
@@ -48,6 +49,8 @@ pub struct Parts {
     pub host: String,
     /// `corelog.runtime`
     pub runtime: Option<Runtime>,
+    /// `corelog.appends.offload`
+    pub offloads_appends: Option<bool>,
     /// `corelog.shards`
     pub shards: Option<u16>,
     /// `corelog.cpus`
@@ -182,6 +185,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     for volume in disk.volumes().filter(|volume| !volume.can_allocate()) {
         (parts.notify)(CoreId(0), volume.no_allocation_warning().into());
     }
+    disk.volumes().for_each(Volume::probe_refusal);
     let devices = disk.volumes().map(|volume| volume.device).collect();
     let real_disk = Arc::new(disk);
     let disk: Arc<dyn Disk> = real_disk.clone();
@@ -263,6 +267,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     let buffer = |key: &str| Some(settings.read::<i32>(key)).filter(|size| *size > 0);
     let mut setup = Setup::new(disk, Arc::clone(&parts.notify));
     setup.runtime = parts.runtime;
+    setup.offloads_appends = parts.offloads_appends;
     setup.quorum = true;
     setup.listeners = listeners::of(node, &node.listeners);
     let inter_broker = node.listeners.iter().position(|listener| listener.name == node.inter_broker_listener);

@@ -87,11 +87,14 @@ impl FileTask {
         let access = match op {
             FileOp::Write { .. } | FileOp::Allocate { .. } => Some(Access::Write),
             FileOp::Read { is_cached: false, .. } | FileOp::Direct(_) => Some(Access::Read),
-            FileOp::Read { is_cached: true, .. } | FileOp::Sync | FileOp::Open(_) => None,
+            FileOp::Read { is_cached: true, .. }
+            | FileOp::Sync
+            | FileOp::MarkFailedSync { .. }
+            | FileOp::Open(_) => None,
         };
         let operation = match op {
             FileOp::Write { .. } | FileOp::Allocate { .. } => Some(Operation::Write),
-            FileOp::Sync => Some(Operation::Sync),
+            FileOp::Sync | FileOp::MarkFailedSync { .. } => Some(Operation::Sync),
             FileOp::Read { .. } | FileOp::Direct(_) | FileOp::Open(_) => None,
         };
         Self {
@@ -119,6 +122,8 @@ pub enum FileOp {
     Direct(DirectRead),
     /// `fdatasync`.
     Sync,
+    /// Records in the log dir that a sync has failed with `errno`, always on a file thread.
+    MarkFailedSync { errno: i32 },
     /// Preallocates space without changing the file's length.
     Allocate { from: u64, len: u64 },
     /// Opens or creates the file, always on a file thread.
@@ -243,20 +248,39 @@ pub trait Backend: Sized {
         self.calls().pwritev += 1;
         sys::file::pwritev(file, slices, position)
     }
+
+    /// Like [`Backend::pwritev`], but fails with `WouldBlock` instead of sleeping. The file system must support
+    /// that.
+    fn try_pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+        self.calls().pwritev += 1;
+        sys::file::try_pwritev(file, slices, position)
+    }
+
+    /// Whether [`Backend::try_pwritev`] also returns while the file system is frozen.
+    fn refuses_frozen_writes(&self) -> bool {
+        false
+    }
 }
 
-/// Fills `slices` from `buffers`, skipping the first `skip` bytes. Returns the number of slices filled.
-pub fn gather<'a>(buffers: &'a [Bytes], mut skip: usize, slices: &mut [IoSlice<'a>]) -> usize {
+/// Fills `slices` with at most `size_max` bytes of `buffers`, after the first `skip`. Returns the number of slices filled.
+pub fn gather<'a>(
+    buffers: &'a [Bytes],
+    mut skip: usize,
+    mut size_max: usize,
+    slices: &mut [IoSlice<'a>],
+) -> usize {
     let mut count = 0;
     for buffer in buffers {
         if skip >= buffer.len() {
             skip -= buffer.len();
             continue;
         }
-        if count == slices.len() {
+        if count == slices.len() || size_max == 0 {
             break;
         }
-        slices[count] = IoSlice::new(&buffer[skip..]);
+        let size = size_max.min(buffer.len() - skip);
+        slices[count] = IoSlice::new(&buffer[skip..skip + size]);
+        size_max -= size;
         skip = 0;
         count += 1;
     }

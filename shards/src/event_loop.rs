@@ -221,6 +221,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.send(began);
         self.sockets.loads.drain(..).for_each(|load| self.files.load(load));
         self.files.start_reads(&mut self.backend, &mut self.events);
+        if self.files.write_slices(true, &mut self.backend, &mut self.events) {
+            self.end_lap(self.backend.mono(), Worker::Task(Task::Requests), false);
+        }
         self.files.expire(self.now.mono);
         self.channels.move_on();
         self.channel_pauses += u64::from(self.channels.is_backed_up());

@@ -26,6 +26,7 @@ use crate::buffers::{Budget, Buffers};
 use crate::channels::Channels;
 use crate::event_loop::{Loop, Notify, Parts};
 use crate::files::Files;
+use crate::files::appends::Offload;
 use crate::files::background::Background;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
@@ -401,9 +402,8 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let notify = setup.notify.clone();
         let log = Box::new(move |line: LogLine| notify(core, line.into()));
         let mut files = Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log);
-        // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it. Nor may one
-        // disk block a shard that has partitions on another.
-        files.may_write_inline = setup.separate_devices().is_empty() && Some(core) != self.quorum;
+        // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it.
+        files.set_offload(if Some(core) == self.quorum { Offload::All } else { setup.offload() });
         let mut running = Loop::new(Parts {
             machine,
             backend,

@@ -86,7 +86,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::Allocate { file, from, len } => self.files.allocate(file, from, len),
             Effect::Sync { token, file } => {
-                // A sync covers all earlier appends, except those that go through worker threads.
+                // A sync covers all earlier appends, except those that wait for a worker or for their turn.
                 self.files.write_out(&mut self.backend, &mut self.events);
                 self.files.sync(token, file, &mut self.backend, &mut self.events);
             }

@@ -14,6 +14,7 @@ use storage::Disk;
 use crate::backend::ring::{RingSize, RingUnavailable};
 use crate::cpus;
 use crate::event_loop::Notify;
+use crate::files::appends::Offload;
 use crate::files::disk::distinct_devices;
 use crate::files::stalls::StallThresholds;
 use crate::net::connection_quotas::ConnectionLimits;
@@ -97,6 +98,8 @@ impl Default for Tuning {
 pub struct Setup {
     /// `corelog.runtime`; `None` selects io_uring if it is available, and epoll otherwise.
     pub runtime: Option<Runtime>,
+    /// `corelog.appends.offload`
+    pub offloads_appends: Option<bool>,
     /// The number of shards, 1 to 1024.
     pub shards: u16,
     /// Whether the quorum's machine runs here, on the core after the last shard.
@@ -155,11 +158,22 @@ impl Setup {
         Some(distinct_devices(&devices)).filter(|devices| devices.len() > 1).unwrap_or_default()
     }
 
+    /// Which appends the shards leave to worker threads. By default, one disk may not block a shard that has
+    /// partitions on another.
+    pub(crate) fn offload(&self) -> Offload {
+        match self.offloads_appends {
+            Some(true) => Offload::All,
+            None if !self.separate_devices().is_empty() => Offload::Unrefusable,
+            Some(false) | None => Offload::None,
+        }
+    }
+
     /// Creates a setup with one shard, no quorum, no listeners, and otherwise Kafka's defaults.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, notify: Notify) -> Self {
         Self {
             runtime: None,
+            offloads_appends: None,
             shards: 1,
             quorum: false,
             listeners: Vec::new(),

@@ -5,12 +5,16 @@
 //! own operations. All threads are started with the node: a task limit that is reached later does not affect
 //! them. An operation is moved in with everything it owns and moved out again through the core's own list;
 //! the pool keeps nothing.
+//!
+//! Large writes get at most half of a pool's threads, so that a small append does not queue behind them.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Bell, FileOp, FileTask, gather};
+use crate::files::appends::SMALL_SIZE_MAX;
 use crate::files::disk;
 use crate::sys;
 use crate::workers::{Tasks, Workers};
@@ -57,7 +61,19 @@ type Submission = (FileTask, Arc<Finished>);
 
 /// The pools that a core uses, by device. The first also serves files on other devices. Dropping them waits
 /// for their pending operations.
-pub struct FilePools(Vec<(u64, Workers<Submission>)>);
+pub struct FilePools(Vec<(u64, Pool)>);
+
+struct Pool {
+    workers: Workers<Submission>,
+    large: Arc<Mutex<LargeWrites>>,
+}
+
+struct LargeWrites {
+    /// How many more the workers may be given.
+    free_count: usize,
+    /// A thread that ends a large write takes the next from here.
+    waiting: VecDeque<Submission>,
+}
 
 impl FilePools {
     /// Starts `count` threads for each distinct device, or for one pool if no device is named.
@@ -74,22 +90,50 @@ impl FilePools {
             _ => disk::device_of(&task.file),
         };
         let (_, pool) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
-        pool.put((task, finished));
+        if is_large_write(&task) {
+            let mut large = lock(&pool.large);
+            if large.free_count == 0 {
+                return large.waiting.push_back((task, finished));
+            }
+            large.free_count -= 1;
+        }
+        pool.workers.put((task, finished));
     }
 }
 
-fn start_pool(count: usize) -> io::Result<Workers<Submission>> {
-    let mut pool = Workers::new();
-    (0..count).try_for_each(|index| pool.spawn(format!("file-{index}"), work))?;
-    Ok(pool)
+fn start_pool(count: usize) -> io::Result<Pool> {
+    let large = Arc::new(Mutex::new(LargeWrites { free_count: count.div_ceil(2), waiting: VecDeque::new() }));
+    let mut workers = Workers::new();
+    for index in 0..count {
+        let large = Arc::clone(&large);
+        workers.spawn(format!("file-{index}"), move |submissions| work(submissions, &large))?;
+    }
+    Ok(Pool { workers, large })
 }
 
-fn work(submissions: Tasks<Submission>) {
+fn work(submissions: Tasks<Submission>, large: &Mutex<LargeWrites>) {
     sys::thread::run_as_soon_as_awake();
-    for (mut task, finished) in submissions {
-        let result = perform(&mut task).map_err(|error| errno(&error));
-        finished.put(task, result);
+    for submission in submissions {
+        let (is_large, mut next) = (is_large_write(&submission.0), Some(submission));
+        while let Some((mut task, finished)) = next.take() {
+            let result = perform(&mut task).map_err(|error| errno(&error));
+            finished.put(task, result);
+            if is_large {
+                let mut large = lock(large);
+                next = large.waiting.pop_front();
+                large.free_count += usize::from(next.is_none());
+            }
+        }
     }
+}
+
+fn is_large_write(task: &FileTask) -> bool {
+    let FileOp::Write { buffers, .. } = &task.op else { return false };
+    buffers.iter().map(bytes::Bytes::len).sum::<usize>() > SMALL_SIZE_MAX
+}
+
+fn lock(large: &Mutex<LargeWrites>) -> MutexGuard<'_, LargeWrites> {
+    large.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The errno of an I/O error. Opening a deleted segment fails with `NotFound` but carries no OS error code.
@@ -107,7 +151,7 @@ pub fn perform(task: &mut FileTask) -> io::Result<usize> {
     match &mut task.op {
         FileOp::Write { buffers, position, done } => {
             let mut slices = [io::IoSlice::new(&[]); sys::file::SLICES_MAX];
-            let count = gather(buffers, *done, &mut slices);
+            let count = gather(buffers, *done, usize::MAX, &mut slices);
             sys::file::pwritev(fd, &slices[..count], *position + *done as u64)
         }
         FileOp::Read { buffer, position, len, .. } => {
@@ -117,6 +161,10 @@ pub fn perform(task: &mut FileTask) -> io::Result<usize> {
         FileOp::Direct(read) => read.perform(),
         FileOp::Open(disk) => task.file.get(&**disk).map(|_| 0),
         FileOp::Sync => sys::file::fdatasync(fd).map(|()| 0),
+        FileOp::MarkFailedSync { .. } => {
+            task.file.get_if_open().into_iter().for_each(storage::File::sync_failed);
+            Ok(0)
+        }
         FileOp::Allocate { from, len } => sys::file::allocate_keeping_size(fd, *from, *len).map(|()| 0),
     }
 }
@@ -156,5 +204,28 @@ mod tests {
         assert!(free.any() && !stuck.any());
         drop(hang);
         std::fs::remove_dir_all(&top).unwrap();
+    }
+
+    #[test]
+    fn small_write_does_not_queue_behind_large_ones() {
+        let pools = FilePools::new(&[], 2).unwrap();
+        let write = |size: usize, finished: &Arc<Finished>| {
+            let file = FileHandle::new("/dev/null".into());
+            let fd = file.get(&RealDisk::default()).unwrap().raw_fd().unwrap();
+            let op = FileOp::Write { buffers: vec![vec![0; size].into()], position: 0, done: 0 };
+            pools.start(FileTask::new(Token::NONE, file, fd, op), Arc::clone(finished));
+        };
+        let bell = Arc::new(Bell::new().unwrap());
+        let (large, small) = (Finished::new(Arc::new(Bell::new().unwrap())), Finished::new(bell.clone()));
+        // A thread that has made a large write blocks when it delivers the result.
+        let hang = large.list.lock().unwrap();
+        bell.begin_sleep();
+        (0..5).for_each(|_| write(SMALL_SIZE_MAX + 1, &large));
+        write(SMALL_SIZE_MAX, &small);
+        sys::wait::poll_readable(&[bell.event()], &mut Vec::new(), 60_000).unwrap();
+        assert!(small.any() && !large.any());
+        drop(hang);
+        drop(pools);
+        assert_eq!(large.list.lock().unwrap().len(), 5);
     }
 }

@@ -7,7 +7,8 @@
 //! - only the thread that created the ring uses it (`SINGLE_ISSUER`), and completions appear only inside
 //!   `enter` (`DEFER_TASKRUN`);
 //! - all memory that the kernel may access is owned by a slot of `slots` until the completion is reaped, and
-//!   the ring is dropped only when no slot is in use;
+//!   the ring is dropped only when no slot is in use. An inline write borrows its memory, and waits for its
+//!   completion;
 //! - a file operation never fails with `ECANCELED`. The kernel cancels an operation before it starts if it
 //!   cannot create a worker thread (`pids.max`, `RLIMIT_NPROC`); the [`Reserve`] then performs it.
 
@@ -131,8 +132,10 @@ pub struct Ring {
     slots: Vec<Slot>,
     free: Vec<u32>,
     bell: Arc<Bell>,
-    /// Completions that were reaped to free queue space while submitting. The next `enter` returns them.
+    /// Completions that were reaped in the middle of a turn. The next `enter` returns them.
     early: Vec<Ready>,
+    /// The result of the inline write, from its completion until [`Backend::try_pwritev`] returns it.
+    inline_result: Option<i32>,
     /// Operations in flight in the kernel.
     in_flight: usize,
     reserve: Reserve,
@@ -150,6 +153,7 @@ const KIND_POLL: u64 = 1 << KIND_SHIFT;
 const KIND_TASK: u64 = 2 << KIND_SHIFT;
 const IGNORED: u64 = u64::MAX;
 const BELL: u64 = u64::MAX - 1;
+const INLINE_WRITE: u64 = u64::MAX - 2;
 const PAYLOAD_MASK: u64 = (1 << KIND_SHIFT) - 1;
 
 impl Ring {
@@ -191,6 +195,7 @@ impl Ring {
             free: Vec::new(),
             bell,
             early: Vec::new(),
+            inline_result: None,
             in_flight: 0,
             calls: Calls::default(),
         };
@@ -208,12 +213,16 @@ impl Ring {
             // The kernel rejects submissions while the completion queue is full, so a failure drains that
             // queue.
             if self.ring.submit().is_err() {
-                let mut early = std::mem::take(&mut self.early);
-                self.reap(&mut early);
-                early.append(&mut self.early);
-                self.early = early;
+                self.reap_early();
             }
         }
+    }
+
+    fn reap_early(&mut self) {
+        let mut early = std::mem::take(&mut self.early);
+        self.reap(&mut early);
+        early.append(&mut self.early);
+        self.early = early;
     }
 
     /// Drains the completion queue.
@@ -224,6 +233,7 @@ impl Ring {
             let is_armed = cqueue::more(entry.flags());
             match data {
                 IGNORED => {}
+                INLINE_WRITE => self.inline_result = Some(result),
                 BELL if is_armed => {}
                 BELL => self.watch_bell(),
                 _ if data >> KIND_SHIFT == KIND_POLL >> KIND_SHIFT => {
@@ -303,6 +313,11 @@ impl Ring {
     }
 }
 
+/// A timeout, a signal or a temporary lack of resources.
+fn is_transient(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::ETIME | libc::EINTR | libc::EBUSY | libc::EAGAIN))
+}
+
 fn build(size: RingSize) -> Result<IoUring, RingUnavailable> {
     IoUring::builder()
         .setup_single_issuer()
@@ -361,7 +376,9 @@ impl Backend for Ring {
     fn start(&mut self, task: FileTask) {
         self.calls.file_ops += 1;
         let may_block = !matches!(task.op, FileOp::Direct(_) | FileOp::Read { is_cached: true, .. });
-        if matches!(task.op, FileOp::Open(_)) || (self.reserve.takes_all && may_block) {
+        if matches!(task.op, FileOp::Open(_) | FileOp::MarkFailedSync { .. })
+            || (self.reserve.takes_all && may_block)
+        {
             return self.start_in_reserve(task);
         }
         let index = self.slot();
@@ -372,12 +389,12 @@ impl Backend for Ring {
         let entry = match op {
             FileOp::Write { buffers, position, done } => {
                 let mut slices = [io::IoSlice::new(&[]); SLICES_MAX];
-                let count = gather(buffers, *done, &mut slices);
+                let count = gather(buffers, *done, usize::MAX, &mut slices);
                 slot.iovecs.extend(slices[..count].iter().map(|slice| libc::iovec {
                     iov_base: slice.as_ptr().cast_mut().cast(),
                     iov_len: slice.len(),
                 }));
-                // Started inline, a write to a frozen XFS would block this thread.
+                // Before Linux 6.12, a write that is started inline blocks this thread on a frozen XFS.
                 opcode::Writev::new(fd, slot.iovecs.as_ptr(), count as u32)
                     .offset(*position + *done as u64)
                     .build()
@@ -400,7 +417,7 @@ impl Backend for Ring {
                 let read = opcode::Read::new(direct, aligned.memory(), len as u32).offset(position);
                 read.rw_flags(libc::RWF_NOWAIT).build()
             }
-            FileOp::Open(_) => unreachable!("opens run on reserve threads"),
+            FileOp::Open(_) | FileOp::MarkFailedSync { .. } => unreachable!("they run on reserve threads"),
             FileOp::Sync => opcode::Fsync::new(fd).flags(types::FsyncFlags::DATASYNC).build(),
             FileOp::Allocate { from, len } => {
                 opcode::Fallocate::new(fd, *len).offset(*from).mode(libc::FALLOC_FL_KEEP_SIZE).build()
@@ -410,12 +427,42 @@ impl Backend for Ring {
         self.push(entry.user_data(KIND_TASK | u64::from(index)));
     }
 
+    /// Unlike `pwritev2`, the ring does not wait for a frozen file system. That costs 0.6 µs a write.
+    fn try_pwritev(&mut self, file: i32, slices: &[io::IoSlice<'_>], position: u64) -> io::Result<usize> {
+        self.calls.pwritev += 1;
+        let write = opcode::Writev::new(types::Fd(file), slices.as_ptr().cast(), slices.len() as u32);
+        // With this flag the kernel hands the write to no worker, so it completes during the submission.
+        self.push(write.offset(position).rw_flags(libc::RWF_NOWAIT).build().user_data(INLINE_WRITE));
+        loop {
+            let queued = self.ring.submission().len() as u32;
+            let flags = EnterFlags::GETEVENTS | self.wait_flags;
+            // SAFETY: no argument is passed. `IoSlice` has the layout of `iovec`, and the slices outlive the write.
+            let entered =
+                unsafe { self.ring.submitter().enter::<libc::sigset_t>(queued, 1, flags.bits(), None) };
+            if let Err(error) = entered {
+                assert!(is_transient(&error), "the ring has failed with a write in flight: {error}");
+            }
+            self.reap_early();
+            if let Some(result) = self.inline_result.take() {
+                return usize::try_from(result).map_err(|_| io::Error::from_raw_os_error(-result));
+            }
+        }
+    }
+
+    /// That holds from Linux 6.12 on, and only later kernels pass the probe of a volume.
+    fn refuses_frozen_writes(&self) -> bool {
+        true
+    }
+
     fn in_flight(&self) -> usize {
         self.in_flight + self.reserved_count
     }
 
     fn peek(&mut self) -> bool {
-        self.ring.submission().taskrun() || !self.ring.completion().is_empty() || self.has_reserved_results()
+        !self.early.is_empty()
+            || self.ring.submission().taskrun()
+            || !self.ring.completion().is_empty()
+            || self.has_reserved_results()
     }
 
     fn has_unsubmitted(&mut self) -> bool {
@@ -424,13 +471,11 @@ impl Backend for Ring {
 
     fn enter(&mut self, wait: Wait, ready: &mut Vec<Ready>) -> io::Result<()> {
         let wait = if self.early.is_empty() && !self.has_reserved_results() { wait } else { Wait::No };
-        if let Err(error) = self.enter_once(wait) {
-            match error.raw_os_error() {
-                // A timeout, a signal or a temporary lack of resources. Available completions are reaped, and
-                // the next turn retries.
-                Some(libc::ETIME | libc::EINTR | libc::EBUSY | libc::EAGAIN) => {}
-                _ => return Err(error),
-            }
+        // After a transient error, available completions are reaped and the next turn retries.
+        if let Err(error) = self.enter_once(wait)
+            && !is_transient(&error)
+        {
+            return Err(error);
         }
         ready.append(&mut self.early);
         self.reap(ready);
@@ -544,6 +589,23 @@ mod tests {
         }
         assert!(matches!(ready[..], [Ready::File(_, Ok(0))]));
         std::fs::remove_file(path).expect("the file exists");
+    }
+
+    #[test]
+    fn inline_write_is_refused_instead_of_waiting_and_loses_no_other_event() {
+        let Some((mut ring, _here, mut there)) = watching() else { return };
+        let (writer, mut reader) = UnixStream::pair().expect("two descriptors");
+        there.write_all(b"x").expect("the send buffer has space");
+        let mut write =
+            || ring.try_pwritev(writer.as_raw_fd(), &[b"ab", b"cd"].map(|it| io::IoSlice::new(it)), 0);
+        assert_eq!(write().expect("the send buffer has space"), 4);
+        let refusal = std::iter::repeat_with(write).find_map(Result::err);
+        assert_eq!(refusal.map(|error| error.kind()), Some(ErrorKind::WouldBlock));
+        let (mut ready, mut bytes) = (Vec::new(), [0; 4]);
+        reader.read_exact(&mut bytes).expect("they were written");
+        assert!(ring.peek() && &bytes == b"abcd");
+        ring.enter(Wait::Until(Mono::NEVER), &mut ready).expect("the ring works");
+        assert!(matches!(ready[..], [Ready::Socket(KEY, Readiness { readable: true, .. })]));
     }
 
     #[test]

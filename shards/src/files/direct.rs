@@ -9,15 +9,16 @@
 //! write-back of dirty pages, which would block appends to the file. A read that cannot start immediately, or
 //! is short, is retried through the page cache.
 
-use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
 
+use crate::files::{background, disk};
 use crate::sys::aligned_buffers::{ALIGNED_BUFFER_SIZE, AlignedBuffer, AlignedBuffers};
 use crate::sys::file::{self, cached, open_direct, read_direct};
 
@@ -50,9 +51,25 @@ pub enum ReadMethod {
     Direct(DirectRead),
 }
 
+/// A file that is open for direct I/O. It is closed in the background, since it may be the last descriptor of a
+/// deleted segment.
+struct DirectFile {
+    /// `None` only during the drop.
+    file: Option<fs::File>,
+    device: u64,
+}
+
+impl Drop for DirectFile {
+    fn drop(&mut self) {
+        if let Some(file) = self.file.take() {
+            background::close(self.device, file);
+        }
+    }
+}
+
 /// A read in flight.
 pub struct DirectRead {
-    file: Arc<OwnedFd>,
+    file: Arc<DirectFile>,
     /// The file's key in `Direct::opened`.
     key: usize,
     buffer: AlignedBuffer,
@@ -68,7 +85,7 @@ pub struct DirectRead {
 impl DirectRead {
     /// The `O_DIRECT` descriptor.
     pub fn fd(&self) -> i32 {
-        self.file.as_raw_fd()
+        self.file.file.as_ref().map_or(-1, fs::File::as_raw_fd)
     }
 
     /// The requested position and length.
@@ -126,7 +143,7 @@ struct Opened {
     /// Keeps the file handle alive, so that no other file gets its address, which is the map key.
     _file: FileRef,
     /// `None` if the filesystem rejects direct I/O.
-    direct: Option<Arc<OwnedFd>>,
+    direct: Option<Arc<DirectFile>>,
     used_at: Mono,
 }
 
@@ -164,7 +181,9 @@ impl Direct {
             return ReadMethod::Kernel;
         }
         let opened = self.opened.entry(key).or_insert_with(|| {
-            let direct = open_direct(fd).ok().map(Arc::new);
+            let device = disk::device_of(file);
+            let direct =
+                open_direct(fd).ok().map(|direct| Arc::new(DirectFile { file: Some(direct.into()), device }));
             Opened { _file: file.clone(), direct, used_at: now }
         });
         opened.used_at = now;

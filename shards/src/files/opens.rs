@@ -11,7 +11,8 @@ use broker::messages::ids::Token;
 use protocol::Map;
 use storage::{Disk, FileRef};
 
-use super::{Append, key_of};
+use super::appends::Append;
+use super::key_of;
 use crate::backend::{Backend, FileOp, FileTask};
 use crate::files::reads::Read;
 

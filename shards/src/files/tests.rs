@@ -1,6 +1,10 @@
 //! Tests file effects on file systems and disks that the host may not have. The test completes each backend
 //! operation explicitly.
 
+mod appends;
+
+use std::collections::VecDeque;
+use std::io::IoSlice;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
@@ -14,6 +18,7 @@ use crate::files::disk::RealDisk;
 use crate::files::volume::{Volume, XFS};
 use crate::net::conn::Conn;
 use crate::net::output::Flushed;
+use crate::sys;
 
 const EXT4: u32 = 0xef53;
 
@@ -23,6 +28,11 @@ struct ManualBackend {
     now: Mono,
     /// How long an inline write takes.
     write_ms: i64,
+    /// The bytes that inline writes may still write, and the errno that follows.
+    limit: Option<(usize, i32)>,
+    /// The descriptor of a file on a frozen file system.
+    frozen: Option<i32>,
+    is_ring: bool,
     started: VecDeque<FileTask>,
 }
 
@@ -67,8 +77,25 @@ impl Backend for ManualBackend {
 
     fn pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
         self.calls.pwritev += 1;
-        self.now = self.now.after_ms(self.write_ms);
-        sys::file::pwritev(file, slices, position)
+        self.now = self.now.after_ms(if self.frozen == Some(file) { 1000 } else { self.write_ms });
+        let Some((left, errno)) = &mut self.limit else { return sys::file::pwritev(file, slices, position) };
+        if *left == 0 {
+            return Err(io::Error::from_raw_os_error(*errno));
+        }
+        let size = slices[0].len().min(*left);
+        *left -= size;
+        sys::file::pwritev(file, &[IoSlice::new(&slices[0][..size])], position)
+    }
+
+    fn try_pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+        if self.is_ring && self.frozen == Some(file) {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        self.pwritev(file, slices, position)
+    }
+
+    fn refuses_frozen_writes(&self) -> bool {
+        self.is_ring
     }
 }
 
@@ -104,6 +131,9 @@ impl Core {
             bell,
             now: Mono(1),
             write_ms: 0,
+            limit: None,
+            frozen: None,
+            is_ring: true,
             started: VecDeque::new(),
         };
         Self { dir, disk, files, backend, events: Vec::new(), log }
@@ -305,6 +335,17 @@ fn appends_and_syncs_keep_their_order_while_a_new_segment_is_created_in_the_back
 }
 
 #[test]
+fn failed_sync_is_recorded_off_the_core_before_it_is_reported() {
+    let mut core = Core::new("failed-sync", EXT4);
+    core.files.sync(Token::NONE, core.file("a/0"), &mut core.backend, &mut core.events);
+    let sync = core.backend.started.pop_front().expect("the sync is in flight");
+    core.files.completed(sync, Err(libc::EIO), &mut core.backend, &mut core.events);
+    assert!(core.events.is_empty() && matches!(core.backend.started[0].op, FileOp::MarkFailedSync { .. }));
+    core.complete();
+    assert!(matches!(core.events[..], [Event::Synced { result: Err(IoFailure::Broken(libc::EIO)), .. }]));
+}
+
+#[test]
 fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
     let mut core = Core::new("gone", EXT4);
     let file = FileHandle::new(core.dir.join("a/gone"));
@@ -329,7 +370,7 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
 fn inline_and_offloaded_appends_start_write_back_of_the_chunks_that_they_complete() {
     const CHUNK: u64 = pacing::CHUNK_SIZE;
     let mut core = Core::new("paced", EXT4);
-    core.files.background = Background::without_thread();
+    core.files.appends.background = Background::without_thread();
     let file = core.file("a/0");
     assert!(core.append(&file, CHUNK - 2, b"x") && core.append(&file, CHUNK - 1, b"xx"));
     core.files.allocate(file.clone(), 0, 4096);
@@ -337,7 +378,7 @@ fn inline_and_offloaded_appends_start_write_back_of_the_chunks_that_they_complet
     assert!(!core.append(&file, 2 * CHUNK - 1, b"x"));
     core.complete();
     core.complete();
-    let ranges = core.files.background.take_tasks().into_iter().map(|task| match task {
+    let ranges = core.files.appends.background.take_tasks().into_iter().map(|task| match task {
         background::Task::WriteBack(_, range) => range,
         background::Task::Close(_) => panic!("nothing is closed"),
     });

@@ -41,7 +41,7 @@ impl SlowOperations {
         let operation = match task.op {
             // Nearly every open that takes long creates a segment.
             FileOp::Write { .. } | FileOp::Allocate { .. } | FileOp::Open(_) => DiskOperation::Write,
-            FileOp::Sync => DiskOperation::Sync,
+            FileOp::Sync | FileOp::MarkFailedSync { .. } => DiskOperation::Sync,
             FileOp::Read { .. } | FileOp::Direct(_) => DiskOperation::Read,
         };
         self.record(&task.file, Span::new(task.began, now), Place::Backend(operation));

@@ -7,12 +7,13 @@
 //! correctness.
 
 use std::fs;
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::SystemTime;
 
 use broker::messages::log::{Level, LogLine};
 use broker::node::activity::{DirActivity, InFlight, Operation};
@@ -29,8 +30,9 @@ pub struct Volume {
     pub dir: PathBuf,
     /// Log dirs with the same number share a disk's write throttling and file threads.
     pub device: u64,
-    reads_take_lock: bool,
+    is_xfs: bool,
     can_allocate: AtomicBool,
+    pub(super) can_refuse: AtomicBool,
     /// Unset for a directory that holds only the metadata log.
     pub activity: OnceLock<Arc<DirActivity>>,
 }
@@ -48,8 +50,9 @@ impl Volume {
         Self {
             dir: dir.to_owned(),
             device,
-            reads_take_lock: kind == XFS,
+            is_xfs: kind == XFS,
             can_allocate,
+            can_refuse: AtomicBool::new(false),
             activity: OnceLock::new(),
         }
     }
@@ -57,12 +60,32 @@ impl Volume {
     /// Creates the counters of inode lock users for a newly opened file; `None` if reads on this file system
     /// do not take the inode lock.
     pub fn lock_users(&self) -> Option<Arc<LockUsers>> {
-        self.reads_take_lock.then(Arc::default)
+        self.is_xfs.then(Arc::default)
     }
 
     /// Shows an operation to the watchdog.
     pub fn begin(&self, operation: Operation) -> Option<InFlight> {
         Some(self.activity.get()?.begin(operation))
+    }
+
+    /// Whether the kernel refuses those appends that would sleep, and only those.
+    pub fn can_refuse(&self) -> bool {
+        self.can_refuse.load(Ordering::Relaxed)
+    }
+
+    /// Finds out [`Volume::can_refuse`] with a file that has no name.
+    ///
+    /// Only XFS takes a buffered write with `RWF_NOWAIT`. Without `lazytime`, or before Linux 7.0, it refuses
+    /// each one that changes the modification time, which would send most appends to worker threads.
+    pub fn probe_refusal(&self) {
+        let probe = || {
+            let file = fs::OpenOptions::new().write(true).custom_flags(libc::O_TMPFILE).open(&self.dir)?;
+            file.write_all_at(&[0], 0)?;
+            file.set_modified(SystemTime::UNIX_EPOCH)?;
+            sys::file::try_pwritev(file.as_raw_fd(), &[IoSlice::new(&[0])], 1)
+        };
+        // The write may also be refused because the journal or write-back holds a lock just then.
+        self.can_refuse.store(self.is_xfs && (0..3).any(|_| probe().is_ok()), Ordering::Relaxed);
     }
 
     /// Whether `fallocate` reserves space here, as far as is known.

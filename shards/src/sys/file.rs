@@ -25,6 +25,14 @@ pub fn pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<u
     })
 }
 
+/// Like [`pwritev`], but fails with `WouldBlock` instead of waiting for a lock, the journal or write-back. It does
+/// wait for a frozen file system.
+pub fn try_pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
+    let (count, position) = (slices.len().min(SLICES_MAX) as i32, position as libc::off_t);
+    // SAFETY: `IoSlice` has the layout of `iovec`, and pwritev2 only reads through it.
+    check(unsafe { libc::pwritev2(file, slices.as_ptr().cast(), count, position, libc::RWF_NOWAIT) })
+}
+
 /// Appends at most `len` bytes to `bytes`, within its spare capacity. Returns 0 at the end of the file.
 pub fn pread(file: i32, bytes: &mut BytesMut, len: usize, position: u64) -> io::Result<usize> {
     let free = bytes.spare_capacity_mut();

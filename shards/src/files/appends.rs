@@ -1,0 +1,551 @@
+//! Decides where and when a core's appends are written.
+//!
+//! An append is written *inline*, on the core, or takes the *detour* through a worker thread. Where the kernel
+//! can refuse a write that would sleep (`volume.rs`), the core tries, and only a refused append takes the
+//! detour. Elsewhere [`Offload`] decides. These appends always take the detour:
+//! - those to a device on which an inline write has stalled (`stalls.rs`), or that the watchdog suspects;
+//! - those to a file whose lock a worker may hold: for `fallocate`, and on XFS for a cold read;
+//! - the backlog of a replica that catches up.
+//!
+//! A turn writes only so many bytes inline. What is left waits for the next turns, and a large append is cut
+//! into *slices*. Small appends have their own allowance and queue, and large ones never get all workers.
+//!
+//! Invariants:
+//! - appends to one file are written and completed in submission order, and each from its first byte on;
+//! - an append completes only when it is written whole, or has failed. The requester handles a failure.
+
+use std::collections::VecDeque;
+use std::io::{self, IoSlice};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker::messages::event::Event;
+use broker::messages::ids::Token;
+use broker::messages::io::{IoFailure, IoResult, io_failure};
+use broker::messages::trace::Span;
+use bytes::Bytes;
+use protocol::{Map, Mono};
+use storage::FileRef;
+
+use super::background::Background;
+use super::pacing::{self, Pacing};
+use super::stalls::{StallThresholds, Stalls};
+use super::timing::{Place, SlowOperations};
+use super::volume::Volume;
+use super::{disk, key_of};
+use crate::backend::{Backend, FileOp, FileTask, gather};
+use crate::sys;
+use crate::sys::file::SLICES_MAX;
+
+/// Which appends go to worker threads without an inline attempt.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Offload {
+    None,
+    /// Those that the kernel would not refuse if their file system were frozen.
+    Unrefusable,
+    All,
+}
+
+/// An append up to this size is written at once, since the call costs more than its bytes.
+const TINY_SIZE_MAX: usize = 4 << 10;
+/// An append up to this size is never cut. A slice ends at a multiple of it, so that it fills large folios.
+pub const SMALL_SIZE_MAX: usize = 64 << 10;
+/// A turn's allowance for small appends, and for large ones, while other clients may be waiting. On ext4 it
+/// takes 38 µs, and a mebibyte in such slices takes 12 % more CPU than in one call.
+const CONTENDED_ALLOWANCE: usize = 128 << 10;
+/// The allowance otherwise. Larger writes save nothing.
+const ALLOWANCE: usize = 1 << 20;
+/// Large appends of a core that workers write to one device at a time. A ring has at least four workers.
+const LARGE_IN_FLIGHT_MAX: usize = 3;
+/// How often detours are checked for expiry. Every file of a device may have one.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
+
+const _: () = assert!(CONTENDED_ALLOWANCE >= SMALL_SIZE_MAX);
+
+pub(super) struct Append {
+    token: Token,
+    file: FileRef,
+    position: u64,
+    buffers: Vec<Bytes>,
+    size: usize,
+    /// The bytes that are written.
+    done: usize,
+}
+
+/// What writing needs of its core.
+pub(super) struct Io<'a, B> {
+    pub backend: &'a mut B,
+    pub events: &'a mut Vec<Event>,
+    pub slow: &'a mut SlowOperations,
+}
+
+/// The appends of a file that could not be written at once.
+#[derive(Default)]
+struct Backlog {
+    waiting: VecDeque<Append>,
+    head: Head,
+    /// Set while the file's appends take the detour: at least until then, and until nothing is left.
+    detour_until: Option<Mono>,
+    /// Preallocations in flight.
+    allocations_count: u32,
+}
+
+/// What a backlog waits for.
+#[derive(Clone, Copy, Default)]
+enum Head {
+    #[default]
+    Nothing,
+    /// The file is in the queue of a [`Lane`] or of [`LargeWrites`].
+    Queued,
+    InFlight {
+        device: u64,
+        began: Mono,
+        is_large: bool,
+    },
+}
+
+/// The inline writes of small appends, or of large ones.
+struct Lane {
+    /// The bytes that this turn may still write.
+    allowance: usize,
+    /// The files that wait for it.
+    queue: VecDeque<usize>,
+}
+
+/// The large appends to one device that take the detour.
+#[derive(Default)]
+struct LargeWrites {
+    in_flight_count: usize,
+    /// The files that wait for one of those to end.
+    queue: VecDeque<usize>,
+}
+
+/// Why an inline write ended early.
+#[derive(Clone, Copy)]
+enum Stop {
+    Refused,
+    Failed(IoFailure),
+}
+
+pub(super) struct Appends {
+    pub offload: Offload,
+    pub background: Arc<Background>,
+    /// The appends of this pass.
+    new: Vec<Append>,
+    backlogs: Map<usize, Backlog>,
+    /// The lane of small appends, and that of large ones.
+    lanes: [Lane; 2],
+    large_writes: Map<u64, LargeWrites>,
+    stalls: Stalls,
+    pacing: Pacing,
+    expires_at: Mono,
+}
+
+impl Append {
+    pub fn new(token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>) -> Self {
+        Self { token, file, position, size: buffers.iter().map(Bytes::len).sum(), buffers, done: 0 }
+    }
+
+    pub fn end(&mut self, result: IoResult<()>) -> Event {
+        ended(self.token, result, std::mem::take(&mut self.buffers))
+    }
+
+    fn take(&mut self) -> Self {
+        Self { file: self.file.clone(), buffers: std::mem::take(&mut self.buffers), ..*self }
+    }
+}
+
+impl Backlog {
+    fn is_over(&self, now: Mono) -> bool {
+        self.waiting.is_empty()
+            && matches!(self.head, Head::Nothing)
+            && self.allocations_count == 0
+            && self.detour_until.is_none_or(|until| until <= now)
+    }
+
+    fn detour(&mut self, until: Mono) {
+        self.detour_until = self.detour_until.max(Some(until));
+    }
+}
+
+impl Appends {
+    pub fn new(background: Arc<Background>, thresholds: StallThresholds) -> Self {
+        Self {
+            offload: Offload::None,
+            background,
+            new: Vec::new(),
+            backlogs: Map::default(),
+            lanes: [(); 2].map(|()| Lane { allowance: ALLOWANCE, queue: VecDeque::new() }),
+            large_writes: Map::default(),
+            stalls: Stalls::new(thresholds),
+            pacing: Pacing::default(),
+            expires_at: Mono(0),
+        }
+    }
+
+    /// Queues an append to an open file for [`Appends::write_new`].
+    pub fn push(&mut self, append: Append) {
+        self.new.push(append);
+    }
+
+    /// Sends this pass's appends to `file` to a worker.
+    pub fn detour(&mut self, file: &FileRef) {
+        self.backlogs.entry(key_of(file)).or_default().detour(Mono(0));
+    }
+
+    pub fn on_allocation_started(&mut self, file: &FileRef) {
+        let backlog = self.backlogs.entry(key_of(file)).or_default();
+        backlog.detour(Mono(0));
+        backlog.allocations_count += 1;
+    }
+
+    pub fn on_allocated<B: Backend>(&mut self, file: &FileRef, io: &mut Io<'_, B>) {
+        if let Some(backlog) = self.backlogs.get_mut(&key_of(file)) {
+            backlog.allocations_count -= 1;
+            self.advance(key_of(file), io);
+        }
+    }
+
+    /// Writes or queues the appends of this pass. Contiguous appends to a file are written in one call.
+    pub fn write_new<B: Backend>(&mut self, io: &mut Io<'_, B>) {
+        if self.new.is_empty() {
+            return;
+        }
+        let mut appends = std::mem::take(&mut self.new);
+        let is_contiguous = |one: &Append, next: &Append| {
+            Arc::ptr_eq(&one.file, &next.file) && next.position == one.position + one.size as u64
+        };
+        for group in appends.chunk_by_mut(is_contiguous) {
+            self.write_group(group, io);
+        }
+        appends.clear();
+        self.new = appends;
+    }
+
+    /// Spends the rest of the turn's allowance on waiting appends, and sets that of the next turn. Returns
+    /// whether any was waiting.
+    pub fn end_turn<B: Backend>(&mut self, is_contended: bool, io: &mut Io<'_, B>) -> bool {
+        let has_waiting = self.has_work();
+        let allowance = if is_contended { CONTENDED_ALLOWANCE } else { ALLOWANCE };
+        for index in 0..self.lanes.len() {
+            self.lanes[index].allowance = self.lanes[index].allowance.min(allowance);
+            while self.lanes[index].allowance > 0
+                && let Some(key) = self.lanes[index].queue.pop_front()
+            {
+                self.write_slice(key, index, io);
+            }
+            self.lanes[index].allowance = allowance;
+        }
+        has_waiting
+    }
+
+    /// Whether appends wait for the next turn's allowance.
+    pub fn has_work(&self) -> bool {
+        self.lanes.iter().any(|lane| !lane.queue.is_empty())
+    }
+
+    /// Whether every append is written or with a worker.
+    pub fn is_idle(&self) -> bool {
+        self.backlogs.values().all(|backlog| backlog.waiting.is_empty())
+    }
+
+    /// The number of files whose appends currently take the detour.
+    pub fn detour_count(&self) -> usize {
+        self.backlogs.len() - self.lanes.iter().map(|lane| lane.queue.len()).sum::<usize>()
+    }
+
+    /// Handles the completion of a worker's write.
+    pub fn on_worker_write<B: Backend>(
+        &mut self,
+        mut task: FileTask,
+        outcome: IoResult<usize>,
+        io: &mut Io<'_, B>,
+    ) {
+        let FileOp::Write { buffers, position, done } = &mut task.op else { return };
+        let size: usize = buffers.iter().map(Bytes::len).sum();
+        let result = match outcome {
+            Ok(0) if *done < size => Err(IoFailure::Broken(libc::EIO)),
+            Ok(more) => {
+                let from = *position + *done as u64;
+                self.write_back(&task.file, from..from + more as u64, io.backend);
+                *done += more;
+                if *done < size {
+                    return io.backend.start(task);
+                }
+                Ok(())
+            }
+            Err(failure) => Err(failure),
+        };
+        io.events.push(ended(task.token, result, std::mem::take(buffers)));
+        let key = key_of(&task.file);
+        let head = self.backlogs.get_mut(&key).map(|backlog| std::mem::take(&mut backlog.head));
+        if let Some(Head::InFlight { device, began, is_large }) = head {
+            self.stalls.on_backend_write(device, began, io.backend.mono());
+            if is_large {
+                self.on_large_write_ended(device, io);
+            }
+        }
+        self.advance(key, io);
+    }
+
+    /// Ends the detours and holds that have expired.
+    pub fn expire(&mut self, now: Mono) {
+        if (self.backlogs.is_empty() && self.stalls.is_empty()) || now < self.expires_at {
+            return;
+        }
+        self.expires_at = now.after(EXPIRY_INTERVAL);
+        self.backlogs.retain(|_, backlog| !backlog.is_over(now));
+        let stuck = self.backlogs.values().filter_map(|backlog| match backlog.head {
+            Head::InFlight { device, began, .. } => {
+                self.stalls.is_slow_in_backend(began, now).then_some(device)
+            }
+            Head::Nothing | Head::Queued => None,
+        });
+        let stuck: Vec<u64> = stuck.collect();
+        self.stalls.expire(now, &stuck);
+    }
+
+    fn write_group<B: Backend>(&mut self, mut group: &mut [Append], io: &mut Io<'_, B>) {
+        let key = key_of(&group[0].file);
+        let size: usize = group.iter().map(|append| append.size).sum();
+        let mut detour_until = self.detour_until(&group[0].file, io.backend);
+        let lane = &mut self.lanes[lane_of(size)];
+        let may_write = size <= TINY_SIZE_MAX || (lane.queue.is_empty() && size <= lane.allowance);
+        if may_write
+            && detour_until.is_none()
+            && (self.backlogs.is_empty() || !self.backlogs.contains_key(&key))
+        {
+            if size > TINY_SIZE_MAX {
+                lane.allowance -= size;
+            }
+            let stop = self.write_inline(group, size, io);
+            while let Some(first) = group.first_mut() {
+                let result = match stop {
+                    _ if first.done == first.size => Ok(()),
+                    Some(Stop::Failed(failure)) => Err(failure),
+                    Some(Stop::Refused) | None => break,
+                };
+                io.events.push(first.end(result));
+                group = &mut group[1..];
+            }
+            if group.is_empty() {
+                return;
+            }
+            detour_until = Some(Mono(0));
+        }
+        let backlog = self.backlogs.entry(key).or_default();
+        backlog.waiting.extend(group.iter_mut().map(Append::take));
+        if let Some(until) = detour_until {
+            backlog.detour(until);
+        }
+        self.advance(key, io);
+    }
+
+    /// `Some` if an append to `file` must take the detour now, with the time until which later ones must.
+    fn detour_until<B: Backend>(&self, file: &FileRef, backend: &B) -> Option<Mono> {
+        if !self.stalls.is_empty()
+            && let Some(until) = self.stalls.held_until(disk::device_of(file))
+        {
+            return Some(until);
+        }
+        let is_offloaded = match self.offload {
+            Offload::None => false,
+            Offload::Unrefusable => !(backend.refuses_frozen_writes() && can_refuse(file)),
+            Offload::All => true,
+        };
+        (is_offloaded || disk::may_block_append(file)).then_some(Mono(0))
+    }
+
+    /// Hands a file's next append to a worker or to its queue. Removes a backlog that is over.
+    fn advance<B: Backend>(&mut self, key: usize, io: &mut Io<'_, B>) {
+        let Some(backlog) = self.backlogs.get_mut(&key) else { return };
+        while matches!(backlog.head, Head::Nothing)
+            && let Some(next) = backlog.waiting.front_mut()
+        {
+            if backlog.detour_until.is_none() {
+                self.lanes[lane_of(next.size)].queue.push_back(key);
+                backlog.head = Head::Queued;
+                return;
+            }
+            let Some(fd) = descriptor(&next.file) else {
+                io.events.push(next.end(Err(IoFailure::Broken(libc::EBADF))));
+                backlog.waiting.pop_front();
+                continue;
+            };
+            let (device, is_large) = (disk::device_of(&next.file), next.size > SMALL_SIZE_MAX);
+            if is_large {
+                let large = self.large_writes.entry(device).or_default();
+                if large.in_flight_count == LARGE_IN_FLIGHT_MAX {
+                    large.queue.push_back(key);
+                    backlog.head = Head::Queued;
+                    return;
+                }
+                large.in_flight_count += 1;
+            }
+            let Append { token, file, position, buffers, done, .. } =
+                backlog.waiting.pop_front().expect("it is the front");
+            backlog.head = Head::InFlight { device, began: io.backend.mono(), is_large };
+            io.backend.start(FileTask::new(token, file, fd, FileOp::Write { buffers, position, done }));
+        }
+        // The detour also expires here if another file has reused the handle's address.
+        if backlog.is_over(io.backend.mono()) {
+            self.backlogs.remove(&key);
+        }
+    }
+
+    fn on_large_write_ended<B: Backend>(&mut self, device: u64, io: &mut Io<'_, B>) {
+        self.large_writes.entry(device).and_modify(|large| large.in_flight_count -= 1);
+        while let Some(large) = self.large_writes.get_mut(&device)
+            && large.in_flight_count < LARGE_IN_FLIGHT_MAX
+            && let Some(key) = large.queue.pop_front()
+        {
+            self.backlogs.entry(key).and_modify(|backlog| backlog.head = Head::Nothing);
+            self.advance(key, io);
+        }
+    }
+
+    /// Writes as much of a file's first append as the lane allows. The file has left the lane's queue.
+    fn write_slice<B: Backend>(&mut self, key: usize, lane: usize, io: &mut Io<'_, B>) {
+        let mut backlog = self.backlogs.remove(&key).expect("a queued file has a backlog");
+        backlog.head = Head::Nothing;
+        let append = backlog.waiting.front_mut().expect("a queued file has an append");
+        if let Some(until) = self.detour_until(&append.file, io.backend).or(backlog.detour_until) {
+            backlog.detour(until);
+        } else {
+            let allowance = self.lanes[lane].allowance;
+            let (size, is_cut) = slice_size(append, allowance);
+            self.lanes[lane].allowance = if is_cut { 0 } else { allowance.saturating_sub(size) };
+            match self.write_inline(std::slice::from_mut(append), size, io) {
+                Some(Stop::Refused) => backlog.detour(Mono(0)),
+                Some(Stop::Failed(failure)) => {
+                    io.events.push(append.end(Err(failure)));
+                    backlog.waiting.pop_front();
+                }
+                None if is_cut => {
+                    // Finishing one append first completes more of them sooner than taking turns.
+                    self.lanes[lane].queue.push_front(key);
+                    backlog.head = Head::Queued;
+                }
+                None => {
+                    io.events.push(append.end(Ok(())));
+                    backlog.waiting.pop_front();
+                }
+            }
+        }
+        self.backlogs.insert(key, backlog);
+        self.advance(key, io);
+    }
+
+    /// Writes the next `size` bytes of contiguous appends on this thread, and counts them as done.
+    ///
+    /// For appends of 1 KiB, neither `fallocate` nor `pwrite` saves over 0.25 µs, and joining small batches
+    /// before the write saves 20 to 70 ns each. Sleeping 0.4 ms after an append, to merge wake-ups, saves 8 %
+    /// of the CPU with Java clients and adds up to that much latency.
+    fn write_inline<B: Backend>(
+        &mut self,
+        group: &mut [Append],
+        size: usize,
+        io: &mut Io<'_, B>,
+    ) -> Option<Stop> {
+        let Some(fd) = descriptor(&group[0].file) else {
+            return Some(Stop::Failed(IoFailure::Broken(libc::EBADF)));
+        };
+        let from = group[0].position + group[0].done as u64;
+        let (mut written, mut stop) = (0, None);
+        while written < size && stop.is_none() {
+            match self.write_once(fd, group, from + written as u64, size - written, io) {
+                Ok(0) => stop = Some(Stop::Failed(IoFailure::Broken(libc::EIO))),
+                Ok(mut more) => {
+                    written += more;
+                    for append in group.iter_mut() {
+                        let part = more.min(append.size - append.done);
+                        append.done += part;
+                        more -= part;
+                    }
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => stop = Some(Stop::Refused),
+                Err(error) => stop = Some(Stop::Failed(io_failure(&error))),
+            }
+        }
+        self.write_back(&group[0].file, from..from + written as u64, io.backend);
+        stop
+    }
+
+    /// Makes and times one system call for at most `size_max` of the bytes that are not done.
+    fn write_once<B: Backend>(
+        &mut self,
+        fd: i32,
+        group: &[Append],
+        position: u64,
+        size_max: usize,
+        io: &mut Io<'_, B>,
+    ) -> io::Result<usize> {
+        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
+        let (mut count, mut left) = (0, size_max);
+        for append in group {
+            count += gather(&append.buffers, append.done, left, &mut slices[count..]);
+            left = left.saturating_sub(append.size - append.done);
+            if count == SLICES_MAX {
+                break;
+            }
+        }
+        let (file, backend) = (&group[0].file, &mut *io.backend);
+        let began = backend.mono();
+        let sleeps = self.stalls.is_watching(began).then(|| sleep_count(backend));
+        let result = if can_refuse(file) {
+            backend.try_pwritev(fd, &slices[..count], position)
+        } else {
+            backend.pwritev(fd, &slices[..count], position)
+        };
+        let now = backend.mono();
+        if self.stalls.is_slow_inline(began, now) {
+            let has_slept = sleeps.map(|before| sleep_count(backend) > before);
+            self.stalls.on_slow_inline_write(disk::device_of(file), began, now, has_slept);
+            io.slow.record(file, Span::new(began, now), Place::Inline { has_slept });
+        }
+        result
+    }
+
+    /// On a saturated ext4, write-back holds a segment's extent lock while its read of a block bitmap queues
+    /// behind writes, and the next append waits for that lock. That decides the p99.9; the throttling of
+    /// dirty pages does not. Leaving write-back to the kernel still gives a p99.9 of 0.11 to 0.46 s.
+    fn write_back<B: Backend>(&mut self, file: &FileRef, appended: Range<u64>, backend: &B) {
+        let chunks = pacing::completed_chunks(appended);
+        if !chunks.is_empty() && self.pacing.admit(chunks.end - chunks.start, backend.mono()) {
+            self.background.write_back(file, chunks);
+        }
+    }
+}
+
+fn lane_of(size: usize) -> usize {
+    usize::from(size > SMALL_SIZE_MAX)
+}
+
+/// The size of an append's next slice, and whether more follows. It exceeds `allowance` by less than
+/// [`SMALL_SIZE_MAX`].
+fn slice_size(append: &Append, allowance: usize) -> (usize, bool) {
+    let (from, left) = (append.position + append.done as u64, append.size - append.done);
+    let end = (from + allowance as u64).next_multiple_of(SMALL_SIZE_MAX as u64);
+    let size = (end - from) as usize;
+    if left <= size.max(SMALL_SIZE_MAX) { (left, false) } else { (size, true) }
+}
+
+fn descriptor(file: &FileRef) -> Option<i32> {
+    file.get_if_open()?.raw_fd()
+}
+
+fn can_refuse(file: &FileRef) -> bool {
+    disk::volume_of(file).is_some_and(Volume::can_refuse)
+}
+
+fn sleep_count<B: Backend>(backend: &mut B) -> u64 {
+    backend.calls().other += 1;
+    sys::thread::sleep_count()
+}
+
+fn ended(token: Token, result: IoResult<()>, mut buffers: Vec<Bytes>) -> Event {
+    buffers.clear();
+    Event::Appended { token, result, buffers }
+}
