@@ -14,6 +14,8 @@ use crate::sys::thread::{self, Usage};
 
 /// A write that takes longer is unlikely to be explained by preemption: one period of a CPU quota.
 const PREEMPTION_NS_MAX: u64 = 100_000_000;
+/// This much work in one lap delays requests on any host, so it is to blame even on a small share of a CPU.
+const LONG_WORK_NS: u64 = 50_000_000;
 
 pub struct Stopwatch {
     /// The start of the current lap.
@@ -99,7 +101,7 @@ impl Stopwatch {
         let before = self.take_sample();
         let cpu_ns = self.sample.cpu_ns.saturating_sub(before.cpu_ns + lapped_ns);
         let was_preempted = self.sample.preemptions_count > before.preemptions_count;
-        let is_busy = cpu_ns * 3 >= lap.ns();
+        let is_busy = cpu_ns * if cpu_ns >= LONG_WORK_NS { 10 } else { 3 } >= lap.ns();
         let mut blocked_ns = 0;
         for SlowOperation { span, dir, place } in operations.0.drain(..) {
             match place {
