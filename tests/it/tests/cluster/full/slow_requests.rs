@@ -225,8 +225,10 @@ fn exceeded_quota_is_named() {
     sleep(Duration::from_millis(500));
     // Ten seconds of the quota and a tenth more. The request after it waits for the throttle time.
     let client = |_, connection: &mut Connection| {
-        produce(connection, "t", 0, 110_000).expect("it is acknowledged");
-        timed(|| drop(connection.metadata(Some(&["t"])).expect("it gets a response")))
+        timed(|| {
+            produce(connection, "t", 0, 110_000).expect("it is acknowledged");
+            connection.metadata(Some(&["t"])).expect("it gets a response");
+        })
     };
     assert_explained(admin, "Produce", clients(&node, client, || {}), ("quota", "producer_byte_rate"));
 }
