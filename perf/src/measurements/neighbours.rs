@@ -159,7 +159,7 @@ fn method(run: &Run) -> String {
     format!(
         "{nodes}; {}. {} rounds of {} s in alternating order, each on new nodes. A real-time client sends {SMALL_RATE} \
          produces of {SMALL_VALUE_SIZE} B a second over {PARTITIONS} connections, beside:\n\n\
-         - `{QUIET}`: nobody\n\
+         - `{QUIET}`: no other client\n\
          - `paced`: 100 batches of 1 MB a second\n\
          - `requests`: 256 connections that flood with records of 100 B\n\
          - `batches`: 16 connections that flood with batches of 250 KB\n\n\

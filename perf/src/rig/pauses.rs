@@ -2,8 +2,8 @@
 //! thread is running. The latency of a request in flight during a pause does not reflect the server.
 //!
 //! A real-time thread on each CPU sleeps for short intervals. No other thread can delay it, so a very late
-//! wake-up means a pause. A tail figure is *the host's* if the probe's delay at the same quantile is over a third
-//! of it.
+//! wake-up means a pause. A tail figure is *the host's* if the probe's delay at the same quantile is over a
+//! third of it.
 
 use std::io;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! Collects the causes that Corelog's nodes give their slow requests, for each phase of a round.
 //!
-//! A request counts in the phase in which it ends. A node that does not respond is read at the end of the next
-//! phase. Kafka and older releases have no causes.
+//! A request counts in the phase in which it ends. A node that does not respond is read at the end of the
+//! next phase. Kafka and older releases have no causes.
 
 use std::collections::BTreeMap;
 
