@@ -21,6 +21,7 @@ use bytes::Bytes;
 use metadata::topics::Partition;
 use protocol::Mono;
 
+use super::handover::HandoverCache;
 use super::successors::Successors;
 use super::unit::{Pace, Subject, Unit};
 use super::{State, replica};
@@ -47,6 +48,7 @@ pub struct Watchdog {
     sampled_at: Mono,
     deadline: Mono,
     successors: Successors,
+    handover: HandoverCache,
     suspended: BTreeMap<PartitionKey, Suspension>,
     resignations_count: u64,
     /// Until then a controller counts as able to elect a successor.
@@ -77,6 +79,7 @@ impl Watchdog {
             sampled_at: Mono(0),
             deadline: Mono(0),
             successors: Successors::new(timeout_ms),
+            handover: HandoverCache::default(),
             suspended: BTreeMap::new(),
             resignations_count: 0,
             controller_until: Mono(0),
@@ -165,7 +168,7 @@ impl Watchdog {
             // The effect is repeated as partitions move, and for liveness probes.
             if has_changed || is_stuck {
                 let waits_for_disk = node.identity.dirs.iter().any(|dir| dir.activity.is_suspect());
-                let handover = is_stuck.then(|| node.handover()).flatten().map(Box::new);
+                let handover = is_stuck.then(|| self.handover.get(&node.image, || node.handover())).flatten();
                 effects.push(Effect::ShardStuck { shard, is_stuck, waits_for_disk, handover });
             }
             if has_changed {

@@ -171,7 +171,7 @@ pub enum Effect {
         waits_for_disk: bool,
         /// Closes, from outside, the shard's connections that [`Handover::maybe_cut`] cuts and those that it
         /// has yet to take.
-        handover: Option<Box<Handover>>,
+        handover: Option<Arc<Handover>>,
     },
     /// This broker is registered, unfenced and caught up.
     Ready,

@@ -27,7 +27,8 @@ impl Requests {
         let node = &*turn.node;
         let is_stuck =
             |key| node.identity.shared.owners.assigned(key).is_some_and(|owner| node.is_stuck(owner));
-        let (handover, mut failed) = (node.handover(), Vec::new());
+        // Only share requests need it, and it walks every partition of the cluster.
+        let (mut handover, mut failed) = (None, Vec::new());
         for (request, wait) in self.shared.waiting.all() {
             match wait {
                 Wait::Gather(gather) => {
@@ -68,6 +69,7 @@ impl Requests {
                 Wait::ShareOffsets(_) | Wait::Share(_) => {
                     let usage =
                         self.connections.client(request.conn).and_then(|client| client.usage.as_deref());
+                    let handover = handover.get_or_insert_with(|| node.handover());
                     let is_cut = handover.as_ref().zip(usage).is_some_and(|(it, usage)| it.maybe_cut(usage));
                     if is_cut {
                         turn.effects.push(Effect::Close { conn: request.conn });
