@@ -672,6 +672,12 @@ static ROWS: &[Metric] = table! {
     meter("corelog.log:type=Log,name=RepairsPerSec", "logs", |v, out| one(out, sum(v, |core| core.report.faults.repairs)));
     /// Corrupt ranges in this broker's logs that cannot be read.
     gauge("corelog.log:type=Log,name=DamagedRanges", |v, out| one(out, v.partitions.iter().map(|p| p.holes).sum::<u64>())).of_partitions();
+    /// Bytes a second that background work may use on the log directory's device while producers write to it.
+    gauge("corelog.log:type=DiskBudget,name=BackgroundBytesPerSec,logDirectory=*", |v, out| {
+        for (dir, rate) in v.facts.log_dirs.iter().zip(&v.cores[0].report.background_budgets) {
+            out(&[dir], (*rate).into());
+        }
+    });
     /// Bytes that scrubbing has read.
     meter("corelog.log:type=Scrubber,name=BytesPerSec", "bytes", |v, out| one(out, of_shards(v, |s| s.scrub.bytes)));
     /// Corrupt ranges that scrubbing has found, repaired or not.

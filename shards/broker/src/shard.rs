@@ -506,6 +506,7 @@ impl Machine for Shard {
 
     fn on_delay(&self, span: Span, delay: Delay<'_>) {
         self.requests.all_connections().on_delay(&self.node, span, delay);
+        self.node.on_delay(span, delay);
     }
 
     fn deadline(&self) -> Mono {

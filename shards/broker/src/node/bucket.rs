@@ -10,7 +10,7 @@ use protocol::Mono;
 
 /// A shared rate limit. It has its own cache lines, because the neighboring fields are read for every
 /// request.
-#[derive(Default)]
+#[derive(Default, Debug)]
 #[repr(align(128))]
 pub struct Bucket {
     /// Bytes a second; 0 without a limit.

@@ -151,7 +151,7 @@ pub fn read(
     let found_partitions = check(disk, node, &metadata_path, &all, is_alone)?;
     let is_log_dir = |path: &Path| node.is_broker && node.log_dirs.iter().any(|name| path == Path::new(name));
     let metadata_dir = origin.dirs.iter().find(|dir| dir.path == metadata_path);
-    let mut dirs = Vec::new();
+    let mut dirs: Vec<LogDir> = Vec::new();
     let mut previous_epoch = None;
     for (path, held, mut found) in all.into_iter().filter(|(path, ..)| is_log_dir(path)) {
         let epoch = found.clean_shutdown.unwrap_or(-1);
@@ -166,7 +166,11 @@ pub fn read(
         {
             mark_offline(node, &mut lost, path, error, log_message)?;
         }
-        dirs.push(LogDir::new(path.clone(), if lost.contains(&path) { LOST } else { held.id }, &found));
+        let mut dir = LogDir::new(path.clone(), if lost.contains(&path) { LOST } else { held.id }, &found);
+        if let Some(other) = dirs.iter().find(|other| disk.device_of(&other.path) == disk.device_of(path)) {
+            dir.budget = Arc::clone(&other.budget);
+        }
+        dirs.push(dir);
     }
     let listeners = node
         .listeners

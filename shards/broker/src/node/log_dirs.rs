@@ -2,6 +2,11 @@
 //!
 //! Invariant: a failed log dir stays offline until the node restarts.
 
+use protocol::Mono;
+
+/// How often a core at most tells a disk's budget of its appends, so that an append writes no shared memory.
+const REPORT_INTERVAL_MS: i64 = 10;
+
 /// The state of a log dir.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Condition {
@@ -19,6 +24,8 @@ struct Dir {
     condition: Condition,
     /// The bytes that this core may still preallocate.
     spare_bytes: u64,
+    unreported_bytes: u64,
+    report_at: Mono,
 }
 
 /// The log dirs, in the order of `log.dirs`.
@@ -33,7 +40,7 @@ impl LogDirs {
     pub fn new(found: &[super::LogDir]) -> Self {
         let conditions =
             found.iter().map(|dir| if dir.is_lost() { Condition::Failed } else { Condition::Online });
-        Self { dirs: conditions.map(|condition| Dir { condition, spare_bytes: 0 }).collect() }
+        Self { dirs: conditions.map(|condition| Dir { condition, ..Dir::default() }).collect() }
     }
 
     #[must_use]
@@ -57,6 +64,17 @@ impl LogDirs {
         let condition = if has_space { Condition::Online } else { Condition::Full };
         let before = &mut self.dirs[usize::from(dir)].condition;
         *before != Condition::Failed && std::mem::replace(before, condition) != condition
+    }
+
+    /// Counts appended bytes. Returns those since the last report if another is due.
+    #[inline]
+    pub(super) fn count_appended(&mut self, now: Mono, dir: u16, bytes: u64) -> Option<u64> {
+        let dir = &mut self.dirs[usize::from(dir)];
+        dir.unreported_bytes += bytes;
+        (dir.report_at <= now).then(|| {
+            dir.report_at = now.after_ms(REPORT_INTERVAL_MS);
+            std::mem::take(&mut dir.unreported_bytes)
+        })
     }
 
     /// This core's remaining preallocation budget in the log dir.

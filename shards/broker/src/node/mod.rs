@@ -7,6 +7,7 @@ pub mod activity;
 pub mod audit;
 pub mod authentication;
 pub mod bucket;
+pub mod disk_budget;
 pub mod found;
 pub mod group_events;
 pub mod identity;
@@ -101,6 +102,8 @@ pub struct LogDir {
     /// Directories that the last run marked for deletion, with their partitions if known.
     pub leftovers: Vec<(Option<PartitionKey>, PathBuf)>,
     pub activity: Arc<activity::DirActivity>,
+    /// Shared by the log dirs of one device.
+    pub budget: Arc<disk_budget::DiskBudget>,
     recovery_points: Map<(String, i32), Offset>,
     log_starts: Map<(String, i32), Offset>,
     high_watermarks: Map<(String, i32), Offset>,
@@ -134,6 +137,7 @@ impl LogDir {
                 })
                 .collect(),
             activity: Arc::default(),
+            budget: Arc::default(),
             recovery_points: table(&found.recovery_points),
             log_starts: table(&found.log_starts),
             high_watermarks: table(&found.high_watermarks),

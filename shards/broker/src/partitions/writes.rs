@@ -22,6 +22,7 @@ use crate::messages::log::Level;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::slow::DiskOperation;
 use crate::messages::timer::Timer;
+use crate::messages::trace::Span;
 use crate::node::Node;
 use crate::node::stalls::StallKind;
 use crate::partitions::maintenance::Schedule;
@@ -120,6 +121,9 @@ impl Partitions {
             let counts = node.metrics.topics.of(partition.metrics_slot);
             counts.bytes_in += size;
             counts.messages_in += (partition.log.end().0 - end.0) as u64;
+        }
+        if result.is_ok() && !partition.isr.is_out_of_sync {
+            node.on_appended(now.mono, partition.dir, size);
         }
         partition.fire(&mut self.fired);
         if partition.has_queued() && !std::mem::replace(&mut partition.dirty, true) {
@@ -233,6 +237,9 @@ impl Partitions {
             // The event loop does not time the syncs that run as jobs.
             let began = Mono(now.mono.0.saturating_sub(took.as_nanos() as u64));
             node.maybe_record_stall(&StallKind::Disk(partition.dir, DiskOperation::Sync), began, now.mono);
+            if !partition.isr.is_out_of_sync {
+                node.on_disk_latency(partition.dir, Span::new(began, now.mono));
+            }
             partition.fire(&mut self.fired);
             let dir = partition.dir;
             if let Err(failure) = result {

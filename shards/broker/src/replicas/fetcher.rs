@@ -25,6 +25,7 @@ use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
+use crate::node::disk_budget::WAIT_MS_MAX;
 use crate::partitions::replication::following::{Position, Readiness, ReplicationFailure};
 use crate::partitions::replication::restore::TierBoundary;
 use crate::partitions::search::special;
@@ -116,6 +117,9 @@ impl Fetcher {
 
     /// Adds a partition, or notes that its state has changed.
     pub fn mark_dirty(&mut self, key: PartitionKey) {
+        if let (Purpose::CatchUp(pace), true) = (&mut self.purpose, self.partitions.is_empty()) {
+            *pace = Pace::default();
+        }
         self.partitions.entry(key).or_insert_with(|| {
             // A broker that has just become a leader is alive.
             self.backoff = Backoff::default();
@@ -178,7 +182,9 @@ impl Fetcher {
         }
         let size_max = match &mut self.purpose {
             Purpose::CatchUp(pace) if now < pace.paused_until => return Some(pace.paused_until),
-            Purpose::CatchUp(pace) => pace.on_fetch(now),
+            Purpose::CatchUp(pace) => {
+                pace.on_fetch(now, turn.node.identity.dirs.iter().any(|dir| dir.budget.is_busy(now)))
+            }
             Purpose::Tail => i32::MAX,
         };
         self.paused.append(&mut self.writing);
@@ -284,10 +290,9 @@ impl Fetcher {
             return Err(error_of(response.error_code));
         }
         self.session.on_response(response.session_id);
-        if let Purpose::CatchUp(pace) = &mut self.purpose {
-            pace.on_response(turn.now.mono, body.len());
-        }
-        self.append_deadline = turn.now.mono.after_ms(APPEND_WAIT_MS_MAX);
+        let now = turn.now.mono;
+        let mut allowed_at = now.after_ms(i64::from(response.throttle_time_ms).clamp(0, WAIT_MS_MAX));
+        self.append_deadline = now.after_ms(APPEND_WAIT_MS_MAX);
         for topic in &response.responses {
             for entry in &topic.partitions {
                 let key =
@@ -299,6 +304,10 @@ impl Fetcher {
                 self.dirty.insert(key);
                 if let (Purpose::CatchUp(pace), Some(hw)) = (&mut self.purpose, state.behind_hw) {
                     pace.on_committed(entry.high_watermark.saturating_sub(hw));
+                }
+                if let (Purpose::CatchUp(_), Some(records)) = (&self.purpose, &entry.records) {
+                    let dir = turn.partitions.dir_of_log(key);
+                    allowed_at = allowed_at.max(turn.node.charge_background(now, dir, records.len() as u64));
                 }
                 state.behind_hw = Some(entry.high_watermark).filter(|hw| sent.offset.0 < *hw);
                 // The leader has a hole where this follower compares the logs to repair its own.
@@ -342,6 +351,9 @@ impl Fetcher {
                     error => self.back_off(turn, key, error),
                 }
             }
+        }
+        if let Purpose::CatchUp(pace) = &mut self.purpose {
+            pace.on_response(now, allowed_at);
         }
         Ok(())
     }

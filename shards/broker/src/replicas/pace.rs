@@ -1,19 +1,18 @@
-//! Paces the fetches of replicas that are catching up. A shard checks and writes a whole response in one
-//! turn, while its producers wait. So responses are small, and each is followed by a pause as long as its
-//! round trip.
+//! Decides when the replicas that are catching up fetch next, and how much. They wait for the budget of their
+//! own disks (`node/disk_budget.rs`), and for that of the leader's, which its response has as throttle time.
 //!
-//! Pacing never keeps a replica from catching up:
-//! - On a slow network or a busy node, pauses shrink and responses grow to hold [`BYTES_PER_MS_MIN`].
-//! - It is suspended while the replicas fetch less than twice the records that their leader commits.
+//! Invariant: nothing waits while the replicas have fetched less than twice the records that their leader has
+//! committed, so they catch up with any producer that they could catch up with at all.
 
 use std::time::Duration;
 
 use protocol::Mono;
 
-/// A shard handles this in about 0.2 ms.
+/// A shard checks a whole response in one turn while its producers wait, and this much in about 0.2 ms.
 const RESPONSE_SIZE_MIN: u64 = 256 << 10;
+/// On a slow network, responses grow to hold this rate.
 const BYTES_PER_MS_MIN: u64 = 64 << 10;
-/// Each response reduces the weight of the earlier ones by this factor.
+/// Each response reduces a lead by this factor. A deficit is never forgotten.
 const DECAY: f64 = 0.9;
 
 #[derive(Default)]
@@ -23,25 +22,25 @@ pub(super) struct Pace {
     sent_at: Mono,
     /// Those of the last two fetches. The shorter one counts, so that a single hiccup changes nothing.
     round_trips: [Duration; 2],
-    /// The recently fetched records minus twice the recently committed ones.
+    /// The recently fetched records minus twice the committed ones.
     gain: f64,
 }
 
 impl Pace {
-    /// Returns the limit for the `MaxBytes` of a fetch that is sent now.
-    pub fn on_fetch(&mut self, now: Mono) -> i32 {
+    /// Returns the limit for the `MaxBytes` of a fetch that is sent now. `is_busy` is whether this broker
+    /// appends for producers.
+    pub fn on_fetch(&mut self, now: Mono, is_busy: bool) -> i32 {
         self.sent_at = now;
         let round_trip_ms = self.round_trips[0].min(self.round_trips[1]).as_millis() as u64;
         let size = i32::try_from((round_trip_ms * BYTES_PER_MS_MIN).max(RESPONSE_SIZE_MIN));
-        size.ok().filter(|_| self.gain >= 0.0).unwrap_or(i32::MAX)
+        size.ok().filter(|_| is_busy && self.gain >= 0.0).unwrap_or(i32::MAX)
     }
 
-    pub fn on_response(&mut self, now: Mono, size: usize) {
-        let round_trip = now.since(self.sent_at);
-        let latest = self.sent_at.after_ms((size as u64 / BYTES_PER_MS_MIN) as i64);
-        self.paused_until = if self.gain >= 0.0 { now.after(round_trip).min(latest) } else { now };
-        self.round_trips = [round_trip, self.round_trips[0]];
-        self.gain *= DECAY;
+    /// The budgets allow the next fetch at `allowed_at`.
+    pub fn on_response(&mut self, now: Mono, allowed_at: Mono) {
+        self.paused_until = if self.gain >= 0.0 { allowed_at } else { now };
+        self.round_trips = [now.since(self.sent_at), self.round_trips[0]];
+        self.gain = self.gain.min(self.gain * DECAY);
     }
 
     pub fn on_appended(&mut self, records_count: i64) {
@@ -57,35 +56,44 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// Fetches records of 1 KiB for a second. Returns the MiB fetched, and the KiB of the largest response.
-    fn run(round_trip_ms: i64, committed_per_ms: i64) -> (i64, i64) {
-        let (mut pace, mut now, mut sizes) = (Pace::default(), Mono(0), Vec::new());
-        while now < Mono(0).after_ms(1000) {
-            let (sent_at, kib) = (now, i64::from(pace.on_fetch(now).min(10 << 20) >> 10));
+    /// Fetches records of 1 KiB for ten seconds. Returns the MiB fetched a second, and the KiB of the largest
+    /// response.
+    fn run(is_busy: bool, round_trip_ms: i64, wait_ms: i64, committed_per_ms: i64) -> (i64, i64) {
+        let (mut pace, mut now, mut sizes, mut hw_at) = (Pace::default(), Mono(0), Vec::new(), Mono(0));
+        while now < Mono(0).after_ms(10_000) {
+            let kib = i64::from(pace.on_fetch(now, is_busy).min(10 << 20) >> 10);
             now = now.after_ms(round_trip_ms);
-            pace.on_response(now, (kib << 10) as usize);
-            now = now.max(pace.paused_until);
+            pace.on_committed(committed_per_ms * now.since(hw_at).as_millis() as i64);
+            pace.on_response(now, now.after_ms(wait_ms));
             pace.on_appended(kib);
-            pace.on_committed(committed_per_ms * now.since(sent_at).as_millis() as i64);
+            (hw_at, now) = (now, now.max(pace.paused_until));
             sizes.push(kib);
         }
-        (sizes.iter().sum::<i64>() >> 10, sizes.into_iter().max().unwrap())
+        ((sizes.iter().sum::<i64>() >> 10) / 10, sizes.into_iter().max().unwrap())
     }
 
     #[test]
-    fn catch_up_on_a_fast_network_fetches_small_responses_half_of_the_time() {
-        assert_eq!(run(1, 10), (125, 256));
+    fn catch_up_on_an_idle_broker_fetches_full_responses() {
+        assert_eq!(run(false, 10, 0, 0), (1000, 10_240));
     }
 
     #[test]
-    fn catch_up_on_a_slow_network_holds_its_minimum_rate() {
-        assert_eq!([run(3, 0), run(20, 0)], [(62, 256), (60, 1280)]);
+    fn catch_up_on_a_busy_broker_fetches_small_responses_as_the_budget_allows() {
+        assert_eq!([run(true, 1, 0, 0), run(true, 1, 9, 0)], [(250, 256), (25, 256)]);
     }
 
     #[test]
-    fn catch_up_outruns_fast_producers() {
-        for (round_trip_ms, committed_per_ms) in [(1, 200), (1, 2000), (20, 200)] {
-            assert!(run(round_trip_ms, committed_per_ms).0 > committed_per_ms * 3 / 2);
+    fn catch_up_on_a_slow_network_fetches_larger_responses() {
+        assert_eq!(run(true, 20, 0, 0), (62, 1280));
+    }
+
+    #[test]
+    fn catch_up_outruns_fast_producers_whatever_the_budget() {
+        for (round_trip_ms, committed_per_ms) in [(1, 20), (1, 200), (1, 2000), (20, 200)] {
+            for wait_ms in [5, 100, 1000] {
+                let rate = run(true, round_trip_ms, wait_ms, committed_per_ms).0;
+                assert!(rate > committed_per_ms * 3 / 2, "{rate} MiB/s with {wait_ms} ms");
+            }
         }
     }
 }

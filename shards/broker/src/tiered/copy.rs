@@ -21,7 +21,7 @@ use storage::{Log, SegmentId};
 
 use super::recovery::Recovery;
 use super::task::{Context, Outcome, Step};
-use super::{corrupt, topic};
+use super::{CHECK_BYTES_MAX, corrupt, topic};
 use crate::messages::log::Level;
 use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 use crate::node::Node;
@@ -63,6 +63,8 @@ enum State {
     #[default]
     Idle,
     Checking(SegmentId),
+    /// The check waits for the disk's budget.
+    Paused(SegmentId, Box<SegmentCheck>),
     Preparing(RemoteSegment),
     Starting(Box<SegmentCopy>),
     Uploading(Box<SegmentCopy>),
@@ -91,6 +93,10 @@ impl Copier {
         let step = match std::mem::take(&mut self.state) {
             State::Finishing(segment) => self.finish(cx, segment),
             State::Probing(copy) => self.probe(cx, copy),
+            State::Paused(file, check) if self.is_still_copying(cx) && is_in_place(cx, file) => {
+                self.state = State::Checking(file);
+                Step::Check(check)
+            }
             _ => match self.plan(cx) {
                 Step::Idle => match Recovery::plan(cx, &mut self.incomplete) {
                     Some(recovery) => self.recover(cx, Box::new(recovery), None),
@@ -207,6 +213,12 @@ impl Copier {
     fn on_checked(&mut self, cx: &mut Context<'_, '_>, file: SegmentId, result: CheckResult) -> Step {
         match result {
             CheckResult::Paused(check) => {
+                let (now, dir) = (cx.turn.now.mono, cx.turn.partitions.dir_of_log(cx.key));
+                let allowed_at = cx.turn.node.charge_background(now, dir, CHECK_BYTES_MAX.into());
+                if allowed_at > now {
+                    self.state = State::Paused(file, check);
+                    return Step::NotBefore(allowed_at);
+                }
                 self.state = State::Checking(file);
                 Step::Check(check)
             }
@@ -370,6 +382,10 @@ impl Copier {
         let leader = cx.turn.partitions.leader(cx.turn.node, cx.key);
         leader.is_ok_and(|(partition, _)| copying_epoch(partition) == Some(self.epoch))
     }
+}
+
+fn is_in_place(cx: &mut Context<'_, '_>, file: SegmentId) -> bool {
+    cx.turn.partitions.reported_log(cx.key).is_some_and(|log| log.is_in_place(file))
 }
 
 fn corrupt_segment(file: SegmentId) -> Step {

@@ -60,7 +60,7 @@ const FOLLOWERS_WAIT_MS: i64 = 5_000;
 /// How long the deletion records of a leader that has missed a config change may be in flight.
 const SETTLE_MS: i64 = 30_000;
 /// How much of a segment one job checks.
-const CHECK_BYTES_MAX: u32 = 32 << 20;
+const CHECK_BYTES_MAX: u32 = 4 << 20;
 
 #[derive(Default)]
 pub struct Tiered {

@@ -15,7 +15,7 @@ use crate::disk_faults::fetch_from;
 const FIRST: &str = "t-0/00000000000000000000.log";
 
 /// Compacted topics `t` and `u`, with one batch per segment.
-fn compacted(settings: &[(&'static str, &str)]) -> Rig {
+pub fn compacted(settings: &[(&'static str, &str)]) -> Rig {
     let mut rig = Rig::shards(settings);
     let configs = [("cleanup.policy", "compact"), ("internal.segment.bytes", "300")];
     for (id, topic) in [(1, "t"), (2, "u")] {

@@ -32,6 +32,7 @@ use sim::rig::records::{broker, partition, partition_in, uuid};
 use storage::Disk;
 
 use crate::delete_records;
+use crate::disk_budget::time_until;
 use crate::disk_faults::offsets_from;
 use crate::maintenance::produce;
 
@@ -137,6 +138,32 @@ fn a_future_replica_counts_when_a_new_replica_chooses_its_log_dir() {
     // The finished move counts once.
     assert_eq!([create(&mut rig, "v"), create(&mut rig, "w")], [0; 2]);
     assert!(has(&rig, "/d0", "v-0") && has(&rig, "/d1", "w-0"));
+}
+
+#[test]
+fn a_move_waits_for_the_disk_budget_and_completes_beside_a_producer() {
+    let run = |is_written| {
+        let mut rig = node(&[]);
+        create(&mut rig, "t");
+        (0..10).for_each(|_| rig.produce_sized("t", 0, 1_000_000));
+        let [_, there] = there_and_back(&mut rig);
+        rig.hold().jobs = true;
+        let _ = rig.send(2, &to(there, "t"));
+        rig.hold().jobs = false;
+        let mut count = 0;
+        time_until(&mut rig, true, |rig| {
+            count += 1;
+            if count == 2 {
+                rig.run_jobs();
+            }
+            if is_written {
+                rig.produce_sized("t", 0, 900_000);
+            }
+            count > 2 && places(rig) == [there]
+        })
+    };
+    let times_ms = [false, true].map(run);
+    assert!(times_ms.iter().all(|ms| (1_000..=1_500).contains(ms)), "{times_ms:?}");
 }
 
 #[test]

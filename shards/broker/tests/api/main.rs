@@ -12,6 +12,7 @@ mod controller;
 mod delete_records;
 mod denied;
 mod denied_groups;
+mod disk_budget;
 mod disk_faults;
 mod exactly_once;
 mod fetch_sessions;

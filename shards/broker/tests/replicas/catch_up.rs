@@ -6,6 +6,7 @@ use metadata::records::Record;
 use protocol::BrokerEpoch;
 use protocol::client::fetch::{FetchRequest, ReplicaState};
 use sim::assemble::Shape;
+use sim::rig::Rig;
 use sim::rig::records::broker;
 
 use crate::script::{Pair, broker_of, code, fenced, fetch, isr, log, produce, proposed, row, set, write};
@@ -51,12 +52,49 @@ fn a_replica_that_has_caught_up_does_not_wait_for_an_idle_fetch() {
     assert_eq!(pair.named, [0; 0], "idle fetches wait for their whole timeout again");
 }
 
+fn make_busy(rig: &Rig) {
+    rig.running().identity.dirs[0].budget.on_appended(rig.now().mono, 1);
+}
+
+/// Five batches to catch up on, one in each response. Other work has used up the budget of one broker's disk.
+fn congested(side: fn(&Pair) -> &Rig, min_isr: &str) -> Pair {
+    let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70")]);
+    pair.apply(&[isr(&[1])]);
+    write(&mut pair.one, "a b c d e");
+    // The leader then takes its records for cold.
+    pair.one.restart();
+    pair.one.join();
+    pair.apply(&[set("min.insync.replicas", min_isr)]);
+    let rig = side(&pair);
+    make_busy(rig);
+    rig.running().identity.dirs[0].budget.charge(rig.now().mono, 1 << 40);
+    pair.pass(500);
+    pair
+}
+
+#[test]
+fn catch_up_waits_for_the_disk_budgets_of_the_leader_and_the_follower() {
+    for side in [(|pair| &pair.one) as fn(&Pair) -> &Rig, |pair| &pair.two] {
+        let mut pair = congested(side, "1");
+        assert_eq!(log(&pair.two).len(), 140);
+        pair.agree_on("0@5 1@5 2@5 3@5 4@5");
+    }
+}
+
+#[test]
+fn catch_up_below_min_isr_waits_for_no_disk_budget() {
+    for side in [(|pair| &pair.one) as fn(&Pair) -> &Rig, |pair| &pair.two] {
+        assert_eq!(log(&congested(side, "2").two).len(), 350);
+    }
+}
+
 #[test]
 fn a_replica_that_its_partition_needs_for_min_isr_is_not_paced() {
     let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70")]);
     pair.apply(&[isr(&[1])]);
     write(&mut pair.one, "a b c d e");
     pair.apply(&[set("min.insync.replicas", "2")]);
+    make_busy(&pair.two);
     pair.delays = |request| request.max_bytes < 1 << 20;
     pair.agree_on("0@5 1@5 2@5 3@5 4@5");
 }
@@ -72,6 +110,7 @@ fn a_replica_that_falls_behind_while_it_joins_the_isr_is_not_paced() {
     pair.pass(100);
     write(&mut pair.one, "b c d e");
     pair.one.apply(&[fenced(2, false)]);
+    make_busy(&pair.two);
     pair.delays = |request| request.max_bytes < 1 << 20;
     pair.pass(20);
     let sent = produce(&mut pair.one, 0);

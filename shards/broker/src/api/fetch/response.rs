@@ -20,6 +20,7 @@ use crate::messages::ids::{ListenerId, Requester};
 use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
 use crate::partitions::replication::throttle::Side;
+use crate::peers::CLIENT_ID_PREFIX;
 
 /// The record ranges of a response, each with its position among the header fields.
 struct Ranges<'a> {
@@ -30,7 +31,9 @@ struct Ranges<'a> {
 
 /// Sends the response, or starts streaming it if it has cold ranges.
 pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
+    let mut throttle_ms = cx.client.throttle_ms();
     if fetch.is_from_follower() {
+        throttle_ms = throttle_ms.max(charge_cold_reads(cx, fetch));
         let throttled =
             fetch.entries.iter().filter(|entry| entry.result.as_ref().is_some_and(|it| it.is_throttled));
         cx.partitions.replication.throttles.record(
@@ -44,7 +47,6 @@ pub fn respond(cx: &mut Cx<'_>, fetch: &mut FetchWait) -> Outcome {
     let out = &mut cx.effects.bytes;
     let mut ranges = Ranges { files: &mut cx.scratch.pieces, cold: Vec::new(), size: 0 };
     ranges.files.clear();
-    let throttle_ms = cx.client.throttle_ms();
     let written = put_body(out, &mut ranges, cx.node, cx.client.listener, throttle_ms, fetch)
         .and_then(|()| reply::end(out, from, ranges.size));
     if written.is_err() {
@@ -104,6 +106,20 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
             entry.result = None;
         }
     }
+}
+
+/// Charges a follower's backlog to the budgets of this broker's disks. Returns the throttle time, which only
+/// the catch-up fetcher observes (`replicas/pace.rs`). A Kafka follower gets none, since it would also delay
+/// the in-sync partitions of its connection.
+fn charge_cold_reads(cx: &Cx<'_>, fetch: &FetchWait) -> i32 {
+    let now = cx.now.mono;
+    let charged = fetch.entries.iter().filter_map(|entry| {
+        let plan = entry.result.as_ref()?.plan.as_ref().filter(|plan| !plan.resident)?;
+        let dir = cx.partitions.dir_of(plan.file.path().parent()?);
+        Some(cx.node.charge_background(now, dir, u64::from(entry.granted)))
+    });
+    let allowed_at = charged.max().filter(|_| cx.client.id.starts_with(CLIENT_ID_PREFIX));
+    allowed_at.map_or(0, |at| at.since(now).as_millis() as i32)
 }
 
 fn put_body(

@@ -189,7 +189,8 @@ impl Partitions {
     }
 
     /// The log dir that contains a partition directory.
-    pub(in crate::partitions) fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
+    #[must_use]
+    pub fn dir_of(&self, path: &std::path::Path) -> Option<u16> {
         self.identity
             .dirs
             .iter()

@@ -263,13 +263,14 @@ impl Cleaner {
         }
     }
 
-    /// Charges a compaction's I/O to the cleaner throttle. Returns the compaction if it may continue at once,
-    /// and otherwise keeps it until [`Timer::Clean`].
+    /// Charges a compaction's I/O to the cleaner throttle and the budget of its log dir. Returns the
+    /// compaction if it may continue at once, and otherwise keeps it until [`Timer::Clean`].
     pub(super) fn throttle(
         &mut self,
         now: Now,
         node: &mut Node,
         key: PartitionKey,
+        dir: Option<u16>,
         cleaning: Box<Cleaning>,
         moved_bytes: u64,
     ) -> Option<Box<Cleaning>> {
@@ -286,11 +287,12 @@ impl Cleaner {
         // The throttle time is rounded up. Less than a millisecond is carried over to the next step instead
         // of causing a pause.
         let wait_ms = bucket.wait_ms(now.mono);
-        if wait_ms <= 1 {
+        let allowed_at = node.charge_background(now.mono, dir, moved_bytes);
+        if wait_ms <= 1 && allowed_at <= now.mono {
             return Some(cleaning);
         }
         self.running.get_mut(&key).expect("it holds a permit").throttled = Some(cleaning);
-        node.timers.insert(now.mono.after_ms(wait_ms), Timer::Clean(key));
+        node.timers.insert(allowed_at.max(now.mono.after_ms(wait_ms)), Timer::Clean(key));
         None
     }
 

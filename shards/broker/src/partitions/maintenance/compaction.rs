@@ -153,7 +153,8 @@ impl Cleaner {
     ) {
         let moved_bytes = cleaning.take_moved();
         partitions.page_cache.pass(moved_bytes);
-        if let Some(cleaning) = partitions.cleaner.throttle(now, node, key, cleaning, moved_bytes) {
+        let dir = partitions.dir_of_log(key);
+        if let Some(cleaning) = partitions.cleaner.throttle(now, node, key, dir, cleaning, moved_bytes) {
             Self::run_cleaning(partitions, node, key, cleaning, effects);
         }
     }

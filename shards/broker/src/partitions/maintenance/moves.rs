@@ -71,6 +71,10 @@ struct Move {
     /// For DescribeLogDirs.
     size_bytes: u64,
     end: Option<Offset>,
+    /// The size of the log after the last copy step.
+    log_bytes: Option<u64>,
+    /// What may still be copied without the disks' budgets.
+    free_bytes: u64,
     has_warned: bool,
     /// The destination log dir, once it is checkpointed and reported to the controller but the log has not
     /// moved there yet.
@@ -333,11 +337,15 @@ impl Moves {
     /// Handles a completed copy step. Returns the bytes copied, and whether to pause the log's writes while
     /// the rest is copied. Writes are not paused if the log `is_busy` with slow work, since they would have
     /// to wait for that work too.
+    ///
+    /// The copy draws from the budgets of the log dir `from` and of the destination. Twice the growth of the
+    /// log is free, so that the copy catches up with any producer.
     pub(super) fn on_copied(
         &mut self,
         now: Mono,
         node: &mut Node,
         key: PartitionKey,
+        from: u16,
         parts: &[Part],
         is_busy: bool,
     ) -> (u64, bool) {
@@ -345,10 +353,18 @@ impl Moves {
         let Some((dir, replica)) = &mut one.replica else { return (0, false) };
         let (copied, is_near) = (replica.take_moved(), replica.is_near(parts));
         let must_hold = is_near && *dir == one.to && !is_busy;
+        let log_bytes: u64 = parts.iter().map(|part| u64::from(part.size)).sum();
+        let grown = one.log_bytes.replace(log_bytes).map_or(0, |before| log_bytes.saturating_sub(before));
+        let free_bytes = one.free_bytes + 2 * grown;
+        one.free_bytes = free_bytes.saturating_sub(copied);
+        let charge = |dir| node.charge_background(now, Some(dir), copied.saturating_sub(free_bytes));
+        let allowed_at = charge(from).max(charge(*dir));
         if must_hold {
             one.stage = Stage::Held;
         } else if replica.is_stuck() || (is_near && is_busy) {
             self.back_off(node, key, now.after_ms(RETRY_MS));
+        } else if allowed_at > now {
+            self.back_off(node, key, allowed_at);
         }
         (copied, must_hold)
     }
@@ -433,6 +449,8 @@ impl Move {
             requesters: Vec::new(),
             size_bytes: 0,
             end: None,
+            log_bytes: None,
+            free_bytes: 0,
             has_warned: false,
             reported: None,
             backoff_ms: 0,

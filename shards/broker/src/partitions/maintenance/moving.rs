@@ -427,9 +427,9 @@ impl Moves {
     /// up.
     fn pace_copy(partitions: &mut Partitions, now: Now, node: &mut Node, key: PartitionKey) {
         // More may have been written during the step than it has copied.
-        let Some(parts) = partitions.get(key).map(|partition| partition.log.parts()) else { return };
+        let Some((from, parts)) = partitions.get(key).map(|it| (it.dir, it.log.parts())) else { return };
         let is_busy = partitions.cleaner.is_cleaning(key) || Self::has_pending_retry(partitions, key);
-        let (copied, must_hold) = partitions.moves.on_copied(now.mono, node, key, &parts, is_busy);
+        let (copied, must_hold) = partitions.moves.on_copied(now.mono, node, key, from, &parts, is_busy);
         partitions.page_cache.pass(2 * copied);
         partitions.replication.throttles.record(now.mono, Side::Move, copied);
         if let Some(partition) = partitions.get(key).filter(|_| must_hold) {

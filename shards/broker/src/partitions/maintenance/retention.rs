@@ -31,6 +31,8 @@ const REMOVAL_RETRY_MS: i64 = 1_000;
 const MARKER_RETRY_MS: i64 = 10_000;
 /// How long a failed removal waits for its retry.
 const FAILURE_BACKOFF_MS: i64 = 5_000;
+/// What the removal of a segment or a directory is charged to the disk's budget, for bitmaps and the journal.
+const REMOVAL_BYTES: u64 = 256 << 10;
 
 pub(in crate::partitions) struct Retention {
     pending: Vec<(Mono, Removal)>,
@@ -38,8 +40,8 @@ pub(in crate::partitions) struct Retention {
     pub(super) removals: SerialJobs,
     /// What those jobs remove, and whether it has failed before.
     in_flight: Map<Token, (Removal, bool)>,
-    /// Removals that have failed, with the time of their retry.
-    failed: Vec<(Mono, Removal)>,
+    /// Removals that wait for the disk's budget or for a retry, and whether each has failed before.
+    delayed: Vec<(Mono, Removal, bool)>,
 }
 
 #[derive(Clone)]
@@ -63,6 +65,11 @@ impl Removal {
             Self::Segments(segments) => &segments.dir,
         }
     }
+
+    fn log_dir(&self, node: &Node) -> Option<u16> {
+        let mut dirs = (0..).zip(&node.identity.dirs);
+        dirs.find(|(_, dir)| self.path().parent() == Some(&dir.path)).map(|(index, _)| index)
+    }
 }
 
 /// Retention's state for one partition.
@@ -78,7 +85,7 @@ impl Default for Retention {
             pending: Vec::new(),
             removals: SerialJobs::of(JobQueue::Long),
             in_flight: Map::default(),
-            failed: Vec::new(),
+            delayed: Vec::new(),
         }
     }
 }
@@ -94,16 +101,23 @@ impl Retention {
         self.pending.extract_if(.., |(at, _)| *at <= now).map(|(_, removal)| removal).collect()
     }
 
-    fn remove(&mut self, node: &mut Node, removal: Removal, effects: &mut Effects) {
-        self.start_job(node, removal, false, effects);
+    fn remove(&mut self, now: Now, node: &mut Node, removal: Removal, effects: &mut Effects) {
+        let count = if let Removal::Segments(segments) = &removal { segments.bases.len() as u64 } else { 1 };
+        match node.charge_background(now.mono, removal.log_dir(node), count * REMOVAL_BYTES) {
+            at if at > now.mono => self.delay(node, at, removal, false),
+            _ => self.start_job(node, removal, false, effects),
+        }
+    }
+
+    fn delay(&mut self, node: &mut Node, at: Mono, removal: Removal, is_retry: bool) {
+        self.delayed.push((at, removal, is_retry));
+        node.timers.insert(at, Timer::Removal);
     }
 
     fn start_job(&mut self, node: &mut Node, removal: Removal, is_retry: bool, effects: &mut Effects) {
         let token = node.token(Issuer::Partition);
         self.in_flight.insert(token, (removal.clone(), is_retry));
-        let dirs =
-            (0..).zip(&node.identity.dirs).filter(|(_, dir)| removal.path().parent() == Some(&dir.path));
-        let dir = dirs.map(|(index, _)| index).next();
+        let dir = removal.log_dir(node);
         let remove = move |disk: &dyn Disk| {
             let result = match &removal {
                 Removal::Dir(path) | Removal::Deleted(_, path) | Removal::Marker(_, path) => {
@@ -184,16 +198,14 @@ impl Retention {
                 || vec![("dir", removal.path().display().to_string()), failure.field()],
             );
         }
-        let at = now.mono.after_ms(FAILURE_BACKOFF_MS);
-        partitions.retention.failed.push((at, removal));
-        node.timers.insert(at, Timer::Removal);
+        partitions.retention.delay(node, now.mono.after_ms(FAILURE_BACKOFF_MS), removal, true);
     }
 
     pub(super) fn remove_due(partitions: &mut Partitions, now: Now, node: &mut Node, effects: &mut Effects) {
-        for (_, removal) in
-            Vec::from_iter(partitions.retention.failed.extract_if(.., |(at, _)| *at <= now.mono))
+        for (_, removal, is_retry) in
+            Vec::from_iter(partitions.retention.delayed.extract_if(.., |(at, ..)| *at <= now.mono))
         {
-            partitions.retention.start_job(node, removal, true, effects);
+            partitions.retention.start_job(node, removal, is_retry, effects);
         }
         for removal in partitions.retention.take_due(now.mono) {
             match removal {
@@ -205,7 +217,7 @@ impl Retention {
                         "keeping an emptied -delete directory until its remote segments are deleted";
                     let fields = || vec![("dir", path.display().to_string())];
                     node.log_limiter.log(now.mono, effects, Level::Info, message, fields);
-                    partitions.retention.remove(node, Removal::Contents(path.clone()), effects);
+                    partitions.retention.remove(now, node, Removal::Contents(path.clone()), effects);
                     partitions.retention.remove_later(
                         now,
                         node,
@@ -216,7 +228,7 @@ impl Retention {
                 Removal::Marker(key, _) if Self::awaits_remote_deletion(partitions, node, key) => {
                     partitions.retention.remove_later(now, node, MARKER_RETRY_MS, removal);
                 }
-                _ => partitions.retention.remove(node, removal, effects),
+                _ => partitions.retention.remove(now, node, removal, effects),
             }
         }
     }

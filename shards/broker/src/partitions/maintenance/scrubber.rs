@@ -289,6 +289,7 @@ impl Partitions {
             node.log_limiter.log(now.mono, effects, Level::Warn, message, fields);
         }
         let next_at = node.identity.shared.scrub.charge(now.mono, read_bytes.max(JOB_BYTES_MIN));
+        let next_at = next_at.max(node.charge_background(now.mono, self.dir_of_log(key), read_bytes));
         if hole.is_some() {
             Scrubber::save(self, node, key, hole, effects);
             self.maybe_resign_for_holes(now, node, key, effects);

@@ -1,0 +1,122 @@
+//! The budget for a disk's background work: what lowers it, and what waits for it.
+
+use broker::machine::Machine;
+use broker::messages::trace::{Delay, Span};
+use broker::node::disk_budget::{DiskBudget, RATE_INITIAL};
+use metadata::records::Record;
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use sim::rig::records::uuid;
+
+use crate::compaction::{compacted, offsets, put};
+use crate::disk_faults::with_topic;
+use crate::maintenance::{code, produce};
+use crate::remote_reads::set;
+
+fn budget(rig: &Rig) -> &DiskBudget {
+    &rig.running().identity.dirs[0].budget
+}
+
+/// Advances time until `is_done`, and returns the milliseconds. If `is_congested`, producers write meanwhile
+/// and other work keeps the budget used up, so that each step waits for a second.
+pub fn time_until(rig: &mut Rig, is_congested: bool, mut is_done: impl FnMut(&mut Rig) -> bool) -> u64 {
+    for ms in (0..15_000).step_by(100) {
+        if is_done(rig) {
+            return ms;
+        }
+        if is_congested {
+            budget(rig).on_appended(rig.now().mono, 1);
+            budget(rig).charge(rig.now().mono, 1 << 40);
+        }
+        rig.pass(100);
+    }
+    panic!("the work has starved");
+}
+
+#[test]
+fn a_slow_sync_halves_the_budget_of_all_log_dirs_of_the_device() {
+    let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::with(&[]) });
+    rig.topic("t", 1, 1);
+    set(&mut rig, &[("flush.messages", "1")]);
+    assert!(!budget(&rig).is_busy(rig.now().mono));
+    rig.produce_sized("t", 0, 1);
+    rig.hold().syncs = true;
+    let sent = produce(&mut rig, 1, 1_000);
+    rig.pass(300);
+    assert_eq!(code(&mut rig, sent), None);
+    rig.release();
+    assert_eq!(code(&mut rig, sent), Some(0));
+    assert!(budget(&rig).is_busy(rig.now().mono));
+    for dir in &rig.running().identity.dirs {
+        assert_eq!(dir.budget.rate() / 1_000_000, RATE_INITIAL / 2 / 1_000_000);
+    }
+}
+
+#[test]
+fn a_pause_of_the_host_during_a_sync_does_not_lower_the_budget() {
+    let mut rig = with_topic(&[]);
+    set(&mut rig, &[("flush.messages", "1")]);
+    rig.produce_sized("t", 0, 1);
+    rig.hold().syncs = true;
+    let (sent, from) = (produce(&mut rig, 1, 1_000), rig.now().mono);
+    rig.pass(300);
+    for shard in (0..rig.running().shards()).filter_map(|core| rig.running().shard(core)) {
+        shard.on_delay(Span::new(from, rig.now().mono), Delay::Host);
+    }
+    assert_eq!(code(&mut rig, sent), None);
+    rig.release();
+    assert_eq!((code(&mut rig, sent), budget(&rig).rate()), (Some(0), RATE_INITIAL));
+}
+
+#[test]
+fn an_append_that_blocks_its_shard_lowers_the_budget() {
+    let mut rig = with_topic(&[]);
+    let from = rig.now().mono;
+    rig.pass(300);
+    let (shard, dir) = (rig.running().shard(0).expect("it runs"), &rig.running().identity.dirs[0].path);
+    shard.on_delay(Span::new(from, rig.now().mono), Delay::Blocked(dir));
+    assert!(budget(&rig).rate() <= RATE_INITIAL / 2);
+}
+
+#[test]
+fn compaction_waits_for_the_budget_and_completes() {
+    let [idle, congested] = [false, true].map(|is_congested| {
+        let mut rig = compacted(&[]);
+        (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
+        rig.pass(14_000);
+        time_until(&mut rig, is_congested, |rig| offsets(rig) == [2, 3])
+    });
+    assert!(congested >= idle + 900, "{idle} and {congested} ms");
+}
+
+#[test]
+fn scrubbing_waits_for_the_budget_and_completes() {
+    let [idle, congested] = [false, true].map(|is_congested| {
+        let mut rig = with_topic(&[("corelog.scrub.interval.ms", "1000")]);
+        set(&mut rig, &[("internal.segment.bytes", "400")]);
+        (0..9).for_each(|_| rig.produce_sized("t", 0, 32));
+        time_until(&mut rig, is_congested, |rig| {
+            let shards = (0..rig.running().shards()).filter_map(|core| rig.running().shard(core));
+            shards.map(|shard| shard.partitions().scrub_counts().passes).sum::<u64>() > 0
+        })
+    });
+    assert!(congested >= idle + 1_800, "{idle} and {congested} ms");
+}
+
+#[test]
+fn deletion_waits_for_the_budget_at_most_a_second_and_not_on_a_full_disk() {
+    let run = |is_congested, is_full| {
+        let mut rig = with_topic(&[("log.segment.delete.delay.ms", "500")]);
+        if is_full {
+            rig.fill();
+            let sent = produce(&mut rig, 1, 1_000);
+            assert_eq!(code(&mut rig, sent), Some(56));
+            rig.heal();
+        }
+        rig.apply(&[Record::RemoveTopic { id: uuid(1) }]);
+        time_until(&mut rig, is_congested, |rig| !rig.names("").iter().any(|name| name.starts_with("t-0")))
+    };
+    let idle = run(false, false);
+    assert!((idle + 800..=idle + 1_000).contains(&run(true, false)));
+    assert_eq!(run(true, true), idle);
+}
