@@ -202,7 +202,9 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
     reject_tiered(&*disk, &parts.config)?;
-    setup.remote_store = remote_store::start(&parts.config, &setup).map_err(AssembleError::RemoteStore)?;
+    let for_store = Arc::new(std::sync::OnceLock::new());
+    setup.remote_store = remote_store::start(&parts.config, &setup, Arc::clone(&for_store))
+        .map_err(AssembleError::RemoteStore)?;
     let store_metrics = setup.remote_store.as_ref().map(|store| store.metrics());
     let origin = Origin {
         config: parts.config,
@@ -225,7 +227,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
         activity: Arc::clone(&dir.activity),
     });
     setup.log_dirs = log_dirs.collect();
-    let identity = Arc::new(identity);
+    let identity = Arc::clone(for_store.get_or_init(|| Arc::new(identity)));
     let (for_machines, validator) = (Arc::clone(&identity), Arc::clone(&tls));
     let machine = move |context: CoreContext| {
         let rng = Rng::new(context.seed);

@@ -1,23 +1,36 @@
 //! Starts the remote store of tiered storage at a low priority, so that it yields to the shards.
 
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use broker::messages::ids::CoreId;
 use broker::messages::log::LogLine;
+use broker::node::Identity;
 use metadata::config::static_config::StaticConfig;
 use objects::{Config, Host, Store};
 
 use crate::setup::Setup;
-use crate::sys;
+use crate::{clock, sys};
 
-/// `None` if tiered storage is off.
-pub fn start(config: &StaticConfig, setup: &Setup) -> Result<Option<Arc<Store>>, String> {
+/// `None` if tiered storage is off. Copies draw from the budgets of the log dirs of `identity`, which is set
+/// before the first.
+pub fn start(
+    config: &StaticConfig,
+    setup: &Setup,
+    identity: Arc<OnceLock<Arc<Identity>>>,
+) -> Result<Option<Arc<Store>>, String> {
     let Some(config) = Config::read(config)? else { return Ok(None) };
     // The store's threads may run on all of the node's CPUs, as long jobs do. Pinned shards leave only one
     // core free, which is too little for TLS, zstd and CRCs.
     let (notify, cpus) = (Arc::clone(&setup.notify), [&setup.others[..], &setup.pinned].concat());
     let host = Host {
         disk: Arc::clone(&setup.disk),
+        charge_read: Arc::new(move |segment: &Path, bytes| {
+            let (now, root) = (clock::mono(), segment.parent().and_then(Path::parent));
+            let dir = identity.get().and_then(|it| it.dirs.iter().find(|dir| root == Some(&dir.path)));
+            dir.map_or(Duration::ZERO, |dir| dir.budget.charge(now, bytes).since(now))
+        }),
         log: Arc::new(move |level, message, fields| {
             notify(CoreId(0), LogLine::new(level, message, fields).into());
         }),

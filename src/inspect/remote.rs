@@ -49,6 +49,7 @@ fn report(options: &RemoteOptions) -> Result<(String, u8), String> {
     let config = config.ok_or_else(|| format!("{} is not of a broker with tiered storage", options.file))?;
     let host = Host {
         disk: Arc::new(StdDisk),
+        charge_read: Arc::new(|_, _| std::time::Duration::ZERO),
         log: Arc::new(|_, _, _| {}),
         memory_bytes: 0,
         cpus_count: 1,

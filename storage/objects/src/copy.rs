@@ -39,9 +39,13 @@ const PARTS_IN_FLIGHT_MAX: usize = 8;
 const QUOTA_RECHECK: Duration = Duration::from_millis(200);
 const CODEC_MASK: i16 = 7;
 
+/// Counts bytes that a copy is about to read from a local file, and returns how long it waits before that.
+pub type ChargeRead = Arc<dyn Fn(&std::path::Path, u64) -> Duration + Send + Sync>;
+
 pub struct Copier {
     pub loader: Arc<Loader>,
     pub disk: Arc<dyn Disk>,
+    pub charge_read: ChargeRead,
     pub part_size: usize,
     pub parts: Allowance,
     /// Kafka's copy quota, which counts the bytes of the local log.
@@ -305,7 +309,7 @@ impl LogParts<'_> {
     }
 
     async fn next_piece(&mut self) -> Outcome<Bytes> {
-        let Copier { quota, upload_quota, metrics, disk, .. } = self.copier;
+        let Copier { quota, upload_quota, metrics, disk, charge_read, .. } = self.copier;
         let throttle = async {
             while let Some(delay) = quota.delay().max(upload_quota.delay()) {
                 let delay = delay.min(QUOTA_RECHECK);
@@ -317,6 +321,10 @@ impl LogParts<'_> {
         let (position, len, chunk_size) =
             (self.position, self.piece_len() as usize, self.chunk_size as usize);
         quota.count(len);
+        let delay = charge_read(self.copy.log.path(), len as u64);
+        if !delay.is_zero() {
+            self.cancel.or(tokio::time::sleep(delay)).await?;
+        }
         let (disk, log, transform) = (Arc::clone(disk), self.copy.log.clone(), Arc::clone(&self.transform));
         let (piece, ends) = blocking(move || {
             let plain = read(&*disk, &log, position.into(), len)?;

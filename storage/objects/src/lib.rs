@@ -33,6 +33,7 @@ mod transform;
 
 pub use audit::{Audit, Expected};
 pub use config::{AIVEN_CLASS, Config, LOCAL_CLASS, Limits};
+pub use copy::ChargeRead;
 pub use monitor::{Log, Metrics, Operation, OperationMetrics};
 pub use store::{Host, Store};
 

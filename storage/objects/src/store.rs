@@ -27,7 +27,7 @@ use crate::backend::{Backend, Target};
 use crate::buffer::Buffer;
 use crate::cache::Cache;
 use crate::config::{Config, Limits, PART_SIZE_MIN, Place};
-use crate::copy::{Cancel, Copier};
+use crate::copy::{Cancel, ChargeRead, Copier};
 use crate::failure::{Failure, Outcome};
 use crate::load::Loader;
 use crate::lock;
@@ -53,6 +53,7 @@ const CORRUPT_RELOAD_AGE: Duration = Duration::from_secs(10);
 pub struct Host {
     /// Opens the local files of copies.
     pub disk: Arc<dyn Disk>,
+    pub charge_read: ChargeRead,
     pub log: Log,
     pub memory_bytes: u64,
     pub cpus_count: usize,
@@ -233,6 +234,7 @@ impl Shared {
             copier: Copier {
                 loader: Arc::clone(&loader),
                 disk: host.disk,
+                charge_read: host.charge_read,
                 // Two upload parts must fit into the share of the cache that copies may use. The part size
                 // does not affect the stored objects.
                 part_size: place.part_size.min(capacity / 8).max(PART_SIZE_MIN),

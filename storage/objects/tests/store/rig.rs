@@ -136,6 +136,8 @@ pub fn config(settings: &str) -> Result<Config, String> {
 
 pub struct Rig {
     pub store: Store,
+    /// The bytes that copies have charged to the local disk.
+    pub charged_bytes: Arc<Mutex<u64>>,
     log: Arc<Mutex<String>>,
 }
 
@@ -148,8 +150,14 @@ impl Rig {
     pub fn start(settings: &str) -> Result<Self, String> {
         let log = Arc::new(Mutex::new(String::new()));
         let lines = Arc::clone(&log);
+        let charged_bytes = Arc::new(Mutex::new(0));
+        let charged = Arc::clone(&charged_bytes);
         let host = Host {
             disk: Arc::new(StdDisk),
+            charge_read: Arc::new(move |_, bytes| {
+                *charged.lock().unwrap() += bytes;
+                std::time::Duration::ZERO
+            }),
             log: Arc::new(move |_, message, fields| {
                 *lines.lock().unwrap() += &format!("{message} {fields:?}\n")
             }),
@@ -157,7 +165,7 @@ impl Rig {
             cpus_count: 4,
             on_thread_start: Arc::new(|| {}),
         };
-        Ok(Self { store: Store::start(config(settings)?, host)?, log })
+        Ok(Self { store: Store::start(config(settings)?, host)?, charged_bytes, log })
     }
 
     pub fn log(&self) -> String {

@@ -103,6 +103,14 @@ fn throttled_segment_copy_is_cancelled_by_deletion_and_resumed_by_a_higher_quota
 }
 
 #[test]
+fn copy_charges_each_byte_of_its_log_to_the_local_disk() {
+    let (folder, segment) = (Scratch::new(), Segment::new(0, 3 << 19, 20_000));
+    let rig = Rig::new(&local(&folder));
+    rig.copy(&segment);
+    assert_eq!(*rig.charged_bytes.lock().unwrap(), segment.log.len() as u64);
+}
+
+#[test]
 fn deletion_waits_for_the_upload_in_flight() {
     let (mock, segment) = (Mock::start(), Segment::new(0, 1000, 100));
     let rig = Rig::new(&s3(mock.port));
