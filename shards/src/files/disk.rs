@@ -19,7 +19,7 @@ use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
-use crate::files::{background, uncached};
+use crate::files::{background, pacing, uncached};
 use crate::reserve::Reserve;
 use crate::sys;
 
@@ -142,7 +142,14 @@ impl File for RealFile {
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         let _in_flight = self.begin(Operation::Write);
-        self.file().write_all_at(bytes, position)
+        self.file().write_all_at(bytes, position)?;
+        // Otherwise a compacted or moved segment would reach the disk in one burst at its sync, whatever the
+        // budget at which it was written.
+        let chunks = pacing::completed_chunks(position..position + bytes.len() as u64);
+        if !chunks.is_empty() {
+            sys::file::start_write_back(self.file().as_raw_fd(), chunks);
+        }
+        Ok(())
     }
 
     fn write_vectored_at(&self, bytes: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
