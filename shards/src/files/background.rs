@@ -18,6 +18,8 @@ use crate::sys;
 use crate::workers::{Tasks, Workers};
 
 const QUEUE_COUNT_MAX: usize = 256;
+/// A slow disk fills the queue with write-backs, which must not leave a core to close files on that disk.
+const QUEUE_COUNT_MAX_FOR_CLOSE: usize = 2 * QUEUE_COUNT_MAX;
 
 pub(super) enum Task {
     WriteBack(FileRef, Range<u64>),
@@ -65,7 +67,9 @@ impl Background {
 
     fn offer(&self, device: u64, task: Task) {
         let (_, queue) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
-        queue.put_or_drop(task, QUEUE_COUNT_MAX);
+        let count_max =
+            if matches!(task, Task::Close(_)) { QUEUE_COUNT_MAX_FOR_CLOSE } else { QUEUE_COUNT_MAX };
+        queue.put_or_drop(task, count_max);
     }
 }
 
@@ -111,12 +115,13 @@ mod tests {
             drop(open());
             of_core.close_for_this_thread();
             let file = storage::FileHandle::opened("/dev/null".into(), open());
-            (1..QUEUE_COUNT_MAX).for_each(|_| of_core.write_back(&file, 0..1));
+            (0..2 * QUEUE_COUNT_MAX).for_each(|_| of_core.write_back(&file, 0..1));
+            (QUEUE_COUNT_MAX + 1..QUEUE_COUNT_MAX_FOR_CLOSE).for_each(|_| drop(open()));
             [open(), open()].map(|file| file.raw_fd().unwrap())
         });
         let [first, _] = core.join().unwrap();
         let tasks = background.take_tasks();
-        assert_eq!(tasks.len(), QUEUE_COUNT_MAX);
+        assert_eq!(tasks.len(), QUEUE_COUNT_MAX_FOR_CLOSE);
         assert!(
             matches!(tasks.front(), Some(Task::WriteBack(..))),
             "other threads close their files themselves"
