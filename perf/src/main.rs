@@ -50,6 +50,7 @@ fn main() -> ExitCode {
             "replicated" => replicated(&options),
             "failover" => failover(&options),
             "trouble" => trouble(&options),
+            "background" => background(&options),
             "balance" => balance(&options),
             "planning" => planning(&options),
             "controllers" => controllers(&options),
@@ -539,6 +540,20 @@ fn failover(options: &Options<'_>) -> io::Result<()> {
         freezes: options.number("--freezes")?.unwrap_or(4),
     };
     options.conclude(&run.setup, failover::compare(&run))
+}
+
+fn background(options: &Options<'_>) -> io::Result<()> {
+    let run = trouble::background::Run {
+        setup: options.setup()?,
+        rows: options.rows(&trouble::background::ROWS, trouble::background::Row::name)?,
+        rounds: options.positive("--rounds", 3)?,
+        quiet_seconds: options.positive("--seconds", 5.0)?,
+        mib: options.positive("--mib", 1024)?,
+        mb_per_second: options.positive("--disk-mb", 125)?,
+        is_synced: !options.has("--no-sync"),
+        before: options.path("--baseline")?,
+    };
+    options.conclude(&run.setup, trouble::background::measure(&run))
 }
 
 fn balance(options: &Options<'_>) -> io::Result<()> {

@@ -15,7 +15,7 @@ use client::Connection;
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::compress::{Codec, Compression};
 use protocol::records::BatchBuilder;
-use protocol::{Offset, Rng, Timestamp};
+use protocol::{Offset, Rng, Timestamp, Uuid};
 use serde_json::json;
 
 use crate::clock::{self, SECOND};
@@ -208,7 +208,7 @@ pub(crate) fn fill_and_compact(
 }
 
 /// A single-partition topic that is not compacted until `enable_compaction`.
-struct Log {
+pub(crate) struct Log {
     name: String,
     input: Input,
     /// The log directory.
@@ -216,6 +216,10 @@ struct Log {
 }
 
 impl Log {
+    pub(crate) fn of(name: &str, input: Input, data: &Path) -> Self {
+        Self { name: name.to_owned(), input, data: data.to_owned() }
+    }
+
     fn fill(
         connection: &mut Connection,
         data: &Path,
@@ -227,8 +231,21 @@ impl Log {
         let configs = [("segment.bytes", segment_size.as_str()), ("retention.ms", "-1")];
         let id = connection.create_topic(name, 1, 1, &configs).map_err(io::Error::other)?;
         wait_for_end(connection, &Topic { name: name.to_owned(), id, partitions: 1 }, 0)?;
+        let log = Self::of(name, input, data);
+        log.append(connection, id, size, VERSION_COUNT).map(|()| log)
+    }
+
+    /// Writes `size` bytes, with `version_count` records for each possible key on average.
+    pub(crate) fn append(
+        &self,
+        connection: &mut Connection,
+        id: Uuid,
+        size: usize,
+        version_count: u64,
+    ) -> io::Result<()> {
+        let input = self.input;
         let record_size = input.value_size + 20;
-        let key_count = (size / record_size) as u64 / VERSION_COUNT;
+        let key_count = (size / record_size) as u64 / version_count;
         let mut rng = Rng::new(1);
         let text = template::text(&mut rng, 64 << 10);
         for _ in 0..size / BATCH_SIZE {
@@ -256,11 +273,11 @@ impl Log {
         while connection.pending() > 0 {
             receive_response(connection)?;
         }
-        Ok(Self { name: name.to_owned(), input, data: data.to_owned() })
+        Ok(())
     }
 
     /// Sets `cleanup.policy=compact`.
-    fn enable_compaction(&self, connection: &mut Connection) -> io::Result<()> {
+    pub(crate) fn enable_compaction(&self, connection: &mut Connection) -> io::Result<()> {
         workload::set_config(connection, (workload::TOPIC, &self.name), "cleanup.policy", "compact")
     }
 
@@ -280,7 +297,7 @@ impl Log {
     }
 
     /// Waits until the cleaner checkpoint reaches the active segment.
-    fn wait(&self) -> io::Result<()> {
+    pub(crate) fn wait(&self) -> io::Result<()> {
         let deadline = clock::now() + TIMEOUT;
         let active = self.segments()?.last_key_value().map_or(0, |(base, _)| *base);
         let entry = format!("{} 0 ", self.name);

@@ -227,6 +227,15 @@ impl Reader {
 
 /// Runs the load. Calls `on_window(false)` when the measurement begins and `on_window(true)` when it ends.
 pub fn run_with_window(load: &MixedLoad, on_window: &mut dyn FnMut(bool)) -> io::Result<Measurement> {
+    run_until(load, on_window, &|| false)
+}
+
+/// Like [`run_with_window`], but ends early once `is_done`.
+pub fn run_until(
+    load: &MixedLoad,
+    on_window: &mut dyn FnMut(bool),
+    is_done: &dyn Fn() -> bool,
+) -> io::Result<Measurement> {
     let epoll = Epoll::new()?;
     let (topic, batch) = &load.small;
     let mut small = (0..topic.partitions)
@@ -276,7 +285,7 @@ pub fn run_with_window(load: &MixedLoad, on_window: &mut dyn FnMut(bool)) -> io:
             on_window(false);
             is_counting = true;
         }
-        if now >= end || is_at_log_end {
+        if now >= end || is_at_log_end || is_done() {
             break;
         }
         let mut at = begin + (due as f64 * SECOND as f64 / load.rate) as u64;

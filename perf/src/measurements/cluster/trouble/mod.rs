@@ -3,6 +3,7 @@
 //! Each of Corelog's rounds has a new cluster, so that no probation carries over. One warmed Kafka serves all
 //! of its rounds. The results are saved after every event, and an event that fails keeps its earlier figures.
 
+pub mod background;
 pub mod balance;
 mod causes;
 mod faults;

@@ -117,7 +117,7 @@ impl Placed {
         is_done
     }
 
-    fn create(cluster: &Cluster, replicas: Vec<Vec<i32>>, config: (&str, &str)) -> io::Result<Self> {
+    pub fn create(cluster: &Cluster, replicas: Vec<Vec<i32>>, config: (&str, &str)) -> io::Result<Self> {
         cluster.wait_for_brokers()?;
         let name = format!("trouble-{}", clock::now());
         let assignments = (0..)
