@@ -43,8 +43,13 @@ impl Wait {
                 (fetch.stage == Stage::Waiting).then_some(Awaited::Requested)
             }
             Self::Gather(gather) => of_api(gather.head.key),
-            Self::Share(share) if share.head.key == ApiKey::ShareFetch => Some(Awaited::Requested),
-            Self::Share(_) => Some(Awaited::ShareCoordinator),
+            Self::Share(share) => match share.records_deadline() {
+                Some(at) => {
+                    deadline = at;
+                    Some(Awaited::Requested)
+                }
+                None => Some(Awaited::ShareCoordinator),
+            },
             Self::Groups(_) | Self::ShareOffsets(_) => Some(Awaited::GroupCoordinator),
             Self::Stream(stream) => stream.awaits_client().then_some(Awaited::Client),
             Self::Forward(_) | Self::ProducerId(_) => Some(Awaited::Controller),

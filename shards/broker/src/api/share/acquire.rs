@@ -34,7 +34,7 @@ const ROWS_END: u32 = 1 << 31;
 pub struct Acquisition {
     demand: Demand,
     generation: u64,
-    deadline: Mono,
+    pub deadline: Mono,
     /// In the order of the visits.
     shards: Vec<Owner>,
     /// Set if the owners' watches apply: the fetch has all partitions of the session, on several shards.

@@ -16,7 +16,7 @@ use protocol::client::share_acknowledge::ShareAcknowledgeRequest;
 use protocol::client::share_fetch::ShareFetchRequest;
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::wire::Reader;
-use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Mono, Offset, PartitionIndex, Uuid};
 
 use super::waiting::Wait;
 use super::{Cx, Outcome};
@@ -203,6 +203,12 @@ impl ShareWait {
             send(cx.node, SESSIONS_SHARD, ShareMessage::CloseSession { group, member });
         }
         response::respond(cx, self.rows, self.lock_duration_ms)
+    }
+
+    /// Until when the client wants to wait for records; `None` if only acknowledgements are left.
+    #[must_use]
+    pub fn records_deadline(&self) -> Option<Mono> {
+        self.acquisition.as_ref().map(|acquisition| acquisition.deadline)
     }
 
     /// Stops waiting for records, because the client has disconnected or shut down its sending side.

@@ -1,6 +1,7 @@
 //! Share sessions, and requests that are rejected before they reach a share-partition.
 
 use broker::messages::ids::PartitionKey;
+use broker::report::{Cause, Report, ReportRequest};
 use protocol::client::share_fetch::ForgottenTopic;
 use protocol::enums::{AclOperation, ResourceType};
 use sim::rig::records::{broker, partition_in};
@@ -168,6 +169,32 @@ fn a_member_over_its_quota_gets_its_records_and_is_throttled() {
     let sent = Member::new(&mut rig, "a").send(&mut rig, &[]);
     let response = response(&mut rig, sent);
     assert_eq!((show(&response), response.throttle_time_ms > 0), ("0-19".to_owned(), true));
+}
+
+#[test]
+fn share_fetch_is_slow_when_it_waits_for_its_acknowledgements_but_not_for_records() {
+    let causes = |rig: &Rig| -> Vec<Cause> {
+        let rows = |core| match rig.running().look(core, &ReportRequest::SlowRequests(0)) {
+            Some(Report::SlowRequests(rows)) => rows,
+            _ => panic!("another report"),
+        };
+        (0..2).flat_map(rows).map(|request| request.cause.clone()).collect()
+    };
+    let mut rig = started(&[]);
+    let mut member = Member::new(&mut rig, "a").with(|it| it.max_wait_ms = 500);
+    let sent = member.send(&mut rig, &[]);
+    rig.pass(600);
+    assert_eq!((poll(&mut rig, sent).as_deref(), causes(&rig)), (Some(""), vec![]));
+
+    produce(&mut rig, 0, 1);
+    assert_eq!(member.fetch(&mut rig), "0-0");
+    produce(&mut rig, 0, 1);
+    rig.hold().appends = true;
+    let sent = member.send(&mut rig, &[(0, 0, &[ACCEPT])]);
+    rig.pass(300);
+    rig.release();
+    assert_eq!(wait(&mut rig, sent), "1-1");
+    assert_eq!(causes(&rig), [Cause::Coordinator("share")]);
 }
 
 #[test]
