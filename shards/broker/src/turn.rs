@@ -32,6 +32,8 @@ pub struct Turn<'a> {
 /// connection in a row, and those of other APIs than Produce and Fetch.
 const TIMED_FRAME_SIZE_MIN: usize = 16 << 10;
 const TIMED_FRAMES_COUNT: u32 = 8;
+/// This many small events in a row are a lap of their own, so that the next worker is not blamed for them.
+const ROUTINE_EVENTS_COUNT_MIN: u32 = 2 * TIMED_FRAMES_COUNT;
 
 /// The time of a pass, by who it was spent on.
 struct Laps {
@@ -65,14 +67,23 @@ pub fn run_pass<M: Machine>(
     let routine = (Worker::Task(Task::Requests), 0);
     let mut laps =
         Laps { lap_from: now.mono, run: (ConnId(0), 0), current: routine, longest: routine, total_ns: 0 };
+    let mut small_count = 0;
     for event in events.drain(..) {
         let worker = laps.worker_of(&event);
+        if worker.is_none() {
+            small_count += 1;
+        } else if std::mem::take(&mut small_count) >= ROUTINE_EVENTS_COUNT_MIN {
+            laps.end(routine.0, clock());
+        }
         machine.handle(now, event, effects);
         if let Some(worker) = worker {
             laps.end(worker, clock());
         }
     }
     if machine.deadline() <= now.mono {
+        if small_count >= ROUTINE_EVENTS_COUNT_MIN {
+            laps.end(routine.0, clock());
+        }
         machine.tick(now, effects);
         laps.end(Worker::Task(Task::Timers), clock());
     }
@@ -83,7 +94,7 @@ pub fn run_pass<M: Machine>(
 }
 
 impl Laps {
-    /// `None` for an event that is too small to be timed. Its time goes to the next lap.
+    /// `None` for an event that is too small to be timed by itself.
     #[inline]
     fn worker_of(&mut self, event: &Event) -> Option<Worker> {
         let task = match event {

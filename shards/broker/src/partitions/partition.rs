@@ -73,13 +73,6 @@ struct Produce {
     written_at: Mono,
 }
 
-impl Produce {
-    /// The error response for a batch that this leader can no longer acknowledge.
-    fn fail(&self, code: ErrorCode) -> ShardResponse {
-        if self.is_marker { ShardResponse::WriteMarker(code) } else { error_response(code, None) }
-    }
-}
-
 /// Batches that are contiguous in a file and share one write.
 struct Queued {
     file: FileRef,

@@ -1,20 +1,23 @@
 //! The times of requests and the causes of slow ones, on a leader with two followers and two shards.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use broker::messages::client::ANONYMOUS;
+use broker::messages::trace::Worker;
 use broker::node::loggers;
-use broker::report::{Report, ReportRequest, SlowRequest, Stage};
-use broker::{CoreId, Event};
+use broker::report::{Report, ReportRequest, SlowRequest, Stage, Task};
+use broker::{ConnId, CoreId, Effects, Event, Machine, turn};
 use metadata::access::QuotaEntity;
 use metadata::records::{Record, Resource};
+use metadata::topics::PartitionChange;
 use protocol::client::fetch::{FetchRequest, ReplicaState};
 use protocol::client::metadata::MetadataRequest;
-use protocol::{ApiKey, BrokerId, Mono, Offset};
+use protocol::{ApiKey, BrokerId, Mono, Now, Offset, PartitionIndex, Timestamp};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
-use sim::rig::records::config;
+use sim::rig::records::{config, uuid};
 
 use crate::script::{broker_of, code, fetch, isr, produce, row, write};
 
@@ -78,6 +81,55 @@ fn follower_that_leaves_the_isr_is_named_for_the_wait_before_that() {
     rig.pass(500);
     rig.apply(&[isr(&[1, 2])]);
     assert_eq!(described(&rig), ["Produce [0, 0, 500, 0, 0, 0] broker 3"]);
+}
+
+#[test]
+fn wait_for_followers_is_remote_time_also_if_a_leader_change_ends_it() {
+    let mut rig = leader();
+    let sent = produce(&mut rig, 0);
+    rig.pass(500);
+    let change =
+        PartitionChange { leader: Some(BrokerId(2)), ..PartitionChange::of(uuid(1), PartitionIndex(0)) };
+    rig.apply(&[Record::PartitionChange(Box::new(change))]);
+    assert_eq!(code(&mut rig, sent), Some(6));
+    assert_eq!(described(&rig), ["Produce [0, 0, 500, 0, 0, 0] unknown"]);
+}
+
+/// Takes a millisecond for each event, and has a timer that is always due.
+struct Plodding<'a>(&'a Cell<Mono>);
+
+impl Machine for Plodding<'_> {
+    fn handle(&mut self, _: Now, _: Event, _: &mut Effects) {
+        self.0.set(self.0.get().after_ms(1));
+    }
+
+    fn tick(&mut self, _: Now, _: &mut Effects) {}
+
+    fn finish(&mut self, _: Now, _: &mut Effects) {}
+
+    fn deadline(&self) -> Mono {
+        Mono(0)
+    }
+}
+
+#[test]
+fn small_requests_of_many_clients_are_not_blamed_on_the_next_client_or_timer() {
+    let frame = |conn, key: ApiKey| Event::Frame {
+        conn: ConnId(conn),
+        frame: key.code().to_be_bytes().as_slice().into(),
+    };
+    let busiest = |mut events: Vec<Event>| {
+        let (clock, now) = (Cell::new(Mono(0)), Now { mono: Mono(0), wall: Timestamp(0) });
+        turn::run_pass(&mut Plodding(&clock), now, &mut events, &mut Effects::default(), || clock.get()).1
+    };
+    let many = || (1..=100).map(|conn| frame(conn, ApiKey::Produce));
+    assert_eq!(busiest(many().collect()), Worker::Task(Task::Requests));
+    assert_eq!(
+        busiest(many().chain([frame(200, ApiKey::Heartbeat)]).collect()),
+        Worker::Task(Task::Requests)
+    );
+    let loud = (0..160).map(|_| frame(200, ApiKey::Produce));
+    assert_eq!(busiest(many().chain(loud).collect()), Worker::Connection(ConnId(200)));
 }
 
 #[test]

@@ -1,12 +1,24 @@
 //! Tells a Produce's wait for the local disk from its wait for replicas, and finds the replica that it waited
 //! for last.
 
-use protocol::{BrokerId, Mono};
+use protocol::{BrokerId, ErrorCode, Mono};
 
-use super::{Partition, Produce};
+use super::{Partition, Produce, error_response};
 use crate::messages::ids::Requester;
 use crate::messages::partition::ShardResponse;
 use crate::messages::trace::Progress;
+
+impl Produce {
+    /// The error response for a batch that this leader can no longer acknowledge.
+    pub(super) fn fail(&self, code: ErrorCode) -> ShardResponse {
+        let mut response =
+            if self.is_marker { ShardResponse::WriteMarker(code) } else { error_response(code, None) };
+        if let ShardResponse::Produce { progress, .. } = &mut response {
+            progress.written_at = self.written_at;
+        }
+        response
+    }
+}
 
 impl Partition {
     /// A write or a sync has ended. The batches that it covers wait only for replicas from now on.
