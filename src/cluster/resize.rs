@@ -7,6 +7,7 @@
 
 use super::local::{FILE, PORTS_PER_NODE, START_REQUEST, check_port, escaped, load, node_folder};
 use super::secure::write_private;
+use crate::admin::console_view::PEERS;
 use crate::admin::listener::ADMIN;
 use crate::cli::FormatArgs;
 use crate::format::Plan;
@@ -43,6 +44,8 @@ pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
     let untouched = |why: String| format!("{why}; nothing was touched");
     let kept_count = found.len().min(count.into());
     nodes[kept_count..].iter().try_for_each(|node| check_removable(node, &nodes)).map_err(untouched)?;
+    let removed: Vec<i32> = nodes[kept_count..].iter().map(|node| node.config.node.id).collect();
+    found[..kept_count].iter().try_for_each(|folder| remove_peers(folder, &removed, &scratch))?;
     for folder in found[kept_count..].iter().rev() {
         rename(folder, &scratch)?;
         delete(&scratch)?;
@@ -57,6 +60,26 @@ pub fn resize(dir: &Path, found: &[PathBuf], count: u16) -> Result<(), String> {
         created.inspect_err(|_| drop(delete(&scratch)))?;
     }
     Ok(())
+}
+
+/// Removes nodes from the peers of a node's console, which would otherwise warn for ever that they do not
+/// respond. A file that is not UTF-8, or a list on several lines, is the user's and stays as it is.
+fn remove_peers(folder: &Path, ids: &[i32], scratch: &Path) -> Result<(), String> {
+    let (file, key) = (folder.join(FILE), format!("{PEERS}="));
+    let text = std::fs::read_to_string(&file).unwrap_or_default();
+    let is_kept = |peer: &&str| !ids.iter().any(|id| peer.trim_start().starts_with(&format!("{id}@")));
+    let edited = |line: &str| match line.strip_prefix(&key).filter(|list| !list.contains('\\')) {
+        Some(list) => format!("{key}{}", list.split(',').filter(is_kept).collect::<Vec<_>>().join(",")),
+        None => line.to_owned(),
+    };
+    let new_text = text.split('\n').map(edited).collect::<Vec<_>>().join("\n");
+    if new_text == text {
+        return Ok(());
+    }
+    std::fs::create_dir(scratch).map_err(|error| format!("{}: {error}", scratch.display()))?;
+    write_private(&scratch.join(FILE), new_text.as_bytes())?;
+    rename(&scratch.join(FILE), &file)?;
+    delete(scratch)
 }
 
 fn rename(from: &Path, to: &Path) -> Result<(), String> {
@@ -153,4 +176,22 @@ fn cluster_id(node: &Settings) -> Result<String, String> {
 
 fn metadata_dir(node: &Settings) -> &Path {
     Path::new(&node.config.node.metadata_log_dir)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deleted_node_is_no_peer_of_the_consoles_any_more() {
+        let folder = std::env::temp_dir().join(format!("corelog-peers-{}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        let text = |peers: &str| format!("# 4@a\n{PEERS}={peers}\n{PEERS}.secret=4@secret\n");
+        std::fs::write(folder.join(FILE), text("1@http://a:1,4@http://a:4, 5@http://a:5,14@http://a:14"))
+            .unwrap();
+        remove_peers(&folder, &[4, 5], &folder.join(SCRATCH)).unwrap();
+        assert_eq!(std::fs::read_to_string(folder.join(FILE)).unwrap(), text("1@http://a:1,14@http://a:14"));
+        assert_eq!(folder.read_dir().unwrap().count(), 1);
+        delete(&folder).unwrap();
+    }
 }
