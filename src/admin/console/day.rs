@@ -6,7 +6,7 @@
 //!   `RECENT_REQUESTS_COUNT_MAX` if it is among the last `RECENT_MINUTES_COUNT`;
 //! - no core is queried while the lock is held.
 
-use super::readings::{self, Counters, Interval, silent};
+use super::readings::{self, Counters, Interval, QUERY_TIMEOUT, silent};
 use super::sample::Sample;
 use crate::admin::Lifecycle;
 use crate::admin::view::State;
@@ -30,6 +30,8 @@ const REQUESTS_COUNT_MAX: usize = 10;
 const READ_INTERVAL_MS: i64 = 10_000;
 /// Enough for all that a core keeps. The bound ends a reading while new slow requests keep coming.
 const SLICES_COUNT_MAX: usize = 6;
+/// How long a viewer waits for the newest slow requests of all cores. A peer gives up after twice this time.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// By `Cause::index`.
@@ -82,7 +84,9 @@ impl Recorder {
     /// The slow requests of the minutes that overlap this period, which includes both ends. It may block.
     pub fn slow(&self, since_ms: i64, until_ms: i64) -> Slow {
         // The history matters most while a core does not respond, so that is no error.
-        let _ = (0..self.observer.cores_count()).try_for_each(|core| self.read(core));
+        let began_at = Instant::now();
+        let time_left = || REFRESH_TIMEOUT.saturating_sub(began_at.elapsed());
+        let _ = (0..self.observer.cores_count()).try_for_each(|core| self.read(core, time_left));
         self.day().slow(since_ms, until_ms)
     }
 
@@ -106,7 +110,7 @@ impl Recorder {
         }
         let (mut last, mut sampled_minute): (Option<(Counters, Instant)>, _) = (None, None);
         while lifecycle.state() == State::Ready {
-            (0..self.observer.cores_count()).for_each(|core| drop(self.read(core)));
+            (0..self.observer.cores_count()).for_each(|core| drop(self.read(core, || QUERY_TIMEOUT)));
             let minute = Some(minute_of(wall_clock().0));
             if minute != sampled_minute
                 && let Ok(mut counters) = Counters::read(&self.observer)
@@ -123,8 +127,9 @@ impl Recorder {
         }
     }
 
-    fn read(&self, core: usize) -> Result<(), Failure> {
-        let query = |request| readings::query(&self.observer, core, request).map(|seen| seen.report);
+    fn read(&self, core: usize, timeout: impl Fn() -> Duration) -> Result<(), Failure> {
+        let query =
+            |request| readings::query_within(&self.observer, core, request, timeout()).map(|it| it.report);
         let mut number = self.day().cursors.get(&core).map_or(0, |cursor| cursor.number);
         let mut requests = Vec::new();
         for _ in 0..SLICES_COUNT_MAX {

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Just below the page's shortest polling interval.
 const INTERVAL_MIN: Duration = Duration::from_millis(900);
 /// An older reading is not used as the baseline for rates.
@@ -224,9 +224,18 @@ impl Replica {
 
 /// One query at a time, so that a reading takes only a slice of any shard's turn.
 pub fn query(observer: &Observer, core: usize, request: ReportRequest) -> Result<Observation, Failure> {
+    query_within(observer, core, request, QUERY_TIMEOUT)
+}
+
+pub fn query_within(
+    observer: &Observer,
+    core: usize,
+    request: ReportRequest,
+    timeout: Duration,
+) -> Result<Observation, Failure> {
     let (sender, result) = mpsc::sync_channel(1);
     observer.request_report(core, request, move |seen| drop(sender.try_send(seen)));
-    result.recv_timeout(QUERY_TIMEOUT).map_err(|_| silent(core))
+    result.recv_timeout(timeout).map_err(|_| silent(core))
 }
 
 /// The committed metadata.
