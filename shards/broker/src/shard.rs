@@ -170,8 +170,10 @@ impl Shard {
 
     fn on_job(&mut self, now: Now, done: JobResult, effects: &mut Effects) {
         match done {
-            JobResult::Validated(validated) => {
-                self.wake(now, validated.request, Wake::Validated(validated), effects);
+            JobResult::Validated(batches) => {
+                for validated in batches {
+                    self.wake(now, validated.request, Wake::Validated(Box::new(validated)), effects);
+                }
             }
             JobResult::SecurityValidated(verdicts) => {
                 self.wake(now, verdicts.request, Wake::SecurityValidated(verdicts), effects);

@@ -203,9 +203,15 @@ const HEAVY_FAST_BYTES: usize = 64 << 10;
 /// Limits inline decompression, since a kilobyte can expand to tens of megabytes.
 const INLINE_DECOMPRESSED_SIZE_MAX: u64 = 512 << 10;
 
+/// A request is validated inline until its batches have cost as much as this many uncompressed bytes, about
+/// 0.2 ms. One job validates the others.
+const INLINE_COST_MAX: usize = 2 << 20;
+/// How many uncompressed bytes a compressed one counts for.
+const COMPRESSED_COST: usize = 16;
+
 /// Splits the body into batches, validates each and sends it to its owning shard.
 fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[PlannedBatch]) {
-    let mut consumed = 0;
+    let (mut consumed, mut inline_cost, mut rest) = (0, 0, Vec::new());
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.row)).collect()
     });
@@ -225,24 +231,48 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
         }
         cx.client.record_use(key, Access::Unrepeatable);
         let rules = ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..topic.rules };
-        let verdict = match is_heavy(&records, &rules) {
-            true => None,
-            false => validate_inline(&mut records, &rules, &mut cx.scratch.codec),
-        };
         cx.node.metrics.topics.of(topic.metrics_slot).produces += 1;
+        let verdict = if is_heavy(&records, &rules) {
+            None
+        } else {
+            inline_cost += cost_of(&records);
+            if inline_cost > INLINE_COST_MAX {
+                rest.push((row, key, records, rules));
+                continue;
+            }
+            validate_inline(&mut records, &rules, &mut cx.scratch.codec)
+        };
         let Some(verdict) = verdict else {
-            let request = cx.request;
-            cx.validating += 1;
-            cx.effects.codec_job(move |scratch| {
-                let verdict = validate(&mut records, &rules, scratch);
-                JobResult::Validated(Box::new(ValidatedBatch { request, row, key, records, verdict }))
-            });
+            validate_in_job(cx, vec![(row, key, records, rules)]);
             continue;
         };
         if let Some(result) = admit(cx, gather, row, key, records, verdict) {
             gather.fill(row, result);
         }
     }
+    if !rest.is_empty() {
+        validate_in_job(cx, rest);
+    }
+}
+
+#[inline(never)]
+fn validate_in_job(cx: &mut Cx<'_>, batches: Vec<(u32, PartitionKey, BytesMut, ValidateRules)>) {
+    let request = cx.request;
+    cx.validating += batches.len() as u32;
+    cx.effects.codec_job(move |scratch| {
+        let validated = batches.into_iter().map(|(row, key, mut records, rules)| {
+            let verdict = validate(&mut records, &rules, scratch);
+            ValidatedBatch { request, row, key, records, verdict }
+        });
+        JobResult::Validated(validated.collect())
+    });
+}
+
+/// See [`INLINE_COST_MAX`].
+fn cost_of(records: &[u8]) -> usize {
+    const CODEC_AT: usize = 22;
+    let is_compressed = records.get(CODEC_AT).is_some_and(|attributes| attributes & 7 != Codec::None as u8);
+    records.len() * if is_compressed { COMPRESSED_COST } else { 1 }
 }
 
 /// Sends a validated batch to its owning shard. Returns `None` if the result arrives later.

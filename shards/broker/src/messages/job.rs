@@ -59,7 +59,7 @@ pub enum JobResult {
     LoginStep(super::ids::ConnId, Box<LoginStep>),
     /// A step of OAUTHBEARER or GSSAPI for a client's connection.
     AuthenticationStep(Box<AuthenticationStep>),
-    Validated(Box<ValidatedBatch>),
+    Validated(Vec<ValidatedBatch>),
     /// An encoded response body.
     ResponseBody(RequestRef, Result<Box<[u8]>, EncodeError>),
     /// A large request about groups was decoded; none if it is invalid.

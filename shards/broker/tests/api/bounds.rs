@@ -1,11 +1,11 @@
-//! Full queues reject further entries and count them.
+//! Full queues reject further entries and count them, and a large request does not hold up its shard.
 
 use std::sync::Arc;
 
 use broker::coordinators::markers::PendingMarker;
 use broker::coordinators::remote::Remote;
 use broker::messages::effect::{Effect, Effects};
-use broker::messages::ids::{CoreId, Issuer, Requester, RequesterKind};
+use broker::messages::ids::{CoreId, Issuer, ListenerId, Requester, RequesterKind};
 use broker::messages::mesh::Mesh;
 use broker::messages::partition::ShardResponse;
 use broker::messages::peer::{Address, Peer, PeerError};
@@ -18,7 +18,9 @@ use coordinator::messages::Marker;
 use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::client::create_topics::CreateTopicsRequest;
 use protocol::client::metadata::{MetadataRequest, MetadataRequestTopic};
-use protocol::{BrokerId, ErrorCode, Mono, ProducerEpoch, ProducerId, Rng};
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::records::BatchBuilder;
+use protocol::{BrokerId, ErrorCode, Mono, Offset, ProducerEpoch, ProducerId, Rng};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 
@@ -106,4 +108,36 @@ fn requests_beyond_the_controller_queue_limit_are_counted() {
         rig.forward(7, &CreateTopicsRequest::default());
     }
     assert_eq!(rejected_counts(&rig, 1).controller_requests, 2);
+}
+
+#[test]
+fn rest_of_a_large_produce_is_checked_in_a_job_that_no_later_request_overtakes() {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("t", 1, 5);
+    let request = |rig: &Rig, indexes: std::ops::Range<i32>, size: usize| {
+        let partition = |index| {
+            let mut batch = BatchBuilder::new(Offset(0));
+            batch.append(rig.now().wall, None, Some(&vec![b'v'; size]), []);
+            let mut records = batch.finish();
+            records[100] ^= u8::from(index == 3);
+            PartitionProduceData { index, records: Some(records.into()) }
+        };
+        let partition_data = indexes.map(partition).collect();
+        let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+        ProduceRequest { transactional_id: None, acks: 1, timeout_ms: 1000, topic_data }
+    };
+    let (large, later) = (request(&rig, 0..5, 750_000), request(&rig, 4..5, 100));
+    let conn = rig.connect(0, ListenerId(0));
+    rig.hold().jobs = true;
+    let sent = [rig.send_over(conn, 9, &large), rig.send_over(conn, 9, &later)];
+    assert!(rig.take_response(sent[0]).is_none());
+    rig.produce("t", 2, rig.now().wall.0);
+    rig.run_jobs();
+    let results = sent.map(|sent| {
+        let response = rig.take_response(sent).expect("the job has run");
+        let partitions = response.responses[0].partition_responses.iter();
+        partitions.map(|partition| (partition.error_code, partition.base_offset)).collect::<Vec<_>>()
+    });
+    let corrupt = (ErrorCode::CorruptMessage.code(), -1);
+    assert_eq!(results, [vec![(0, 0), (0, 0), (0, 1), corrupt, (0, 0)], vec![(0, 1)]]);
 }
