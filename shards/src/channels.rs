@@ -1,6 +1,6 @@
 //! The channels between cores: one bounded queue per ordered pair, and the wake-ups of their receivers.
 //!
-//! Messages are ordered per channel only. If a channel is full, they queue at the sender in order. Above
+//! Messages are ordered per channel only. If a channel is full, they queue at the sender ([`backlog`]). Above
 //! [`BACKLOG_COUNT_MAX`] the sender stops reading connections, so only requests that it has already
 //! received add more. It keeps draining its own channels, so two cores that send to each other never
 //! deadlock.
@@ -15,7 +15,8 @@
 //! - a receiver that leaves messages in a channel sets the channel's bit again;
 //! - `backlogged` lists exactly the channels that have messages queued at the sender.
 
-use std::collections::VecDeque;
+mod backlog;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 
@@ -27,7 +28,9 @@ use bytes::Bytes;
 
 use crate::backend::{Backend, Bell};
 use crate::net::sockets::Moving;
+use crate::net::turns::Account;
 use crate::spsc::{self, Receiver, Sender};
+use backlog::Backlog;
 
 /// A message between cores.
 pub enum ChannelMessage {
@@ -51,11 +54,17 @@ const CORE_CAPACITY_MAX: usize = 4096;
 const BACKLOG_COUNT_MAX: usize = 4096;
 /// Messages received per channel and turn.
 const TURN_MESSAGES_MAX: usize = 1024;
+/// Requests that a turn takes from each channel, however many channels share its limit.
+const TURN_REQUESTS_MIN: usize = 16;
 
-/// Which channels to a core may hold messages: bit `n` stands for the senders `n`, `n + 64` and so on.
 #[derive(Default)]
 #[repr(align(128))]
-struct Arrivals(AtomicU64);
+struct Arrivals {
+    /// Which channels to a core may hold messages: bit `n` stands for the senders `n`, `n + 64` and so on.
+    bits: AtomicU64,
+    /// One of the messages is a request of a light client. This is only a hint for the schedule.
+    has_light: AtomicBool,
+}
 
 const ARRIVAL_BITS: usize = u64::BITS as usize;
 
@@ -63,15 +72,15 @@ impl Arrivals {
     /// Writes even if the bit is already set, which makes earlier pushes visible to the next reader of the
     /// bits.
     fn set(&self, from: usize) {
-        self.0.fetch_or(1 << (from % ARRIVAL_BITS), Ordering::SeqCst);
+        self.bits.fetch_or(1 << (from % ARRIVAL_BITS), Ordering::SeqCst);
     }
 
     fn any(&self) -> bool {
-        self.0.load(Ordering::Relaxed) != 0
+        self.bits.load(Ordering::Relaxed) != 0
     }
 
     fn take(&self) -> u64 {
-        if self.any() { self.0.swap(0, Ordering::SeqCst) } else { 0 }
+        if self.any() { self.bits.swap(0, Ordering::SeqCst) } else { 0 }
     }
 }
 
@@ -87,7 +96,7 @@ enum Pushed {
 
 struct Outgoing {
     sender: Sender<ChannelMessage>,
-    waiting: VecDeque<ChannelMessage>,
+    waiting: Backlog,
     /// Requests a wake-up from the receiver once the channel has capacity.
     wants_capacity: Arc<AtomicBool>,
     bell: Arc<Bell>,
@@ -163,7 +172,7 @@ impl Channels {
                 let arrivals = Arc::clone(&all[to].arrivals);
                 all[from].outgoing[to] = Some(Outgoing {
                     sender,
-                    waiting: VecDeque::new(),
+                    waiting: Backlog::default(),
                     wants_capacity: wants_capacity.clone(),
                     bell: bells[to].clone(),
                     arrivals,
@@ -178,42 +187,67 @@ impl Channels {
 
     /// Sends a message to another core. If there is no such core, drops it and returns false.
     pub fn send(&mut self, to: CoreId, message: ChannelMessage) -> bool {
+        self.send_for(to, message, None)
+    }
+
+    /// Like [`Channels::send`], for a request of the connection with this account.
+    pub fn send_for(&mut self, to: CoreId, message: ChannelMessage, account: Option<&Account>) -> bool {
         let Some(Some(channel)) = self.outgoing.get_mut(usize::from(to.0)) else { return false };
+        if account.is_some_and(|account| account.is_light) {
+            channel.arrivals.has_light.store(true, Ordering::Relaxed);
+        }
+        let is_urgent = account.is_some_and(|account| account.is_light || account.is_peer);
         if !channel.waiting.is_empty() {
-            channel.waiting.push_back(message);
+            channel.waiting.push(message, is_urgent);
         } else if let Some(message) = channel.push(self.me, to.0, message, &mut self.used) {
-            channel.waiting.push_back(message);
+            channel.waiting.push(message, is_urgent);
             self.backlogged.push(to.0);
         }
         self.backlog_max = self.backlog_max.max(channel.waiting.len());
         true
     }
 
-    /// Converts received messages into events.
-    pub fn drain<B: Backend>(&mut self, events: &mut Vec<Event>, backend: &mut B) {
-        self.drain_with(events, |bell| backend.wake(bell));
+    /// Whether a request of a light client has arrived since the last call.
+    pub fn take_light(&mut self) -> bool {
+        let has_light = &self.arrivals.has_light;
+        has_light.load(Ordering::Relaxed) && has_light.swap(false, Ordering::Relaxed)
     }
 
-    fn drain_with(&mut self, events: &mut Vec<Event>, mut wake: impl FnMut(&Bell)) {
+    /// Converts received messages into events. The channels share `requests_max` equally. Other messages than
+    /// requests for partitions do not count, since most of them complete work.
+    pub fn drain<B: Backend>(&mut self, requests_max: usize, events: &mut Vec<Event>, backend: &mut B) {
+        self.drain_with(requests_max, events, |bell| backend.wake(bell));
+    }
+
+    fn drain_with(&mut self, requests_max: usize, events: &mut Vec<Event>, mut wake: impl FnMut(&Bell)) {
         let mut bits = self.arrivals.take();
+        let share = (requests_max / bits.count_ones().max(1) as usize).max(TURN_REQUESTS_MIN);
         while bits != 0 {
             let mut from = bits.trailing_zeros() as usize;
             bits &= bits - 1;
             while from < self.incoming.len() {
-                self.drain_from(from, events, &mut wake);
+                self.drain_from(from, share, events, &mut wake);
                 from += ARRIVAL_BITS;
             }
         }
     }
 
-    fn drain_from(&mut self, index: usize, events: &mut Vec<Event>, wake: &mut impl FnMut(&Bell)) {
+    fn drain_from(
+        &mut self,
+        index: usize,
+        mut share: usize,
+        events: &mut Vec<Event>,
+        wake: &mut impl FnMut(&Bell),
+    ) {
         let Some(channel) = &mut self.incoming[index] else { return };
         let from = CoreId(index as u16);
         let mut taken = 0;
         while taken < TURN_MESSAGES_MAX
+            && share > 0
             && let Some(message) = channel.receiver.pop()
         {
             taken += 1;
+            share -= usize::from(matches!(message, ChannelMessage::Mesh(Mesh::PartitionRequest { .. })));
             events.push(match message {
                 ChannelMessage::Mesh(message) => Event::Mesh { from, message },
                 ChannelMessage::PeerRequest(token, request) => Event::PeerRequest { from, token, request },
@@ -224,7 +258,7 @@ impl Channels {
                 }
             });
         }
-        if taken == TURN_MESSAGES_MAX {
+        if taken == TURN_MESSAGES_MAX || share == 0 {
             self.arrivals.set(index);
         }
         if taken > 0 {
@@ -253,9 +287,9 @@ impl Channels {
             // Set before the push, so that capacity freed in between is either seen here or signalled.
             channel.wants_capacity.store(true, Ordering::SeqCst);
             fence(Ordering::SeqCst);
-            while let Some(message) = channel.waiting.pop_front() {
+            while let Some(message) = channel.waiting.pop() {
                 if let Some(message) = channel.push(self.me, to, message, &mut self.used) {
-                    channel.waiting.push_front(message);
+                    channel.waiting.put_back(message);
                     // Capacity may have been freed, signalled and used again, so the wake-up is requested
                     // once more.
                     if channel.wants_capacity.swap(true, Ordering::SeqCst) {
@@ -339,12 +373,48 @@ mod tests {
     /// The sender and the number of each received message.
     fn drained(end: &mut Channels, wake: impl FnMut(&Bell)) -> Vec<(u16, u32)> {
         let mut events = Vec::new();
-        end.drain_with(&mut events, wake);
+        end.drain_with(usize::MAX, &mut events, wake);
         let number = |event| match event {
             Event::Mesh { from, message: Mesh::LogsOpened(number) } => (from.0, number),
             _ => panic!("unexpected message"),
         };
         events.into_iter().map(number).collect()
+    }
+
+    #[test]
+    fn light_request_does_not_wait_for_a_flood_from_its_own_or_another_shard() {
+        let (_, mut ends) = ends(3);
+        for row in 1..=3_000 {
+            ends[1].send(CoreId(0), backlog::tests::request(u64::from(row % 100), row));
+        }
+        let mut light = Account::new(false);
+        light.is_light = true;
+        assert!(!ends[0].take_light());
+        for from in [1, 2] {
+            ends[from].send_for(CoreId(0), backlog::tests::request(100, 0), Some(&light));
+        }
+        assert!(ends[0].take_light());
+        let mut received = Vec::new();
+        for turn in 0.. {
+            let mut events = Vec::new();
+            ends[0].drain_with(128, &mut events, |_| {});
+            assert!(events.len() <= 128);
+            if events.is_empty() {
+                break;
+            }
+            received.extend(events.into_iter().map(|event| match event {
+                Event::Mesh { from, message: Mesh::PartitionRequest { requester, .. } } => {
+                    (turn, from.0, requester.row)
+                }
+                _ => panic!("unexpected message"),
+            }));
+            ends[1].move_on();
+            ends[1].ring_with(|_| {});
+        }
+        let (light, flood): (Vec<_>, Vec<_>) = received.into_iter().partition(|(.., row)| *row == 0);
+        // The request of the flooding shard waits only for those that were in the channel.
+        assert_eq!(light, [(0, 2, 0), (2, 1, 0)]);
+        assert!(flood.iter().map(|(.., row)| *row).eq(1..=3_000));
     }
 
     #[test]

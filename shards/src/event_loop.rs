@@ -186,9 +186,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.now = self.backend.now();
         let began = self.now.mono;
         self.sockets.timing.on_turn(began);
+        self.sockets.turns.on_turn(began);
         self.machine.on_turn(self.now.mono);
         self.spin.on_wake(self.now.mono);
         self.take_ready();
+        if self.channels.take_light() {
+            self.sockets.turns.on_guest();
+        }
         if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
         }
@@ -198,7 +202,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             self.backend.bell().rung_at(),
             &self.machine,
         );
-        self.channels.drain(&mut self.events, &mut self.backend);
+        self.channels.drain(self.sockets.turns.requests_count_max(), &mut self.events, &mut self.backend);
         self.take_commands();
         // Moved connections are adopted after the inbox commands, so that this core already knows their
         // listeners.
@@ -221,7 +225,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.send(began);
         self.sockets.loads.drain(..).for_each(|load| self.files.load(load));
         self.files.start_reads(&mut self.backend, &mut self.events);
-        if self.files.write_slices(true, &mut self.backend, &mut self.events) {
+        if !self.sockets.turns.is_express()
+            && self.files.write_slices(self.sockets.turns.is_short(), &mut self.backend, &mut self.events)
+        {
             self.end_lap(self.backend.mono(), Worker::Task(Task::Requests), false);
         }
         self.files.expire(self.now.mono);
@@ -229,6 +235,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.channel_pauses += u64::from(self.channels.is_backed_up());
         self.channels.ring(&mut self.backend);
         self.publish();
+        self.sockets.turns.on_turn_end(self.now.mono);
         self.stopwatch.on_turn_end();
     }
 
@@ -353,6 +360,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 turn::run_pass(&mut self.machine, self.now, &mut self.events, &mut self.effects, clock);
             if let Some(began) = began {
                 self.machine.on_pass_timed(self.now, ended.since(began));
+            }
+            if let Worker::Connection(conn) = worker
+                && let Some(account) = self.sockets.account(conn)
+            {
+                account.charge_measured(Span::new(self.now.mono, ended).ns());
             }
             self.end_lap(ended, worker, false);
             self.perform();

@@ -10,8 +10,9 @@ use std::time::Duration;
 use broker::machine::Machine;
 use broker::messages::effect::Effect;
 use broker::messages::event::Event;
-use broker::messages::ids::{CoreId, Token};
+use broker::messages::ids::{CoreId, RequesterKind, Token};
 use broker::messages::log::LogLine;
+use broker::messages::mesh::Mesh;
 use broker::messages::peer::{Peer, PeerError, PeerRequest};
 use storage::store::{ClientWait, StoreError, StoreRequest};
 
@@ -77,6 +78,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::Drain { conn } => self.sockets.notify_drained(conn, &mut self.events),
             Effect::LimitFrames { conn, size_max } => self.sockets.limit_frames(conn, size_max),
+            Effect::SetFollower { conn, is_follower } => {
+                if let Some(account) = self.sockets.account(conn) {
+                    account.is_peer = is_follower;
+                }
+            }
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
             Effect::Append { token, file, position, buffers, is_bulk } => {
                 if is_bulk {
@@ -106,7 +112,16 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::Mesh { from: to, message });
             }
             Effect::Mesh { to, message } => {
-                let is_known = self.channels.send(to, ChannelMessage::Mesh(message));
+                let account = match &message {
+                    Mesh::PartitionRequest { requester, .. } if requester.core == self.channels.me() => {
+                        match requester.kind {
+                            RequesterKind::Client { conn, .. } => self.sockets.account(conn),
+                            RequesterKind::Internal(_) | RequesterKind::FetchSession { .. } => None,
+                        }
+                    }
+                    _ => None,
+                };
+                let is_known = self.channels.send_for(to, ChannelMessage::Mesh(message), account.as_deref());
                 debug_assert!(is_known, "a message to a core that does not exist");
             }
             Effect::PeerRequest { token, peer, request } => self.send_peer_request(token, peer, request),

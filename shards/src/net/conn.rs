@@ -14,10 +14,11 @@ use super::input::{Input, Received};
 use super::output::{Flushed, Output};
 use super::timing::ConnTiming;
 use super::transport::Transport;
+use super::turns::{Account, Direction, Grant, Turns};
 use crate::backend::Backend;
 use crate::buffers::Buffers;
 
-/// A connection that sends or receives more than this at once yields to connections with less.
+/// A connection that has more than this to send waits for a grant.
 pub(super) const SMALL_SIZE_MAX: usize = 16 << 10;
 
 /// Why a connection ends.
@@ -54,9 +55,9 @@ pub struct Conn {
     pub finished: bool,
     /// The connection closes once its output is flushed.
     pub closing: bool,
-    /// Whether the connection is in the read list.
+    /// Whether the connection is queued for a receive.
     pub to_read: bool,
-    /// Whether the connection is in the flush list.
+    /// Whether the connection is in the flush list, or queued for a large send.
     pub to_flush: bool,
     /// When bytes were last sent or received.
     pub active_at: Mono,
@@ -71,6 +72,7 @@ pub struct Conn {
     /// Whether the connection is listed as having large unsent responses.
     pub is_bulky: bool,
     pub timing: ConnTiming,
+    pub account: Account,
 }
 
 impl Conn {
@@ -103,6 +105,7 @@ impl Conn {
             received_since: 0,
             is_bulky: false,
             timing: ConnTiming::new(now),
+            account: Account::new(listener.is_none()),
             output: Output::default(),
         }
     }
@@ -117,14 +120,26 @@ impl Conn {
         self.paused || self.is_backpressured || self.finished || self.closing
     }
 
+    /// Queues the connection for a receive if it wants one.
+    pub fn maybe_queue_read(&mut self, turns: &mut Turns) {
+        if self.wants_read() && !self.to_read {
+            self.queue_read(turns);
+        }
+    }
+
+    pub fn queue_read(&mut self, turns: &mut Turns) {
+        self.to_read = true;
+        turns.push(Direction::Receive, self.id, &mut self.account);
+    }
+
     pub fn receive<B: Backend>(
         &mut self,
         backend: &mut B,
         buffers: &mut Buffers,
-        frames_max: usize,
+        grant: Grant,
         events: &mut Vec<Event>,
     ) -> Received {
-        self.input.receive(self.id, &mut self.transport, backend, buffers, frames_max, events)
+        self.input.receive(self.id, &mut self.transport, backend, buffers, grant, events)
     }
 
     /// The unsent bytes in memory, and the number of queued pieces of any kind.

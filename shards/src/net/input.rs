@@ -12,15 +12,16 @@ use broker::messages::event::Event;
 use broker::messages::ids::ConnId;
 use bytes::Buf;
 
-use super::conn::{Ended, SMALL_SIZE_MAX};
+use super::conn::Ended;
 use super::transport::{Arrived, Transport};
+use super::turns::{Grant, Work};
 use crate::backend::Backend;
 use crate::buffers::{Buffer, Buffers, LARGE_KEPT_SIZE_MAX};
 
 /// The initial receive buffer size.
 pub const RECEIVE_SIZE_MIN: usize = 16 << 10;
-/// Bytes read from one connection per turn, so that it cannot starve the others. Also limits the frames
-/// delivered per turn, which only the last one may exceed.
+/// The most bytes read from one connection per turn, whatever its grant. The same limit applies to the frames
+/// delivered per turn, and only the last one may exceed it.
 pub const RECEIVE_SIZE_MAX: usize = 256 << 10;
 /// The largest allocation for a frame of which little has been received.
 pub const FRAME_ALLOCATION_MAX: usize = 1 << 20;
@@ -53,10 +54,10 @@ pub struct Input {
     pub has_overdraft: bool,
     /// The current frame uses a slot of the budget's reserve.
     pub is_reserved: bool,
-    /// Bytes received or delivered by the last read, whichever is larger.
+    /// Bytes received by the last read.
     pub moved: usize,
-    /// The `Arrived::cost` of the last receive.
-    pub cost: usize,
+    /// What the last read has done.
+    pub work: Work,
     buffer: Option<Buffer>,
     receive_size: usize,
     /// The allocation for a frame that spans several reads, sized by this connection's earlier frames.
@@ -85,7 +86,7 @@ impl Input {
             has_overdraft: false,
             is_reserved: false,
             moved: 0,
-            cost: 0,
+            work: Work::default(),
             buffer: None,
             receive_size: RECEIVE_SIZE_MIN,
             frame_allocation: RECEIVE_SIZE_MIN,
@@ -143,11 +144,6 @@ impl Input {
         self.buffer.as_ref().map_or(0, Buffer::size)
     }
 
-    /// Whether the next read is likely to cost more than a small request.
-    pub fn expects_large_read(&self) -> bool {
-        self.receive_size.max(self.needed).max(self.cost) > SMALL_SIZE_MAX
-    }
-
     /// Under memory pressure: resets the next buffer to the minimum size.
     pub fn shrink_buffer(&mut self) {
         self.receive_size = RECEIVE_SIZE_MIN;
@@ -155,7 +151,7 @@ impl Input {
         self.last_frame_size = 0;
     }
 
-    /// Delivers up to `frames_max` complete frames. Reads from the socket once, unless a complete frame is
+    /// Delivers complete frames within the grant. Reads from the socket once, unless a complete frame is
     /// already buffered.
     pub fn receive<B: Backend>(
         &mut self,
@@ -163,17 +159,19 @@ impl Input {
         transport: &mut Transport,
         backend: &mut B,
         buffers: &mut Buffers,
-        frames_max: usize,
+        grant: Grant,
         events: &mut Vec<Event>,
     ) -> Received {
-        (self.moved, self.cost) = (0, 0);
+        let is_encrypted = transport.tls.is_some();
+        let size_max = grant.size_max(is_encrypted).min(RECEIVE_SIZE_MAX);
+        (self.moved, self.work) = (0, Work { is_encrypted, ..Work::default() });
         if !self.has_frame {
-            match self.receive_once(id, transport, backend, buffers) {
+            match self.receive_once(id, transport, backend, buffers, size_max) {
                 Received::Over(ended) => return Received::Over(ended),
                 outcome => self.readable = outcome == Received::More,
             }
         }
-        let split = self.split(id, frames_max, events);
+        let split = self.split(id, (grant.frames_max(), size_max), events);
         if self.buffer.as_ref().is_some_and(|buffer| buffer.bytes.is_empty())
             && let Some(buffer) = self.buffer.take()
         {
@@ -192,10 +190,11 @@ impl Input {
         transport: &mut Transport,
         backend: &mut B,
         buffers: &mut Buffers,
+        size_max: usize,
     ) -> Received {
         self.ensure_capacity(id, buffers);
         let buffer = self.buffer.as_mut().expect("a buffer was allocated above");
-        let mut spare = (buffer.bytes.capacity() - buffer.bytes.len()).min(RECEIVE_SIZE_MAX);
+        let mut spare = (buffer.bytes.capacity() - buffer.bytes.len()).min(size_max);
         let is_beyond_budget = self.has_overdraft || self.is_reserved;
         if (self.needed > RECEIVE_SIZE_MAX || is_beyond_budget) && self.needed > buffer.bytes.len() {
             // Stop at the frame's end, or the start of the next frame would pin this large buffer.
@@ -204,7 +203,7 @@ impl Input {
         match transport.receive(backend, &mut buffer.bytes, spare) {
             Ok(None) => Received::Over(Ended::ByPeer),
             Ok(Some(Arrived { size, is_full, is_pending, cost })) => {
-                (self.moved, self.cost) = (size, cost);
+                (self.moved, self.work.moved) = (size, cost);
                 self.adapt(size, is_full);
                 // A short read has drained the socket, unless the end of the stream follows.
                 if is_full || is_pending || self.hung_up { Received::More } else { Received::Drained }
@@ -284,11 +283,15 @@ impl Input {
         }
     }
 
-    fn split(&mut self, id: ConnId, frames_max: usize, events: &mut Vec<Event>) -> Result<(), Ended> {
+    fn split(
+        &mut self,
+        id: ConnId,
+        (frames_max, size_max): (usize, usize),
+        events: &mut Vec<Event>,
+    ) -> Result<(), Ended> {
         self.has_frame = false;
         let Some(buffer) = self.buffer.as_mut() else { return Ok(()) };
-        let mut share = self.frame_share.min(frames_max);
-        let mut delivered = 0;
+        let share = self.frame_share.min(frames_max);
         loop {
             let Some(announced) = buffer.bytes.first_chunk::<4>() else {
                 self.needed = 0;
@@ -304,20 +307,19 @@ impl Input {
             if self.unauthenticated_size_max.is_some_and(|max| len > max) {
                 // The preceding frames may complete the authentication, so the size is checked again in the
                 // next turn.
-                self.has_frame = delivered > 0;
+                self.has_frame = self.work.delivered > 0;
                 return if self.has_frame { Ok(()) } else { Err(Ended::BadLength) };
             }
             self.needed = len + 4;
             if buffer.bytes.len() < self.needed {
                 return Ok(());
             }
-            if share == 0 || delivered >= RECEIVE_SIZE_MAX {
+            if self.work.frames_count == share || self.work.delivered >= size_max {
                 self.has_frame = true;
                 return Ok(());
             }
-            share -= 1;
-            delivered += len;
-            self.moved = self.moved.max(delivered);
+            self.work.frames_count += 1;
+            self.work.delivered += len;
             if self.needed > self.frame_allocation {
                 self.frame_allocation = self.needed.next_power_of_two().min(FRAME_ALLOCATION_MAX);
             }

@@ -17,3 +17,4 @@ pub mod stores;
 pub mod table;
 pub mod timing;
 pub mod transport;
+pub mod turns;

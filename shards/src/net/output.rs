@@ -21,8 +21,6 @@ use crate::files::disk;
 use crate::files::volume::Access;
 use crate::sys;
 
-/// Bytes per `sendmsg` or `sendfile` call.
-const SENT_SIZE_MAX: usize = 256 << 10;
 /// Bytes per read that replaces a `sendfile`. A stalled client pins this much memory.
 const LOAD_SIZE_MAX: usize = 128 << 10;
 /// The maximum slices per vectored send, which is the kernel's limit. A Fetch response has two slices for
@@ -252,7 +250,7 @@ impl Output {
         share: &mut usize,
     ) -> Flushed {
         while let Some(front) = self.pieces.front_mut() {
-            let want = SENT_SIZE_MAX.min(*share);
+            let want = *share;
             let step = match front {
                 _ if want == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,

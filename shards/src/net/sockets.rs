@@ -1,4 +1,4 @@
-//! The connections of one core: schedules their reads and sends in each turn, and closes them.
+//! The connections of one core: performs their reads and sends in the order of [`Turns`], and closes them.
 //!
 //! Scheduling depends only on sizes, budgets and time. The state machine handles requests and responses.
 //!
@@ -36,6 +36,7 @@ use crate::net::output::{FileLoad, Flushed};
 use crate::net::table::Table;
 use crate::net::timing::SocketTiming;
 use crate::net::transport::Transport;
+use crate::net::turns::{Account, Direction, Grant, Turns, Work};
 pub use moves::Moving;
 use pressure::Pressure;
 
@@ -105,9 +106,7 @@ pub struct Sockets {
     /// The receive buffers.
     pub buffers: Buffers,
     limits: Arc<SocketLimits>,
-    to_read: VecDeque<ConnId>,
-    /// Connections deferred to a later turn. Empty between calls.
-    deferred: Vec<ConnId>,
+    pub turns: Turns,
     to_flush: Vec<ConnId>,
     /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
     pub loads: Vec<FileLoad>,
@@ -137,16 +136,8 @@ pub struct Sockets {
     pub closed_stalled: u64,
 }
 
-/// Connections read from in one turn.
-const READS_PER_TURN_MAX: usize = 64;
 /// Connections of a removed listener that are closed per turn.
 const CLOSED_PER_TURN_MAX: usize = 64;
-/// Bytes received, and bytes sent, per turn before busy connections wait for the next. Each is a quarter of a
-/// millisecond's work, which may delay a small request.
-const RECEIVED_PER_TURN_MAX: usize = 512 << 10;
-const SENT_PER_TURN_MAX: usize = 256 << 10;
-/// Frames delivered per round over all readable connections.
-const FRAMES_PER_ROUND: usize = 1024;
 /// Reading from a connection pauses above this many unsent bytes. Kafka mutes a connection until its response
 /// is sent; Corelog keeps reading requests as long as the client keeps reading responses.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
@@ -169,8 +160,7 @@ impl Sockets {
             table: Table::default(),
             buffers,
             limits,
-            to_read: VecDeque::new(),
-            deferred: Vec::new(),
+            turns: Turns::default(),
             to_flush: Vec::new(),
             loads: Vec::new(),
             pressure: Pressure::default(),
@@ -235,10 +225,7 @@ impl Sockets {
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             return false;
         }
-        if conn.wants_read() {
-            conn.to_read = true;
-            self.to_read.push_back(id);
-        }
+        conn.maybe_queue_read(&mut self.turns);
         if let Some(idle) = self.limits.idle {
             if self.idle.len() > 2 * self.table.len() + 1024 {
                 // Most entries belong to closed connections.
@@ -298,10 +285,7 @@ impl Sockets {
             // The next read reports the socket's state.
             conn.input.readable = true;
         }
-        if conn.wants_read() && !conn.to_read {
-            conn.to_read = true;
-            self.to_read.push_back(id);
-        }
+        conn.maybe_queue_read(&mut self.turns);
         if conn.writable && conn.backlog().1 > 0 && !conn.to_flush {
             conn.to_flush = true;
             self.to_flush.push(id);
@@ -317,19 +301,10 @@ impl Sockets {
             over = self.buffers.is_over_budget();
         }
         self.feed_starved(over, now);
-        // The more connections are readable, the fewer frames each delivers per round.
-        let frames_max = (FRAMES_PER_ROUND / self.to_read.len().max(1)).max(1);
-        let (mut reads, mut moved) = (0, 0);
-        for _ in 0..self.to_read.len() {
-            if reads == READS_PER_TURN_MAX {
-                break;
-            }
-            let Some(id) = self.to_read.pop_front() else { break };
+        self.turns.begin(Direction::Receive);
+        while let Some(grant) = self.turns.grant(Direction::Receive) {
+            let id = grant.conn;
             let Some(conn) = self.table.get(id) else { continue };
-            if moved >= RECEIVED_PER_TURN_MAX && conn.input.expects_large_read() {
-                self.deferred.push(id);
-                continue;
-            }
             conn.to_read = false;
             if !conn.wants_read() {
                 continue;
@@ -342,11 +317,10 @@ impl Sockets {
             if !has_capacity && !self.pressure.allows_read(conn, &self.buffers, now) {
                 continue;
             }
-            reads += 1;
             let (frames_before, was_buffered) = (events.len(), conn.input.has_frame());
-            let outcome = conn.receive(backend, &mut self.buffers, frames_max, events);
+            let outcome = conn.receive(backend, &mut self.buffers, grant, events);
             conn.active_at = now;
-            moved += conn.input.moved.max(conn.input.cost);
+            self.turns.charge(grant, &mut conn.account, conn.input.work);
             if let Some(listener) = conn.listener {
                 self.traffic[usize::from(listener.0)].received += conn.input.moved as u64;
             }
@@ -362,10 +336,7 @@ impl Sockets {
             self.pressure.note_received(conn, is_done, now);
             match outcome {
                 Received::Drained => {}
-                Received::More => {
-                    conn.to_read = true;
-                    self.to_read.push_back(id);
-                }
+                Received::More => conn.queue_read(&mut self.turns),
                 Received::Over(Ended::ByPeer) => {
                     // The client may still expect responses; the machine knows whether any are pending.
                     conn.finish(&mut self.buffers);
@@ -373,9 +344,6 @@ impl Sockets {
                 }
                 Received::Over(ended) => self.end(id, ended, backend, events),
             }
-        }
-        for id in self.deferred.drain(..).rev() {
-            self.to_read.push_front(id);
         }
         self.pressure.publish_pressure(&self.buffers);
     }
@@ -436,10 +404,12 @@ impl Sockets {
     pub fn set_reading(&mut self, id: ConnId, on: bool) {
         let Some(conn) = self.table.get(id) else { return };
         conn.paused = !on;
-        if conn.wants_read() && !conn.to_read {
-            conn.to_read = true;
-            self.to_read.push_back(id);
-        }
+        conn.maybe_queue_read(&mut self.turns);
+    }
+
+    /// The account of an open connection.
+    pub fn account(&mut self, id: ConnId) -> Option<&mut Account> {
+        self.table.get(id).map(|conn| &mut conn.account)
     }
 
     /// Sets or lifts the frame limit of a client that has yet to authenticate.
@@ -492,81 +462,84 @@ impl Sockets {
     /// Sends pending responses, small ones first. Called once, at the end of a turn.
     pub fn flush<B: Backend>(&mut self, now: Mono, backend: &mut B, events: &mut Vec<Event>) {
         let mut list = std::mem::take(&mut self.to_flush);
-        self.flush_some(&mut list, 0, now, backend, events);
-        self.flush_some(&mut list, SENT_PER_TURN_MAX, now, backend, events);
-        if std::mem::take(&mut self.pressure.has_more_unsent) && self.recount_unsent() {
-            // Flushes without the per-turn byte limit first, so that a client is not disconnected for
-            // responses that it is ready to read.
-            self.flush_some(&mut list, usize::MAX, now, backend, events);
-            self.end_unread(backend, events);
-        }
-        for id in &list {
-            if let Some(conn) = self.table.get(*id) {
-                self.timing.on_flushed(conn);
+        for id in list.drain(..) {
+            match self.table.get(id) {
+                Some(conn) if conn.output.has_large_backlog() => {
+                    self.turns.push(Direction::Send, id, &mut conn.account);
+                }
+                _ => self.flush_one(id, None, now, backend, events),
             }
         }
         self.to_flush = list;
+        if !self.turns.has_waiting(Direction::Send) && !self.pressure.has_more_unsent {
+            return;
+        }
+        self.turns.begin(Direction::Send);
+        while let Some(grant) = self.turns.grant(Direction::Send) {
+            self.flush_one(grant.conn, Some(grant), now, backend, events);
+        }
+        if std::mem::take(&mut self.pressure.has_more_unsent) && self.recount_unsent() {
+            // Flushes without a limit first, so that a client is not disconnected for responses that it is
+            // ready to read.
+            for id in self.turns.take_all(Direction::Send) {
+                self.flush_one(id, None, now, backend, events);
+            }
+            self.end_unread(backend, events);
+        }
+        for id in self.turns.waiting(Direction::Send) {
+            if let Some(conn) = self.table.get(id) {
+                self.timing.on_flushed(conn);
+            }
+        }
     }
 
-    /// Flushes small backlogs, and large ones until `share` bytes are sent. Connections with more to send
-    /// stay in the list.
-    fn flush_some<B: Backend>(
+    /// Sends what the grant allows, or everything without one.
+    fn flush_one<B: Backend>(
         &mut self,
-        list: &mut Vec<ConnId>,
-        mut share: usize,
+        id: ConnId,
+        grant: Option<Grant>,
         now: Mono,
         backend: &mut B,
         events: &mut Vec<Event>,
     ) {
-        let mut kept = 0;
-        for index in 0..list.len() {
-            let id = list[index];
-            let Some(conn) = self.table.get(id) else { continue };
-            if share == 0 && conn.output.has_large_backlog() {
-                list[kept] = id;
-                kept += 1;
-                continue;
-            }
-            conn.to_flush = false;
-            if !conn.writable {
-                continue;
-            }
-            let mut unlimited = usize::MAX;
-            let left = if conn.output.has_large_backlog() { &mut share } else { &mut unlimited };
-            let before = *left;
-            let outcome = conn.flush(backend, left, &mut self.spare);
-            if let Some(listener) = conn.listener {
-                self.traffic[usize::from(listener.0)].sent += (before - *left) as u64;
-            }
-            conn.active_at = now;
-            self.timing.on_flushed(conn);
-            conn.input.adapt_share(outcome == Flushed::All);
-            let is_drained = is_drained(conn);
-            if conn.notify_drained && is_drained {
-                conn.notify_drained = false;
-                events.push(Event::Drained { conn: id });
-            }
-            if conn.is_backpressured && is_drained {
-                conn.is_backpressured = false;
-                if conn.wants_read() && !conn.to_read {
-                    conn.to_read = true;
-                    self.to_read.push_back(id);
-                }
-            }
-            match outcome {
-                Flushed::All if conn.closing => self.close(id, backend, events),
-                Flushed::All | Flushed::Blocked | Flushed::Loading => {}
-                Flushed::Locked => self.loads.push(conn.output.begin_load(conn.id)),
-                Flushed::More => {
-                    conn.to_flush = true;
-                    self.deferred.push(id);
-                }
-                Flushed::Over(ended) => self.end(id, ended, backend, events),
-            }
+        let Some(conn) = self.table.get(id) else { return };
+        conn.to_flush = false;
+        if !conn.writable {
+            return;
         }
-        list.truncate(kept);
-        // Partly flushed connections queue after those that sent nothing in this turn.
-        list.append(&mut self.deferred);
+        let is_encrypted = conn.transport.tls.is_some();
+        let size_max = grant.map_or(usize::MAX, |grant| grant.size_max(is_encrypted));
+        let mut left = size_max;
+        let outcome = conn.flush(backend, &mut left, &mut self.spare);
+        let moved = size_max - left;
+        if let Some(grant) = grant {
+            self.turns.charge(grant, &mut conn.account, Work { moved, is_encrypted, ..Work::default() });
+        }
+        if let Some(listener) = conn.listener {
+            self.traffic[usize::from(listener.0)].sent += moved as u64;
+        }
+        conn.active_at = now;
+        self.timing.on_flushed(conn);
+        conn.input.adapt_share(outcome == Flushed::All);
+        let is_drained = is_drained(conn);
+        if conn.notify_drained && is_drained {
+            conn.notify_drained = false;
+            events.push(Event::Drained { conn: id });
+        }
+        if conn.is_backpressured && is_drained {
+            conn.is_backpressured = false;
+            conn.maybe_queue_read(&mut self.turns);
+        }
+        match outcome {
+            Flushed::All if conn.closing => self.close(id, backend, events),
+            Flushed::All | Flushed::Blocked | Flushed::Loading => {}
+            Flushed::Locked => self.loads.push(conn.output.begin_load(conn.id)),
+            Flushed::More => {
+                conn.to_flush = true;
+                self.turns.push(Direction::Send, id, &mut conn.account);
+            }
+            Flushed::Over(ended) => self.end(id, ended, backend, events),
+        }
     }
 
     fn end<B: Backend>(&mut self, id: ConnId, ended: Ended, backend: &mut B, events: &mut Vec<Event>) {
@@ -663,7 +636,8 @@ impl Sockets {
     pub fn has_work(&self, may_read: bool) -> bool {
         !self.to_flush.is_empty()
             || !self.leaving.is_empty()
-            || (may_read && (!self.to_read.is_empty() || self.pressure.look_again))
+            || self.turns.has_waiting(Direction::Send)
+            || (may_read && (self.turns.has_waiting(Direction::Receive) || self.pressure.look_again))
     }
 
     /// Open connections.

@@ -70,6 +70,12 @@ pub enum Effect {
         conn: ConnId,
         on: bool,
     },
+    /// The connection's fetches are those of an authorized follower, which never wait behind clients, or no
+    /// longer are.
+    SetFollower {
+        conn: ConnId,
+        is_follower: bool,
+    },
     /// Sets or lifts the frame size limit of a client that has yet to authenticate. A larger frame closes the
     /// connection.
     LimitFrames {

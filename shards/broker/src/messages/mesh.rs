@@ -3,7 +3,8 @@
 //! The core of a connection splits a client request into one [`PartitionRequest`] per partition, sends each
 //! to the shard that owns the partition, and assembles the client's response from the [`ShardResponse`]s.
 //! Channels keep the order per ordered pair of cores. Sending never fails: when a channel is full, the
-//! message is queued at the sender.
+//! message is queued at the sender. There a client's [`PartitionRequest`] may overtake those of other
+//! connections, and messages about the sender's partitions.
 
 use std::sync::Arc;
 

@@ -96,8 +96,15 @@ impl Sockets {
     ) {
         self.load.joined(self.limits.inter_broker != Some(listener));
         self.traffic_of(listener).moved_in += 1;
-        let id =
-            self.table.insert(|id| Conn { id, to_read: false, to_flush: false, is_bulky: false, ..conn });
+        let account = conn.account.moved();
+        let id = self.table.insert(|id| Conn {
+            id,
+            account,
+            to_read: false,
+            to_flush: false,
+            is_bulky: false,
+            ..conn
+        });
         events.push(announce(id));
         let is_listener_closed = closures_count < *self.closures_of(listener);
         if is_listener_closed || !self.watch(id, now, backend) {

@@ -164,7 +164,7 @@ impl Sockets {
     /// Retries all starved connections, or tries to give the overdraft to the first if the budget is still
     /// exceeded.
     pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
-        let Self { table, pressure, buffers, to_read, .. } = self;
+        let Self { table, pressure, buffers, turns, .. } = self;
         pressure.look_again = false;
         pressure.reserved.retain(|&id| {
             table.get(id).is_some_and(|conn| conn.input.size() > RECEIVE_SIZE_MIN)
@@ -176,17 +176,20 @@ impl Sockets {
             conn.progress_at = now;
             conn.to_read = conn.wants_read();
             if conn.to_read && try_reserve(&mut pressure.reserved, conn, buffers) {
-                to_read.push_back(id);
+                conn.queue_read(turns);
                 return false;
             }
             conn.to_read
         });
         if !is_over {
-            to_read.extend(pressure.starved.drain(..));
+            for id in pressure.starved.drain(..) {
+                table.get(id).expect("closed connections were removed above").queue_read(turns);
+            }
         } else if let Some(first) = pressure.starved.first().and_then(|&id| table.get(id))
             && pressure.try_overdraft(first, buffers, now)
         {
-            to_read.push_front(pressure.starved.remove(0));
+            first.queue_read(turns);
+            pressure.starved.remove(0);
         }
     }
 

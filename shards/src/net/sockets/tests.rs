@@ -124,7 +124,8 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
 #[test]
 fn small_response_is_sent_first_while_large_ones_share_turns() {
     let (mut sockets, mut backend, ids, _others) = connected(4);
-    let large = 4 * SENT_PER_TURN_MAX;
+    let large = 4 << 20;
+    sockets.turns.on_guest();
     let file = FileHandle::existing("/dev/null".into());
     file.get(&crate::files::disk::RealDisk::default()).expect("the file opens");
     sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
@@ -136,14 +137,14 @@ fn small_response_is_sent_first_while_large_ones_share_turns() {
         sockets.flush(Mono(0), &mut backend, &mut Vec::new());
         assert_eq!(backend.sent[0], (ids[3].1, 5), "the small response is sent first");
         let sent: usize = backend.sent.iter().map(|(_, len)| len).sum();
-        assert!(sent <= SENT_PER_TURN_MAX + 5, "{sent} bytes in a turn");
+        assert!(sent <= 3 << 19, "{sent} bytes in a turn");
         backend.sent.drain(..).for_each(|(fd, len)| *totals.entry(fd).or_default() += len);
         turns += 1;
         if turns == 3 {
             assert!(ids[..3].iter().all(|(_, fd)| totals.contains_key(fd)), "every connection has sent");
         }
     }
-    assert_eq!(turns, 3 * large / SENT_PER_TURN_MAX);
+    assert!(turns <= 3 * large / (256 << 10), "{turns} turns");
     assert!(ids[..3].iter().all(|(_, fd)| totals[fd] == large));
 }
 
@@ -165,10 +166,24 @@ fn busy_connections_do_not_starve_others() {
             *delivered.entry(conn).or_default() += 1;
             bytes += frame.len();
         }
-        assert!(bytes < 2 * RECEIVED_PER_TURN_MAX, "{bytes} bytes in a turn");
+        assert!(bytes < 2 << 20, "{bytes} bytes in a turn");
         assert!(turn != 300 || delivered.contains_key(&ids[39].0), "a small read is not deferred");
     }
     assert_eq!(delivered.len(), 40);
+}
+
+#[test]
+fn large_frame_is_received_in_slices_and_counted_once() {
+    let (mut sockets, mut backend, ids, _others) = connected(1);
+    backend.frame_size = 1_000_000;
+    sockets.changed(WatchKey(ids[0].0.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
+    let (mut events, mut turns) = (Vec::new(), 0);
+    while events.len() < 3 {
+        sockets.read(Mono(0), &mut backend, &mut events);
+        turns += 1;
+    }
+    assert!(turns >= 3 * 4);
+    assert_eq!(sockets.traffic()[0].received, 3 * 1_000_004);
 }
 
 #[test]
@@ -290,7 +305,7 @@ fn requests_of_disconnected_clients_do_not_accumulate_beyond_the_memory_budget()
 
 #[test]
 fn connections_waiting_for_memory_do_not_keep_the_core_busy() {
-    let (mut sockets, mut backend, ids, _others) = connected(READS_PER_TURN_MAX + 8);
+    let (mut sockets, mut backend, ids, _others) = connected(72);
     // Another core holds the overdraft, and the budget fits only the start of each frame.
     sockets.buffers = Buffers::new(Budget::new(3 << 19));
     assert!(sockets.buffers.acquire_overdraft());

@@ -562,7 +562,7 @@ impl RunningNode {
             Effect::Drain { conn } if self.hold.drains => self.held_drains.push((core, conn)),
             Effect::Drain { conn } => self.drained(queue, core, conn),
             // Simulated connections carry whole frames.
-            Effect::LimitFrames { .. } => {}
+            Effect::LimitFrames { .. } | Effect::SetFollower { .. } => {}
             Effect::SetReading { conn, on } => {
                 let number = conn_of(net, conn);
                 for event in net.set_reading(number, on) {

@@ -104,8 +104,11 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     }
     let mut fetch = cx.waiting.fetch(cx.head);
     fetch.by = fetched_by(cx, request);
-    cx.client.is_follower =
+    let is_follower =
         fetch.is_from_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
+    if std::mem::replace(&mut cx.client.is_follower, is_follower) != is_follower {
+        cx.effects.push(Effect::SetFollower { conn: cx.request.conn, is_follower });
+    }
     if let FetchedBy::Follower(replica) = &fetch.by
         && cx.client.is_follower
         && cx.node.identity.config.failover.is_fast()

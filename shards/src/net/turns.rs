@@ -1,0 +1,411 @@
+//! Decides which connection is served next, how much it may do, and when a turn ends. It knows no socket and
+//! reads no clock: sizes, costs and times come in, and an order goes out.
+//!
+//! Receives and large sends each have a queue with three lanes, which a turn serves in this order:
+//! 1. Connections that were *idle*, the cheapest first. A connection earns credit while it has nothing to do,
+//!    and is idle as long as it has some. One for which the turn has no room joins the busy ones, so this lane
+//!    has no standing queue, however many connections arrive at once.
+//! 2. *Peers*, the connections between brokers, round robin.
+//! 3. *Busy* connections, the one that has cost least first (start-time fair queueing).
+//!
+//! A *light* client is an idle connection whose requests are small. While there is one, turns and slices are
+//! short, and a turn that serves the first two lanes leaves the third to the next. Otherwise they are as long
+//! as pays.
+//!
+//! Requests are handled after all receives of their turn, so the clock cannot end those. A turn has a budget
+//! of estimated cost instead, which shrinks while turns take longer than they should.
+//!
+//! Invariants:
+//! - a connection is served at most once a turn in each direction;
+//! - the third lane gets at least as much time as the first two, and peers are served in every turn;
+//! - a connection's finish tag grows by what it has cost, and none starts before the queue's virtual time, so
+//!   neither a pause nor a new connection earns a larger share.
+
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
+
+use broker::messages::ids::ConnId;
+use protocol::Mono;
+
+/// How long a turn should take while there is a light client, and otherwise.
+const SHORT_TURN_NS: u64 = 150_000;
+const LONG_TURN_NS: u64 = 600_000;
+/// Turns stay short for this long after a light client's request.
+const LIGHT_KEPT_MS: i64 = 200;
+/// A light client costs at most this much from one pause to the next: about one request of 64 KiB.
+const LIGHT_NS_MAX: u64 = 50_000;
+/// A connection earns this part of the time for which it has nothing to do.
+const CREDIT_DIVISOR: u64 = 32;
+const CREDIT_NS_MAX: i64 = 40_000;
+const DEBT_NS_MAX: i64 = 1_000_000;
+/// The estimate covers a shorter pass, and a longer one may include a pause of the host.
+const MEASURED_NS_MIN: u64 = 300_000;
+const MEASURED_NS_MAX: u64 = 2_000_000;
+
+/// A receive with the send of its responses, a request without its bytes, and a turn without its requests.
+const CALL_NS: u64 = 6_000;
+const FRAME_NS: u64 = 1_200;
+const TURN_NS: u64 = 8_000;
+/// The costs of a kibibyte. One that is delivered is checked and written.
+const MOVED_KIB_NS: u64 = 200;
+const MOVED_TLS_KIB_NS: u64 = 600;
+const DELIVERED_KIB_NS: u64 = 350;
+/// A smaller slice would cost more in system calls than in bytes.
+const SLICE_SIZE_MIN: usize = 32 << 10;
+
+/// The budget of a turn is `scale / SCALE_MAX` of its time.
+const SCALE_MAX: u64 = 256;
+/// Other work than that of connections may be what takes long, and must not leave them nothing.
+const SCALE_MIN: u64 = SCALE_MAX / 4;
+/// The minimum after a turn that takes many times too long, as those of expensive requests do.
+const SCALE_OVERRUN_MIN: u64 = SCALE_MAX / 64;
+const OVERRUN_NS_MIN: u64 = 5_000_000;
+
+/// The requests of other shards that a short turn takes from the channels.
+const SHORT_REQUESTS_COUNT_MAX: usize = 128;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Direction {
+    Receive,
+    Send,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Lane {
+    Idle,
+    Peer,
+    Busy,
+}
+
+/// What a connection has cost.
+#[derive(Clone, Debug)]
+pub struct Account {
+    /// The other end is a broker.
+    pub is_peer: bool,
+    /// Its last request was that of a light client.
+    pub is_light: bool,
+    credit_ns: i64,
+    /// The start of the last turn in which it was queued or served.
+    active_at: Mono,
+    /// Its cost since it last became idle and sent a request.
+    recent_ns: u64,
+    /// The virtual time at which its last service ended, by direction.
+    finish: [u64; 2],
+}
+
+/// The right of a connection to one receive or send.
+#[derive(Clone, Copy, Debug)]
+pub struct Grant {
+    pub conn: ConnId,
+    direction: Direction,
+    lane: Lane,
+    /// The start tag of a busy connection.
+    start: u64,
+    allowance_ns: u64,
+}
+
+/// What a connection has done with its grant.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Work {
+    /// Bytes received or sent.
+    pub moved: usize,
+    pub is_encrypted: bool,
+    /// The complete frames that go to the state machine, and their size.
+    pub frames_count: usize,
+    pub delivered: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Arrival {
+    conn: ConnId,
+    lane: Lane,
+    /// Its rank among the idle connections, and among the busy ones.
+    recent_ns: u64,
+    start: u64,
+}
+
+/// The connections that wait in one direction.
+#[derive(Default)]
+struct Queue {
+    /// Those queued since the lanes were last filled.
+    arrived: Vec<Arrival>,
+    /// The next one is last. Empty between turns.
+    idle: Vec<Arrival>,
+    peers: VecDeque<ConnId>,
+    /// By start tag, then in order of arrival.
+    busy: BinaryHeap<Reverse<(u64, u64, ConnId)>>,
+    arrivals_count: u64,
+    virtual_ns: u64,
+    /// The cost of this turn, by lane.
+    spent_ns: [u64; 3],
+}
+
+/// The schedule of one core.
+pub struct Turns {
+    queues: [Queue; 2],
+    now: Mono,
+    /// The durations of the last two turns. A client cannot send before its turn has responded, and the
+    /// next turn does not see what arrives during it, so that much of a pause is not the client's.
+    durations_ns: [u64; 2],
+    short_until: Mono,
+    scale: u64,
+    /// A light client of another shard has a request in this turn.
+    has_guest: bool,
+    /// This turn serves no busy connection.
+    is_express: bool,
+    /// The cost of the express turns since busy connections were last served.
+    owed_ns: u64,
+}
+
+impl Account {
+    /// A new connection goes first, but after those that are known to be light.
+    pub fn new(is_peer: bool) -> Self {
+        Self {
+            is_peer,
+            is_light: false,
+            credit_ns: CREDIT_NS_MAX,
+            active_at: Mono(0),
+            recent_ns: LIGHT_NS_MAX + 1,
+            finish: [0; 2],
+        }
+    }
+
+    /// For a connection that has moved: each core has a virtual time of its own.
+    pub fn moved(self) -> Self {
+        Self { finish: [0; 2], ..self }
+    }
+
+    /// Charges time that the loop has measured and attributed to this connection's requests.
+    pub fn charge_measured(&mut self, ns: u64) {
+        if ns >= MEASURED_NS_MIN {
+            self.debit(ns.min(MEASURED_NS_MAX));
+            self.finish[Direction::Receive as usize] += ns.min(MEASURED_NS_MAX);
+        }
+    }
+
+    fn debit(&mut self, ns: u64) {
+        self.credit_ns = (self.credit_ns - ns as i64).max(-DEBT_NS_MAX);
+        self.recent_ns += ns;
+    }
+}
+
+impl Grant {
+    /// The bytes that the connection may receive or send.
+    pub fn size_max(&self, is_encrypted: bool) -> usize {
+        let delivered_ns = if self.direction == Direction::Receive { DELIVERED_KIB_NS } else { 0 };
+        let kib = self.allowance_ns / (moved_kib_ns(is_encrypted) + delivered_ns);
+        (kib as usize * 1024).next_multiple_of(SLICE_SIZE_MIN).max(SLICE_SIZE_MIN)
+    }
+
+    /// The frames that the connection may deliver.
+    pub fn frames_max(&self) -> usize {
+        (self.allowance_ns / FRAME_NS).max(1) as usize
+    }
+}
+
+impl Work {
+    fn cost_ns(&self) -> u64 {
+        let bytes_ns =
+            self.moved as u64 * moved_kib_ns(self.is_encrypted) + self.delivered as u64 * DELIVERED_KIB_NS;
+        CALL_NS + self.frames_count as u64 * FRAME_NS + bytes_ns / 1024
+    }
+}
+
+fn moved_kib_ns(is_encrypted: bool) -> u64 {
+    if is_encrypted { MOVED_TLS_KIB_NS } else { MOVED_KIB_NS }
+}
+
+impl Default for Turns {
+    fn default() -> Self {
+        Self {
+            queues: Default::default(),
+            now: Mono(0),
+            durations_ns: [0; 2],
+            short_until: Mono(0),
+            scale: SCALE_MAX,
+            has_guest: false,
+            is_express: false,
+            owed_ns: 0,
+        }
+    }
+}
+
+impl Turns {
+    pub fn on_turn(&mut self, now: Mono) {
+        (self.now, self.has_guest, self.is_express) = (now, false, false);
+        self.queues.iter_mut().for_each(|queue| queue.spent_ns = [0; 3]);
+    }
+
+    /// Fits the budget of later turns to the time that this one has taken.
+    pub fn on_turn_end(&mut self, now: Mono) {
+        let took_ns = now.0.saturating_sub(self.now.0);
+        self.durations_ns = [self.durations_ns[1], took_ns];
+        let spent_ns: u64 = self.queues.iter().map(Queue::spent_ns).sum();
+        if took_ns <= self.turn_ns() {
+            self.scale = (self.scale + self.scale / 16 + 1).min(SCALE_MAX);
+        } else if took_ns > self.turn_ns() * 3 / 2 && spent_ns >= self.budget_ns() / 2 {
+            let scale_min = if took_ns >= OVERRUN_NS_MIN { SCALE_OVERRUN_MIN } else { SCALE_MIN };
+            self.scale = (self.scale * 3 / 4).max(scale_min.min(self.scale));
+        }
+    }
+
+    /// Another shard has sent a request of a light client.
+    pub fn on_guest(&mut self) {
+        (self.has_guest, self.short_until) = (true, self.now.after_ms(LIGHT_KEPT_MS));
+    }
+
+    /// Queues a connection that is not queued in this direction.
+    pub fn push(&mut self, direction: Direction, conn: ConnId, account: &mut Account) {
+        let pause_ns = self.now.0.saturating_sub(std::mem::replace(&mut account.active_at, self.now).0);
+        let earned_ns = pause_ns.saturating_sub(self.durations_ns.iter().sum()) / CREDIT_DIVISOR;
+        account.credit_ns = account.credit_ns.saturating_add_unsigned(earned_ns).min(CREDIT_NS_MAX);
+        let (is_idle, recent_ns) = (account.credit_ns > 0, account.recent_ns);
+        if direction == Direction::Receive && pause_ns > 0 {
+            account.is_light = is_idle && recent_ns <= LIGHT_NS_MAX;
+            if is_idle {
+                account.recent_ns = 0;
+            }
+            if account.is_light {
+                self.short_until = self.now.after_ms(LIGHT_KEPT_MS);
+            }
+        }
+        let queue = &mut self.queues[direction as usize];
+        let lane = match (account.is_peer, is_idle) {
+            (true, _) => Lane::Peer,
+            (false, true) => Lane::Idle,
+            (false, false) => Lane::Busy,
+        };
+        let start = account.finish[direction as usize].max(queue.virtual_ns);
+        queue.arrived.push(Arrival { conn, lane, recent_ns, start });
+    }
+
+    /// Begins the turn's receives or sends. The caller then takes grants until there is none. A connection
+    /// that is queued meanwhile waits for the next turn.
+    pub fn begin(&mut self, direction: Direction) {
+        let queue = &mut self.queues[direction as usize];
+        queue.spent_ns = [0; 3];
+        for index in 0..queue.arrived.len() {
+            let arrival = queue.arrived[index];
+            match arrival.lane {
+                Lane::Idle => queue.idle.push(arrival),
+                Lane::Peer => queue.peers.push_back(arrival.conn),
+                Lane::Busy => queue.push_busy(arrival.start, arrival.conn),
+            }
+        }
+        queue.arrived.clear();
+        queue.idle.sort_by_key(|arrival| arrival.recent_ns);
+        queue.idle.reverse();
+    }
+
+    /// The next connection; `None` once the turn is full or nothing waits.
+    pub fn grant(&mut self, direction: Direction) -> Option<Grant> {
+        let (budget_ns, is_short) = (self.budget_ns(), self.is_short());
+        let spent_ns: u64 = self.queues.iter().map(Queue::spent_ns).sum();
+        let queue = &mut self.queues[direction as usize];
+        let [idle_ns, peers_ns, busy_ns] = queue.spent_ns;
+        let first_ns = if queue.busy.is_empty() { budget_ns } else { budget_ns / 2 };
+        let grant = |conn, lane, allowance_ns| Grant { conn, direction, lane, start: 0, allowance_ns };
+        while let Some(Arrival { conn, start, .. }) = queue.idle.pop() {
+            if idle_ns < first_ns {
+                return Some(grant(conn, Lane::Idle, if is_short { CREDIT_NS_MAX as u64 } else { first_ns }));
+            }
+            queue.push_busy(start, conn);
+        }
+        if peers_ns < first_ns
+            && let Some(conn) = queue.peers.pop_front()
+        {
+            return Some(grant(conn, Lane::Peer, first_ns));
+        }
+        if direction == Direction::Receive && busy_ns == 0 {
+            let owed_ns = self.owed_ns + spent_ns + TURN_NS;
+            self.is_express = is_short && (spent_ns > 0 || self.has_guest) && owed_ns < budget_ns / 2;
+        }
+        // What the other lanes and the receives have left, and no less than the other lanes have taken.
+        let share_ns =
+            budget_ns.saturating_sub(spent_ns - busy_ns).max(budget_ns / 2).max(idle_ns + peers_ns);
+        if !self.is_express
+            && busy_ns < share_ns
+            && let Some(Reverse((start, _, conn))) = queue.busy.pop()
+        {
+            queue.virtual_ns = queue.virtual_ns.max(start);
+            return Some(Grant { start, ..grant(conn, Lane::Busy, (share_ns - busy_ns).max(budget_ns / 2)) });
+        }
+        if direction == Direction::Receive {
+            self.owed_ns = if self.is_express { self.owed_ns + spent_ns + TURN_NS } else { 0 };
+        }
+        None
+    }
+
+    /// Records what a grant was used for, before its connection is queued again.
+    pub fn charge(&mut self, grant: Grant, account: &mut Account, work: Work) {
+        let (queue, ns) = (&mut self.queues[grant.direction as usize], work.cost_ns());
+        queue.spent_ns[grant.lane as usize] += ns;
+        account.active_at = self.now;
+        account.debit(ns);
+        if grant.lane == Lane::Busy {
+            let finish = std::mem::replace(&mut account.finish[grant.direction as usize], grant.start + ns);
+            // A stream of new connections would otherwise keep the virtual time where it is.
+            if finish < grant.start || finish == 0 {
+                queue.virtual_ns += ns / (queue.busy.len() as u64 + 1);
+            }
+        }
+    }
+
+    /// Empties a queue, for a caller that serves all its connections without a limit.
+    pub fn take_all(&mut self, direction: Direction) -> Vec<ConnId> {
+        let all = self.waiting(direction).collect();
+        let queue = &mut self.queues[direction as usize];
+        queue.arrived.clear();
+        queue.peers.clear();
+        queue.busy.clear();
+        all
+    }
+
+    /// The queued connections, in no particular order.
+    pub fn waiting(&self, direction: Direction) -> impl Iterator<Item = ConnId> {
+        let Queue { arrived, peers, busy, .. } = &self.queues[direction as usize];
+        let arrived = arrived.iter().map(|arrival| arrival.conn);
+        arrived.chain(peers.iter().copied()).chain(busy.iter().map(|Reverse((.., conn))| *conn))
+    }
+
+    pub fn has_waiting(&self, direction: Direction) -> bool {
+        self.waiting(direction).next().is_some()
+    }
+
+    /// Whether large work should be cut into small slices, since there is a light client.
+    pub fn is_short(&self) -> bool {
+        self.now < self.short_until
+    }
+
+    /// Whether large work should wait for the next turn. That is never so for many turns in a row.
+    pub fn is_express(&self) -> bool {
+        self.is_express
+    }
+
+    /// How many requests of other shards this turn should take.
+    pub fn requests_count_max(&self) -> usize {
+        if self.is_short() { SHORT_REQUESTS_COUNT_MAX } else { usize::MAX }
+    }
+
+    fn turn_ns(&self) -> u64 {
+        if self.is_short() { SHORT_TURN_NS } else { LONG_TURN_NS }
+    }
+
+    fn budget_ns(&self) -> u64 {
+        self.turn_ns() * self.scale / SCALE_MAX
+    }
+}
+
+impl Queue {
+    fn push_busy(&mut self, start: u64, conn: ConnId) {
+        self.arrivals_count += 1;
+        self.busy.push(Reverse((start, self.arrivals_count, conn)));
+    }
+
+    fn spent_ns(&self) -> u64 {
+        self.spent_ns.iter().sum()
+    }
+}
+
+#[cfg(test)]
+mod tests;
