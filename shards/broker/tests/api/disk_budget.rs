@@ -6,12 +6,12 @@ use broker::node::disk_budget::{DiskBudget, RATE_INITIAL};
 use metadata::records::Record;
 use sim::assemble::Shape;
 use sim::rig::Rig;
-use sim::rig::records::uuid;
+use sim::rig::records::{broker, partition, uuid};
 
 use crate::compaction::{compacted, offsets, put};
 use crate::disk_faults::with_topic;
 use crate::maintenance::{code, produce};
-use crate::remote_reads::set;
+use crate::remote_reads::{SETTINGS, set, tier};
 
 fn budget(rig: &Rig) -> &DiskBudget {
     &rig.running().identity.dirs[0].budget
@@ -119,4 +119,22 @@ fn deletion_waits_for_the_budget_at_most_a_second_and_not_on_a_full_disk() {
     let idle = run(false, false);
     assert!((idle + 800..=idle + 1_000).contains(&run(true, false)));
     assert_eq!(run(true, true), idle);
+}
+
+/// Only the segments of a partition with other replicas are checked.
+#[test]
+fn the_check_before_a_tiered_copy_waits_for_the_budget_and_completes() {
+    let mut rig = Rig::shards(&SETTINGS);
+    rig.apply(&[
+        broker(2, false),
+        Record::Topic { name: "t".into(), id: uuid(1) },
+        partition(1, 0, &[1, 2], &[1], 1),
+    ]);
+    tier(&mut rig);
+    set(&mut rig, &[("internal.segment.bytes", "4600000")]);
+    (0..5).for_each(|_| rig.produce_sized("t", 0, 900_000));
+    rig.pass(1_000);
+    rig.produce_sized("t", 0, 900_000);
+    let ms = time_until(&mut rig, true, |rig| !rig.bucket().objects.is_empty());
+    assert!((900..=1_500).contains(&ms), "{ms} ms");
 }
