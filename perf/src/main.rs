@@ -10,8 +10,8 @@ use perf::measurements::cluster::{controllers, failover, replicated, trouble};
 use perf::measurements::headline::{self, ROWS, Row, keyed, pages};
 use perf::measurements::side_by_side::{self, Comparison};
 use perf::measurements::{
-    compaction, console, cores, groups, growth, idle, manual, many, neighbours, planning, recovery, runtimes,
-    scrape, search, security, share, tiered, transactions,
+    compaction, console, cores, frozen, groups, growth, idle, manual, many, neighbours, planning, recovery,
+    runtimes, scrape, search, security, share, tiered, transactions,
 };
 use perf::rig::baseline::{self, Baseline, Tuning};
 use perf::rig::report::Report;
@@ -54,6 +54,7 @@ fn main() -> ExitCode {
             "balance" => balance(&options),
             "planning" => planning(&options),
             "controllers" => controllers(&options),
+            "frozen" => frozen(&options),
             "idle" => idle(&options),
             "growth" => growth(&options),
             "beside" => beside(&options),
@@ -510,6 +511,11 @@ fn search(options: &Options<'_>) -> io::Result<()> {
         rate: options.number("--rate")?.unwrap_or(5000.0),
     };
     options.conclude(&setup, search::measure(&setup, scale))
+}
+
+fn frozen(options: &Options<'_>) -> io::Result<()> {
+    let setup = options.setup()?;
+    options.conclude(&setup, frozen::measure(&setup, options.positive("--rounds", 3)?))
 }
 
 fn idle(options: &Options<'_>) -> io::Result<()> {

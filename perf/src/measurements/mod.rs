@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod compaction;
 pub mod console;
 pub mod cores;
+pub mod frozen;
 pub mod groups;
 pub mod growth;
 pub mod headline;
