@@ -1,10 +1,12 @@
 //! The file I/O of cores: appends, syncs, reads and jobs.
 //!
 //! An append is written in the turn that requests it, or takes the I/O layer's slow path for when the kernel
-//! throttles writers. Later appends then follow it. A test can hold and release any operation.
+//! throttles writers. Later appends then follow it. A shard may also write an append in slices, with other events
+//! between them. A test can hold and release any operation.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
+use std::path::Path;
 use std::sync::Arc;
 
 use broker::messages::event::Event;
@@ -27,6 +29,8 @@ use crate::queue::{MS, Queue, SimEvent};
 pub enum FileOp {
     /// An append on the slow path, and the time of its completion.
     Write(Append, u64),
+    /// The next slice of an append, and the number of slices that are written.
+    Slice(Append, usize),
     /// `fdatasync`.
     Sync(Token, FileRef),
     Read(Token, FileRef, u64, u32),
@@ -76,6 +80,8 @@ fn lane_index(lane: Lane) -> usize {
 #[derive(Clone, Copy, Default)]
 pub struct Hold {
     pub appends: bool,
+    /// Sliced appends stop after this many slices.
+    pub after_slice: Option<usize>,
     pub syncs: bool,
     pub jobs: bool,
     /// Clients stop reading, so no response leaves the node.
@@ -143,6 +149,11 @@ impl RunningNode {
                 queue.push_of(self.run, at, SimEvent::File(core, FileOp::Write(append, back)));
                 continue;
             }
+            // A shard has one write in flight for each file, so none can overtake this one.
+            if self.slices_count > 1 && core < self.shards {
+                self.write_slice(queue, core, append, 0);
+                continue;
+            }
             let len: usize = append.buffers.iter().map(Bytes::len).sum();
             let next = append.position + len as u64;
             let result = match failed.take() {
@@ -170,6 +181,22 @@ impl RunningNode {
             .map_err(|error| io_failure(&error))
     }
 
+    fn write_slice(&mut self, queue: &mut Queue, core: u16, append: Append, index: usize) {
+        let bytes = append.buffers.concat();
+        let [from, end] = [index, index + 1].map(|index| bytes.len() * index / self.slices_count);
+        let file = append.file.get(&self.disk);
+        let result = file.and_then(|file| file.write_at(&bytes[from..end], append.position + from as u64));
+        if result.is_err() || end == bytes.len() {
+            let event = appended(append, result.map_err(|error| io_failure(&error)));
+            queue.push_of(self.run, queue.now(), SimEvent::Deliver(core, event));
+        } else if self.hold.after_slice == Some(index + 1) {
+            self.held.push((core, FileOp::Slice(append, index + 1)));
+        } else {
+            let at = queue.now() + self.file_delay();
+            queue.push_of(self.run, at, SimEvent::File(core, FileOp::Slice(append, index + 1)));
+        }
+    }
+
     /// Schedules a sync or read after the disk latency.
     pub(super) fn file_soon(&mut self, queue: &mut Queue, core: u16, op: FileOp) {
         if self.hold.syncs && matches!(op, FileOp::Sync(..)) {
@@ -194,6 +221,7 @@ impl RunningNode {
                 let result = self.write(&append);
                 (back, appended(append, result))
             }
+            FileOp::Slice(append, index) => return self.write_slice(queue, core, append, index),
             FileOp::Sync(token, file) => {
                 let result = file.get(&self.disk).and_then(|file| file.sync_data());
                 (soon, Event::Synced { token, result: sync_result(result) })
@@ -215,6 +243,14 @@ impl RunningNode {
     #[must_use]
     pub fn held_ops(&self) -> usize {
         self.held.len()
+    }
+
+    /// The files of the appends that are held back.
+    pub fn held_appends(&self) -> impl Iterator<Item = &Path> {
+        self.held.iter().filter_map(|(_, op)| match op {
+            FileOp::Write(append, _) | FileOp::Slice(append, _) => Some(append.file.path()),
+            FileOp::Sync(..) | FileOp::Read(..) => None,
+        })
     }
 
     /// Performs the held appends and syncs in request order.

@@ -113,6 +113,8 @@ pub struct RunningNode {
     pub trace: Trace,
     /// One in this many appends takes the slow path; 0 for none.
     pub detour_one_in: u64,
+    /// The number of slices in which a shard writes its other appends.
+    pub slices_count: usize,
     /// One in this many jobs is interruptible; 0 for none.
     pub pause_one_in: u64,
     /// Turns so far.
@@ -239,6 +241,7 @@ impl RunningNode {
             compactions: 0,
             trace: Trace::default(),
             detour_one_in: 0,
+            slices_count: 1,
             pause_one_in: 0,
             turns: 0,
             seen: Seen::default(),

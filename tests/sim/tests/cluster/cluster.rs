@@ -261,6 +261,7 @@ impl Cluster {
         (node.clock, node.outgoing) = (host.clock, Some(Vec::new()));
         node.remote.store = self.audit.store.clone();
         node.detour_one_in = pick(&mut self.rng, &[0, 30, 3]);
+        node.slices_count = self.plan.slices_count;
         node.pause_one_in = pick(&mut self.rng, &[0, 0, 0, 20]);
         host.node = Some(node);
         self.audit.cues.push((Cue::Starts, number));

@@ -17,7 +17,7 @@ use crate::simulation::Simulation;
 /// The simulated producer backs off and refreshes its metadata after each error.
 const RETRIES_MS: u64 = 2_000;
 const DATA: Hang = Hang { dirs: Dirs::Data, is_of_syncs_only: false, latency_ms: u64::MAX };
-const FAST: (&str, &str) = ("corelog.failover", "fast");
+pub const FAST: (&str, &str) = ("corelog.failover", "fast");
 
 #[derive(Clone, Copy, Debug)]
 pub struct Hang {
@@ -52,13 +52,13 @@ impl Hang {
 }
 
 /// Three combined nodes with Kafka's timing, and an `acks=all` producer for each partition of [`KEPT`].
-struct Scenario {
-    simulation: Simulation,
+pub struct Scenario {
+    pub simulation: Simulation,
     longest_write_ms: Rc<Cell<u64>>,
 }
 
 impl Scenario {
-    fn new(seed: u64, settings: &[(&'static str, &str)]) -> Self {
+    pub fn new(seed: u64, settings: &[(&'static str, &str)]) -> Self {
         let mut plan = Plan::with_layouts(seed, FaultProfile::Rough, &[(3, 0, 3)]);
         plan.faults.clear();
         for shape in &mut plan.nodes {
@@ -94,7 +94,7 @@ impl Scenario {
     }
 
     /// In how many ISRs of [`KEPT`] a node is.
-    fn in_sync_count(&self, node: usize) -> i32 {
+    pub fn in_sync_count(&self, node: usize) -> i32 {
         self.simulation.on(|cluster| {
             let kept = cluster.audit.image.partitions().filter(|(topic, ..)| &*topic.name == KEPT);
             kept.filter(|(.., it)| it.isr.contains(&BrokerId(node as i32))).count() as i32
@@ -108,7 +108,7 @@ impl Scenario {
     }
 
     /// Waits for full ISRs and reads all records back. Returns the longest write in milliseconds.
-    fn finish(mut self) -> u64 {
+    pub fn finish(mut self) -> u64 {
         self.simulation.world.borrow_mut().ends_at = 0;
         self.simulation.settle();
         self.simulation.add(async |mut client| client.drain().await);

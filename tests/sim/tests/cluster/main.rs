@@ -24,6 +24,7 @@ mod plan;
 mod share;
 mod shrink;
 mod simulation;
+mod slices;
 mod tiered;
 mod wires;
 

@@ -160,6 +160,8 @@ pub struct Plan {
     pub length_ms: u64,
     /// After the other faults, some log dirs stay full (`full_disks`).
     pub has_lasting_full_disks: bool,
+    /// The number of slices in which a shard writes an append.
+    pub slices_count: usize,
     pub share_group: Option<ShareGroup>,
     pub tiers: Option<Tiers>,
 }
@@ -235,6 +237,7 @@ impl Plan {
             faults,
             length_ms,
             has_lasting_full_disks: false,
+            slices_count: 1,
             share_group: None,
             tiers: None,
         };
