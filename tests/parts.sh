@@ -24,7 +24,7 @@ KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
 export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always}
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
-  FAILOVER HUNG STUCK MODES"
+  FAILOVER HUNG STUCK MODES CUT SLICED"
 
 has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 
@@ -245,6 +245,7 @@ long_part() {
       # With fewer than 500 rough seeds, the rarest events need not occur.
       count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
       count ROT_SEEDS 100 100; count HUNG_SEEDS 100 100; count STUCK_SEEDS 5 5
+      count CUT_SEEDS 12 30; count SLICED_SEEDS 40 100
       lives --test cluster -- --skip={failover,on_off,share,tiered,full_days,balancing,bugs}::;;
     sim:failover) count FAILOVER_SEEDS 12 12; lives --test cluster failover::;;
     sim:on-off) count MODES_SEEDS 160 800; lives --test cluster on_off::;;

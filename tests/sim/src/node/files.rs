@@ -1,8 +1,8 @@
 //! The file I/O of cores: appends, syncs, reads and jobs.
 //!
 //! An append is written in the turn that requests it, or takes the I/O layer's slow path for when the kernel
-//! throttles writers. Later appends then follow it. A shard may also write an append in slices, with other events
-//! between them. A test can hold and release any operation.
+//! throttles writers. Later appends then follow it. A shard may also write an append in slices, with other
+//! events between them. A test can hold and release any operation.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
