@@ -21,17 +21,18 @@ pub fn check(host: &Host, node: &Node) -> Vec<Finding> {
     let table = host.read("/proc/self/mountinfo").unwrap_or_default();
     let mounts: Vec<Mount> = table.lines().filter_map(Mount::parse).collect();
     let (mut findings, mut disks) = (Vec::new(), BTreeSet::new());
+    let of_log_dirs = node.log_dirs.iter().filter_map(|dir| mount_of(&mounts, &host.resolve(dir)));
+    let has_several_devices = of_log_dirs.map(|mount| &mount.device).collect::<BTreeSet<_>>().len() > 1;
     for dir in &node.dirs {
         let (real, subject) = (host.resolve(dir), dir.to_string_lossy());
-        // Of several mounts on one point the last is visible, and `max_by_key` returns the last.
-        let above = mounts.iter().filter(|mount| real.starts_with(&mount.point));
-        let Some(mount) = above.max_by_key(|mount| mount.point.as_os_str().len()) else {
+        let Some(mount) = mount_of(&mounts, &real) else {
             findings.push(Finding::skipped("file-system", "its mount is unknown").about(&subject));
             continue;
         };
         findings.push(file_system(mount, &real).about(&subject));
         findings.extend(mount_options(mount).into_iter().map(|finding| finding.about(&subject)));
-        findings.extend(appends(host, node, mount).map(|finding| finding.about(&subject)));
+        findings
+            .extend(appends(host, node, mount, has_several_devices).map(|finding| finding.about(&subject)));
         // Btrfs reports a virtual device number, so the mount's source device is tried as a fallback.
         let source = host.resolve(Path::new(&mount.source));
         let source = source.file_name().unwrap_or_default().to_string_lossy();
@@ -45,6 +46,12 @@ pub fn check(host: &Host, node: &Node) -> Vec<Finding> {
     }
     findings.extend(disks.iter().map(|disk| scheduler(host, disk).about(disk)));
     findings
+}
+
+fn mount_of<'a>(mounts: &'a [Mount], dir: &Path) -> Option<&'a Mount> {
+    // Of several mounts on one point the last is visible, and `max_by_key` returns the last.
+    let above = mounts.iter().filter(|mount| dir.starts_with(&mount.point));
+    above.max_by_key(|mount| mount.point.as_os_str().len())
 }
 
 impl Mount {
@@ -118,8 +125,9 @@ fn mount_options(mount: &Mount) -> Vec<Finding> {
     findings
 }
 
-/// `None` for a file system that has a finding of its own. A warning needs a kernel on which the change helps.
-fn appends(host: &Host, node: &Node, mount: &Mount) -> Option<Finding> {
+/// `None` for a file system that has a finding of its own. A warning needs a kernel on which the change
+/// helps.
+fn appends(host: &Host, node: &Node, mount: &Mount, has_several_devices: bool) -> Option<Finding> {
     const CHECK: &str = "appends";
     const WHY: &str = "An append that waits for the disk can block its shard, with all its partitions.";
     if !["xfs", "ext4"].contains(&mount.kind.as_str()) {
@@ -131,6 +139,9 @@ fn appends(host: &Host, node: &Node, mount: &Mount) -> Option<Finding> {
     Some(match node.offloads_appends {
         Some(true) => Finding::ok(CHECK, "worker threads write all"),
         _ if is_recent && is_xfs && is_lazy => Finding::ok(CHECK, "the kernel refuses one that would block"),
+        None if has_several_devices => {
+            Finding::ok(CHECK, "worker threads write all; XFS with lazytime on Linux 7.0 takes less CPU")
+        }
         _ if !is_recent => {
             Finding::ok(CHECK, format!("{}; that takes Linux 7.0 and XFS with lazytime", blocking.found))
         }

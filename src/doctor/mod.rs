@@ -51,6 +51,8 @@ pub struct Options {
 struct Node {
     /// The log dirs, as absolute paths.
     dirs: Vec<PathBuf>,
+    /// `log.dirs`, without the metadata log dir and those of `--dir`.
+    log_dirs: Vec<PathBuf>,
     shards: Option<u16>,
     cpus: Option<Vec<usize>>,
     wants_epoll: bool,
@@ -184,6 +186,7 @@ fn read_node(options: &Options) -> Result<Node, String> {
         let wants_epoll = settings.runtime == Some(shards::Runtime::Epoll);
         node = Node {
             dirs: settings.all_dirs(),
+            log_dirs: settings.config.node.log_dirs.iter().map(PathBuf::from).collect(),
             shards: settings.shards,
             cpus: settings.cpus,
             wants_epoll,
@@ -196,7 +199,7 @@ fn read_node(options: &Options) -> Result<Node, String> {
     if node.dirs.is_empty() {
         node.dirs.push("data".into());
     }
-    for dir in &mut node.dirs {
+    for dir in node.dirs.iter_mut().chain(&mut node.log_dirs) {
         *dir = std::path::absolute(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
     }
     Ok(node)

@@ -239,6 +239,12 @@ fn xfs_with_lazytime_is_recommended_where_the_kernel_can_refuse_an_append() {
         findings.retain(|finding| finding.check == "appends");
         assert!(findings[0].status == status && text(&findings).contains(words), "{findings:?}");
     }
+    fake.write("/proc/sys/kernel/osrelease", "7.0.1");
+    fake.mount("ext4", "rw,noatime", "rw");
+    fake.node.log_dirs = fake.node.dirs.clone();
+    assert_eq!(fake.summary(), ("warning appends".to_owned(), 2));
+    fake.node.log_dirs.push("/on-another-device".into());
+    assert_eq!(fake.summary(), (String::new(), 0), "such a node offloads by default");
 }
 
 #[test]
