@@ -249,8 +249,8 @@ pub trait Backend: Sized {
         sys::file::pwritev(file, slices, position)
     }
 
-    /// Like [`Backend::pwritev`], but fails with `WouldBlock` instead of sleeping. The file system must support
-    /// that.
+    /// Like [`Backend::pwritev`], but fails with `WouldBlock` instead of sleeping. The file system must
+    /// support that.
     fn try_pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
         self.calls().pwritev += 1;
         sys::file::try_pwritev(file, slices, position)
@@ -262,7 +262,8 @@ pub trait Backend: Sized {
     }
 }
 
-/// Fills `slices` with at most `size_max` bytes of `buffers`, after the first `skip`. Returns the number of slices filled.
+/// Fills `slices` with at most `size_max` bytes of `buffers`, after the first `skip`. Returns the number of
+/// slices filled.
 pub fn gather<'a>(
     buffers: &'a [Bytes],
     mut skip: usize,

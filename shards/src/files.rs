@@ -110,8 +110,8 @@ impl Files {
         }
     }
 
-    /// Writes the next slices of the appends that wait for their turn, and returns whether there were any. Called
-    /// once a turn. The slices are short if `is_contended`.
+    /// Writes the next slices of the appends that wait for their turn, and returns whether there were any.
+    /// Called once a turn. The slices are short if `is_contended`.
     pub fn write_slices<B: Backend>(
         &mut self,
         is_contended: bool,

@@ -436,7 +436,8 @@ impl Backend for Ring {
         loop {
             let queued = self.ring.submission().len() as u32;
             let flags = EnterFlags::GETEVENTS | self.wait_flags;
-            // SAFETY: no argument is passed. `IoSlice` has the layout of `iovec`, and the slices outlive the write.
+            // SAFETY: no argument is passed. `IoSlice` has the layout of `iovec`, and the slices outlive the
+            // write.
             let entered =
                 unsafe { self.ring.submitter().enter::<libc::sigset_t>(queued, 1, flags.bits(), None) };
             if let Err(error) = entered {

@@ -1,8 +1,8 @@
 //! Decides where and when a core's appends are written.
 //!
-//! An append is written *inline*, on the core, or takes the *detour* through a worker thread. Where the kernel
-//! can refuse a write that would sleep (`volume.rs`), the core tries, and only a refused append takes the
-//! detour. Elsewhere [`Offload`] decides. These appends always take the detour:
+//! An append is written *inline*, on the core, or takes the *detour* through a worker thread. Where the
+//! kernel can refuse a write that would sleep (`volume.rs`), the core tries, and only a refused append takes
+//! the detour. Elsewhere [`Offload`] decides. These appends always take the detour:
 //! - those to a device on which an inline write has stalled (`stalls.rs`), or that the watchdog suspects;
 //! - those to a file whose lock a worker may hold: for `fallocate`, and on XFS for a cold read;
 //! - the backlog of a replica that catches up.

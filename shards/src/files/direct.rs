@@ -51,8 +51,8 @@ pub enum ReadMethod {
     Direct(DirectRead),
 }
 
-/// A file that is open for direct I/O. It is closed in the background, since it may be the last descriptor of a
-/// deleted segment.
+/// A file that is open for direct I/O. It is closed in the background, since it may be the last descriptor of
+/// a deleted segment.
 struct DirectFile {
     /// `None` only during the drop.
     file: Option<fs::File>,

@@ -146,4 +146,15 @@ mod tests {
         assert!(!Volume::new(Path::new("/data"), 1, ZFS).can_allocate());
         assert!(Volume::new(Path::new("/data"), 1, XFS).can_allocate());
     }
+
+    #[test]
+    fn probe_leaves_no_file_and_a_failed_one_means_no_refusal() {
+        let dir = std::env::temp_dir().join(format!("corelog-refusal-{}", std::process::id()));
+        fs::create_dir_all(&dir).unwrap();
+        let volume = Volume::new(&dir, 1, XFS);
+        volume.probe_refusal();
+        fs::remove_dir(&dir).expect("it is empty");
+        volume.probe_refusal();
+        assert!(!volume.can_refuse());
+    }
 }

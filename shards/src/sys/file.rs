@@ -25,8 +25,8 @@ pub fn pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<u
     })
 }
 
-/// Like [`pwritev`], but fails with `WouldBlock` instead of waiting for a lock, the journal or write-back. It does
-/// wait for a frozen file system.
+/// Like [`pwritev`], but fails with `WouldBlock` instead of waiting for a lock, the journal or write-back. It
+/// does wait for a frozen file system.
 pub fn try_pwritev(file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
     let (count, position) = (slices.len().min(SLICES_MAX) as i32, position as libc::off_t);
     // SAFETY: `IoSlice` has the layout of `iovec`, and pwritev2 only reads through it.
