@@ -34,6 +34,8 @@ pub(crate) struct Home {
     pub node_id: i32,
     /// `host:port` of the listener that the console uses.
     pub bootstrap: String,
+    /// Whether that listener exchanges PLAIN credentials for a token.
+    pub has_oauth_over_plain: bool,
     pub data_dir: PathBuf,
     /// All users share it, with the credentials in the node's settings.
     pub schema_registry: Option<SchemaRegistry>,
@@ -70,7 +72,9 @@ impl User {
         let bootstrap = &home.bootstrap;
         props.extend(CLIENT_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let has_certificate = props.contains_key(crate::login::KEY);
-        let has_token = props.get("sasl.mechanism").is_some_and(|it| it == Mechanism::OAuthBearer.name());
+        let uses =
+            |mechanism: Mechanism| props.get("sasl.mechanism").is_some_and(|it| it == mechanism.name());
+        let has_token = uses(Mechanism::OAuthBearer) || (home.has_oauth_over_plain && uses(Mechanism::Plain));
         let principal = (!has_token).then(|| format!("User:{}", name.as_deref().unwrap_or("ANONYMOUS")));
         let mut template = Cluster::new(bootstrap, false, props).map_err(|exception| {
             let cause = exception.cause.as_deref().unwrap_or(&exception).message();

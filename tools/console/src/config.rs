@@ -11,6 +11,7 @@ use metadata::config::listener::{Endpoint, SecurityProtocol};
 use metadata::config::static_config::StaticConfig;
 use schema_registry::SchemaRegistry;
 use security::sasl::Mechanism;
+use security::sasl::classes::STRIMZI_PLAIN_VALIDATOR;
 
 pub const ENABLE: &str = "corelog.console.enable";
 pub const CHANGES: &str = "corelog.console.changes";
@@ -77,13 +78,15 @@ impl Config {
         let data_dir = node.log_dirs.first().map(Into::into).unwrap_or_default();
         let schema_registry =
             SchemaRegistry::configure(SCHEMA_REGISTRY_PREFIX, &get).map_err(ConfigError::invalid_config)?;
+        let has_oauth_over_plain =
+            matches!(&mode, Mode::SignIn(listener, _) if has_oauth_over_plain(config, listener));
         let console = Self {
             allows_changes: flag(CHANGES, false)?,
             allows_remote: flag(REMOTE, false)?,
             mode,
             hosts: hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect(),
             has_authorizer: config.authorizer.is_some(),
-            home: Home { node_id: node.id, bootstrap, data_dir, schema_registry },
+            home: Home { node_id: node.id, bootstrap, has_oauth_over_plain, data_dir, schema_registry },
         };
         Ok(flag(ENABLE, true)?.then_some(console))
     }
@@ -165,6 +168,12 @@ fn mode_of(config: &StaticConfig, endpoint: &Endpoint) -> Mode {
     }
 }
 
+fn has_oauth_over_plain(config: &StaticConfig, listener: &Listener) -> bool {
+    let prefix = format!("listener.name.{}.", listener.name.to_lowercase());
+    let applies = |key: &str| key.starts_with(&prefix) || !key.starts_with("listener.name.");
+    config.originals().iter().any(|(key, class)| class.trim() == STRIMZI_PLAIN_VALIDATOR && applies(key))
+}
+
 /// The address that the listener is bound to; with TLS the advertised one, which its certificate is for.
 fn address_of(config: &StaticConfig, bound: &Endpoint) -> String {
     let mut advertised = config.node.advertised_broker.iter().filter(|it| it.host.is_some());
@@ -231,6 +240,26 @@ mod tests {
             };
             assert!(found.starts_with(expected), "{protocols:?} {more}: {found}");
         }
+    }
+
+    #[test]
+    fn the_name_of_a_sign_in_is_not_the_principal_with_oauth_over_plain() {
+        let principal = |listener: &str, mechanism: Mechanism| {
+            let more = format!(
+                "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256 \
+                 listener.name.{listener}.plain.sasl.server.callback.handler.class={STRIMZI_PLAIN_VALIDATOR}"
+            );
+            let home = read(["PLAINTEXT", "SASL_PLAINTEXT"], &more).unwrap().unwrap().home;
+            let form =
+                serde_json::json!({"mechanism": mechanism.name(), "username": "alice", "password": "a"});
+            let (name, mut props) = crate::login::credentials(&form, &[mechanism]).unwrap();
+            props.insert("security.protocol".into(), "SASL_PLAINTEXT".into());
+            crate::access::User::new(Some(name), &home, props).unwrap().principal
+        };
+        let scram = Mechanism::by_name("SCRAM-SHA-256").unwrap();
+        assert_eq!(principal("client", Mechanism::Plain), None);
+        assert_eq!(principal("client", scram).unwrap(), "User:alice");
+        assert_eq!(principal("internal", Mechanism::Plain).unwrap(), "User:alice");
     }
 
     #[test]
