@@ -1,4 +1,4 @@
-//! Groups a node's open connections into clients, loudest first. `tools/console/web/types/latency.d.ts`
+//! Groups a node's open connections into clients, and sorts them. `tools/console/web/types/latency.d.ts`
 //! defines the JSON.
 //!
 //! Invariant: the clients that a viewer may not see are merged by software, without names or quotas.
@@ -67,7 +67,14 @@ impl Connections {
     }
 }
 
-pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Value {
+impl Client<'_> {
+    /// The largest fraction that it uses of a quota; negative without one.
+    fn quota_used(&self) -> f64 {
+        self.quotas.values().filter(|it| it.limit > 0.0).map(|it| it.rate / it.limit).fold(-1.0, f64::max)
+    }
+}
+
+pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Result<Value, Failure> {
     let totals = |it: &ConnectionReport| [it.requests, it.bytes_in, it.bytes_out];
     let mut clients: BTreeMap<Key, Client> = BTreeMap::new();
     for (id, it) in &interval.after.0 {
@@ -96,13 +103,21 @@ pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Va
     }
     let mut clients: Vec<_> = clients.into_iter().collect();
     clients.sort_by_key(|(_, it)| Reverse((it.new[1] + it.new[2], it.totals[1] + it.totals[2])));
+    // The sorts are stable, so the loudest of equals stay first.
+    match query.call.param("sort").unwrap_or("bytes") {
+        "bytes" => {}
+        "requests" => clients.sort_by_key(|(_, it)| Reverse(it.new[0])),
+        "quota" => clients.sort_by(|(_, one), (_, other)| other.quota_used().total_cmp(&one.quota_used())),
+        "software" => clients.sort_by_key(|(key, _)| (key.software, key.version)),
+        _ => return Err(Failure::invalid("The sort must be bytes, requests, quota or software.")),
+    }
     let rows = clients.iter().take(CLIENTS_COUNT_MAX).map(|(key, client)| {
         let quotas = client.quotas.iter().map(|(name, quota)| {
             let (rate, throttle_ms) = (round(quota.rate, 1), round(quota.throttle_ms, 1));
             json!({"key": name, "limit": quota.limit, "rate": rate, "throttleMs": throttle_ms})
         });
         json!({
-            "clientId": key.names.map(|it| it.0),
+            "clientId": key.names.map(|it| query.client_id(it.0, Some(it.1))),
             "principal": key.names.map(|it| it.1),
             "host": key.names.map(|it| it.2.to_string()),
             "software": key.software,
@@ -120,13 +135,14 @@ pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Va
             "quotas": quotas.collect::<Value>(),
         })
     });
-    json!({"nodeId": node_id, "count": clients.len(), "clients": rows.collect::<Value>()})
+    Ok(json!({"nodeId": node_id, "count": clients.len(), "clients": rows.collect::<Value>()}))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use protocol::Timestamp;
+    use shards::report::QuotaKind;
     use std::time::Instant;
 
     /// A connection for each port, whose client id is the port.
@@ -153,7 +169,7 @@ mod tests {
 
     fn listed(before: Connections, after: Connections, grants: Value) -> Value {
         let interval = Interval::ending_now(before, after, Instant::now() - FIRST_INTERVAL);
-        list(&interval, &Query::from_json(&grants), 1)
+        list(&interval, &Query::from_json(&Query::from_json(&grants).to_json()), 1).unwrap()
     }
 
     #[test]
@@ -164,6 +180,29 @@ mod tests {
         assert_eq!((rows.len(), &list["count"]), (CLIENTS_COUNT_MAX, &json!(1201)));
         assert_eq!([&rows[0]["clientId"], &rows[1]["clientId"]], ["id-1199", "id-1200"]);
         assert_eq!(rows[1]["bytesInRate"], 0.0, "it was between two shards");
+    }
+
+    #[test]
+    fn clients_are_sorted_before_the_list_is_truncated() {
+        for sort in ["requests", "quota", "software"] {
+            let mut after = connections(0..1100, |port| u64::from(port.min(1)));
+            let quiet = after.0.values_mut().next().unwrap();
+            (quiet.client_id, quiet.software_name, quiet.requests) = ("producer-pay".into(), "a".into(), 9);
+            quiet.quotas.push(QuotaReport {
+                kind: QuotaKind::Produce,
+                user: String::new(),
+                client_id: String::new(),
+                limit: 1.0,
+                rate: 1.0,
+                throttle_ms: 5.0,
+            });
+            let list = listed(
+                connections(0..1100, |_| 0),
+                after,
+                json!({"showsAllClients": true, "params": {"sort": sort}}),
+            );
+            assert_eq!(list["clients"][0]["clientId"], "producer-(hidden)", "{sort}");
+        }
     }
 
     #[test]

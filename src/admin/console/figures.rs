@@ -144,7 +144,7 @@ impl Figures {
         let slot = &mut *self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         let interval =
             Interval::refresh_over(slot, clients::FIRST_INTERVAL, || Connections::read(&self.observer))?;
-        Ok(clients::list(interval, query, self.facts.node_id))
+        clients::list(interval, query, self.facts.node_id)
     }
 
     fn lag(&self, query: &Query) -> Value {

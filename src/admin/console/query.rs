@@ -11,7 +11,11 @@ use shards::Observer;
 use std::collections::BTreeSet;
 
 /// The query parameters that a peer gets. A new `nonce` bypasses the cache of the peers' responses.
-const PARAMS: [&str; 8] = ["since", "until", "seconds", "limit", "shard", "topic", "cause", "nonce"];
+const PARAMS: [&str; 9] = ["since", "until", "seconds", "limit", "shard", "topic", "cause", "sort", "nonce"];
+/// The shards cut a name to 128 bytes, between characters of up to four bytes.
+const WHOLE_NAME_SIZE_MAX: usize = 128 - 4;
+/// Java's default client id is this prefix, followed by the transactional id or else by a number.
+const PRODUCER_PREFIX: &str = "producer-";
 
 pub struct Query {
     pub call: Call,
@@ -19,7 +23,8 @@ pub struct Query {
     topics: Option<BTreeSet<String>>,
     pub shows_sizes: bool,
     pub shows_all_clients: bool,
-    /// The viewer's own, unless all clients are shown.
+    shows_transactional_ids: bool,
+    /// The viewer's own, unless it is unknown or makes no difference.
     principal: Option<String>,
     /// The requested group, which the viewer may describe. `None` before the cluster has any group.
     pub group: Option<String>,
@@ -38,6 +43,7 @@ impl Query {
             topics,
             shows_sizes: false,
             shows_all_clients: false,
+            shows_transactional_ids: false,
             principal: None,
             group: None,
             coordinator: None,
@@ -46,7 +52,9 @@ impl Query {
             "overview" | "history" | "cores" | "balancer" => permissions.check_cluster()?,
             "problems" | "slow-requests" | "clients" => {
                 query.shows_all_clients = permissions.sees_all_clients()?;
-                query.principal = permissions.principal().filter(|_| !query.shows_all_clients);
+                query.shows_transactional_ids = permissions.sees_all_names()?;
+                let sees_all = query.shows_all_clients && query.shows_transactional_ids;
+                query.principal = permissions.principal().filter(|_| !sees_all);
             }
             // Sizes need Describe on the cluster, as in DescribeLogDirs.
             "topics" => match permissions.check_cluster() {
@@ -89,7 +97,24 @@ impl Query {
 
     /// Whether the viewer may see the client id, principal and address of this principal's clients.
     pub fn shows_client(&self, principal: &str) -> bool {
-        self.shows_all_clients || self.principal.as_deref() == Some(principal)
+        self.shows_all_clients || self.is_own(principal)
+    }
+
+    /// The client id without a transactional id that it may contain. `principal` is the client's, if known.
+    /// Group ids need no mask: ListGroups returns all of them to a user with Describe on the cluster.
+    pub fn client_id<'a>(&self, id: &'a str, principal: Option<&str>) -> &'a str {
+        // Anonymous clients have one principal, but not one owner.
+        let is_own = principal.is_some_and(|it| it != "User:ANONYMOUS" && self.is_own(it));
+        let has_name =
+            id.strip_prefix(PRODUCER_PREFIX).is_some_and(|it| !it.bytes().all(|b| b.is_ascii_digit()));
+        if has_name && !is_own && !self.shows_transactional_ids { "producer-(hidden)" } else { id }
+    }
+
+    /// A reported principal may be another's that was truncated, or whose control characters became `?`.
+    fn is_own(&self, principal: &str) -> bool {
+        self.principal.as_deref() == Some(principal)
+            && principal.len() <= WHOLE_NAME_SIZE_MAX
+            && !principal.contains('?')
     }
 
     pub fn to_json(&self) -> Value {
@@ -100,6 +125,7 @@ impl Query {
             "topics": self.topics.as_ref().map_or(json!("all"), |names| json!(names)),
             "showsSizes": self.shows_sizes,
             "showsAllClients": self.shows_all_clients,
+            "showsTransactionalIds": self.shows_transactional_ids,
             "principal": self.principal,
             "group": self.group,
             "coordinator": self.coordinator,
@@ -115,6 +141,7 @@ impl Query {
             topics: (json["topics"] != "all").then(|| names.collect()),
             shows_sizes: json["showsSizes"] == true,
             shows_all_clients: json["showsAllClients"] == true,
+            shows_transactional_ids: json["showsTransactionalIds"] == true,
             principal: text(&json["principal"]),
             group: text(&json["group"]),
             coordinator: json["coordinator"].as_i64().and_then(|id| id.try_into().ok()),
@@ -147,5 +174,24 @@ mod tests {
             assert!(!query.shows("orders") && !query.shows_sizes && query.group.is_none());
             assert!(!query.shows_client(""));
         }
+    }
+
+    #[test]
+    fn a_principal_that_may_have_been_altered_is_not_the_viewers_own() {
+        let is_shown = |own: &str| Query::from_json(&json!({"principal": own})).shows_client(own);
+        assert_eq!([124, 125, 128].map(|size| is_shown(&"a".repeat(size))), [true, false, false]);
+        assert!(!is_shown("User:a?"));
+    }
+
+    #[test]
+    fn a_transactional_id_in_a_client_id_is_shown_only_to_its_owner_and_to_administrators() {
+        let is_shown = |grants: Value, id: &str, principal: &str| {
+            Query::from_json(&Query::from_json(&grants).to_json()).client_id(id, Some(principal)) == id
+        };
+        assert!(!is_shown(json!({"showsAllClients": true}), "producer-pay", "User:a"));
+        assert!(!is_shown(json!({"principal": "User:ANONYMOUS"}), "producer-pay", "User:ANONYMOUS"));
+        assert!(is_shown(json!({"principal": "User:a"}), "producer-pay", "User:a"));
+        assert!(is_shown(json!({"showsTransactionalIds": true}), "producer-pay", "User:a"));
+        assert!(is_shown(json!({}), "producer-12", "User:a") && is_shown(json!({}), "app", "User:a"));
     }
 }

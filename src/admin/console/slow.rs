@@ -132,6 +132,10 @@ fn culprit(cause: &Cause, query: &Query) -> String {
         Cause::BusyShard { shard, work: Work::Client { .. } } if !query.shows_all_clients => {
             format!("a client on shard {shard}")
         }
+        Cause::BusyShard { shard, work: Work::Client { id, address } } => {
+            let work = Work::Client { id: query.client_id(id, None).into(), address: *address };
+            Cause::BusyShard { shard: *shard, work }.to_string()
+        }
         cause => cause.to_string(),
     }
 }
@@ -145,7 +149,7 @@ fn row(request: &SlowRequest, query: &Query) -> Value {
         "shard": request.shard,
         "api": request.api.name(),
         "version": request.version,
-        "clientId": client.map(|it| &it.client_id),
+        "clientId": client.map(|it| query.client_id(&it.client_id, Some(&it.principal))),
         "principal": client.map(|it| &it.principal),
         "address": client.map(|it| it.address.to_string()),
         "listener": request.listener,
@@ -198,6 +202,19 @@ mod tests {
         assert_eq!(seen(json!({"topics": ["orders"]})), "orders");
         assert_eq!(seen(json!({"principal": "User:alice"})), "app alice 192.0.2.1");
         assert_eq!(seen(json!({"showsAllClients": true})), "app alice 192.0.2.1 loud 192.0.2.9");
+    }
+
+    #[test]
+    fn a_hidden_transactional_id_is_in_no_client_id_and_no_culprit() {
+        let work = Work::Client { id: "producer-pay".into(), address: ([192, 0, 2, 9], 1).into() };
+        let mut request = request(1, 0, 900, Cause::BusyShard { shard: 2, work });
+        request.client_id = "producer-pay".into();
+        for (is_shown, count) in [(false, 0), (true, 3)] {
+            let grants = json!({"showsAllClients": true, "showsTransactionalIds": is_shown});
+            let text = row(&request, &Query::from_json(&grants)).to_string()
+                + &titles(&slow_of([request.clone()]), 0.0, grants).concat();
+            assert_eq!(text.matches("pay").count(), count, "{text}");
+        }
     }
 
     #[test]

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 const GRANT_AGE_MAX: Duration = Duration::from_secs(10);
 /// The bit of `AclOperation.DESCRIBE` in authorized operations (KIP-430).
 const DESCRIBE: i32 = 1 << 8;
+const ALTER: i32 = 1 << 7;
 const DESCRIBE_CONFIGS: i32 = 1 << 10;
 
 /// The permissions of one call.
@@ -46,6 +47,12 @@ impl Permissions<'_> {
     /// DescribeConfigs on the cluster. Fails like [`Self::check_cluster`].
     pub fn sees_all_clients(&mut self) -> Result<bool, Failure> {
         Ok(self.cluster_operations()? & DESCRIBE_CONFIGS != 0 || !self.has_authorizer)
+    }
+
+    /// Whether no ACL can hide a name from the user, who may change the ACLs. Fails like
+    /// [`Self::check_cluster`].
+    pub fn sees_all_names(&mut self) -> Result<bool, Failure> {
+        Ok(self.cluster_operations()? & ALTER != 0 || !self.has_authorizer)
     }
 
     /// The user's principal, unless only the broker knows it.

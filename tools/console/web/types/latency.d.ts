@@ -65,7 +65,7 @@ export interface SlowRequest {
 export interface Clients {
   nodeId: number;
   count: number;
-  /** The 1000 with the most bytes per second. */
+  /** The 1000 with the most bytes per second, or the first by `sort`: `requests`, `quota` or `software`. */
   clients: Client[];
 }
 
