@@ -5,6 +5,7 @@
 
 use super::alerts::{self, Alerts};
 use super::clients::{self, Connections};
+use super::latest::Latest;
 use super::query::{Query, no_route};
 use super::readings::{self, Counters, Interval, Replica, Replicas, image, silent};
 use super::sample::{Latency, Sample};
@@ -29,7 +30,8 @@ const HISTORY_MS: i64 = 600_000;
 const SAMPLES_COUNT_MAX: usize = 700;
 const PARTITIONS_COUNT_DEFAULT: usize = 50;
 const PARTITIONS_COUNT_MAX: usize = 1000;
-const PROBLEMS_AGE_MAX: Duration = Duration::from_secs(2);
+/// For slow requests and alerts together. A peer gives up a second later.
+const PROBLEMS_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub struct Figures {
     observer: Observer,
@@ -38,25 +40,21 @@ pub struct Figures {
     lag: Recorder,
     day: Arc<day::Recorder>,
     readings: Mutex<Readings>,
+    /// With their timestamps, oldest first. Apart from the readings, whose lock is held while a core is
+    /// queried.
+    samples: Mutex<VecDeque<(i64, Value)>>,
     /// Apart from the other readings, which would otherwise wait for its first interval.
     connections: Mutex<Option<Interval<Connections>>>,
     /// The alert state. It is kept when the readings are freed, so that the next console visit does not
     /// report the same events again.
-    problems: Mutex<Problems>,
-}
-
-#[derive(Default)]
-struct Problems {
-    alerts: Alerts,
-    last: Option<(Instant, Result<Vec<Value>, Failure>)>,
+    alerts: Arc<Mutex<Alerts>>,
+    firing: Latest<Result<Vec<Value>, Failure>>,
 }
 
 #[derive(Default)]
 struct Readings {
     counters: Option<Interval<Counters>>,
     replicas: Option<Interval<Replicas>>,
-    /// Samples with their timestamps, oldest first.
-    samples: VecDeque<(i64, Value)>,
 }
 
 impl Figures {
@@ -71,7 +69,9 @@ impl Figures {
             day,
             readings: Mutex::default(),
             connections: Mutex::default(),
-            problems: Mutex::default(),
+            samples: Mutex::default(),
+            alerts: Arc::default(),
+            firing: Latest::new(),
         }
     }
 
@@ -100,37 +100,34 @@ impl Figures {
     }
 
     pub fn problems(&self, query: &Query) -> Result<Vec<Value>, Failure> {
-        let (mut problems, now_ms) = (self.alerts()?, wall_clock().0);
+        let (began_at, now_ms, node_id) = (Instant::now(), wall_clock().0, self.facts.node_id);
         let since_ms = now_ms - slow::WINDOW_MINUTES * 60_000;
         let p99 = |(time, it): &(i64, Value)| it["produce"]["p99"].as_f64().filter(|_| *time > since_ms);
-        let p99_ms = self.readings().samples.iter().filter_map(p99).fold(0.0, f64::max);
-        problems.extend(slow::problems(
-            &self.day.slow(since_ms, now_ms),
-            p99_ms,
-            query,
-            self.facts.node_id,
-            now_ms,
-        ));
-        Ok(problems)
+        let p99_ms = self.samples().iter().filter_map(p99).fold(0.0, f64::max);
+        let slow = slow::problems(&self.day.slow(since_ms, now_ms), p99_ms, query, node_id, now_ms);
+        combine(self.alerts(PROBLEMS_TIMEOUT.saturating_sub(began_at.elapsed())), slow, node_id)
     }
 
     pub fn release(&self) {
         *self.readings() = Readings::default();
+        *self.samples() = VecDeque::new();
         *self.connections.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     /// The problems that are the same for every viewer.
-    fn alerts(&self) -> Result<Vec<Value>, Failure> {
-        let Problems { alerts, last } = &mut *self.problems.lock().unwrap_or_else(PoisonError::into_inner);
-        last.take_if(|(at, _)| at.elapsed() > PROBLEMS_AGE_MAX);
-        let (_, problems) = last.get_or_insert_with(|| {
+    fn alerts(&self, timeout: Duration) -> Result<Vec<Value>, Failure> {
+        let (observer, facts, alerts) =
+            (self.observer.clone(), Arc::clone(&self.facts), Arc::clone(&self.alerts));
+        // This is a blocking thread of the admin server's runtime.
+        let (runtime, state) = (tokio::runtime::Handle::current(), self.lifecycle.state());
+        let read = move || {
             let parts = Parts { partitions: true, ..Parts::default() };
-            let view = View::take(&self.observer, &self.facts, self.lifecycle.state(), parts, None);
-            // This is a blocking thread of the admin server's runtime.
-            let view = tokio::runtime::Handle::current().block_on(view).map_err(|core| silent(core.0));
-            (Instant::now(), view.map(|view| alerts.problems(self.facts.node_id, alerts::Sample::of(&view))))
-        });
-        problems.clone()
+            let view = runtime.block_on(View::take(&observer, &facts, state, parts, None));
+            let sample = alerts::Sample::of(&view.map_err(|core| silent(core.0))?);
+            Ok(alerts.lock().unwrap_or_else(PoisonError::into_inner).problems(facts.node_id, sample))
+        };
+        let late = || Err(Failure::unavailable("A core of this node is slow to respond."));
+        self.firing.get(timeout, read).unwrap_or_else(late)
     }
 
     fn history(&self, call: &Call) -> Result<Value, Failure> {
@@ -159,8 +156,8 @@ impl Figures {
 
     fn overview(&self, call: &Call) -> Result<Value, Failure> {
         let (since, seconds) = (call.parsed("since")?, call.parsed::<u32>("seconds")?);
-        let Readings { counters, samples, .. } = &mut *self.readings();
-        let Interval { after: now, time_ms, .. } = self.sample(counters, samples)?;
+        let Readings { counters, .. } = &mut *self.readings();
+        let Interval { after: now, time_ms, .. } = self.sample(counters)?;
         let since = since.or(seconds.map(|seconds| time_ms - 1000 * i64::from(seconds))).unwrap_or(i64::MIN);
         let disks = self.facts.log_dirs.iter().zip(0..).map(|(path, dir)| {
             let is_offline = now.failed_dirs.contains(&dir);
@@ -187,15 +184,15 @@ impl Figures {
             "memoryBytes": now.memory_bytes,
             "connections": now.shards.iter().map(|shard| shard.connections).sum::<u64>(),
             "disks": disks.collect::<Value>(),
-            "samples": samples.iter().filter(|(time, _)| *time > since).map(|(_, it)| it.clone()).collect::<Value>(),
+            "samples": self.samples().iter().filter(|(time, _)| *time > since).map(|(_, it)| it.clone()).collect::<Value>(),
         }))
     }
 
     fn cores(&self, query: &Query) -> Result<Value, Failure> {
         let limit = query.call.parsed("limit")?.unwrap_or(PARTITIONS_COUNT_DEFAULT).min(PARTITIONS_COUNT_MAX);
         let only_shard: Option<usize> = query.call.parsed("shard")?;
-        let Readings { counters, replicas, samples } = &mut *self.readings();
-        let counters = self.sample(counters, samples)?;
+        let Readings { counters, replicas } = &mut *self.readings();
+        let counters = self.sample(counters)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
         let shards = counters.shards().enumerate().map(|(id, (before, after))| {
             let own = || replicas.after.0.iter().filter(|replica| replica.shard == id);
@@ -227,8 +224,8 @@ impl Figures {
 
     fn topics(&self, query: &Query) -> Result<Value, Failure> {
         let (only, shows_sizes) = (query.call.param("topic"), query.shows_sizes);
-        let Readings { counters, replicas, samples } = &mut *self.readings();
-        let counters = self.sample(counters, samples)?;
+        let Readings { counters, replicas } = &mut *self.readings();
+        let counters = self.sample(counters)?;
         let replicas = Interval::refresh(replicas, || Replicas::read(&self.observer))?;
         let (mut topics, mut partitions) = (Vec::new(), Vec::new());
         for own in replicas.after.0.chunk_by(|one, other| one.report.topic == other.report.topic) {
@@ -290,12 +287,13 @@ impl Figures {
     fn sample<'a>(
         &self,
         slot: &'a mut Option<Interval<Counters>>,
-        samples: &mut VecDeque<(i64, Value)>,
     ) -> Result<&'a Interval<Counters>, Failure> {
         let interval = Interval::refresh(slot, || Counters::read(&self.observer))?;
+        let mut samples = self.samples();
         if samples.back().is_none_or(|(time, _)| *time != interval.time_ms) {
             samples.retain(|(time, _)| *time > interval.time_ms - HISTORY_MS);
-            samples.drain(..(samples.len() + 1).saturating_sub(SAMPLES_COUNT_MAX));
+            let excess = (samples.len() + 1).saturating_sub(SAMPLES_COUNT_MAX);
+            samples.drain(..excess);
             let mut sample = Sample::of(interval).to_json();
             sample["shardLoads"] = interval.shard_loads().into();
             samples.push_back((interval.time_ms, sample));
@@ -305,6 +303,32 @@ impl Figures {
 
     fn readings(&self) -> MutexGuard<'_, Readings> {
         self.readings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn samples(&self) -> MutexGuard<'_, VecDeque<(i64, Value)>> {
+        self.samples.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A blocked shard makes the alerts unknown, and that is when the causes of slow requests matter most.
+fn combine(
+    alerts: Result<Vec<Value>, Failure>,
+    slow: Vec<Value>,
+    node_id: i32,
+) -> Result<Vec<Value>, Failure> {
+    match alerts {
+        Ok(alerts) => Ok([alerts, slow].concat()),
+        Err(failure) if slow.is_empty() => Err(failure),
+        Err(failure) => {
+            let unknown = json!({
+                "severity": "warning",
+                "kind": "alerts_unknown",
+                "title": format!("The alerts of node {node_id} are unknown"),
+                "cause": failure.message,
+                "manual": "monitoring.md#alerts",
+            });
+            Ok([slow, vec![unknown]].concat())
+        }
     }
 }
 
@@ -344,6 +368,16 @@ fn group_event(event: &GroupEvent, hides_topics: bool) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn slow_requests_are_problems_also_while_the_alerts_are_unknown() {
+        let problems = combine(Err(silent(0)), vec![json!({"kind": "slow_requests"})], 1).unwrap();
+        assert_eq!(
+            problems.iter().map(|it| &it["kind"]).collect::<Vec<_>>(),
+            ["slow_requests", "alerts_unknown"]
+        );
+        assert_eq!(combine(Err(silent(0)), Vec::new(), 1), Err(silent(0)));
+    }
 
     #[test]
     fn group_events_hide_topic_names_when_acls_are_enabled() {

@@ -12,6 +12,7 @@ mod clients;
 pub mod config;
 mod day;
 mod figures;
+mod latest;
 mod nodes;
 mod peers;
 mod query;

@@ -61,7 +61,7 @@ export interface Problem {
     // From the metrics of the node that serves the page, or of a peer.
     | "log_directory_stuck" | "shard_stuck"
     | "writes_rejected" | "corrupt_log" | "remote_object_bad" | "remote_store_failing" | "hanging_transaction"
-    | "disk_corruption" | "scrub_failing" | "balancer_stalled" | "slow_requests"
+    | "disk_corruption" | "scrub_failing" | "balancer_stalled" | "slow_requests" | "alerts_unknown"
     | "shard_saturated" | "file_descriptors_low" | "queue_full" | "certificate_expiring" | "crl_expiring";
   title: string;
   cause: string;
