@@ -87,6 +87,11 @@ impl Users {
     }
 }
 
+/// Ends the console's request for credentials, so that a command can check the node before it sends them.
+pub fn node_suffix(cluster_id: &str, node_id: i64) -> String {
+    format!(" by node {node_id} of cluster {cluster_id}")
+}
+
 /// Authenticates the console of another node. The listener's users do not apply to it.
 pub fn check_peer(expected: &Secret, lacks_tls: bool, authorization: Option<&[u8]>) -> Result<(), Denial> {
     match authorization {

@@ -10,7 +10,7 @@
 //!
 //! Bounds: a fixed number of connections, one view at a time, request bodies of 1 MiB.
 
-mod access;
+pub mod access;
 pub mod agent;
 mod bean;
 mod clients;

@@ -1,6 +1,6 @@
 //! Routes the admin server's HTTP requests.
 
-use crate::admin::access::{Access, Denial, check_peer};
+use crate::admin::access::{Access, Denial, check_peer, node_suffix};
 use crate::admin::console::Service;
 use crate::admin::history::History;
 use crate::admin::listener::{ADMIN, Listener, REPORTER};
@@ -93,7 +93,7 @@ impl Endpoint {
         self.local.as_deref().filter(|_| client.ip().to_canonical() == Ipv4Addr::LOCALHOST).unwrap_or(self)
     }
 
-    fn deny(&self, denial: &Denial, client: SocketAddr) -> HttpResponse {
+    fn deny(&self, denial: &Denial, client: SocketAddr, suffix: &str) -> HttpResponse {
         if *denial == Denial::NeedsTls {
             return text(StatusCode::FORBIDDEN, "use HTTPS: only /live and /ready are served without TLS");
         }
@@ -110,8 +110,10 @@ impl Endpoint {
         if is_peer {
             return text(StatusCode::UNAUTHORIZED, WRONG_SECRET);
         }
-        let mut response =
-            text(StatusCode::UNAUTHORIZED, &format!("a user of {} is required", self.config.keys.users));
+        let mut response = text(
+            StatusCode::UNAUTHORIZED,
+            &format!("a user of {} is required{suffix}", self.config.keys.users),
+        );
         let challenge = HeaderValue::from_static("Basic realm=\"corelog\", charset=\"UTF-8\"");
         response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
         response
@@ -172,7 +174,7 @@ impl Server {
         {
             return match check_peer(expected, lacks_tls, authorization) {
                 Ok(()) => service.serve_peer(request).await.map(Full::new),
-                Err(denial) => endpoint.deny(&denial, peer.address),
+                Err(denial) => endpoint.deny(&denial, peer.address, ""),
             };
         }
         match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
@@ -181,7 +183,12 @@ impl Server {
                 console.serve(request, peer, user).await.map(Full::new)
             }
             (Ok(()), None) => self.response(endpoint, request).await,
-            (Err(denial), _) => endpoint.deny(&denial, peer.address),
+            (Err(denial), Some(_)) => endpoint.deny(
+                &denial,
+                peer.address,
+                &node_suffix(&self.facts.cluster, self.facts.node_id.into()),
+            ),
+            (Err(denial), None) => endpoint.deny(&denial, peer.address, ""),
         }
     }
 

@@ -155,6 +155,12 @@ pub fn run(options: &Options) -> u8 {
     let mut route = format!("node/{name}?limit={LIMIT_MAX}");
     route.extend(options.last_s.map(|seconds| format!("&seconds={seconds}")));
     route.extend(options.cause.map(|cause| format!("&cause={cause}")));
+    route += match options.sort {
+        Sort::Bytes => "",
+        Sort::Requests => "&sort=requests",
+        Sort::Quota => "&sort=quota",
+        Sort::Software => "&sort=software",
+    };
     let figures = match nodes::read(options, &route) {
         Ok(figures) => figures,
         Err(why) => {
@@ -166,7 +172,7 @@ pub fn run(options: &Options) -> u8 {
     let code = match options.subject {
         _ if figures.seen.is_empty() => 1,
         _ if options.is_json => output::print(&format!("{report:#}\n"), 0),
-        Subject::SlowRequests => output::print(&table::slow_requests(&report), 0),
+        Subject::SlowRequests => output::print(&table::slow_requests(&report, options), 0),
         Subject::Clients => output::print(&table::clients(&report), 0),
     };
     figures.unseen.iter().for_each(|(id, why)| complain(&format!("node {id} was not seen: {why}")));
@@ -267,6 +273,13 @@ mod tests {
             assert!(read(Subject::SlowRequests, line).unwrap_err().contains(words), "{line}");
         }
         assert!(shards::report::Cause::NAMES.iter().all(|name| SLOW_REQUESTS_HELP.contains(name)));
+    }
+
+    #[test]
+    fn an_empty_list_names_its_filters() {
+        let options = read(Subject::SlowRequests, "--cause disk --last 1h").unwrap();
+        let text = table::slow_requests(&json!({"count": 0, "nodes": [1]}), &options);
+        assert_eq!(text, "No slow requests with the cause disk on node 1 in this period.\n");
     }
 
     #[test]

@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 
 const URL_DEFAULT: &str = "http://localhost:9404";
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
+/// For a broker's configs, once the cluster has responded. Each silent broker delays the command by this.
+const CONFIGS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Longer than a console waits for a peer.
 const PEERS_TIMEOUT: Duration = Duration::from_secs(10);
 const PEERS_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,7 +35,7 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
     let credentials = Credentials::new(props.clone(), options.certificate.as_deref())?;
     let mut figures = Figures::default();
     let Some(servers) = &options.bootstrap_server else {
-        let session = Session::open(options.url.as_deref().unwrap_or(URL_DEFAULT), &credentials)?;
+        let session = Session::open(options.url.as_deref().unwrap_or(URL_DEFAULT), &credentials, None)?;
         return figures.add(session, route).map(|()| figures);
     };
     let mut cluster = Cluster::new(servers, false, props).map_err(message)?;
@@ -44,24 +46,23 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
         (cluster.id().map_err(unreachable)?, cluster.nodes().map_err(unreachable)?);
     // The named broker is the one most likely to be reachable.
     brokers.sort_by_key(|it| !servers.contains(&format!("{}:{}", it.host, it.port)));
+    cluster.set_timeout(CONFIGS_TIMEOUT);
     for broker in brokers {
         let id = i64::from(broker.id);
         if figures.seen.contains_key(&id) {
             continue;
         }
         let configs = cluster.describe_configs(Resource::Broker, &broker.id.to_string(), false);
-        let configs =
-            configs.map_err(|it| format!("its console cannot be found; pass --url: {}", message(it)));
+        let configs = configs.map_err(|it| {
+            if it.class.ends_with(".TimeoutException") {
+                format!("it did not respond at {}:{}", broker.host, broker.port)
+            } else {
+                format!("its console cannot be found; pass --url: {}", message(it))
+            }
+        });
         let added = configs.and_then(|configs| {
             let url = console_url(&broker, &configs.into_iter().map(|it| (it.name, it.value)).collect())?;
-            let session = Session::open(&url, &credentials)?;
-            // A loopback address may lead to another node, which must not get the credentials.
-            if !session.is_of(&cluster_id, id) {
-                return Err(format!(
-                    "{url} is another node's console. Run this on its host, or connect the consoles"
-                ));
-            }
-            figures.add(session, route)
+            figures.add(Session::open(&url, &credentials, Some((&cluster_id, id)))?, route)
         });
         if let Err(why) = added {
             figures.unseen.insert(id, why);

@@ -1,7 +1,9 @@
 //! A session with one node's web console, as its page has one.
 //!
-//! Invariant: credentials are sent only when the console asks for them, and only over TLS or to this host.
+//! Invariant: credentials are sent only when the console asks for them, only over TLS or to this host,
+//! and not to another node than the expected one.
 
+use crate::admin::access::node_suffix;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::Uri;
@@ -28,6 +30,7 @@ pub struct Credentials {
     props: Props,
     /// The PEM of `--certificate`.
     certificate: Option<String>,
+    admin_user: Option<String>,
 }
 
 /// It signs out when dropped, because a user's sessions are limited, and one that is left over would displace
@@ -50,7 +53,12 @@ impl Credentials {
         (client.connect_timeout, client.timeout, client.body_size_max) =
             (CONNECT_TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
         let read = |path: &str| std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"));
-        Ok(Self { client, props, certificate: certificate.map(read).transpose()? })
+        Ok(Self {
+            client,
+            props,
+            certificate: certificate.map(read).transpose()?,
+            admin_user: std::env::var(ADMIN_USER).ok(),
+        })
     }
 
     /// The `SignIn` of `tools/console/web/types/node.d.ts`.
@@ -84,8 +92,13 @@ impl Credentials {
 }
 
 impl<'a> Session<'a> {
-    /// Reads the console's state, and does not sign in yet.
-    pub fn open(given: &str, credentials: &'a Credentials) -> Result<Self, String> {
+    /// Reads the console's state, and does not sign in yet. `expected` is a cluster id and a node id: a
+    /// loopback address may lead to another node.
+    pub fn open(
+        given: &str,
+        credentials: &'a Credentials,
+        expected: Option<(&str, i64)>,
+    ) -> Result<Self, String> {
         // An address that is copied from a browser ends with the path of a page.
         let base = given.split('#').next().unwrap_or_default().trim_end_matches('/');
         let base = base.strip_suffix("/console").filter(|it| !it.ends_with('/')).unwrap_or(base);
@@ -98,19 +111,28 @@ impl<'a> Session<'a> {
         let mut session =
             Self { credentials, url, is_private, state: Value::Null, authorization: None, cookie: None };
         let mut response = session.send("session", None)?;
+        let other_node =
+            || format!("{given} is another node's console. Run this on its host, or connect the consoles");
         if response.status == 401 {
-            let user = std::env::var(ADMIN_USER)
-                .map_err(|_| format!("{} needs a user: set {ADMIN_USER}=NAME:PASSWORD", session.url))?;
+            let text = String::from_utf8_lossy(&response.body);
+            if expected.is_some_and(|(cluster, node)| !text.trim_end().ends_with(&node_suffix(cluster, node)))
+            {
+                return Err(other_node());
+            }
+            let user = credentials
+                .admin_user
+                .as_ref()
+                .ok_or_else(|| format!("{} needs a user: set {ADMIN_USER}=NAME:PASSWORD", session.url))?;
             session.check_private()?;
             session.authorization = Some(format!("Basic {}", STANDARD.encode(user)));
             response = session.send("session", None)?;
         }
         session.state = session.decode(&response)?;
+        let state = &session.state;
+        if expected.is_some_and(|(cluster, node)| state["clusterId"] != cluster || state["nodeId"] != node) {
+            return Err(other_node());
+        }
         Ok(session)
-    }
-
-    pub fn is_of(&self, cluster_id: &str, node_id: i64) -> bool {
-        self.state["clusterId"] == cluster_id && self.state["nodeId"] == node_id
     }
 
     /// Does nothing if the console has no sign-in.
@@ -188,6 +210,41 @@ fn is_loopback(host: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::{TcpListener, TcpStream};
+
+    /// Whether a console that responds with 401 and this text gets the password that is meant for node 1.
+    fn gets_password(text: &str) -> bool {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let (address, size) = (listener.local_addr().unwrap(), text.len());
+        let response =
+            format!("HTTP/1.1 401 Unauthorized\r\nconnection: close\r\ncontent-length: {size}\r\n\r\n{text}");
+        let console = std::thread::spawn(move || {
+            let mut heads = String::new();
+            for mut stream in listener.incoming().flatten() {
+                let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head: String = lines.take_while(|line| !line.is_empty()).collect();
+                if head.is_empty() {
+                    break;
+                }
+                heads += &head;
+                stream.write_all(response.as_bytes()).unwrap();
+            }
+            heads
+        });
+        let mut credentials = Credentials::new(Props::new(), None).unwrap();
+        credentials.admin_user = Some("ops:secret".into());
+        assert!(Session::open(&address.to_string(), &credentials, Some(("c", 1))).is_err());
+        // A connection without a request stops the console.
+        drop(TcpStream::connect(address).unwrap());
+        console.join().unwrap().contains(&STANDARD.encode("ops:secret"))
+    }
+
+    #[test]
+    fn the_admin_password_is_sent_only_to_the_expected_node() {
+        let texts = [node_suffix("c", 1), node_suffix("c", 11), node_suffix("cc", 1), String::new()];
+        assert_eq!(texts.map(|text| gets_password(&text)), [true, false, false, false]);
+    }
 
     #[test]
     fn credentials_are_not_sent_to_another_host_without_tls() {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: every cell is escaped, since clients choose their own names.
 
-use super::{fullest_quota, number};
+use super::{Options, fullest_quota, number};
 use crate::output::visible;
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -30,12 +30,12 @@ const REQUESTS: [Column; 16] = [
     ("CLIENT-ID", |row| text(&row["clientId"])),
     ("PRINCIPAL", |row| text(&row["principal"])),
     ("ADDRESS", |row| text(&row["address"])),
-    ("QUEUE", |row| ms(&row["queueMs"])),
-    ("LOCAL", |row| ms(&row["localMs"])),
-    ("REMOTE", |row| ms(&row["remoteMs"])),
-    ("THROTTLE", |row| ms(&row["throttleMs"])),
-    ("RESPONSE-QUEUE", |row| ms(&row["responseQueueMs"])),
-    ("SEND", |row| ms(&row["sendMs"])),
+    ("QUEUE-MS", |row| ms(&row["queueMs"])),
+    ("LOCAL-MS", |row| ms(&row["localMs"])),
+    ("REMOTE-MS", |row| ms(&row["remoteMs"])),
+    ("THROTTLE-MS", |row| ms(&row["throttleMs"])),
+    ("RESPONSE-QUEUE-MS", |row| ms(&row["responseQueueMs"])),
+    ("SEND-MS", |row| ms(&row["sendMs"])),
 ];
 
 const CLIENTS: [Column; 14] = [
@@ -59,9 +59,11 @@ const CLIENTS: [Column; 14] = [
 
 const NONE: &str = "-";
 
-pub fn slow_requests(report: &Value) -> String {
+pub fn slow_requests(report: &Value, options: &Options) -> String {
     if report["count"] == 0 {
-        return format!("No slow requests on {}.\n", nodes(report));
+        let cause = options.cause.map(|it| format!(" with the cause {it}")).unwrap_or_default();
+        let period = if options.last_s.is_some() { " in this period" } else { "" };
+        return format!("No slow requests{cause} on {}{period}.\n", nodes(report));
     }
     let lists = [table(&CAUSES, &report["causes"]), table(&REQUESTS, &report["requests"])].join("\n");
     lists + &footer(report, "requests", "slow requests")
