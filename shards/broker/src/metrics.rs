@@ -26,10 +26,12 @@ const TIME_SHIFT: u32 = 10;
 
 /// More versions than any API has.
 const VERSIONS_COUNT: usize = 24;
+/// Above the highest API key.
+const KEYS_COUNT: usize = 128;
 const _: () = {
     let (all, mut place) = (ApiKey::all(), 0);
     while place < all.len() {
-        assert!((all[place].max as usize) < VERSIONS_COUNT);
+        assert!((all[place].max as usize) < VERSIONS_COUNT && (all[place].key as usize) < KEYS_COUNT);
         place += 1;
     }
 };
@@ -39,8 +41,7 @@ const _: () = {
 pub struct Metrics {
     /// By listener.
     pub authentications: Vec<AuthenticationCounts>,
-    /// Indexed by API; `None` before its first request.
-    apis: Vec<Option<Box<ApiCounts>>>,
+    apis: Apis,
     /// The API of the request that last started or completed.
     last: Option<ApiKey>,
     pub topics: Topics,
@@ -72,6 +73,15 @@ pub struct Metrics {
     pub rebalances: RebalanceCounts,
     pub moves: MoveCounts,
     pub latency: LatencyCounts,
+}
+
+/// Indexed by API key; `None` before its first request.
+struct Apis([Option<Box<ApiCounts>>; KEYS_COUNT]);
+
+impl Default for Apis {
+    fn default() -> Self {
+        Self([const { None }; KEYS_COUNT])
+    }
 }
 
 /// Connections that have moved to this shard, by `MoveReason`.
@@ -250,7 +260,7 @@ pub struct ApiCounts {
     pub sizes: Histogram,
     /// The total times of requests, in [`TIME_NS`].
     pub times: Histogram,
-    /// By [`Stage`], without the times that are 0.
+    /// By [`Stage`], without the times that round down to 0.
     stages: [Histogram; Stage::ALL.len()],
     /// Complete requests that are not in `times` yet, because their responses are not sent.
     pub unsent: u64,
@@ -337,17 +347,7 @@ impl Metrics {
     /// Returns an API's metrics, and allocates them on first use.
     #[inline]
     pub fn api(&mut self, key: ApiKey) -> &mut ApiCounts {
-        let place = key.index();
-        if !matches!(self.apis.get(place), Some(Some(_))) {
-            self.begin(place);
-        }
-        self.apis[place].as_mut().expect("the counts were allocated above")
-    }
-
-    #[cold]
-    fn begin(&mut self, place: usize) {
-        self.apis.resize_with(ApiKey::COUNT, || None);
-        self.apis[place] = Some(Box::default());
+        self.apis.0[key as usize].get_or_insert_with(ApiCounts::boxed)
     }
 
     /// Counts a started request of `size` bytes.
@@ -402,7 +402,7 @@ impl Metrics {
     /// The APIs that have received a request.
     pub fn apis(&self) -> impl Iterator<Item = (ApiKey, &ApiCounts)> {
         let keys = ApiKey::all().iter().map(|info| info.key);
-        keys.zip(&self.apis).filter_map(|(key, api)| Some((key, api.as_deref()?)))
+        keys.filter_map(|key| Some((key, self.apis.0[key as usize].as_deref()?)))
     }
 }
 
@@ -474,6 +474,12 @@ impl Default for ApiCounts {
 }
 
 impl ApiCounts {
+    #[cold]
+    #[inline(never)]
+    fn boxed() -> Box<Self> {
+        Box::default()
+    }
+
     /// See [`Metrics::request`].
     #[inline]
     pub fn request(&mut self, head: RequestHead, size: usize) {
@@ -483,10 +489,10 @@ impl ApiCounts {
         self.sizes.record(size as u64);
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn record_times(&mut self, times: &Times, total_ns: u64) {
         self.times.record(total_ns >> TIME_SHIFT);
-        for (stage, ns) in self.stages.iter_mut().zip(times.0).filter(|(_, ns)| *ns > 0) {
+        for (stage, ns) in self.stages.iter_mut().zip(times.0).filter(|(_, ns)| *ns >= TIME_NS) {
             stage.record(ns >> TIME_SHIFT);
         }
     }
@@ -651,6 +657,16 @@ pub struct Histogram([u64; BUCKETS_COUNT]);
 /// Up to 2^33, which as microseconds are more than two hours.
 const BUCKETS_COUNT: usize = 128;
 
+/// [`bucket_of`] for times up to a millisecond and sizes up to a kilobyte, at half its cost.
+static SMALL_BUCKETS: [u8; 1024] = {
+    let (mut buckets, mut value) = ([0; 1024], 0);
+    while value < buckets.len() {
+        buckets[value] = bucket_of(value as u64) as u8;
+        value += 1;
+    }
+    buckets
+};
+
 impl Default for Histogram {
     fn default() -> Self {
         Self([0; BUCKETS_COUNT])
@@ -658,8 +674,10 @@ impl Default for Histogram {
 }
 
 impl Histogram {
+    #[inline]
     pub fn record(&mut self, value: u64) {
-        self.0[bucket_of(value)] += 1;
+        let known = SMALL_BUCKETS.get(value as usize);
+        self.0[known.map_or_else(|| bucket_of(value), |bucket| usize::from(*bucket) % BUCKETS_COUNT)] += 1;
     }
 
     pub fn record_zeros(&mut self, count: u64) {
@@ -720,10 +738,11 @@ fn middle(start: u64, end: u64) -> f64 {
 }
 
 /// Small values have a bucket each, which is what the offset of 4 is for.
-fn bucket_of(value: u64) -> usize {
+const fn bucket_of(value: u64) -> usize {
     let value = value.saturating_add(4);
     let power = value.ilog2() - 2;
-    ((power * 4) as usize + (value >> power & 3) as usize).min(BUCKETS_COUNT - 1)
+    let bucket = (power * 4) as usize + (value >> power & 3) as usize;
+    if bucket < BUCKETS_COUNT { bucket } else { BUCKETS_COUNT - 1 }
 }
 
 fn start_of(bucket: usize) -> u64 {
@@ -741,6 +760,9 @@ mod tests {
             let bucket = bucket_of(value);
             let (start, end) = (start_of(bucket), start_of(bucket + 1));
             assert!((start..end).contains(&value), "{value} in {start}..{end}");
+            let mut histogram = Histogram::default();
+            histogram.record(value);
+            assert_eq!(Vec::from_iter(histogram.buckets()), [(start, end, 1)]);
             assert!(end - start <= 1 + start / 4, "{start}..{end}");
         }
         assert_eq!(bucket_of(u64::MAX), BUCKETS_COUNT - 1);

@@ -64,9 +64,11 @@ pub(super) struct Timing {
     stalls: Vec<Stall>,
     dirs: Vec<Arc<str>>,
     verdict: Option<Verdict>,
-    /// A request whose stages did not add up.
-    inconsistent: Option<Box<(Finished, Span)>>,
+    inconsistent: Inconsistent,
 }
+
+/// A request whose stages did not add up, and when it was sent.
+type Inconsistent = Option<Box<(Finished, Span)>>;
 
 /// A connection's share of the timing.
 #[derive(Default)]
@@ -93,6 +95,28 @@ struct Verdict {
 }
 
 impl Finished {
+    /// Counts the request's times. Returns whether [`Timing::examine`] has anything to do.
+    #[inline(always)]
+    fn count(&self, node: &mut Node, sending: Span, inconsistent: &mut Inconsistent) -> bool {
+        let Some(head) = self.trace.head else { return false };
+        let (times, total_ns) = (self.times(sending), self.total_ns(sending.to));
+        if times.0.iter().sum::<u64>() != total_ns {
+            self.on_inconsistent(sending, inconsistent);
+        }
+        node.metrics.api(head.key).record_times(&times, total_ns);
+        if self.is_replica_fetch {
+            node.metrics.follower_fetches.record_times(&times, total_ns);
+        }
+        node.loggers.logs_requests()
+            || (total_ns >= node.slow_request_ns && self.delay_ns(sending.to) >= node.slow_request_ns)
+    }
+
+    #[cold]
+    fn on_inconsistent(&self, sending: Span, inconsistent: &mut Inconsistent) {
+        debug_assert!(false, "the stages do not add up: {self:?}, sent {sending:?}");
+        *inconsistent = Some(Box::new((*self, sending)));
+    }
+
     #[inline]
     fn times(&self, sending: Span) -> Times {
         let Trace { arrived, started, remote_ns, client_ns, .. } = self.trace;
@@ -138,42 +162,21 @@ impl Timing {
         client.traffic.bytes_in += u64::from(trace.request_size);
         client.traffic.bytes_out += u64::from(trace.response_size);
         connection.timing.free_at = connection.timing.free_at.max(trace.requested.to);
-        self.finished.push(Finished {
+        // `push` would copy the trace twice.
+        self.finished.extend(std::iter::once_with(|| Finished {
             conn,
             trace: *trace,
             completed,
             throttle_ms: client.throttled_ms.max(0) as u32,
             quota: client.throttled_by,
             is_replica_fetch: client.replicates(head.key),
-        });
+        }));
     }
 
     /// Keeps what the end of the turn needs of a connection that has closed or moved.
     pub(super) fn depart(&mut self, conn: ConnId, client: Client, timing: ConnectionTiming) {
         self.backlogged_count -= usize::from(timing.backlog_size > 0);
         self.departed.push((conn, client, ConnectionTiming { backlog_size: 0, ..timing }));
-    }
-
-    /// Counts a request. Returns whether [`Self::examine`] has anything to do.
-    #[inline]
-    fn count(&mut self, node: &mut Node, request: &Finished, sending: Span) -> bool {
-        let Some(head) = request.trace.head else { return false };
-        let (times, total_ns) = (request.times(sending), request.total_ns(sending.to));
-        if times.0.iter().sum::<u64>() != total_ns {
-            self.on_inconsistent(request, sending);
-        }
-        node.metrics.api(head.key).record_times(&times, total_ns);
-        if request.is_replica_fetch {
-            node.metrics.follower_fetches.record_times(&times, total_ns);
-        }
-        node.loggers.logs_requests()
-            || (total_ns >= node.slow_request_ns && request.delay_ns(sending.to) >= node.slow_request_ns)
-    }
-
-    #[cold]
-    fn on_inconsistent(&mut self, request: &Finished, sending: Span) {
-        debug_assert!(false, "the stages do not add up: {request:?}, sent {sending:?}");
-        self.inconsistent = Some(Box::new((*request, sending)));
     }
 
     /// Logs a request, and explains it if it is slow.
@@ -255,7 +258,7 @@ impl Timing {
             let Some((request, from)) = connection.unsent.pop_front() else { return };
             let sending = Span::new(from, now.mono);
             count_unsent(node, &request, -1);
-            if self.count(node, &request, sending) {
+            if request.count(node, sending, &mut self.inconsistent) {
                 self.examine((now, node, effects), (client, connection), &request, sending);
             }
         }
@@ -293,7 +296,7 @@ impl Connections {
     }
 
     /// Times the requests whose responses the loop has sent.
-    #[inline]
+    #[inline(always)]
     pub fn on_turn_end(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
         node.metrics.latency.record_turn(turn.now.wall, Span::new(turn.began, turn.now.mono).ns());
         let timing = &mut self.timing;
@@ -301,16 +304,22 @@ impl Connections {
             return self.settle(node, turn, effects);
         }
         let sending = Span::new(turn.sending, turn.now.mono);
-        let mut finished = std::mem::take(&mut timing.finished);
-        for request in &finished {
-            if timing.count(node, request, sending)
-                && let Some(Connection { client, timing: own, .. }) = self.connections.get_mut(&request.conn)
-            {
-                timing.examine((turn.now, node, effects), (client, own), request, sending);
+        for index in 0..timing.finished.len() {
+            let timing = &mut self.timing;
+            if timing.finished[index].count(node, sending, &mut timing.inconsistent) {
+                self.examine_finished(node, turn, index, effects);
             }
         }
-        finished.clear();
-        (timing.finished, timing.completed_count) = (finished, 0);
+        self.timing.finished.clear();
+        self.timing.completed_count = 0;
+    }
+
+    #[cold]
+    fn examine_finished(&mut self, node: &mut Node, turn: &TurnEnd<'_>, index: usize, effects: &mut Effects) {
+        let (request, sending) = (self.timing.finished[index], Span::new(turn.sending, turn.now.mono));
+        if let Some(Connection { client, timing: own, .. }) = self.connections.get_mut(&request.conn) {
+            self.timing.examine((turn.now, node, effects), (client, own), &request, sending);
+        }
     }
 
     /// Ends a turn in which some connection has a backlog or has left.
@@ -350,7 +359,7 @@ impl Connections {
                     }
                 }
                 connection => {
-                    if timing.count(node, request, sending)
+                    if request.count(node, sending, &mut timing.inconsistent)
                         && let Some(connection) = connection
                     {
                         timing.examine((turn.now, node, effects), connection, request, sending);
