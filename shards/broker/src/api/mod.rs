@@ -286,6 +286,7 @@ const PLAIN_REQUEST_SIZE_MAX: usize = raft::BATCH_BYTES_MAX;
 
 /// Decodes the request header and returns it with the position of the body. Returns the outcome instead if
 /// the listener does not support the request.
+#[inline(always)]
 pub fn head(
     frame: &[u8],
     client: &mut Client,
@@ -325,6 +326,7 @@ pub fn range(key: ApiKey, kind: ListenerKind, has_unstable: bool) -> Option<(i16
 }
 
 /// Starts a request on a shard.
+#[inline]
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     match table::by(cx.head.key, ListenerKind::Broker) {
         Handler::Shard(start) => start(cx, body),

@@ -24,7 +24,7 @@ use super::waiting::{Wait, Waiting, Wake};
 use super::{Cx, Outcome, Scratch, fetch};
 use crate::broker_lifecycle::auto_create::AutoCreate;
 use crate::connections::auth::Admission;
-use crate::connections::{Connections, Reply};
+use crate::connections::{Connections, Reply, Start};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::fetch_session::SessionTransfer;
@@ -184,8 +184,7 @@ impl Requests {
 
     /// Queues a request frame and starts it if possible.
     pub fn on_frame(&mut self, turn: &mut Turn<'_>, conn: ConnId, frame: BytesMut) {
-        self.connections.on_frame(turn.now.mono, conn, frame, turn.effects);
-        self.pump(turn, conn);
+        self.start_all(turn, conn, Some(frame));
     }
 
     /// The client has shut down its sending side. It has probably disconnected, so its fetch stops waiting.
@@ -364,14 +363,28 @@ impl Requests {
             }
             idle_partitions::on_result(cache, turn.partitions, fetch, waiter, result);
         }
-        let Some(wake) = wait.get_mut().absorb(turn.now.mono, wake) else { return };
+        // Every Produce ends with a gather's result, which is handled here since a `Wake` is costly to move.
+        if let Wait::Gather(gather) = wait.get_mut()
+            && let Wake::Response(row, result) = wake
+        {
+            if !gather.fill(row, result) {
+                return;
+            }
+            wake = Wake::Complete;
+        } else {
+            let Some(rest) = wait.get_mut().absorb(turn.now.mono, wake) else { return };
+            wake = rest;
+        }
         let mut wait = wait.remove();
         let Some((client, trace)) = self.connections.in_flight(request) else { return };
         let head = wait.head();
         wait.end(turn.now.mono, turn.node, trace);
 
         let mut cx = self.shared.cx(turn, (client, trace), request, head);
-        let outcome = wait.resume(&mut cx, wake);
+        let outcome = match wait {
+            Wait::Gather(gather) if matches!(wake, Wake::Complete) => cx.wait_for(gather),
+            wait => wait.resume(&mut cx, wake),
+        };
         if outcome != Outcome::Waiting {
             turn.node.metrics.resumed(head.key);
             if client.replicates(head.key) {
@@ -410,8 +423,13 @@ impl Requests {
 
     /// Starts as many of the connection's queued requests as the ordering rules allow.
     fn pump(&mut self, turn: &mut Turn<'_>, conn: ConnId) {
-        while let Some((request, mut frame, mut client, mut trace)) =
-            self.connections.start_next(turn.now.mono, conn, turn.effects)
+        self.start_all(turn, conn, None);
+    }
+
+    /// Like [`Self::pump`], with a frame that has just been received.
+    fn start_all(&mut self, turn: &mut Turn<'_>, conn: ConnId, mut received: Option<BytesMut>) {
+        while let Some(Start { request, mut frame, mut client, mut trace, is_last }) =
+            self.connections.start(turn.now.mono, conn, received.take(), turn.effects)
         {
             if client.needs_admission {
                 if self.connections.admit(turn.now, turn.node, request, &frame, turn.effects)
@@ -458,10 +476,14 @@ impl Requests {
                 self.connections.validating(conn, validating);
             }
             self.conclude(turn, request, outcome);
+            if is_last {
+                return;
+            }
         }
     }
 
     /// Applies a request's outcome to its connection. Returns whether another request may be able to start.
+    #[inline(always)]
     fn conclude(&mut self, turn: &mut Turn<'_>, request: RequestRef, outcome: Outcome) -> bool {
         let effects = &mut *turn.effects;
         if (turn.node.quotas.may_throttle() || self.shared.waiting.has_throttled)

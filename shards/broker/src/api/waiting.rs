@@ -117,12 +117,9 @@ impl Wait {
     }
 
     /// Stores a partial result in place. Returns the event to resume with, or `None` if the request keeps
-    /// waiting.
+    /// waiting. `Requests::wake` fills and completes a gather itself.
     pub fn absorb(&mut self, now: Mono, wake: Wake) -> Option<Wake> {
         match (self, wake) {
-            (Self::Gather(gather), Wake::Response(row, result)) => {
-                gather.fill(row, result).then_some(Wake::Complete)
-            }
             (Self::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) => {
                 let row = fetch.index_of(row);
                 fetch.fill(row, result);
@@ -177,7 +174,6 @@ impl Wait {
     /// Calls the API's handler for the event.
     pub fn resume(self, cx: &mut Cx<'_>, wake: Wake) -> Outcome {
         match (self, wake) {
-            (Self::Gather(gather), Wake::Complete) => cx.wait_for(gather),
             (Self::Gather(gather), Wake::Validated(validated)) => {
                 produce::on_validated(cx, gather, *validated)
             }
@@ -328,6 +324,7 @@ impl Waiting {
     }
 
     /// Returns an empty gather, from the pool if possible.
+    #[inline]
     pub fn gather(&mut self, head: RequestHead, finish: Finish) -> Box<Gather> {
         match self.spare_gathers.pop() {
             Some(mut gather) => {
@@ -349,6 +346,7 @@ impl Waiting {
     }
 
     /// Returns an empty fetch, from the pool if possible.
+    #[inline]
     pub fn fetch(&mut self, head: RequestHead) -> Box<FetchWait> {
         match self.spare_fetches.pop() {
             Some(mut fetch) => {
@@ -373,6 +371,7 @@ impl Waiting {
 
     /// Releases a fetch's memory and its timer, which may be far in the future. Returns whether the fetch is
     /// small.
+    #[inline]
     pub fn end_fetch(
         &mut self,
         timers: &mut Wheel<Timer>,

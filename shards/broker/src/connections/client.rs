@@ -61,6 +61,7 @@ impl Client {
     }
 
     /// Stores the client id of a request header.
+    #[inline]
     pub fn set_id(&mut self, id: Option<Str<'_>>) {
         let id = id.map_or(&[][..], Str::as_bytes);
         if self.id.as_bytes() != id {

@@ -118,6 +118,16 @@ struct Started {
     trace: Trace,
 }
 
+/// A request that has just started.
+pub struct Start<'a> {
+    pub request: RequestRef,
+    pub frame: BytesMut,
+    pub client: &'a mut Client,
+    pub trace: &'a mut Trace,
+    /// No frame is queued behind it.
+    pub is_last: bool,
+}
+
 /// How a request ended.
 pub enum Reply {
     /// The caller has appended the response frame, with its size prefix, to `effects.bytes`.
@@ -217,11 +227,8 @@ impl Connections {
 
     /// Queues a frame for [`Self::start_next`], and pauses reading if the queue is long.
     pub fn on_frame(&mut self, now: Mono, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
-        let Some(connection) = self.connections.get_mut(&conn) else { return };
-        let State::Open { .. } = connection.state else { return };
-        connection.waiting.push_back((frame, connection.timing.arrival(now)));
-        if connection.waiting.len() >= WAITING_PAUSE_COUNT {
-            connection.pause(conn, effects);
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.enqueue(now, conn, frame, effects);
         }
     }
 
@@ -309,48 +316,49 @@ impl Connections {
     }
 
     /// Dequeues the next request if it may start, and marks it as in flight.
-    pub fn start_next(
+    pub fn start_next(&mut self, now: Mono, conn: ConnId, effects: &mut Effects) -> Option<Start<'_>> {
+        self.start(now, conn, None, effects)
+    }
+
+    /// Like [`Self::on_frame`] with `received`, followed by [`Self::start_next`]. A frame that may start at
+    /// once skips the queue.
+    #[inline(always)]
+    pub fn start(
         &mut self,
         now: Mono,
         conn: ConnId,
+        received: Option<BytesMut>,
         effects: &mut Effects,
-    ) -> Option<(RequestRef, BytesMut, &mut Client, &mut Trace)> {
+    ) -> Option<Start<'_>> {
         let connection = self.connections.get_mut(&conn)?;
-        if connection.gate != Gate::Open {
-            return None;
-        }
-        let is_produce = is_produce(&connection.waiting.front()?.0);
-        if connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut()) {
-            connection.close_with(conn, &[], effects);
-            return None;
-        }
-        if let Some(last) = connection.started.back()
-            && !(is_produce && last.is_produce && connection.started.len() < PRODUCES_IN_FLIGHT_MAX)
-        {
-            if !last.is_produce {
-                connection.pause(conn, effects);
+        let is_next = connection.waiting.is_empty() && connection.state == State::Open { is_read: true };
+        let (frame, arrived) = match received {
+            Some(frame) if is_next && connection.check_start(conn, is_produce(&frame), effects) => {
+                (frame, connection.timing.arrival(now))
             }
-            return None;
-        }
-        if connection.unsent > UNSENT_SIZE_MAX || (!is_produce && effects.bytes.len() > PASS_SIZE_MAX) {
-            connection.gate = Gate::Draining;
-            connection.pause(conn, effects);
-            effects.push(Effect::Drain { conn });
-            return None;
-        }
-        let (frame, arrived) = connection.waiting.pop_front()?;
-        connection.maybe_read(conn, effects);
+            received => {
+                if let Some(frame) = received {
+                    connection.enqueue(now, conn, frame, effects);
+                }
+                connection.dequeue(conn, effects)?
+            }
+        };
         let sequence = connection.first_sequence.wrapping_add(connection.started.len() as u32);
         let (arrived, request_size) =
             (arrived.max(connection.timing.free_at).min(now), frame.len() as u32 + 4);
         let trace = Trace { arrived, started: now, resumed: now, request_size, ..Trace::default() };
-        connection.started.push_back(Started { is_produce, response: None, trace });
-        Some((
-            RequestRef { conn, sequence },
+        let started = connection.started.push_back_mut(Started {
+            is_produce: is_produce(&frame),
+            response: None,
+            trace,
+        });
+        Some(Start {
+            request: RequestRef { conn, sequence },
             frame,
-            &mut connection.client,
-            &mut connection.started.back_mut()?.trace,
-        ))
+            client: &mut connection.client,
+            trace: &mut started.trace,
+            is_last: connection.waiting.is_empty(),
+        })
     }
 
     /// Completes a request whose response is `effects.bytes[from..]`. If it is next in order, sends it and
@@ -432,7 +440,9 @@ impl Connections {
         };
         debug_assert!(connection.started.len() == 1 && connection.first_sequence == request.sequence);
         let (mut sent, mut size) = (from, (effects.bytes.len() - from) as u32);
-        for (at, FileRange { file, position, len, copy }) in pieces.drain(..) {
+        // Popping costs less than a `Drain`, since most responses have one piece.
+        pieces.reverse();
+        while let Some((at, FileRange { file, position, len, copy })) = pieces.pop() {
             if at > sent {
                 connection.unsent += at - sent;
                 effects.push(Effect::Send { conn, from: sent as u32, len: (at - sent) as u32 });
@@ -458,6 +468,52 @@ impl Connections {
 }
 
 impl Connection {
+    fn enqueue(&mut self, now: Mono, conn: ConnId, frame: BytesMut, effects: &mut Effects) {
+        let State::Open { .. } = self.state else { return };
+        self.waiting.push_back((frame, self.timing.arrival(now)));
+        if self.waiting.len() >= WAITING_PAUSE_COUNT {
+            self.pause(conn, effects);
+        }
+    }
+
+    /// Takes the first queued frame if it may start.
+    fn dequeue(&mut self, conn: ConnId, effects: &mut Effects) -> Option<(BytesMut, Mono)> {
+        if !self.check_start(conn, is_produce(&self.waiting.front()?.0), effects) {
+            return None;
+        }
+        let first = self.waiting.pop_front();
+        self.maybe_read(conn, effects);
+        first
+    }
+
+    /// Whether the next request may start. If not, pauses, drains or closes the connection as needed; a
+    /// second call adds no effect.
+    #[inline(always)]
+    fn check_start(&mut self, conn: ConnId, is_produce: bool, effects: &mut Effects) -> bool {
+        if self.gate != Gate::Open {
+            return false;
+        }
+        if self.client.usage.as_ref().is_some_and(|usage| usage.is_cut()) {
+            self.close_with(conn, &[], effects);
+            return false;
+        }
+        if let Some(last) = self.started.back()
+            && !(is_produce && last.is_produce && self.started.len() < PRODUCES_IN_FLIGHT_MAX)
+        {
+            if !last.is_produce {
+                self.pause(conn, effects);
+            }
+            return false;
+        }
+        if self.unsent > UNSENT_SIZE_MAX || (!is_produce && effects.bytes.len() > PASS_SIZE_MAX) {
+            self.gate = Gate::Draining;
+            self.pause(conn, effects);
+            effects.push(Effect::Drain { conn });
+            return false;
+        }
+        true
+    }
+
     /// Whether the response to the request with this sequence number should be sent.
     fn should_respond(&self, request: u32) -> bool {
         match self.state {

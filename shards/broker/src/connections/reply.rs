@@ -19,8 +19,7 @@ pub struct FileRange {
 /// Appends a size placeholder and the response header to `out`. Returns the frame's position.
 pub fn begin(out: &mut Vec<u8>, head: RequestHead) -> usize {
     let from = out.len();
-    out.extend_from_slice(&[0; 4]);
-    out.extend_from_slice(&head.correlation_id.to_be_bytes());
+    out.extend_from_slice(&u64::from(head.correlation_id as u32).to_be_bytes());
     if api::response_header_version(head.key, head.version) >= 1 {
         out.push(0);
     }

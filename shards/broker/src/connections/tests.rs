@@ -24,8 +24,7 @@ fn other() -> BytesMut {
 }
 
 fn start_all(connections: &mut Connections, effects: &mut Effects) -> Vec<RequestRef> {
-    std::iter::from_fn(|| connections.start_next(Mono(0), CONN, effects).map(|(request, ..)| request))
-        .collect()
+    std::iter::from_fn(|| connections.start_next(Mono(0), CONN, effects).map(|start| start.request)).collect()
 }
 
 fn reply(connections: &mut Connections, request: RequestRef, bytes: &[u8], effects: &mut Effects) -> bool {
@@ -81,10 +80,11 @@ fn request_other_than_produce_runs_alone_on_its_connection() {
     for frame in [produce(), other(), produce()] {
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
     }
-    let (first, ..) = connections.start_next(Mono(0), CONN, &mut effects).expect("the produce starts");
+    let first = connections.start_next(Mono(0), CONN, &mut effects).expect("the produce starts").request;
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_none());
     assert!(reply(&mut connections, first, b"a", &mut effects));
-    let (second, ..) = connections.start_next(Mono(0), CONN, &mut effects).expect("now the other one starts");
+    let second =
+        connections.start_next(Mono(0), CONN, &mut effects).expect("now the other one starts").request;
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_none());
     assert!(reply(&mut connections, second, b"b", &mut effects));
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_some());
@@ -99,7 +99,7 @@ fn unsent_responses_block_requests_until_the_connection_drains() {
     }
     let start_all = |connections: &mut Connections, effects: &mut Effects| {
         let mut started = 0;
-        while let Some((request, ..)) = connections.start_next(Mono(0), CONN, effects) {
+        while let Some(Start { request, .. }) = connections.start_next(Mono(0), CONN, effects) {
             reply(connections, request, &[0; SIZE], effects);
             started += 1;
         }
@@ -163,11 +163,12 @@ fn half_closed_connection_gets_its_pending_responses() {
     for frame in [produce(), other()] {
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
     }
-    let (first, ..) = connections.start_next(Mono(0), CONN, &mut effects).expect("the produce starts");
+    let first = connections.start_next(Mono(0), CONN, &mut effects).expect("the produce starts").request;
     connections.on_input_closed(CONN, &mut effects);
     assert!(reply(&mut connections, first, b"a", &mut effects));
     assert!(!effects.list.iter().any(|e| matches!(e, Effect::Close { .. })), "a response is pending");
-    let (second, ..) = connections.start_next(Mono(0), CONN, &mut effects).expect("now the other one starts");
+    let second =
+        connections.start_next(Mono(0), CONN, &mut effects).expect("now the other one starts").request;
     assert!(!reply(&mut connections, second, b"b", &mut effects));
     assert_eq!(sent(&effects), b"ab");
     assert!(matches!(effects.list.last(), Some(Effect::Close { .. })));
@@ -183,10 +184,10 @@ fn produces_received_before_a_disconnect_run_without_responses() {
     for frame in [produce(), produce(), other(), produce()] {
         connections.on_frame(Mono(0), CONN, frame, &mut effects);
     }
-    let (first, ..) = connections.start_next(Mono(0), CONN, &mut effects).expect("the first starts");
+    let first = connections.start_next(Mono(0), CONN, &mut effects).expect("the first starts").request;
     assert_eq!(connections.on_closed(CONN), None);
     reply(&mut connections, first, b"a", &mut effects);
-    let (second, ..) = connections.start_next(Mono(0), CONN, &mut effects).expect("so does the second");
+    let second = connections.start_next(Mono(0), CONN, &mut effects).expect("so does the second").request;
     assert!(connections.start_next(Mono(0), CONN, &mut effects).is_none());
     reply(&mut connections, second, b"b", &mut effects);
     assert!(effects.list.is_empty());
@@ -213,7 +214,7 @@ fn throttled_connection_is_muted_but_starts_queued_requests() {
     }
     let at = |ms| Mono(0).after_ms(ms);
     for (wait_ms, until) in [(100, Some(at(100))), (300, Some(at(300)))] {
-        let (request, _, client, _) =
+        let Start { request, client, .. } =
             connections.start_next(Mono(0), CONN, &mut effects).expect("a frame is queued");
         client.throttled_ms = wait_ms;
         assert_eq!(connections.mute(at(0), CONN, &mut effects), until);
@@ -241,7 +242,7 @@ fn a_connection_with_many_waiting_frames_is_not_read_until_they_have_started() {
     }
     assert!(matches!(effects.list[..], [Effect::SetReading { on: false, .. }]));
     effects.clear();
-    while let Some((request, ..)) = connections.start_next(Mono(0), CONN, &mut effects) {
+    while let Some(Start { request, .. }) = connections.start_next(Mono(0), CONN, &mut effects) {
         reply(&mut connections, request, b"x", &mut effects);
     }
     let resumed = effects.list.iter().filter(|e| matches!(e, Effect::SetReading { on: true, .. })).count();

@@ -81,7 +81,7 @@ impl Partition {
     }
 
     /// Returns the result for a fetch that reached the wrong broker, is out of range, or has diverged.
-    #[inline]
+    #[inline(always)]
     pub(super) fn validate_fetch(&self, params: &FetchParams) -> Option<FetchResult> {
         if let Err(code) = self.check_leader(params.leader_epoch) {
             let serves = match params.by {
@@ -238,6 +238,7 @@ impl Partition {
     }
 
     /// Finalizes a fetch result, and leaves a watch if it has too few bytes.
+    #[inline(always)]
     pub(super) fn maybe_watch(
         &mut self,
         params: &FetchParams,

@@ -9,8 +9,8 @@ use super::probes::Contact;
 use super::{Origin, Quorum};
 use crate::api::table::{self, Handler};
 use crate::api::{self, NodeCx};
-use crate::connections::Reply;
 use crate::connections::auth::Admission;
+use crate::connections::{Reply, Start};
 use crate::messages::client::{ANONYMOUS, Client};
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::RequestRef;
@@ -150,7 +150,9 @@ impl Quorum {
         while size < PUMPED_SIZE_MAX
             && let Some(conn) = self.ready.pop_front()
         {
-            if let Some((request, frame, client, _)) = self.connections.start_next(now.mono, conn, effects) {
+            if let Some(Start { request, frame, client, .. }) =
+                self.connections.start_next(now.mono, conn, effects)
+            {
                 size += frame.len().max(REQUEST_SIZE_MIN);
                 if client.needs_admission
                     && self.connections.admit(now, &mut self.node, request, &frame, effects)

@@ -39,13 +39,25 @@ impl Shard {
     }
 
     /// Routes queued responses, fired watches and messages until none is left.
+    #[inline]
     pub(super) fn deliver(&mut self, now: Now, effects: &mut Effects) {
-        while !self.partitions.responses.is_empty()
+        if self.has_deliveries() {
+            self.deliver_all(now, effects);
+        }
+    }
+
+    #[inline]
+    fn has_deliveries(&self) -> bool {
+        !self.partitions.responses.is_empty()
             || !self.partitions.fired.is_empty()
             || self.requests.has_orphaned_fetches()
             || !self.partitions.in_doubt.is_empty()
             || !self.node.outbox.is_empty()
-        {
+    }
+
+    #[inline(never)]
+    fn deliver_all(&mut self, now: Now, effects: &mut Effects) {
+        while self.has_deliveries() {
             self.post(now, effects);
             let mut responses = std::mem::take(&mut self.responses);
             std::mem::swap(&mut responses, &mut self.partitions.responses);

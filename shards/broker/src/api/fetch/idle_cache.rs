@@ -38,6 +38,7 @@ struct Entry {
 
 impl IdleCache {
     /// The result that the owner would return to a consumer, if this shard knows it.
+    #[inline]
     #[must_use]
     pub fn result(&self, partition: PartitionKey, params: &FetchParams) -> Option<FetchResult> {
         // The owner tracks the fetches of followers, and it alone can detect divergence.

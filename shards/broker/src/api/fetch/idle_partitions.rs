@@ -141,8 +141,13 @@ pub fn on_result(
 
 /// Whether the leader may name a preferred read replica (KIP-392). That depends on the progress of a
 /// follower, which only the owner knows.
+#[inline]
 pub(super) fn may_redirect(node: &Node, by: FetchedBy, key: PartitionKey) -> bool {
-    let FetchedBy::Consumer { neighbour: Some(neighbour) } = by else { return false };
+    matches!(by, FetchedBy::Consumer { neighbour: Some(neighbour) } if may_redirect_to(node, neighbour, key))
+}
+
+#[inline(never)]
+fn may_redirect_to(node: &Node, neighbour: BrokerId, key: PartitionKey) -> bool {
     let rack_of = |id| node.image.brokers.get(&id).and_then(|broker| broker.rack.as_deref());
     let (own, rack) = (node.identity.id, rack_of(neighbour));
     rack != rack_of(own)

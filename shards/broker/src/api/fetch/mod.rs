@@ -59,7 +59,7 @@ const READS_MAX: u32 = 64;
 const OVER_BUDGET_THROTTLE_MS: i32 = 50;
 
 pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
-    let Ok(request) = FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
+    let Ok(request) = &FetchRequestView::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
     let (id, epoch) = (request.session_id, request.session_epoch);
@@ -76,7 +76,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         cx.node.send(home, Mesh::FetchSession(SessionTransfer::Close(id)));
     }
     let opening = cx.fetch_sessions.open(id, epoch, by_id, cx.now.mono);
-    begin(cx, &request, &opening)
+    begin(cx, request, &opening)
 }
 
 /// Resumes a request whose session was held by another shard.
@@ -205,7 +205,9 @@ pub fn proceed(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
         return cx.wait(Wait::Fetch(fetch));
     }
     let outcome = response::respond(cx, &mut fetch);
-    drop_watches(cx.node, cx.partitions, cx.fetch_sessions, cx.request, &fetch, cx.effects);
+    if fetch.entries.iter().any(|entry| entry.watching || entry.has_waiter) {
+        drop_watches(cx.node, cx.partitions, cx.fetch_sessions, cx.request, &fetch, cx.effects);
+    }
     return_session(cx.node, cx.fetch_sessions, fetch.session);
     if !cx.waiting.end_fetch(&mut cx.node.timers, cx.request, fetch) {
         cx.scratch.trim();
@@ -598,6 +600,7 @@ fn dispatch_all(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 }
 
 /// Fetches one partition from the idle cache or its owner. Returns `None` if the result arrives later.
+#[inline(always)]
 fn fetch_partition(cx: &mut Cx<'_>, fetch: &FetchWait, index: u32, is_fresh: bool) -> Option<FetchResult> {
     let (entry, params) = (&fetch.entries[index as usize], fetch.params(index as usize, is_fresh));
     let result = idle_partitions::cached_result(cx, fetch, entry, &params)

@@ -102,6 +102,7 @@ impl SessionCache {
     }
 
     /// Validates a request's session id and epoch, and advances or closes the session.
+    #[inline]
     pub fn open(&mut self, id: i32, epoch: i32, by_id: bool, now: Mono) -> Opening {
         if epoch == 0 || epoch == -1 {
             if id != 0 {

@@ -244,6 +244,7 @@ impl FetchWait {
     }
 
     /// Adds a topic unless it is the last one added; returns its index.
+    #[inline(always)]
     pub fn topic(&mut self, name: &str, id: Uuid, metrics_slot: TopicSlot) -> u32 {
         if let Some(last) = self.topics.len().checked_sub(1)
             && self.topics[last].id == id
@@ -352,6 +353,7 @@ impl FetchWait {
     }
 
     /// Stores a partition's result.
+    #[inline(always)]
     pub fn fill(&mut self, entry: u32, result: FetchResult) {
         let Some(entry) = self.entries.get_mut(entry as usize) else { return };
         entry.watching |= result.readiness == Readiness::Watching;
@@ -455,6 +457,7 @@ impl FetchWait {
     }
 
     /// Divides the byte budget among the partitions. Returns whether any has its records in remote storage.
+    #[inline]
     pub fn share(&mut self) -> bool {
         let mut has_remote = false;
         let mut left = self.max_bytes;
