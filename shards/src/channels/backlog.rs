@@ -1,7 +1,7 @@
 //! The messages that wait at the sender for room in a channel.
 //!
-//! They leave in order, with one exception, so that a flood from this shard does not delay a light client or a
-//! follower: such a connection's request may overtake the requests of other connections, and responses.
+//! They leave in order, with one exception, so that a flood from this shard does not delay a light client or
+//! a follower: such a connection's request may overtake the requests of other connections, and responses.
 //!
 //! Invariant: no message overtakes one of its own connection, or one whose order against it may matter.
 

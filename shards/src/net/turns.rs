@@ -3,8 +3,8 @@
 //!
 //! Receives and large sends each have a queue with three lanes, which a turn serves in this order:
 //! 1. Connections that were *idle*, the cheapest first. A connection earns credit while it has nothing to do,
-//!    and is idle as long as it has some. One for which the turn has no room joins the busy ones, so this lane
-//!    has no standing queue, however many connections arrive at once.
+//!    and is idle as long as it has some. One for which the turn has no room joins the busy ones, so this
+//!    lane has no standing queue, however many connections arrive at once.
 //! 2. *Peers*, the connections between brokers, round robin.
 //! 3. *Busy* connections, the one that has cost least first (start-time fair queueing).
 //!

@@ -178,7 +178,7 @@ fn idle_connections_and_peers_do_not_starve_the_busy_ones() {
 }
 
 #[test]
-fn client_that_keeps_opening_connections_starves_nobody() {
+fn client_that_keeps_opening_connections_does_not_starve_others() {
     let mut core = Core::new(Direction::Receive, [light(), endless(requests(1, 64 << 10))]);
     core.run(10);
     let once = |due| Client { due, ..client(requests(16, 100), 1, u64::MAX) };
