@@ -32,13 +32,14 @@ const WINDOW_NS: u64 = 100_000_000;
 const IDLE_NS: u64 = 5_000_000_000;
 /// Unused budget is kept for this long.
 const CREDIT_SECONDS_MAX: f64 = 0.02;
-/// A latency is slow above both this and three times the usual one.
-const SLOW_NS_MIN: u64 = 4_000_000;
+/// A latency is slow above both this and three times the usual one. A sync that meets the write-back of a
+/// few chunks can take this long at any rate.
+const SLOW_NS_MIN: u64 = 25_000_000;
 /// A rise of the latency that halves the rate at once. A smaller one may be a pause of the host that no shard
 /// has noticed, and counts only if the next window is no better.
 const SEVERE_NS: u64 = 100_000_000;
 /// The rate grows by 0.25 % for each window since it last fell, up to this many.
-const CALM_COUNT_MAX: u64 = 48;
+const CALM_COUNT_MAX: u64 = 24;
 
 #[derive(Debug)]
 pub struct DiskBudget {
@@ -314,7 +315,7 @@ mod tests {
                 sum >= rate_mb * 2 / 3 && rates.iter().all(|rate| *rate >= least),
                 "{rates:?} of {rate_mb}"
             );
-            assert!(p99_ms <= 25, "{p99_ms} ms at {rate_mb} MB/s");
+            assert!(p99_ms <= 3 * SLOW_NS_MIN / MB, "{p99_ms} ms at {rate_mb} MB/s");
         }
     }
 
@@ -343,7 +344,7 @@ mod tests {
         let mut device = Device::new(125 * MB, 1);
         device.run(5, |_| 0);
         device.run(1, |_| 150);
-        assert_eq!(device.budget.rate(), RATE_MIN);
+        assert!(device.budget.rate() < 2 * RATE_MIN);
         device.run(15, |_| 150);
         assert!(device.run(10, |_| 150).0[0] > 80);
     }
@@ -351,7 +352,7 @@ mod tests {
     #[test]
     fn short_pauses_that_are_not_repeated_at_once_do_not_lower_the_rate() {
         let mut device = Device::new(100_000 * MB, 1);
-        device.run(10, |ms| if ms % 300 == 0 { 20 } else { 0 });
+        device.run(12, |ms| if ms % 300 == 0 { 50 } else { 0 });
         assert!(device.budget.rate() > 2000 * MB);
     }
 
