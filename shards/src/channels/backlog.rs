@@ -3,7 +3,9 @@
 //! They leave in order, with one exception, so that a flood from this shard does not delay a light client or
 //! a follower: such a connection's request may overtake the requests of other connections, and responses.
 //!
-//! Invariant: no message overtakes one of its own connection, or one whose order against it may matter.
+//! Invariants:
+//! - no message overtakes one of its own connection, or one whose order against it may matter;
+//! - apart from a burst, no more messages overtake than leave in order, however many clients are light.
 
 use std::collections::VecDeque;
 
@@ -12,6 +14,9 @@ use broker::messages::mesh::Mesh;
 use protocol::Map;
 
 use super::ChannelMessage;
+
+/// How many more requests may overtake than messages have left in order.
+const LEAD_COUNT_MAX: usize = 1024;
 
 /// Which requests must stay behind a message.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -28,16 +33,20 @@ pub struct Backlog {
     rest: VecDeque<ChannelMessage>,
     /// The messages in `rest`, by what they block. No count is 0.
     counts: Map<Blocks, usize>,
+    /// The requests that have overtaken since `rest` was empty, less the messages that have left it.
+    lead_count: usize,
 }
 
 impl Backlog {
     pub fn push(&mut self, message: ChannelMessage, is_urgent: bool) {
         let blocks = blocks(&message);
         let may_overtake = is_urgent
+            && self.lead_count < LEAD_COUNT_MAX
             && matches!(blocks, Blocks::Connection(_))
             && !self.counts.contains_key(&blocks)
             && !self.counts.contains_key(&Blocks::All);
         if may_overtake {
+            self.lead_count += usize::from(!self.rest.is_empty());
             self.ahead.push_back(message);
         } else {
             *self.counts.entry(blocks).or_default() += 1;
@@ -50,6 +59,7 @@ impl Backlog {
             return Some(message);
         }
         let message = self.rest.pop_front()?;
+        self.lead_count = if self.rest.is_empty() { 0 } else { self.lead_count.saturating_sub(1) };
         let blocks = blocks(&message);
         match self.counts.get_mut(&blocks) {
             Some(count) if *count > 1 => *count -= 1,
@@ -108,6 +118,18 @@ pub(super) mod tests {
             _ => 0,
         };
         std::iter::from_fn(|| backlog.pop()).map(row).collect()
+    }
+
+    #[test]
+    fn endless_urgent_requests_do_not_starve_the_others() {
+        let mut backlog = Backlog::default();
+        (0..100).for_each(|_| backlog.push(request(0, 0), false));
+        for conn in 1..=2 * LEAD_COUNT_MAX as u64 {
+            backlog.push(request(conn, 1), true);
+            backlog.pop();
+        }
+        assert_eq!(rows(&mut backlog), [1; 100]);
+        assert_eq!(backlog.lead_count, 0);
     }
 
     #[test]
