@@ -465,7 +465,11 @@ impl Appends {
                     }
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => stop = Some(Stop::Refused),
+                // The file may be linked to a file system that rejects the attempt. A real error recurs on
+                // the worker.
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock || can_refuse(&group[0].file) => {
+                    stop = Some(Stop::Refused);
+                }
                 Err(error) => stop = Some(Stop::Failed(io_failure(&error))),
             }
         }

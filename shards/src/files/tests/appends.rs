@@ -109,6 +109,19 @@ fn only_the_refused_rest_of_an_append_leaves_the_core() {
 }
 
 #[test]
+fn append_to_a_file_system_that_rejects_the_attempt_is_written_by_a_worker() {
+    for errno in [libc::EOPNOTSUPP, libc::EINVAL] {
+        let mut core = Core::refusing("linked");
+        let file = core.file("a/0");
+        core.backend.limit = Some((0, errno));
+        core.append_parts(&file, 0, b"batch");
+        core.backend.limit = None;
+        core.drain();
+        assert_eq!((core.take_results(), size_of(&file)), (vec![Ok(())], 5));
+    }
+}
+
+#[test]
 fn large_append_is_sliced_only_under_contention_and_small_ones_pass_it() {
     for (is_contended, sizes_kib) in
         [(true, &[128, 256, 384, 512, 640, 768, 896, 1000][..]), (false, &[1000])]
