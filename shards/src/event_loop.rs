@@ -114,6 +114,7 @@ pub struct Loop<M, B> {
     commands: Vec<Command>,
     ready: Vec<Ready>,
     stats: Arc<Stats>,
+    started_at: Mono,
     turns: u64,
     /// Turns after which reading paused because of a channel backlog.
     channel_pauses: u64,
@@ -149,6 +150,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             commands: Vec::new(),
             ready: Vec::new(),
             stats: parts.stats,
+            started_at: now.mono,
             turns: 0,
             channel_pauses: 0,
             lifecycle: Lifecycle::Running,
@@ -282,8 +284,10 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         for command in self.commands.drain(..) {
             let (backend, events) = (&mut self.backend, &mut self.events);
             match command {
-                Command::Open { transport, listener, address, user } => {
-                    self.sockets.open(transport, listener, (address, user), self.now.mono, backend, events);
+                Command::Open { transport, listener, address, user, at } => {
+                    // A controller listener accepts before its core has started.
+                    let accepted = (address, user, at.max(self.started_at));
+                    self.sockets.open(transport, listener, accepted, self.now.mono, backend, events);
                 }
                 Command::Rejected { listener, address } => self.sockets.release(listener, address.ip()),
                 Command::Dialed { token, frame_size_max, result } => {

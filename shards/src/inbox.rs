@@ -10,6 +10,7 @@ use broker::JobResult;
 use broker::messages::ids::{ListenerId, Token};
 use broker::messages::peer::DialError;
 use broker::messages::security::SecurityUpdate;
+use protocol::Mono;
 use storage::store::StoreResult;
 
 use crate::backend::Bell;
@@ -18,8 +19,8 @@ use crate::observer::PendingReport;
 use crate::stuck::LastReports;
 
 pub enum Command {
-    /// Serve this connection.
-    Open { transport: Transport, listener: ListenerId, address: SocketAddr, user: Option<String> },
+    /// Serve this connection, whose requests could not be read before `at`.
+    Open { transport: Transport, listener: ListenerId, address: SocketAddr, user: Option<String>, at: Mono },
     /// An `Open` whose socket the watchdog has closed. The acceptor still counts the connection.
     Rejected { listener: ListenerId, address: SocketAddr },
     /// The result of connecting to another node.

@@ -346,7 +346,10 @@ impl Acceptor {
                 let (socket, host, at) = (socket.into(), host.clone(), Instant::now());
                 handshakes.push(Accepted { socket, listener, address, host, is_client, at });
             }
-            None => host.inbox.put(Command::Open { transport: socket.into(), listener, address, user: None }),
+            None => {
+                let (transport, at) = (socket.into(), clock::mono());
+                host.inbox.put(Command::Open { transport, listener, address, user: None, at });
+            }
         }
     }
 

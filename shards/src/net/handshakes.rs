@@ -23,7 +23,7 @@ use crate::backend::Bell;
 use crate::inbox::Command;
 use crate::net::acceptor::Host;
 use crate::net::sockets::Releases;
-use crate::sys;
+use crate::{clock, sys};
 
 const PENDING_COUNT_MAX: usize = 1024;
 /// The handshake timeout, measured from when the connection is accepted.
@@ -210,7 +210,7 @@ impl Worker {
                 }
                 let Accepted { socket, listener, address, host, .. } = pending.accepted;
                 let transport = Transport { socket: socket.into(), tls: Some(pending.session) };
-                host.inbox.put(Command::Open { transport, listener, address, user });
+                host.inbox.put(Command::Open { transport, listener, address, user, at: clock::mono() });
             }
             Err(cause) => self.fail(pending.accepted, pending.has_sent.then_some(&cause)),
         }

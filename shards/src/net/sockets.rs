@@ -185,7 +185,7 @@ impl Sockets {
         &mut self,
         transport: Transport,
         listener: ListenerId,
-        (address, user): (SocketAddr, Option<String>),
+        (address, user, accepted_at): (SocketAddr, Option<String>, Mono),
         now: Mono,
         backend: &mut B,
         events: &mut Vec<Event>,
@@ -196,6 +196,7 @@ impl Sockets {
             // The machine has not seen the connection yet, so it closes without an event.
             return self.release(listener, address.ip());
         };
+        self.table.get(conn).expect("it was inserted above").timing.on_accepted(accepted_at);
         self.traffic_of(listener).opened += 1;
         events.push(Event::Accepted { conn, listener, address });
         events.extend(user.map(|user| Event::Certified { conn, user }));
@@ -488,7 +489,7 @@ impl Sockets {
         }
         for id in self.turns.waiting(Direction::Send) {
             if let Some(conn) = self.table.get(id) {
-                self.timing.on_flushed(conn);
+                self.timing.on_waiting(conn);
             }
         }
     }

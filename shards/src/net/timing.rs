@@ -3,7 +3,8 @@
 //! A request that the loop reads soon after its last look at the sockets counts from when the loop saw it.
 //! After a longer gap, the kernel is asked when the connection's last data arrived, at one system call per
 //! read. So a request is never charged with the part of a stall before its arrival; one that is followed by
-//! more data is charged less than it has waited.
+//! more data is charged less than it has waited. Nor is it charged with the time before its connection was
+//! accepted, while the node started or the listener was at a limit.
 
 use std::os::fd::AsFd;
 
@@ -40,12 +41,18 @@ pub struct ConnTiming {
     since: Mono,
     /// How long the earlier parts of a partial frame have waited.
     carried_ns: u64,
-    has_backlog: bool,
+    /// The unsent bytes that the machine knows of.
+    backlog_size: usize,
 }
 
 impl ConnTiming {
     pub fn new(now: Mono) -> Self {
-        Self { unread: Span::new(Mono(0), now), since: now, carried_ns: 0, has_backlog: false }
+        Self { unread: Span::new(now, now), since: now, carried_ns: 0, backlog_size: 0 }
+    }
+
+    /// The connection has waited for its core since `at`.
+    pub fn on_accepted(&mut self, at: Mono) {
+        self.unread.from = self.unread.from.min(at);
     }
 }
 
@@ -110,9 +117,20 @@ impl SocketTiming {
     /// The connection has sent what it could in this turn.
     #[inline]
     pub fn on_flushed(&mut self, conn: &mut Conn) {
-        let size = conn.output.unsent_size() + usize::from(conn.transport.has_unsent());
-        if std::mem::replace(&mut conn.timing.has_backlog, size > 0) || size > 0 {
+        let size = backlog_size(conn);
+        if std::mem::replace(&mut conn.timing.backlog_size, size) > 0 || size > 0 {
             self.backlogs.push(Backlog { conn: conn.id, size, is_blocked: !conn.writable });
         }
     }
+
+    /// The connection's send waits for a later turn. Thousands may, so only a change is reported.
+    pub fn on_waiting(&mut self, conn: &mut Conn) {
+        if backlog_size(conn) != conn.timing.backlog_size {
+            self.on_flushed(conn);
+        }
+    }
+}
+
+fn backlog_size(conn: &Conn) -> usize {
+    conn.output.unsent_size() + usize::from(conn.transport.has_unsent())
 }

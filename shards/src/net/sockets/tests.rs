@@ -109,7 +109,7 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
         sockets.open(
             std::os::fd::OwnedFd::from(here).into(),
             ListenerId(0),
-            (address, None),
+            (address, None, Mono(0)),
             Mono(0),
             &mut backend,
             &mut events,
@@ -119,6 +119,44 @@ fn connected(count: usize) -> (Sockets, Endless, Vec<(ConnId, i32)>, Vec<UnixStr
         others.push(there);
     }
     (sockets, backend, ids, others)
+}
+
+#[test]
+fn first_request_has_waited_for_its_core_but_not_to_be_accepted() {
+    let (mut sockets, mut backend, ..) = connected(0);
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).expect("it listens");
+    io::Write::write_all(&mut client, b"request").expect("the send buffer has space");
+    std::thread::sleep(Duration::from_millis(60));
+    let ((socket, address), accepted_at) = (listener.accept().expect("a client waits"), backend.mono());
+    std::thread::sleep(Duration::from_millis(20));
+    let (transport, now, mut events) =
+        (std::os::fd::OwnedFd::from(socket).into(), backend.mono(), Vec::new());
+    sockets.open(transport, ListenerId(0), (address, None, accepted_at), now, &mut backend, &mut events);
+    let Some(Event::Accepted { conn, .. }) = events.pop() else { panic!("expected an Accepted event") };
+    sockets.table.get(conn).expect("it is open").input.readable = true;
+    sockets.set_reading(conn, true);
+    sockets.read(now, &mut backend, &mut events);
+    let Event::Waited { since, .. } = events[0] else { panic!("expected a Waited event") };
+    assert_eq!(since, accepted_at);
+}
+
+#[test]
+fn backlog_that_waits_for_its_turn_is_reported_only_when_it_changes() {
+    let (mut sockets, mut backend, ids, _others) = connected(100);
+    let response = Bytes::from(vec![0; 1 << 20]);
+    ids.iter().for_each(|(id, _)| sockets.queue_shared(*id, response.clone(), Mono(0)));
+    let mut turn = |sockets: &mut Sockets| {
+        sockets.timing.on_turn(Mono(0));
+        sockets.flush(Mono(0), &mut backend, &mut Vec::new());
+        sockets.timing.backlogs.iter().map(|it| (it.conn, it.size)).collect::<Map<ConnId, usize>>()
+    };
+    let waiting = turn(&mut sockets);
+    assert!(waiting.len() > 90);
+    let last = ids.iter().map(|(id, _)| *id).rfind(|id| waiting.contains_key(id)).expect("most wait");
+    sockets.queue_copy(last, b"more", Mono(0));
+    let changed = turn(&mut sockets);
+    assert!(changed.len() < 10 && changed[&last] == waiting[&last] + 4, "{}", changed.len());
 }
 
 #[test]
