@@ -72,7 +72,7 @@ class Pod:
         return request(http.client.HTTPConnection(self.host.address, 9404, timeout=60), "GET", path)
 
     def warnings(self):
-        lines = [line for line in self.container.lines if "slow request" not in line]
+        lines = [line for line in self.container.lines if not re.search("slow (request|disk operation)", line)]
         return [line for line in lines if re.search(r"\b(WARN|ERROR|level=(warn|error))\b|^warning", line)]
 
     def signal(self, name):

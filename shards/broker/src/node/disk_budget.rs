@@ -125,6 +125,14 @@ impl DiskBudget {
         until
     }
 
+    /// What a compaction is charged for `bytes`. It reads new records twice, and reads and writes as many old
+    /// ones at the default dirty ratio, so it only keeps up at four times the rate of the appends.
+    #[must_use]
+    pub fn compaction_cost(&self, bytes: u64) -> u64 {
+        let share = self.rate() as f64 / (4.0 * self.control().append_rate as f64);
+        (bytes as f64 * share.min(1.0)) as u64
+    }
+
     /// Counts bytes that were appended for producers, on a leader or an in-sync follower.
     pub fn on_appended(&self, now: Mono, bytes: u64) {
         self.busy_until.fetch_max(now.0 + IDLE_NS, Relaxed);
@@ -171,7 +179,7 @@ impl DiskBudget {
 }
 
 impl Control {
-    /// Compaction and tiering read at least twice what producers write.
+    /// Tiering reads twice what producers write.
     fn floor(&self) -> u64 {
         RATE_MIN.max(2 * self.append_rate)
     }
@@ -233,14 +241,19 @@ impl Node {
     }
 
     /// Passes on the time of an append or a sync, without the part in which the host did not run this core.
-    pub fn on_disk_latency(&self, dir: u16, span: Span) {
+    /// `awaited` is the operation, if an acknowledgement waits for it.
+    pub fn on_disk_latency(&self, dir: u16, span: Span, awaited: Option<DiskOperation>) {
         let mut stalls = Vec::new();
         if span.ns() >= STALL_NS_MIN {
             self.identity.shared.stalls.collect(self.core, span, &mut stalls);
         }
         let paused = stalls.iter().filter(|stall| stall.kind == StallKind::Host);
         let paused_ns = paused.map(|stall| stall.span.within(span).ns()).sum();
-        self.disk_budget(dir).on_latency(span.to, span.ns().saturating_sub(paused_ns));
+        let latency_ns = span.ns().saturating_sub(paused_ns);
+        self.disk_budget(dir).on_latency(span.to, latency_ns);
+        if let Some(operation) = awaited.filter(|_| latency_ns >= self.slow_request_ns) {
+            self.slow_disk.record(span.to, dir, operation, latency_ns);
+        }
     }
 
     /// Takes the slow appends from what the event loop has timed.
@@ -248,7 +261,7 @@ impl Node {
         if let Delay::Blocked(path) | Delay::Disk(path, DiskOperation::Write) = delay
             && let Some(dir) = self.identity.dirs.iter().position(|dir| dir.path == path)
         {
-            self.on_disk_latency(dir as u16, span);
+            self.on_disk_latency(dir as u16, span, Some(DiskOperation::Write));
         }
     }
 }
@@ -336,6 +349,17 @@ mod tests {
             device.run(5, stalls);
             let rate = device.run(5, stalls).0[0];
             assert!(rate >= expected * 95 / 100, "{rate} MB/s");
+        }
+    }
+
+    #[test]
+    fn compaction_gets_four_times_the_rate_of_the_appends_from_the_lowest_budget() {
+        for (append_rate, expected) in [(0, RATE_MIN / MB), (MB, RATE_MIN / MB), (100 * MB, 400)] {
+            let mut device = Device { append_rate, ..Device::new(1000 * MB, 0) };
+            device.run(5, |ms| if ms % 200 == 0 { 500 } else { 0 });
+            device.budget.control[0].store(RATE_MIN, Relaxed);
+            let rate = device.budget.rate() / device.budget.compaction_cost(MB);
+            assert!((expected * 95 / 100..=expected).contains(&rate), "{rate} MB/s");
         }
     }
 

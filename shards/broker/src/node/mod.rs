@@ -26,6 +26,7 @@ pub mod retention_hold;
 pub mod scrub;
 pub mod shared;
 pub mod slow_broker;
+pub mod slow_disk;
 pub mod stalls;
 pub mod token_credentials;
 
@@ -319,6 +320,7 @@ pub struct Node {
     /// The last listener that the I/O layer has begun to open.
     opening: Option<Endpoint>,
     pub log_limiter: log_limiter::LogLimiter,
+    pub slow_disk: slow_disk::SlowDisk,
     pub group_events: group_events::GroupEvents,
     /// Indexed by `ListenerId`: the static listeners, then those added at run time.
     listeners: Vec<Arc<Listener>>,
@@ -377,6 +379,7 @@ impl Node {
             validator: None,
             opening: None,
             log_limiter: log_limiter::LogLimiter::default(),
+            slow_disk: slow_disk::SlowDisk::default(),
             group_events: group_events::GroupEvents::default(),
             outbox: VecDeque::new(),
             pending_moves: Vec::new(),

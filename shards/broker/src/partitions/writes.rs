@@ -232,13 +232,14 @@ impl Partitions {
                 self.retry_later(now, node, key, Retry::Sync(plan));
                 return self.step(node, key, effects);
             }
+            let awaited = (partition.safe_end() < partition.log.end()).then_some(DiskOperation::Sync);
             let took = partition.on_synced(plan.upto, now, result, &mut self.responses);
             node.metrics.syncs.record(took.as_micros() as u64);
             // The event loop does not time the syncs that run as jobs.
             let began = Mono(now.mono.0.saturating_sub(took.as_nanos() as u64));
             node.maybe_record_stall(&StallKind::Disk(partition.dir, DiskOperation::Sync), began, now.mono);
             if !partition.isr.is_out_of_sync {
-                node.on_disk_latency(partition.dir, Span::new(began, now.mono));
+                node.on_disk_latency(partition.dir, Span::new(began, now.mono), awaited);
             }
             partition.fire(&mut self.fired);
             let dir = partition.dir;

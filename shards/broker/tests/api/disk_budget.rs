@@ -47,6 +47,7 @@ fn a_slow_sync_halves_the_budget_of_all_log_dirs_of_the_device() {
     rig.release();
     assert_eq!(code(&mut rig, sent), Some(0));
     assert!(budget(&rig).is_busy(rig.now().mono));
+    assert_eq!(rig.lines("slow disk operation"), 1);
     for dir in &rig.running().identity.dirs {
         assert_eq!(dir.budget.rate() / 1_000_000, RATE_INITIAL / 2 / 1_000_000);
     }
@@ -66,6 +67,7 @@ fn a_pause_of_the_host_during_a_sync_does_not_lower_the_budget() {
     assert_eq!(code(&mut rig, sent), None);
     rig.release();
     assert_eq!((code(&mut rig, sent), budget(&rig).rate()), (Some(0), RATE_INITIAL));
+    assert_eq!(rig.lines("slow disk operation"), 0);
 }
 
 #[test]
@@ -76,6 +78,23 @@ fn an_append_that_blocks_its_shard_lowers_the_budget() {
     let (shard, dir) = (rig.running().shard(0).expect("it runs"), &rig.running().identity.dirs[0].path);
     shard.on_delay(Span::new(from, rig.now().mono), Delay::Blocked(dir));
     assert!(budget(&rig).rate() <= RATE_INITIAL / 2);
+}
+
+#[test]
+fn a_slow_append_is_logged_without_a_request_once_in_ten_seconds() {
+    let mut rig = with_topic(&[]);
+    let dir = rig.running().identity.dirs[0].path.clone();
+    let line = format!("slow disk operation dir={} operation=write total_ms=", dir.display());
+    let counts = [99, 100, 300, 10_000].map(|ms| {
+        let from = rig.now().mono;
+        rig.pass(ms);
+        for shard in (0..rig.running().shards()).filter_map(|core| rig.running().shard(core)) {
+            shard.on_delay(Span::new(from, rig.now().mono), Delay::Blocked(&dir));
+        }
+        rig.produce_sized("t", 0, 1);
+        rig.lines(&line)
+    });
+    assert!(counts[0] == 0 && counts[1] > 0 && counts[2] == counts[1] && counts[3] > counts[2], "{counts:?}");
 }
 
 #[test]

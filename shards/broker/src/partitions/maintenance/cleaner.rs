@@ -287,7 +287,8 @@ impl Cleaner {
         // The throttle time is rounded up. Less than a millisecond is carried over to the next step instead
         // of causing a pause.
         let wait_ms = bucket.wait_ms(now.mono);
-        let allowed_at = node.charge_background(now.mono, dir, moved_bytes);
+        let cost = dir.map_or(0, |dir| node.disk_budget(dir).compaction_cost(moved_bytes));
+        let allowed_at = node.charge_background(now.mono, dir, cost);
         if wait_ms <= 1 && allowed_at <= now.mono {
             return Some(cleaning);
         }
