@@ -136,10 +136,10 @@ fn add_partitions_to_txn_to_a_remote_coordinator_lists_all_partitions_of_the_pro
 #[test]
 fn separately_validated_batches_list_all_partitions_in_add_partitions_to_txn_once_per_shard() {
     let mut script = with_remote_coordinator();
-    // The batch is so large after decompression that a job validates it.
+    // Each batch is tiny, but so large after decompression that a job of its own validates it.
     let (id, epoch) = script.producer;
     let mut batch = BatchBuilder::new(Offset(0))
-        .compression(Compression::new(Codec::Lz4))
+        .compression(Compression::new(Codec::Zstd))
         .producer(ProducerId(id), ProducerEpoch(epoch), 0)
         .transactional(true);
     batch.append(script.rig.now().wall, None, Some(&vec![0; 600 << 10]), []);
