@@ -204,7 +204,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             self.backend.bell().rung_at(),
             &self.machine,
         );
+        let own_count = self.events.len();
         self.channels.drain(self.sockets.turns.requests_count_max(), &mut self.events, &mut self.backend);
+        self.sockets.turns.on_messages(self.events.len() - own_count);
         self.take_commands();
         // Moved connections are adopted after the inbox commands, so that this core already knows their
         // listeners.

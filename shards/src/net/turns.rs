@@ -151,6 +151,8 @@ pub struct Turns {
     scale: u64,
     /// A light client of another shard has a request in this turn.
     has_guest: bool,
+    /// The estimated cost of the messages that other shards have sent to this turn.
+    messages_ns: u64,
     /// This turn serves no busy connection.
     is_express: bool,
     /// The cost of the express turns since busy connections were last served.
@@ -224,6 +226,7 @@ impl Default for Turns {
             short_until: Mono(0),
             scale: SCALE_MAX,
             has_guest: false,
+            messages_ns: 0,
             is_express: false,
             owed_ns: 0,
         }
@@ -244,9 +247,15 @@ impl Turns {
         if took_ns <= self.turn_ns() {
             self.scale = (self.scale + self.scale / 16 + 1).min(SCALE_MAX);
         } else if took_ns > self.turn_ns() * 3 / 2 && spent_ns >= self.budget_ns() / 2 {
-            let scale_min = if took_ns >= OVERRUN_NS_MIN { SCALE_OVERRUN_MIN } else { SCALE_MIN };
+            let is_overrun = took_ns >= OVERRUN_NS_MIN && spent_ns >= self.messages_ns;
+            let scale_min = if is_overrun { SCALE_OVERRUN_MIN } else { SCALE_MIN };
             self.scale = (self.scale * 3 / 4).max(scale_min.min(self.scale));
         }
+    }
+
+    /// This turn has taken `count` messages from the channels.
+    pub fn on_messages(&mut self, count: usize) {
+        self.messages_ns = count as u64 * FRAME_NS;
     }
 
     /// Another shard has sent a request of a light client.

@@ -24,6 +24,8 @@ struct Core {
     turns_count: u64,
     /// How many times longer than estimated the work takes.
     slowness: u64,
+    /// From other shards, in every turn.
+    messages_count: usize,
 }
 
 const START: Mono = Mono(1_000_000_000);
@@ -58,12 +60,20 @@ fn endless(work: Work) -> Client {
 impl Core {
     fn new(direction: Direction, clients: impl IntoIterator<Item = Client>) -> Self {
         let clients = clients.into_iter().collect();
-        Self { turns: Turns::default(), direction, clients, now: START, turns_count: 0, slowness: 1 }
+        Self {
+            turns: Turns::default(),
+            direction,
+            clients,
+            now: START,
+            turns_count: 0,
+            slowness: 1,
+            messages_count: 0,
+        }
     }
 
     /// Returns how long the turn took.
     fn turn(&mut self) -> u64 {
-        let Self { turns, direction, clients, now, turns_count, slowness } = self;
+        let Self { turns, direction, clients, now, turns_count, slowness, messages_count } = self;
         let began = *now;
         *turns_count += 1;
         turns.on_turn(began);
@@ -90,6 +100,8 @@ impl Core {
                 turns.push(*direction, grant.conn, &mut client.account);
             }
         }
+        turns.on_messages(*messages_count);
+        now.0 += *messages_count as u64 * FRAME_NS;
         now.0 += if served.is_empty() { 100_000 } else { 1_000 };
         for conn in served {
             let client = &mut clients[conn.0 as usize];
@@ -116,7 +128,8 @@ impl Core {
 
 #[test]
 fn idle_connection_is_served_in_the_next_turn_whatever_a_thousand_busy_ones_do() {
-    let floods: [(&str, fn(usize) -> Client); 6] = [
+    type Flood = fn(usize) -> Client;
+    let floods: [(&str, Flood); 6] = [
         ("small requests", |_| endless(requests(16, 100))),
         ("large requests", |_| endless(requests(1, 128 << 10))),
         ("one request in flight", |_| client(requests(1, 100), 1, 0)),
@@ -232,6 +245,14 @@ fn turn_ends_by_time_when_work_takes_longer_than_estimated() {
         core.run(300);
         assert!(core.run(20) >= LONG_TURN_NS, "the budget recovers");
     }
+}
+
+#[test]
+fn requests_of_other_shards_leave_the_connections_a_quarter_of_a_turn() {
+    let mut core = Core::new(Direction::Receive, (0..200).map(|_| endless(requests(1, 100))));
+    core.messages_count = 8_000;
+    core.run(1_000);
+    assert_eq!(core.turns.budget_ns(), LONG_TURN_NS / 4);
 }
 
 #[test]
