@@ -371,6 +371,8 @@ impl Tiered {
                     );
                 }
             }
+            // A copy that waits for the disk's budget has not succeeded yet.
+            Step::NotBefore(_) if matches!(kind, Kind::Copy) => {}
             Step::Again | Step::Idle | Step::NotBefore(_) => run.failures_count = 0,
             _ => {}
         }
