@@ -7,6 +7,7 @@ use super::record::{Metric, Scope};
 use crate::admin::metric::{CORE_TIME, MICROSECONDS};
 use crate::admin::view::{Core, View};
 use shards::metrics::{ApiCounts, Histogram, TopicCounts};
+use shards::report::Stage;
 use std::collections::BTreeSet;
 
 const PARTITION_SIZE: u8 = 4;
@@ -92,8 +93,9 @@ impl Round<'_> {
             self.add(REQUEST_RATE + index, count(now).saturating_sub(count(before)) as f64 / self.seconds);
             let ids = |of_produce: TimeIds| of_produce.map(|id| id + 2 * index);
             self.add_times(ids(TOTAL_TIME), &now.times.since(&before.times), CORE_TIME);
-            // A shard has no request queue, and does not measure the time within a turn.
-            [QUEUE_TIME, LOCAL_TIME].into_iter().flat_map(ids).for_each(|id| self.add(id, 0.0));
+            for (of_produce, stage) in [(QUEUE_TIME, Stage::Queue), (LOCAL_TIME, Stage::Local)] {
+                self.add_times(ids(of_produce), &now.stage(stage).since(&before.stage(stage)), CORE_TIME);
+            }
         }
     }
 

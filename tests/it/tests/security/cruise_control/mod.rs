@@ -236,8 +236,8 @@ fn assert_is_complete(reader: &Reader, broker: i32, sizes: [f64; 2]) {
         }
         assert!(round[&(5, None, None)] <= 1.0 && round[&(19, None, None)] <= 1.0);
     }
-    // CPU, idle ratio, and the total times of Produce and FetchFollower, which wait for each other.
-    for id in [5, 19, 28, 29, 32, 33, 49, 50, 53, 54] {
+    // CPU, idle ratio, the total times of Produce and FetchFollower, and the local time of Produce.
+    for id in [5, 19, 28, 29, 32, 33, 34, 35, 49, 50, 53, 54] {
         assert!(reader.total(broker, id, None) > 0.0, "metric {id} of broker {broker}");
     }
     let (_, last) = reader.last(broker).unwrap();
