@@ -9,6 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use client::ProduceOptions;
+use kafka_client::signals;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 
@@ -38,6 +39,8 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
          `frozen_ms` that to the frozen one. Rows are by file system and `{SETTING}`. {rounds} rounds."
     );
     let mut report = setup.begin("frozen", "A frozen log dir", &method)?;
+    // An interrupt must not leave the file system frozen.
+    signals::watch();
     Cpus::one(GENERATOR_CPU).enter()?;
     for filesystem in ["xfs", "ext4"] {
         let device = LoopDevice::mount(&setup.dir, filesystem)?;
@@ -45,6 +48,9 @@ pub fn measure(setup: &Setup, rounds: usize) -> io::Result<Report> {
         for value in [None, Some("true"), Some("false")] {
             let row = format!("{filesystem}, {}", value.unwrap_or("not set"));
             for _ in 0..rounds {
+                if signals::is_stopped() {
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
                 report.add(&row, Server::Corelog, &round(setup, &device.dir, value)?);
             }
             if value != Some("false") {

@@ -132,6 +132,12 @@ pub fn is_hosts(tail: f64, probe: f64) -> bool {
     probe > tail / 3.0
 }
 
+/// Whether an interval without load had a stall. Its tail is then no reference for another interval's.
+#[must_use]
+pub fn is_disturbed(p50: f64, tail: f64) -> bool {
+    tail > 10.0 * p50
+}
+
 impl Drop for PauseProbe {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);

@@ -201,6 +201,16 @@ impl Report {
         Ok(())
     }
 
+    fn has_disturbed_reference(&self, goal: &Goal) -> bool {
+        let (row, p50, tail) = match (goal.against, goal.quantity) {
+            (Against::Row(row), "p90_ms" | "p99_ms") => (row, "p50_ms", goal.quantity),
+            (Against::Nothing, "p99_times_quiet") => (goal.row.as_str(), "quiet_p50_ms", "quiet_p99_ms"),
+            _ => return false,
+        };
+        let [p50, tail] = [p50, tail].map(|quantity| median(&self.values(row, "corelog", quantity)));
+        p50.zip(tail).is_some_and(|(p50, tail)| crate::rig::pauses::is_disturbed(p50, tail))
+    }
+
     fn judge(&self, goal: &Goal) -> Option<Vec<String>> {
         let own = (goal.row.as_str(), "corelog", goal.quantity);
         let (other, name) = match goal.against {
@@ -223,6 +233,7 @@ impl Report {
             }
             false if self.is_hosts(own.0, own.1, own.2) => "no, but the figure is the host's",
             false => "no",
+            true if self.has_disturbed_reference(goal) => "the reference had a stall",
             true if is_of_kafka && !self.warm_ups.iter().all(WarmUp::is_complete) => {
                 "Kafka was not fully warmed"
             }
@@ -299,6 +310,15 @@ mod tests {
         check(&report, "| large | `mb_per_s` / Kafka's | 2.86 | at least 2.4 | yes |");
         report.add("large", "kafka", &[("mb_per_s", 600.0)]);
         check(&report, "| ranges overlap |");
+    }
+
+    #[test]
+    fn tail_is_not_judged_against_a_quiet_interval_with_a_stall() {
+        let mut report = Report::default();
+        report.add("quiet", "corelog", &[("p50_ms", 0.2), ("p99_ms", 50.0)]);
+        report.add("loud", "corelog", &[("p99_ms", 100.0)]);
+        report.goal("loud", "p99_ms", Against::Row("quiet"), AtMost(3.0));
+        check(&report, "| 2 | at most 3 | the reference had a stall |");
     }
 
     #[test]

@@ -229,7 +229,10 @@ pub fn maybe_measure_stage(run: &Run) -> io::Result<bool> {
         kafka.note.iter().for_each(|note| rows.iter().for_each(|row| recorder.note(*row, note)));
         fs::create_dir_all(&kafka.setup.dir)?;
         recorder.has_zgc = true;
-        measure(&Run { setup: kafka.setup.clone(), rows, ..run.clone() }, warm_seconds_max, &mut recorder)?;
+        let tuned = Run { setup: kafka.setup.clone(), rows, ..run.clone() };
+        if let Err(error) = measure(&tuned, warm_seconds_max, &mut recorder) {
+            tuned.rows.iter().for_each(|row| recorder.note(*row, &format!("Kafka with ZGC failed: {error}")));
+        }
         recorder.has_zgc = false;
         cpus.enter()?;
     }

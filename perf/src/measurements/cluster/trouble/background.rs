@@ -15,7 +15,7 @@ use kafka_client::signals;
 use super::topics::Placed;
 use crate::clock::{self, SECOND};
 use crate::measurements::beside::load::{self, Measurement, MixedLoad};
-use crate::measurements::cluster::{Cluster, until};
+use crate::measurements::cluster::Cluster;
 use crate::measurements::compaction::{BACKOFF, INPUTS, Log};
 use crate::measurements::headline::loop_device::LoopDevice;
 use crate::rig::report::Bound::AtMost;
@@ -151,13 +151,22 @@ fn measure_row(run: &Run, row: Row, cluster: &Cluster, limit: &Limit) -> io::Res
             Row::Compaction => log.enable_compaction(&mut connect(node.at)?).and_then(|()| log.wait())?,
         }
         let other = cluster.node(1)?;
-        until("the replicas are in sync", || {
+        let deadline = clock::now() + WORK_SECONDS_MAX * SECOND;
+        while !(remote.is_in_sync(other) && local.is_in_sync(other)) {
+            if clock::now() > deadline || signals::is_stopped() {
+                return Err(io::Error::other("waited in vain until the replicas are in sync"));
+            }
             // A Metadata request must not be the load.
             std::thread::sleep(std::time::Duration::from_millis(20));
-            (remote.is_in_sync(other) && local.is_in_sync(other)).then_some(())
-        })?;
-        if row == Row::Compaction { Ok(()) } else { for_each_segment(node, &remote, File::sync_all) }
+        }
+        Ok(())
     })?;
+    // This sync is not the broker's, so the producer does not run beside it.
+    let began = clock::now();
+    if row != Row::Compaction {
+        for_each_segment(node, &remote, File::sync_all)?;
+    }
+    let took_s = took_s + clock::seconds_since(began);
     limit.set(0)?;
     cluster.clear()?;
 

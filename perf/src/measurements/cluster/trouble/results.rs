@@ -248,7 +248,7 @@ fn columns(event: Event) -> (&'static str, &'static [&'static str], &'static str
     }
 }
 
-/// `None` without a goal, or without an unmarked figure of Kafka's for it.
+/// `None` without a goal, or without an undisturbed reference for it.
 fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bool> {
     if !corelog.marks().is_empty() || corelog.failed_count() > 0 {
         return Some(false);
@@ -262,6 +262,11 @@ fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bo
         Event::Controller => elects_within(3000.0),
         Event::Disk => of("outage_ms") <= 12_000.0,
         Event::DiskFast => of("outage_ms") <= 2000.0,
+        Event::Rebuild | Event::Reassign | Event::Scrub
+            if pauses::is_disturbed(of("quiet_p50_ms"), of("quiet_p99_ms")) =>
+        {
+            return None;
+        }
         Event::Rebuild | Event::Reassign => of("p99_ms") <= 3.0 * of("quiet_p99_ms"),
         Event::Scrub => of("p99_ms") <= 1.2 * of("quiet_p99_ms"),
         Event::Roll => of("p999_ms") <= kafka.filter(|it| it.marks().is_empty())?.figure("p999_ms") / 10.0,

@@ -110,6 +110,7 @@ impl Round<'_> {
             ("seconds", end - begin),
             ("failed", timeline.writes.iter().filter(|write| write.has_failed).count() as f64),
             ("outage_ms", timeline.outage_ms(begin..end)),
+            ("quiet_p50_ms", timeline.quantile_ms(quiet.clone(), 0.5)),
         ];
         for (name, interval, quantile) in [
             ("quiet_p99_ms", quiet, 0.99),
