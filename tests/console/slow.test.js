@@ -2,6 +2,8 @@
 // that stutters, and the tests use the console of node 1.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import kafkajs from "kafkajs";
 import { eventually } from "./support/browser.js";
@@ -27,10 +29,18 @@ test("the overview names another node's slow follower, and a spike leads to its 
   await tab.go("overview");
   const plot = tab.page.getByRole("region", { name: "Produce p99" });
   await tab.page.getByRole("region", { name: "Busiest core" }).getByText(/Node 2 \d/).waitFor();
-  const stutter = () => {
-    cluster.signal(3, "SIGSTOP");
-    return Promise.all([send(), sleep(900).then(() => cluster.signal(3, "SIGCONT"))]);
+  const longWaitsCount = () => {
+    const log = readFileSync(join(cluster.dir, "node-2/server.log"), "utf8");
+    return [...log.matchAll(/cause=follower .*api=Produce .*total_ms=(\d+)/g)].filter((match) => Number(match[1]) >= 500).length;
   };
+  // On a busy machine, the request can reach the leader when most of the pause is over.
+  const stutter = (before = longWaitsCount()) =>
+    eventually(async () => {
+      cluster.signal(3, "SIGSTOP");
+      await Promise.all([send(), sleep(900).then(() => cluster.signal(3, "SIGCONT"))]);
+      await sleep(100);
+      assert.ok(longWaitsCount() > before, "the leader has logged no long wait for its follower");
+    });
   await stutter();
   await tab.see(/Node 2 has slow requests: follower \(broker 3/);
   assert.equal(await tab.page.getByText("No problems").count(), 0);
