@@ -53,6 +53,10 @@ const DELIVERED_KIB_NS: u64 = 350;
 /// A smaller slice would cost more in system calls than in bytes.
 const SLICE_SIZE_MIN: usize = 32 << 10;
 
+/// The frames that all busy connections deliver between two grants to one. The cost of a request leaves out
+/// the size of its response, so this is what keeps their unsent responses small.
+const ROUND_FRAMES_MAX: usize = 1024;
+
 /// The budget of a turn is `scale / SCALE_MAX` of its time.
 const SCALE_MAX: u64 = 256;
 /// Other work than that of connections may be what takes long, and must not leave them nothing.
@@ -102,6 +106,8 @@ pub struct Grant {
     /// The start tag of a busy connection.
     start: u64,
     allowance_ns: u64,
+    /// The busy connections that wait behind this one, if it is busy itself.
+    rivals_count: usize,
 }
 
 /// What a connection has done with its grant.
@@ -201,7 +207,7 @@ impl Grant {
 
     /// The frames that the connection may deliver.
     pub fn frames_max(&self) -> usize {
-        (self.allowance_ns / FRAME_NS).max(1) as usize
+        ((self.allowance_ns / FRAME_NS) as usize).min(ROUND_FRAMES_MAX / (self.rivals_count + 1)).max(1)
     }
 }
 
@@ -313,7 +319,14 @@ impl Turns {
         let queue = &mut self.queues[direction as usize];
         let [idle_ns, peers_ns, busy_ns] = queue.spent_ns;
         let first_ns = if queue.busy.is_empty() { budget_ns } else { budget_ns / 2 };
-        let grant = |conn, lane, allowance_ns| Grant { conn, direction, lane, start: 0, allowance_ns };
+        let grant = |conn, lane, allowance_ns| Grant {
+            conn,
+            direction,
+            lane,
+            start: 0,
+            allowance_ns,
+            rivals_count: 0,
+        };
         while let Some(Arrival { conn, start, .. }) = queue.idle.pop() {
             if idle_ns < first_ns {
                 return Some(grant(conn, Lane::Idle, if is_short { CREDIT_NS_MAX as u64 } else { first_ns }));
@@ -337,7 +350,12 @@ impl Turns {
             && let Some(Reverse((start, _, conn))) = queue.busy.pop()
         {
             queue.virtual_ns = queue.virtual_ns.max(start);
-            return Some(Grant { start, ..grant(conn, Lane::Busy, (share_ns - busy_ns).max(budget_ns / 2)) });
+            let rivals_count = queue.busy.len() + queue.arrived.len();
+            return Some(Grant {
+                start,
+                rivals_count,
+                ..grant(conn, Lane::Busy, (share_ns - busy_ns).max(budget_ns / 2))
+            });
         }
         if direction == Direction::Receive {
             self.owed_ns = if self.is_express { self.owed_ns + spent_ns + TURN_NS } else { 0 };

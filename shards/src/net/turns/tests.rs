@@ -256,6 +256,15 @@ fn requests_of_other_shards_leave_the_connections_a_quarter_of_a_turn() {
 }
 
 #[test]
+fn many_busy_connections_deliver_few_frames_each() {
+    let mut core = Core::new(Direction::Receive, (0..200).map(|_| endless(requests(16, 100))));
+    core.run(100);
+    core.turns.on_turn(core.now);
+    core.turns.begin(Direction::Receive);
+    assert_eq!(core.turns.grant(Direction::Receive).expect("they are queued").frames_max(), 5);
+}
+
+#[test]
 fn response_of_a_mebibyte_is_one_slice_when_nothing_else_waits() {
     let (mut turns, mut account) = (Turns::default(), Account::new(false));
     let mut size_max = |turns: &mut Turns| {
