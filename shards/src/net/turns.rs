@@ -56,6 +56,8 @@ const SLICE_SIZE_MIN: usize = 32 << 10;
 /// The frames that all busy connections deliver between two grants to one. The cost of a request leaves out
 /// the size of its response, so this is what keeps their unsent responses small.
 const ROUND_FRAMES_MAX: usize = 1024;
+/// Each grant ends with a send, which fewer responses would not pay for.
+const SHARE_FRAMES_MIN: usize = 16;
 
 /// The budget of a turn is `scale / SCALE_MAX` of its time.
 const SCALE_MAX: u64 = 256;
@@ -207,7 +209,8 @@ impl Grant {
 
     /// The frames that the connection may deliver.
     pub fn frames_max(&self) -> usize {
-        ((self.allowance_ns / FRAME_NS) as usize).min(ROUND_FRAMES_MAX / (self.rivals_count + 1)).max(1)
+        let share = (ROUND_FRAMES_MAX / (self.rivals_count + 1)).max(SHARE_FRAMES_MIN);
+        ((self.allowance_ns / FRAME_NS) as usize).clamp(1, share)
     }
 }
 

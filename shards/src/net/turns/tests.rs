@@ -261,7 +261,7 @@ fn many_busy_connections_deliver_few_frames_each() {
     core.run(100);
     core.turns.on_turn(core.now);
     core.turns.begin(Direction::Receive);
-    assert_eq!(core.turns.grant(Direction::Receive).expect("they are queued").frames_max(), 5);
+    assert_eq!(core.turns.grant(Direction::Receive).expect("they are queued").frames_max(), SHARE_FRAMES_MIN);
 }
 
 #[test]
