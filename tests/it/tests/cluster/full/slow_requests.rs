@@ -184,14 +184,14 @@ fn paused_follower_is_named() {
 #[test]
 fn client_that_keeps_the_shard_busy_is_named() {
     let _alone = alone();
-    let mut node = Node::format("slow-busy", &[("corelog.shards", "1")]);
+    let mut node = Node::format("slow-busy", &[("corelog.shards", "1"), ("corelog.slow.request.ms", "40")]);
     let admin = start(&mut node);
     let felt = around(&node, produce_to(2), || {
         let mut loud = connect(&node, "loud");
         // The request grows until it takes long in this build, or is as large as a request may be.
-        for count in [20_000, 60_000, 200_000, 700_000] {
+        for (count, width) in [(20_000, 6), (60_000, 6), (250_000, 28)] {
             let topic = |number| MetadataRequestTopic {
-                name: Some(format!("u{number}").into()),
+                name: Some(format!("u{number:0width$}").into()),
                 ..Default::default()
             };
             let topics = Some((0..count).map(topic).collect());
