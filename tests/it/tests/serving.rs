@@ -187,9 +187,11 @@ fn sigquit_logs_a_thread_dump_at_any_log_level_and_the_node_goes_on() {
         node.signal("QUIT");
         node.wait_until("the dump is complete", |node| node.times_logged("thread dump ends") == count);
     }
-    for words in ["shard activity", "quorum activity", "log dir activity", "name=shard-0", "name=files-0"] {
-        assert_eq!(node.times_logged(words), 2, "{words}: {}", node.log());
+    for words in ["shard activity", "quorum activity", "log dir activity", "name=files-0"] {
+        assert_eq!(node.times_logged(words), 2, "{words}");
     }
+    // glommio starts a second thread, which inherits the shard's name.
+    assert!([2, 4].contains(&node.times_logged("name=shard-0")));
     assert!(node.stop().success(), "{}", node.log());
 }
 
