@@ -98,7 +98,7 @@ impl Case {
             let count = self.partitions_per_topic.min(partitions_count - first);
             let start = rng.below(1 << 20);
             let partitions = (0..count as i32).map(|index| self.partition(&mut rng, index, start)).collect();
-            Topic { name: format!("topic-{first}"), internal: false, partitions }
+            Topic { name: format!("topic-{first}"), partitions, ..Topic::default() }
         };
         let mut cluster = Cluster {
             brokers: (0..BROKERS_COUNT).map(broker).collect(),
@@ -118,7 +118,7 @@ impl Case {
                 if self.is_random { rng.next_u64() } else { start + index as u64 + replicas.len() as u64 };
             let (broker, dir) = ((next % in_use) as i32, Some(rng.below(2) as usize));
             if replicas.iter().all(|replica| replica.broker != broker) {
-                replicas.push(Replica { broker, in_sync: true, size_bytes, dir, future: None });
+                replicas.push(Replica { broker, in_sync: true, size_bytes, dir, ..Replica::default() });
             }
         }
         Partition { index, leader: Some(replicas[0].broker), replicas, ..Partition::default() }

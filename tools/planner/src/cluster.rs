@@ -5,7 +5,7 @@ pub type BrokerId = i32;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
-    /// A broker that only a partition names counts as fenced, with an unknown rack.
+    /// A broker that only a partition names counts as fenced and unregistered.
     pub brokers: Vec<Broker>,
     pub topics: Vec<Topic>,
 }
@@ -18,6 +18,13 @@ pub struct Broker {
     pub state: BrokerState,
     /// Its online log dirs. If there are none, its space is unknown and sets no limit.
     pub dirs: Vec<LogDir>,
+    /// For how long it has had a failed log dir. It then gets replicas only as a repair, since the dir may
+    /// return with those that were rebuilt elsewhere.
+    pub failed_dir_for_ms: Option<u64>,
+    /// All its log dirs are cordoned, so controllers reject a replica list that names it (KIP-1066).
+    pub cordoned: bool,
+    /// Controllers reject a replica list that names it, and it is in no rack.
+    pub unregistered: bool,
 }
 
 /// Only an active broker gets replicas and leaderships, and only active brokers are evened out.
@@ -45,6 +52,8 @@ pub struct LogDir {
 pub struct Topic {
     pub name: String,
     pub internal: bool,
+    /// ACLs forbid the throttle of its moves, so none of its replicas is copied.
+    pub forbidden: bool,
     pub partitions: Vec<Partition>,
 }
 
@@ -58,12 +67,18 @@ pub struct Partition {
     /// A partition with a reassignment in flight is never moved, and counts as if it had finished.
     pub adding: Vec<BrokerId>,
     pub removing: Vec<BrokerId>,
+    /// What each replica writes, if it has been measured.
+    pub bytes_per_second: Option<u64>,
+    /// It has moved recently. It does not move for load, and is the last choice for evening out counts.
+    pub pinned: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replica {
     pub broker: BrokerId,
     pub in_sync: bool,
+    /// It is in a failed log dir of a running broker.
+    pub offline: bool,
     /// Local bytes, or 0 if unknown. A new replica is expected to grow to the partition's largest.
     pub size_bytes: u64,
     /// An index into the broker's `dirs`.
@@ -84,6 +99,14 @@ pub struct Goals {
     pub leaving: Vec<BrokerId>,
     /// Replaces the replicas of a broker that has been fenced for this long.
     pub replace_fenced_after_ms: Option<u64>,
+    /// Replaces the replicas in a log dir that failed this long ago.
+    pub replace_offline_after_ms: Option<u64>,
+    /// A running broker is emptied even if partitions are then in fewer racks.
+    pub allow_rack_loss: bool,
+    /// Levels load when a broker or log dir is this far above the mean. `None` evens out only counts.
+    pub load_margin_percent: Option<u16>,
+    /// An earlier plan has begun to level load. This one finishes that, although the margin is kept by now.
+    pub is_levelling: bool,
     /// No move fills a disk past this, and a disk above it is relieved.
     pub disk_percent_max: u8,
     /// What a full disk is relieved to. Evening out fills no disk past this.
@@ -95,7 +118,7 @@ pub struct Goals {
 pub enum Scope {
     /// Every rule.
     All,
-    /// Copies only replicas of leaving and dead brokers, then evens out leaders.
+    /// Copies only replicas of leaving and dead brokers and of failed log dirs, then evens out leaders.
     Evacuate,
     /// Copies replicas only to this broker, until it has its share, then evens out leaders. It skips
     /// under-replicated partitions instead of waiting for them.
@@ -107,6 +130,10 @@ impl Default for Goals {
         Self {
             leaving: Vec::new(),
             replace_fenced_after_ms: None,
+            replace_offline_after_ms: Some(0),
+            allow_rack_loss: false,
+            load_margin_percent: Some(20),
+            is_levelling: false,
             disk_percent_max: 80,
             disk_percent_target: 75,
             scope: Scope::All,

@@ -28,7 +28,7 @@ mod tests;
 pub use cluster::{
     Broker, BrokerId, BrokerState, Cluster, FutureReplica, Goals, LogDir, Partition, Replica, Scope, Topic,
 };
-pub use plan::{Load, Move, Obstacle, Plan, Problem, Reason};
+pub use plan::{Load, Move, Obstacle, Plan, Problem, Reason, Warning};
 
 use even::{Spread, Unit};
 use model::Model;

@@ -199,6 +199,7 @@ impl<'a> Model<'a> {
             leaders: self.leaders.of(None)[index] as usize,
             bytes: 0,
             disk_percent: node.disks.iter().filter_map(Disk::percent).max(),
+            ..Load::default()
         };
         let mut loads: Vec<Load> = self.nodes.iter().enumerate().map(load).collect();
         for slot in self.placements.iter().flat_map(|placement| &placement.slots) {

@@ -85,6 +85,7 @@ impl Snapshot {
         let topics = self.topics.iter().map(|topic| planner::Topic {
             name: topic.name.clone(),
             internal: topic.is_internal,
+            forbidden: false,
             partitions: topic
                 .partitions
                 .iter()
@@ -211,6 +212,7 @@ impl Snapshot {
             rack: self.brokers.get(&id).and_then(|broker| broker.rack.clone()),
             state,
             dirs,
+            ..planner::Broker::default()
         }
     }
 
@@ -224,13 +226,15 @@ impl Snapshot {
             planner::Replica {
                 broker,
                 in_sync: now.isr.contains(&broker),
+                offline: false,
                 size_bytes: log.map_or(0, |log| log.size_bytes),
                 dir: log.map(|log| log.dir),
                 future: future.map(|Log { dir, size_bytes }| FutureReplica { dir, size_bytes }),
             }
         });
         let leader = (now.leader >= 0).then_some(now.leader);
-        planner::Partition { index: now.index, leader, replicas: replicas.collect(), adding, removing }
+        let replicas = replicas.collect();
+        planner::Partition { index: now.index, leader, replicas, adding, removing, ..Default::default() }
     }
 }
 

@@ -22,7 +22,7 @@ pub fn brokers(racks: &str) -> Vec<Broker> {
 }
 
 pub fn partition(index: i32, brokers: &[BrokerId], size_bytes: u64) -> Partition {
-    let replica = |&broker| Replica { broker, in_sync: true, size_bytes, dir: Some(0), future: None };
+    let replica = |&broker| Replica { broker, in_sync: true, size_bytes, dir: Some(0), ..Replica::default() };
     let replicas = brokers.iter().map(replica).collect();
     Partition { index, leader: brokers.first().copied(), replicas, ..Partition::default() }
 }
@@ -50,6 +50,7 @@ pub fn topics(rng: &mut Rng, count: u64, brokers_count: u64, factors: &[u64]) ->
         Topic {
             name: format!("t{number}"),
             internal,
+            forbidden: false,
             partitions: (0..partitions_count as i32).map(place).collect(),
         }
     };

@@ -7,7 +7,10 @@ use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Obstacle, Problem, Reas
 /// One topic, from the replicas and the size of each partition.
 fn cluster(racks: &str, partitions: &[(&[BrokerId], u64)]) -> Cluster {
     let partitions = (0..).zip(partitions).map(|(index, &(ids, size))| partition(index, ids, size)).collect();
-    Cluster { brokers: brokers(racks), topics: vec![Topic { name: "t".into(), internal: false, partitions }] }
+    Cluster {
+        brokers: brokers(racks),
+        topics: vec![Topic { name: "t".into(), partitions, ..Topic::default() }],
+    }
 }
 
 fn fence(cluster: &mut Cluster, id: BrokerId) {
@@ -93,7 +96,12 @@ fn full_disk_is_relieved_within_its_broker_first() {
 #[test]
 fn internal_topics_leave_a_full_disk_last() {
     let mut cluster = cluster("--", &[(&[0], 30)]);
-    cluster.topics.push(Topic { name: "i".into(), internal: true, partitions: vec![partition(0, &[0], 10)] });
+    cluster.topics.push(Topic {
+        name: "i".into(),
+        internal: true,
+        partitions: vec![partition(0, &[0], 10)],
+        forbidden: false,
+    });
     cluster.brokers[0].dirs = vec![dir("/a", 85, 100)];
     check(&cluster, &Goals::default(), &["t-0 to [1]: relieve a full disk of broker 0"]);
 }
@@ -110,7 +118,7 @@ fn move_that_needs_freed_space_comes_later() {
 fn long_trade_between_full_disks_is_continued_by_the_next_plan() {
     let mut cluster = cluster("--", &[(&[0][..], 1); 40]);
     let partitions = (0..40).map(|index| partition(index, &[1], 1)).collect();
-    cluster.topics.push(Topic { name: "u".into(), internal: false, partitions });
+    cluster.topics.push(Topic { name: "u".into(), partitions, ..Topic::default() });
     cluster.brokers[0].dirs = vec![dir("/a", 75, 100)];
     cluster.brokers[1].dirs = vec![dir("/a", 74, 100)];
     let goals = Goals::default();

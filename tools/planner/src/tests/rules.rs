@@ -113,10 +113,14 @@ fn check(cluster: &Cluster, goals: &Goals, planned: &Move, old: &Partition) {
             };
             assert!(for_ms >= goals.replace_fenced_after_ms.unwrap() && !planned.to.contains(&id));
         }
+        Reason::FailedDisk(id) => assert!(old.replicas.iter().any(|it| it.broker == id && it.offline)),
+        Reason::Bytes | Reason::Traffic | Reason::LogDirs => assert!(!old.pinned),
         Reason::FullDisk(_) => assert_eq!(goals.scope, Scope::All),
         Reason::Racks => assert!(after < before),
         Reason::Replicas => assert_ne!(goals.scope, Scope::Evacuate),
-        Reason::Leaders => assert!(old.replicas.iter().all(|replica| replica.in_sync)),
+        Reason::Leaders | Reason::LeaderTraffic => {
+            assert!(old.replicas.iter().all(|replica| replica.in_sync))
+        }
     }
 }
 
@@ -133,7 +137,7 @@ fn copy(cluster: &mut Cluster, goals: &Goals, id: BrokerId, path: Option<&str>, 
         let peak_bytes = dir.total_bytes - dir.usable_bytes + pending_bytes;
         assert!(!dir.cordoned && peak_bytes * 100 <= dir.total_bytes * u64::from(goals.disk_percent_max));
     }
-    Replica { broker: id, in_sync: true, size_bytes, dir: index, future: None }
+    Replica { broker: id, in_sync: true, size_bytes, dir: index, ..Replica::default() }
 }
 
 /// What moves in flight have yet to copy into a log dir.
