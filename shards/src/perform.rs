@@ -165,7 +165,11 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     fn send_peer_request(&mut self, token: Token, peer: Peer, request: Box<PeerRequest>) {
         let to: Option<CoreId> = match peer {
             Peer::Controller => self.quorum,
-            Peer::Broker(_) | Peer::CatchUp(_) | Peer::RemoteLogMetadata(_) | Peer::Voter(_) => None,
+            Peer::Broker(_)
+            | Peer::Bulk(_)
+            | Peer::CatchUp(_)
+            | Peer::RemoteLogMetadata(_)
+            | Peer::Voter(_) => None,
         };
         let me = self.channels.me();
         match to {

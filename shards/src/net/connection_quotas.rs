@@ -153,8 +153,8 @@ struct AddressCount {
     inter_broker: u32,
 }
 
-/// Connections that a shard may have to one broker, one per API: Fetch, OffsetForLeaderEpoch, ListOffsets,
-/// AddPartitionsToTxn and WriteTxnMarkers.
+/// Connections that a shard keeps to one broker: three for Fetch, and one each for AddPartitionsToTxn and
+/// WriteTxnMarkers. Other APIs are rare.
 const LINKS_PER_SHARD: u32 = 5;
 
 pub struct Quotas {

@@ -15,6 +15,8 @@ pub enum Peer {
     Controller,
     /// An unfenced broker.
     Broker(BrokerId),
+    /// An unfenced broker, over the connection for partitions with large responses.
+    Bulk(BrokerId),
     /// An unfenced broker, over the connection for replicas that are catching up.
     CatchUp(BrokerId),
     /// An unfenced broker, as a client of `__remote_log_metadata`.

@@ -36,6 +36,8 @@ const EXCESS_SIZE_MAX: usize = 128 << 20;
 enum Remote {
     /// One incarnation of a broker.
     Broker(BrokerId, BrokerEpoch),
+    /// The same, for partitions with large responses.
+    Bulk(BrokerId, BrokerEpoch),
     /// The same, for replicas that are catching up.
     CatchUp(BrokerId, BrokerEpoch),
     /// A broker as the leader of `__remote_log_metadata`, whose fetches must not wait for replica fetches.
@@ -153,7 +155,7 @@ impl Links {
     /// their requests fail at once.
     pub fn on_brokers_changed(&mut self, node: &Node, effects: &mut Effects) {
         self.close(effects, |route| match route.remote {
-            Remote::Broker(id, epoch) | Remote::CatchUp(id, epoch) => {
+            Remote::Broker(id, epoch) | Remote::Bulk(id, epoch) | Remote::CatchUp(id, epoch) => {
                 broker(node, id).is_none_or(|(current, _)| current != epoch)
             }
             Remote::TierMetadata(id, _) => {
@@ -190,6 +192,7 @@ impl Links {
             let Effect::PeerRequest { token, peer, request } = effect else { continue };
             let to = match peer {
                 Peer::Broker(id) => broker(node, id).map(|(epoch, at)| (Remote::Broker(id, epoch), at)),
+                Peer::Bulk(id) => broker(node, id).map(|(epoch, at)| (Remote::Bulk(id, epoch), at)),
                 Peer::CatchUp(id) => broker(node, id).map(|(epoch, at)| (Remote::CatchUp(id, epoch), at)),
                 Peer::RemoteLogMetadata(id) => remote_log_broker(node, id),
                 Peer::Voter(address) => Some((Remote::Voter, address)),
@@ -227,7 +230,7 @@ impl Links {
         }
         let link = self.links.entry(route).or_insert_with_key(|route| {
             let kind = match route.remote {
-                Remote::Broker(..) | Remote::CatchUp(..) => LinkKind::Broker,
+                Remote::Broker(..) | Remote::Bulk(..) | Remote::CatchUp(..) => LinkKind::Broker,
                 Remote::TierMetadata(..) => LinkKind::RemoteLogMetadata,
                 Remote::Voter | Remote::ActiveController => LinkKind::Controller,
             };
@@ -261,7 +264,11 @@ fn is_for_another_node(effect: &Effect) -> bool {
     matches!(
         effect,
         Effect::PeerRequest {
-            peer: Peer::Broker(_) | Peer::CatchUp(_) | Peer::RemoteLogMetadata(_) | Peer::Voter(_),
+            peer: Peer::Broker(_)
+                | Peer::Bulk(_)
+                | Peer::CatchUp(_)
+                | Peer::RemoteLogMetadata(_)
+                | Peer::Voter(_),
             ..
         }
     )
@@ -287,7 +294,7 @@ fn limits(node: &Node, remote: Remote, api: ApiKey) -> Limits {
     let fixed = &node.identity.config.fixed;
     let request_ms = match (remote, api) {
         (Remote::Voter, _) => node.identity.raft.request_timeout_ms,
-        (Remote::Broker(..) | Remote::CatchUp(..), ApiKey::Fetch) => {
+        (Remote::Broker(..) | Remote::Bulk(..) | Remote::CatchUp(..), ApiKey::Fetch) => {
             i64::from(fixed.replica_socket_timeout_ms)
         }
         // This leaves time for a retry before the session expires.

@@ -21,6 +21,7 @@ use storage::names::DirName;
 
 use super::pace::Pace;
 use super::session::Session;
+use super::weight::Weight;
 use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
@@ -37,19 +38,35 @@ use crate::turn::Turn;
 const APPEND_WAIT_MS_MAX: i64 = 50;
 /// A throttled partition is checked at least this often, since the rate may change.
 const THROTTLED_MS_MAX: i64 = 1_000;
-/// Limits `MaxWaitMs` while a partition may return from the catch-up fetcher.
-const HAND_OVER_WAIT_MS_MAX: i64 = 25;
+/// Limits `MaxWaitMs` while a partition may return from the catch-up fetcher, or waits to leave.
+pub(super) const HAND_OVER_WAIT_MS_MAX: i64 = 25;
+/// Limits it while a partition waits to come from the sibling. A produce may then wait this long.
+pub(super) const BRIEF_WAIT_MS_MAX: i64 = 2;
 
 pub(super) enum Purpose {
     Tail,
+    /// For heavy partitions. It is the *sibling* of the tail fetcher.
+    Bulk,
     CatchUp(Pace),
+}
+
+/// Whether the sibling can take a partition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sibling {
+    Open,
+    /// Its fetch may wait on the leader for long.
+    Waiting,
+    Absent,
 }
 
 pub(super) struct Fetcher {
     leader: BrokerId,
     purpose: Purpose,
-    /// Removed partitions that belong to the leader's other fetcher.
+    /// Removed partitions that begin or end catching up.
     leaving: Vec<PartitionKey>,
+    /// Partitions that belong to the sibling: those that are still fetched here, and removed ones.
+    misplaced: BTreeSet<PartitionKey>,
+    moving: Vec<(PartitionKey, PartitionState)>,
     partitions: Map<PartitionKey, PartitionState>,
     session: Session,
     /// Partitions to check before the next fetch, including removed ones.
@@ -66,6 +83,10 @@ pub(super) struct Fetcher {
     /// For the next OffsetForLeaderEpoch. Until then `previous_epoch` is the epoch of the boundary itself.
     boundaries: BTreeMap<PartitionKey, (Position, TierBoundary)>,
     in_flight: Option<(Token, SentRequest)>,
+    /// The last request may wait on the leader for more than `BRIEF_WAIT_MS_MAX`.
+    may_wait: bool,
+    /// The last fetch got no response.
+    is_disconnected: bool,
     backoff: Backoff,
 }
 
@@ -78,6 +99,7 @@ struct PartitionState {
     was_served: bool,
     /// The leader's high watermark, if the last fetch began below it.
     behind_hw: Option<i64>,
+    weight: Weight,
 }
 
 enum SentRequest {
@@ -101,6 +123,8 @@ impl Fetcher {
             leader,
             purpose,
             leaving: Vec::new(),
+            misplaced: BTreeSet::new(),
+            moving: Vec::new(),
             partitions: Map::default(),
             session: Session::default(),
             dirty: BTreeSet::new(),
@@ -111,6 +135,8 @@ impl Fetcher {
             out_of_range: BTreeMap::new(),
             boundaries: BTreeMap::new(),
             in_flight: None,
+            may_wait: false,
+            is_disconnected: false,
             backoff: Backoff::default(),
         }
     }
@@ -144,6 +170,45 @@ impl Fetcher {
         has_any
     }
 
+    /// Returns whether any partition has moved to `sibling`.
+    pub fn pass_on(&mut self, sibling: &mut Self) -> bool {
+        let has_any = !self.moving.is_empty();
+        for (key, state) in self.moving.drain(..) {
+            sibling.backoff = Backoff::default();
+            sibling.partitions.insert(key, state);
+            sibling.dirty.insert(key);
+        }
+        has_any
+    }
+
+    /// Gives up all partitions to the sibling, and returns true, if the last fetch got no response.
+    pub fn evacuate_if_disconnected(&mut self) -> bool {
+        if !std::mem::take(&mut self.is_disconnected) {
+            return false;
+        }
+        self.dirty.extend(self.partitions.keys());
+        self.moving.extend(self.partitions.drain());
+        self.misplaced.clear();
+        self.backoff = Backoff::default();
+        true
+    }
+
+    pub fn as_sibling(&self) -> Sibling {
+        match self.in_flight {
+            _ if self.backoff.failures > 0 && !self.is_over() => Sibling::Absent,
+            Some(_) if self.may_wait => Sibling::Waiting,
+            _ => Sibling::Open,
+        }
+    }
+
+    pub fn has_misplaced(&self) -> bool {
+        !self.misplaced.is_empty()
+    }
+
+    pub fn len(&self) -> usize {
+        self.partitions.len()
+    }
+
     pub fn is_over(&self) -> bool {
         self.partitions.is_empty() && self.in_flight.is_none()
     }
@@ -154,11 +219,12 @@ impl Fetcher {
 
     /// Sends the next request if possible. Returns when to call again, or `None` if an event will trigger
     /// that.
-    pub fn maybe_send(&mut self, turn: &mut Turn<'_>, expects_more: bool) -> Option<Mono> {
+    pub fn maybe_send(&mut self, turn: &mut Turn<'_>, wait_ms_max: i64, sibling: Sibling) -> Option<Mono> {
         let now = turn.now.mono;
-        if self.in_flight.is_some() {
+        if self.in_flight.is_some() || (self.partitions.is_empty() && self.dirty.is_empty()) {
             return None;
         }
+        self.may_wait = false;
         if now < self.backoff.until {
             return Some(self.backoff.until);
         }
@@ -173,8 +239,11 @@ impl Fetcher {
         while self.backing_off.first().is_some_and(|(until, _)| *until <= now) {
             self.dirty.extend(self.backing_off.pop_first().map(|(_, key)| key));
         }
+        if sibling != Sibling::Waiting && self.has_misplaced() {
+            self.dirty.append(&mut self.misplaced);
+        }
         while let Some(key) = self.dirty.pop_first() {
-            let position = self.next_position(turn, key);
+            let position = self.next_position(turn, key).filter(|_| self.keeps(now, key, sibling));
             self.session.set(key, position);
         }
         if !self.writing.is_empty() && now < self.append_deadline {
@@ -185,26 +254,28 @@ impl Fetcher {
             Purpose::CatchUp(pace) => {
                 pace.on_fetch(now, turn.node.identity.dirs.iter().any(|dir| dir.budget.is_busy(now)))
             }
-            Purpose::Tail => i32::MAX,
+            Purpose::Tail | Purpose::Bulk => i32::MAX,
         };
         self.paused.append(&mut self.writing);
         // Partitions cannot be added to a fetch that waits on the leader, so its wait is shortened while any
         // are omitted.
         let backoff_end = self.backing_off.first().map(|(until, _)| *until);
-        let mut wait_ms = i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms);
+        let mut wait_ms =
+            i64::from(turn.node.identity.config.fixed.replica_fetch_wait_max_ms).min(wait_ms_max);
         if let Some(until) = backoff_end {
             wait_ms = wait_ms.min(until.since(now).as_millis() as i64 + 1);
         }
         if !self.paused.is_empty() {
             wait_ms = wait_ms.min(APPEND_WAIT_MS_MAX);
         }
-        if expects_more || !self.leaving.is_empty() {
+        if self.has_misplaced() || !self.leaving.is_empty() {
             wait_ms = wait_ms.min(HAND_OVER_WAIT_MS_MAX);
         }
         let wait_ms =
             turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms as i32);
         let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
         let request = FetchRequest { max_bytes: request.max_bytes.min(size_max), ..request };
+        self.may_wait = i64::from(wait_ms) > BRIEF_WAIT_MS_MAX;
         self.send(turn, &request, SentRequest::Fetch);
         None
     }
@@ -216,6 +287,7 @@ impl Fetcher {
             Some((_, SentRequest::Epochs(sent))) => return self.on_epochs(turn, sent, body),
             _ => self.on_fetched(turn, body),
         };
+        self.is_disconnected = body.is_none();
         let Err(error) = result else {
             self.backoff = Backoff::default();
             return;
@@ -232,12 +304,15 @@ impl Fetcher {
         let now = turn.now.mono;
         let was_paused = self.paused.remove(&key);
         self.writing.remove(&key);
+        self.misplaced.remove(&key);
         let state = self.partitions.get_mut(&key)?;
-        let is_misplaced = match self.purpose {
-            Purpose::Tail => state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key),
+        let must_leave = match self.purpose {
+            Purpose::Tail | Purpose::Bulk => {
+                state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key)
+            }
             Purpose::CatchUp(_) => !turn.partitions.is_catching_up(now, key),
         };
-        if is_misplaced {
+        if must_leave {
             self.partitions.remove(&key);
             self.leaving.push(key);
             return None;
@@ -274,9 +349,25 @@ impl Fetcher {
         None
     }
 
+    /// Whether a partition that is ready is fetched here, and not by the sibling.
+    fn keeps(&mut self, now: Mono, key: PartitionKey, sibling: Sibling) -> bool {
+        let is_heavy = self.partitions.get(&key).is_some_and(|state| state.weight.is_heavy(now));
+        match sibling {
+            _ if is_heavy == matches!(self.purpose, Purpose::Bulk) => {}
+            Sibling::Absent => {}
+            Sibling::Waiting => _ = self.misplaced.insert(key),
+            Sibling::Open => {
+                self.moving.extend(self.partitions.remove_entry(&key));
+                return false;
+            }
+        }
+        true
+    }
+
     fn send<'m>(&mut self, turn: &mut Turn<'_>, request: &impl Request<'m>, sent: SentRequest) {
         let peer = match self.purpose {
             Purpose::Tail => Peer::Broker(self.leader),
+            Purpose::Bulk => Peer::Bulk(self.leader),
             Purpose::CatchUp(_) => Peer::CatchUp(self.leader),
         };
         let token = peers::send(turn.node, Issuer::Replicas, peer, request, None, turn.effects);
@@ -302,6 +393,10 @@ impl Fetcher {
                     continue;
                 };
                 self.dirty.insert(key);
+                if let Some(size @ 1..) = entry.records.as_ref().map(|records| records.len()) {
+                    let size_max = turn.node.identity.config.fixed.replica_fetch_max_bytes;
+                    state.weight.on_records(now, size, size_max.max(0) as usize);
+                }
                 if let (Purpose::CatchUp(pace), Some(hw)) = (&mut self.purpose, state.behind_hw) {
                     pace.on_committed(entry.high_watermark.saturating_sub(hw));
                 }

@@ -15,6 +15,7 @@ mod log_sizes;
 mod pace;
 mod session;
 mod source;
+mod weight;
 
 use std::collections::BTreeMap;
 

@@ -1,53 +1,84 @@
-//! The two fetchers for one leader. Replicas that are out of sync and behind its high watermark have their
-//! own fetcher and connection, so that no `acks=all` produce waits for their disk reads and large responses.
+//! The fetchers for one leader, each with its own connection, so that a small `acks=all` produce waits for
+//! no large response. Replicas that are out of sync and behind its high watermark have one, heavy partitions
+//! ([`weight`](super::weight)) another, and all the rest the third.
 //!
 //! Invariants:
 //! - A partition leaves a fetcher only between two requests, so the leader sees its fetch offsets in order.
-//! - While any partition catches up, the other fetcher's requests wait only briefly on the leader. The high
+//! - While any partition catches up, the tail fetcher's requests wait only briefly on the leader. The high
 //!   watermark may already wait for a partition that returns to it.
+//! - A partition whose weight has changed is fetched as before until its new fetcher is about to send.
+//! - Heavy partitions do not depend on a connection that the leader may refuse: they return if it fails.
 
 use protocol::{BrokerId, Mono};
 
-use super::fetcher::{Fetcher, Purpose};
+use super::fetcher::{BRIEF_WAIT_MS_MAX, Fetcher, HAND_OVER_WAIT_MS_MAX, Purpose, Sibling};
 use super::pace::Pace;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::turn::Turn;
 
+/// How long heavy partitions stay with the others after their connection has failed.
+const BULK_BACKOFF_MS: i64 = 300_000;
+
+/// A fetcher is kept while empty, so that its next session replaces the previous one on the leader.
 pub(super) struct Source {
     tail: Fetcher,
-    /// It is kept while empty, so that its next session replaces the previous one on the leader.
+    bulk: Fetcher,
     catch_up: Fetcher,
+    bulk_failed_until: Mono,
 }
 
 impl Source {
     pub fn new(leader: BrokerId) -> Self {
         Self {
             tail: Fetcher::new(leader, Purpose::Tail),
+            bulk: Fetcher::new(leader, Purpose::Bulk),
             catch_up: Fetcher::new(leader, Purpose::CatchUp(Pace::default())),
+            bulk_failed_until: Mono(0),
         }
     }
 
     pub fn fetcher_of(&mut self, key: PartitionKey) -> &mut Fetcher {
-        if self.catch_up.has(key) { &mut self.catch_up } else { &mut self.tail }
+        let other = [&mut self.catch_up, &mut self.bulk].into_iter().find(|fetcher| fetcher.has(key));
+        other.unwrap_or(&mut self.tail)
     }
 
     pub fn awaiting(&mut self, token: Token) -> Option<&mut Fetcher> {
-        [&mut self.tail, &mut self.catch_up].into_iter().find(|fetcher| fetcher.awaits(token))
+        [&mut self.tail, &mut self.bulk, &mut self.catch_up].into_iter().find(|fetcher| fetcher.awaits(token))
     }
 
     pub fn is_over(&self) -> bool {
-        self.tail.is_over() && self.catch_up.is_over()
+        self.tail.is_over() && self.bulk.is_over() && self.catch_up.is_over()
     }
 
     /// See [`Fetcher::maybe_send`].
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
+        let Self { tail, bulk, catch_up, bulk_failed_until } = self;
+        if bulk.evacuate_if_disconnected() {
+            *bulk_failed_until = turn.now.mono.after_ms(BULK_BACKOFF_MS);
+        }
         loop {
-            let catch_up = if self.catch_up.is_over() { None } else { self.catch_up.maybe_send(turn, false) };
-            self.catch_up.hand_over(&mut self.tail);
-            let tail = self.tail.maybe_send(turn, !self.catch_up.is_over());
-            if !self.tail.hand_over(&mut self.catch_up) {
-                return tail.into_iter().chain(catch_up).min();
+            let catch_up_at = catch_up.maybe_send(turn, i64::MAX, Sibling::Absent);
+            catch_up.hand_over(tail);
+            let bulk_at = bulk.maybe_send(turn, wait_ms_max(tail, false), tail.as_sibling());
+            bulk.pass_on(tail);
+            // A partition that is alone delays no other.
+            let may_split = *bulk_failed_until <= turn.now.mono && tail.len() + bulk.len() > 1;
+            let sibling = if may_split { bulk.as_sibling() } else { Sibling::Absent };
+            let tail_at = tail.maybe_send(turn, wait_ms_max(bulk, !catch_up.is_over()), sibling);
+            if !(tail.hand_over(catch_up) | bulk.hand_over(catch_up) | tail.pass_on(bulk)) {
+                return [tail_at, bulk_at, catch_up_at].into_iter().flatten().min();
             }
         }
+    }
+}
+
+/// Partitions cannot be added to a fetch that waits on the leader.
+fn wait_ms_max(sibling: &Fetcher, expects_more: bool) -> i64 {
+    if sibling.has_misplaced() {
+        BRIEF_WAIT_MS_MAX
+    } else if expects_more {
+        HAND_OVER_WAIT_MS_MAX
+    } else {
+        i64::MAX
     }
 }

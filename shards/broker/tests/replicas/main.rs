@@ -5,6 +5,7 @@ mod compacted_repair;
 mod consumers;
 mod events;
 mod follower;
+mod heavy;
 mod leader;
 mod leaders_hole;
 mod repair;
