@@ -394,7 +394,7 @@ impl Fetcher {
                 };
                 self.dirty.insert(key);
                 if let Some(size @ 1..) = entry.records.as_ref().map(|records| records.len()) {
-                    let size_max = turn.node.identity.config.fixed.replica_fetch_max_bytes;
+                    let size_max = turn.node.identity.config.fixed.replica_fetch_response_max_bytes;
                     state.weight.on_records(now, size, size_max.max(0) as usize);
                 }
                 if let (Purpose::CatchUp(pace), Some(hw)) = (&mut self.purpose, state.behind_hw) {

@@ -18,9 +18,9 @@ pub(super) struct Weight {
 }
 
 impl Weight {
-    /// A fetch has returned `size` bytes. `size_max` is `replica.fetch.max.bytes`.
+    /// A fetch has returned `size` bytes. `size_max` is `replica.fetch.response.max.bytes`.
     pub fn on_records(&mut self, now: Mono, size: usize, size_max: usize) {
-        self.score = match size >= LARGE_SIZE_MIN.min(size_max / 2) {
+        self.score = match size >= LARGE_SIZE_MIN.min(size_max / 4) {
             true => (self.score + 2).min(SCORE_MAX),
             false => self.score.saturating_sub(1),
         };
