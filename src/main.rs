@@ -39,6 +39,7 @@ mod services;
 mod settings;
 mod signal;
 mod start_script;
+mod state_reports;
 mod stop;
 mod storage_tool;
 mod strimzi;

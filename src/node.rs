@@ -74,6 +74,7 @@ pub fn run(
     crate::thread_dump::watch(observer.clone());
     let services = Host::new(services, observer.clone(), Facts::new(settings, &dirs.cluster_id));
     let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
+    crate::state_reports::start(&observer, &lifecycle, Facts::new(settings, &dirs.cluster_id));
     on_started(&observer, &lifecycle);
     if let Some(why) = running.fallback() {
         // The default seccomp profiles of container runtimes block io_uring.

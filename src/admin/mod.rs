@@ -17,6 +17,7 @@ mod clients;
 mod connections;
 mod console;
 mod history;
+mod host;
 mod jolokia;
 mod lag;
 pub mod listener;
@@ -67,7 +68,7 @@ impl Lifecycle {
         self.0.store(State::Stopping as u8, Ordering::Relaxed);
     }
 
-    fn state(&self) -> State {
+    pub fn state(&self) -> State {
         [State::Starting, State::Ready, State::Stopping][usize::from(self.0.load(Ordering::Relaxed))]
     }
 }

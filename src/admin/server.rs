@@ -6,7 +6,7 @@ use crate::admin::history::History;
 use crate::admin::listener::{ADMIN, Listener, REPORTER};
 use crate::admin::reporter::Reporter;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
-use crate::admin::{Lifecycle, connections, jolokia, lag, prometheus};
+use crate::admin::{Lifecycle, connections, host, jolokia, lag, prometheus};
 use crate::log;
 use console::{Console, Peer};
 use http_body_util::{BodyExt, Full, Limited};
@@ -256,6 +256,7 @@ impl Server {
         let capacity = endpoint.capacity().await;
         let reporter = (*endpoint.config.keys == REPORTER).then_some(&self.reporter);
         let parts = reporter.map_or(Parts::ALL, |it| it.borrow().parts());
+        let host = if reporter.is_none() { host::metrics().await } else { String::new() };
         let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
         match self.take_view(&history, parts).await {
@@ -263,7 +264,7 @@ impl Server {
                 let view = View { lag, ..view };
                 let label_text = match reporter {
                     Some(reporter) => reporter.borrow_mut().text(&view, &history),
-                    None => prometheus::text(&view, &history),
+                    None => prometheus::text(&view, &history) + &host,
                 };
                 history.keep(view);
                 respond(StatusCode::OK, prometheus::CONTENT_TYPE, label_text, capacity)

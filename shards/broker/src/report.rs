@@ -273,6 +273,8 @@ pub struct ClientReport {
 pub struct QuorumReport {
     /// As `quorum-state` and DescribeQuorum have it.
     pub leader: Option<BrokerId>,
+    /// When a fetch from a leader last succeeded. `leader` names a dead one until another is elected.
+    pub leader_contact: Option<Mono>,
     /// The newest epoch.
     pub epoch: LeaderEpoch,
     /// The node's Raft role, as Kafka's metrics name it.

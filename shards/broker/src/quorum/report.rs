@@ -27,6 +27,7 @@ impl Quorum {
             let (at, log) = (running.raft.leader_and_epoch(), running.raft.log_position());
             QuorumReport {
                 leader: at.leader,
+                leader_contact: running.last_leader_contact.map(|(_, at)| at),
                 epoch: at.epoch,
                 state: state_of(running.raft.role()),
                 high_watermark: running.raft.committed(),
