@@ -67,7 +67,8 @@ Usage: corelog appliance status NODE... --keys DIR [--json]
     keys_option!(),
     "  --json                        Print a line of JSON for each node
 
-Exit code: 0 if every broker is ready, 1 if a node does not respond, otherwise 2.
+Exit code: 0 if every node is healthy, 1 if a node does not respond, otherwise 2. A node is healthy if its
+broker is ready, and its disks, clock and network have no problem.
 "
 );
 
@@ -75,10 +76,12 @@ pub const LOGS: &str = concat!(
     "\
 Print a node's log
 
-Usage: corelog appliance logs NODE --keys DIR [--follow]
+Usage: corelog appliance logs NODE --keys DIR [--follow | --previous]
 ",
     keys_option!(),
-    "  --follow                      Keep printing new lines, also across reboots\n"
+    "  --follow                      Keep printing new lines, also across reboots
+  --previous                    Print the end of the previous boot's log, and its kernel panic
+"
 );
 
 pub const APPLY: &str = concat!(

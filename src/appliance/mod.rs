@@ -11,7 +11,7 @@ pub use options::{Options, parse};
 use crate::output;
 use fleet::client::{Client, LogPosition};
 use fleet::keys::{self, SigningKey};
-use fleet::message::{CONFIG_SIZE_MAX, Status};
+use fleet::message::{CONFIG_SIZE_MAX, Command, Status};
 use fleet::rolling::{Change, Rollout};
 use fleet::update::Update;
 use kafka_client::calendar;
@@ -52,6 +52,10 @@ fn perform(options: &Options) -> Result<u8, String> {
             Ok(print(&format!("Signed {} for the public key {}", update.manifest.version, key.public())))
         }
         Action::Status => Ok(status(&Client::new(&dir?)?, options)),
+        Action::Logs if options.is_previous => {
+            let node = &options.nodes[0];
+            Ok(print(&Client::new(&dir?)?.call(node, Command::PreviousLogs, &[]).map_err(about(node))?))
+        }
         Action::Logs => logs(&Client::new(&dir?)?, &options.nodes[0], options.follows),
         Action::Apply => {
             let mut steps = Vec::new();
@@ -81,7 +85,7 @@ fn status(client: &Client, options: &Options) -> u8 {
             let mut json = status.to_json();
             json["node"] = node.as_str().into();
             let text = if options.is_json { format!("{json}\n") } else { visible(&describe(node, &status)) };
-            output::print(&text, if status.is_broker_ready { 0 } else { 2 })
+            output::print(&text, if status.is_healthy() { 0 } else { 2 })
         }
         Err(cause) => {
             print_error(&format!("{node}: {cause}"));
@@ -92,9 +96,14 @@ fn status(client: &Client, options: &Options) -> u8 {
 }
 
 fn describe(node: &str, status: &Status) -> String {
-    let broker = if status.is_broker_ready { "ready" } else { "not ready" };
+    let broker = match status.broker.as_str() {
+        _ if status.is_broker_ready => "ready".to_owned(),
+        "" => "not ready".to_owned(),
+        state => format!("not ready ({state})"),
+    };
     let mut lines = vec![node.to_owned(), format!("broker: {broker}")];
     lines.extend(status.error.lines().map(|line| format!("error: {line}")));
+    lines.extend(status.problems.iter().map(|line| format!("problem: {line}")));
     lines.extend(status.rollbacks.iter().map(|line| format!("warning: {line}")));
     lines.extend(status.is_on_trial.then(|| "on trial: a reboot rolls the last change back".to_owned()));
     lines.extend([format!("version: {}", status.version), format!("config: {}", status.config_id)]);

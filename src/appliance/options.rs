@@ -33,6 +33,7 @@ pub struct Options {
     pub is_dry_run: bool,
     pub is_forced: bool,
     pub is_json: bool,
+    pub is_previous: bool,
 }
 
 const ACTIONS: [(&str, Action); 7] = [
@@ -81,6 +82,7 @@ pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
             }
             ("--allow-downgrade", None) => options.allows_downgrade = true,
             ("--follow", None) => options.follows = true,
+            ("--previous", None) => options.is_previous = true,
             ("--dry-run", None) => options.is_dry_run = true,
             ("--force", None) => options.is_forced = true,
             ("--json", None) => options.is_json = true,
@@ -91,6 +93,7 @@ pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
         (Action::Keys, 0, _) => "DIR is missing",
         (Action::Sign | Action::Update, 0, _) => "FILE is missing",
         (_, _, 0) if !matches!(action, Action::Keys | Action::Sign) => "NODE is missing",
+        _ if options.is_previous && options.follows => "--previous cannot be combined with --follow",
         (_, _, 2..) if options.new_address.is_some() => "--new-address is for one node only",
         _ => return Ok(cli::Command::Appliance(options)),
     };
@@ -160,6 +163,7 @@ mod tests {
             ("apply a", "is not NODE=FILE"),
             ("apply a=x b=y --new-address c", "one node only"),
             ("logs a b", "unexpected argument 'b'"),
+            ("logs a --previous --follow", "cannot be combined"),
             ("sign", "FILE is missing"),
         ] {
             let error = read(line).unwrap_err();

@@ -10,7 +10,7 @@ use crate::disks::{Content, Disk, Known};
 use crate::os::{self, Context};
 use crate::slots::Slot;
 use crate::store::{Paths, Store};
-use crate::{inventory, media, xfs};
+use crate::{inventory, log, media, status, xfs};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -53,7 +53,10 @@ impl BootDisk {
         let device = |slot: Slot| partition(&disk, slot.partition()).map(Into::into);
         let slots = [device(Slot::A)?, device(Slot::B)?];
         let paths = Paths { state: STATE.into(), config_dir: CONFIG_DIR.into(), slots };
-        let store = Store::open(paths, slot, is_trial(), Box::new(write)).into();
+        let previous = log::previous::load(partition(&disk, 3));
+        let store: Arc<Store> = Store::open(paths, slot, is_trial(), Box::new(write)).into();
+        previous.start_saving(&store);
+        status::disks::set_boot_disk(&disk);
         Ok(BootDisk { disk, is_trial: is_trial(), store })
     }
 

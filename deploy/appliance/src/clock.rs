@@ -12,7 +12,7 @@ use crate::network::{self, Network, sntp};
 use crate::os::Context;
 use crate::supervisor::TICK;
 use crate::trusted_time::{Change, Reading, TrustedTime};
-use crate::{os, power};
+use crate::{os, power, status};
 use std::path::PathBuf;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
@@ -134,6 +134,7 @@ pub fn read() -> Reading {
 /// Returns whether a hold has begun or ended.
 fn update(time: &mut TrustedTime) -> bool {
     let change = time.update(read());
+    status::time::set_hold(time.is_held().then(|| time.warning()));
     match change {
         Some(Change::Resolved) => say!("the clock is corrected or confirmed; the hold is over"),
         Some(Change::Accepted) => say!("warning: the hold is over; data now expires by {}", time.source()),

@@ -77,7 +77,7 @@ impl Known {
         list.iter().any(|known| known.uuid == self.uuid)
     }
 
-    /// The message for an offline disk.
+    /// The message for a disk that is missing, or whose file system is gone.
     pub fn advice(&self) -> String {
         format!(
             "the data disk with id [{}] is missing or damaged; reattach it, or give up its data with \
@@ -213,7 +213,7 @@ pub fn to_repair<'a>(disk: &Disk, content: &'a Content, settings: &DiskSettings)
     content.uuid().filter(|uuid| settings.repairs(uuid) && is_whole_and_writable(disk))
 }
 
-/// The advice for a file system that does not mount.
+/// The advice for a file system that is corrupt.
 pub fn remedies(uuid: &str) -> String {
     format!("to repair it or to erase it, set appliance.disks.repair or appliance.disks.erase to {uuid}")
 }

@@ -8,6 +8,7 @@ use crate::broker::{self, Dirs};
 use crate::config::Config;
 use crate::disks::{Disk, Known};
 use crate::os::Context;
+use crate::status;
 use crate::xfs::META;
 use metadata::config::properties;
 use std::fs;
@@ -45,7 +46,7 @@ pub fn locate(
             return Err(format!("both {one} and {other} exist; detach the disk of the other node"));
         }
         [] if !offline.is_empty() => {
-            let advice: Vec<String> = offline.iter().map(Known::advice).collect();
+            let advice: Vec<String> = offline.iter().map(status::disks::advice).collect();
             return Err(format!("{}\nno other disk has the metadata log", advice.join("\n")));
         }
         // With an empty metadata log, the broker would take every partition for a stray one.

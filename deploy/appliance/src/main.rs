@@ -13,6 +13,7 @@ mod config;
 mod console;
 mod cpus;
 mod devices;
+mod disk_fault;
 mod disk_settings;
 mod disks;
 mod inventory;
@@ -23,7 +24,9 @@ mod log;
 mod log_dirs;
 mod management;
 mod media;
+mod metrics;
 mod network;
+mod nvme;
 mod os;
 mod power;
 mod quorum;
@@ -76,6 +79,7 @@ fn main() -> ExitCode {
         power::begin_trial();
     }
     watchdog::start();
+    log::panic::arm();
     let mut drivers = Drivers::default();
     let mut boot = BootDisk::open(&mut drivers).unwrap_or_else(|error| {
         // GRUB counts each reboot as a failure of this slot, which is not to blame for a second disk.
@@ -89,6 +93,8 @@ fn main() -> ExitCode {
         shut_down()
     });
     power::watch_buttons();
+    store::warn(status::start());
+    store::warn(metrics::start());
     if let Err(error) = run(&mut boot, &mut drivers) {
         report_until_stopped(&error, boot.is_trial, &mut drivers);
     }

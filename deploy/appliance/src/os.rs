@@ -167,10 +167,42 @@ pub fn raw_uptime() -> i64 {
 
 /// Whether the clock follows a time server. chronyd reports that to the kernel because of `rtcsync`.
 pub fn is_clock_synchronized() -> bool {
+    clock_state().is_some_and(|state| state.status & libc::STA_UNSYNC == 0)
+}
+
+pub fn clock_state() -> Option<libc::timex> {
     // SAFETY: `timex` has only integers. With `modes` zero the call changes nothing but `state`.
     unsafe {
         let mut state: libc::timex = std::mem::zeroed();
-        libc::adjtimex(&mut state) >= 0 && state.status & libc::STA_UNSYNC == 0
+        (libc::adjtimex(&mut state) >= 0).then_some(state)
+    }
+}
+
+pub fn file_system_usage(dir: &str) -> Result<libc::statvfs, String> {
+    let path = text(dir)?;
+    // SAFETY: `statvfs` has only integers, and outlives the call, as does the C string.
+    unsafe {
+        let mut usage: libc::statvfs = std::mem::zeroed();
+        check(libc::statvfs(path.as_ptr(), &mut usage)).map(|()| usage).context(dir)
+    }
+}
+
+/// Reads the controller's log page "SMART / Health Information".
+pub fn nvme_health_page(device: &File) -> io::Result<[u8; 512]> {
+    const NVME_IOCTL_ADMIN_CMD: u32 = 0xc048_4e41;
+    const GET_LOG_PAGE: u32 = 2;
+    const HEALTH: u32 = 2;
+    let (mut page, mut command) = ([0; 512], [0u32; 18]);
+    let (address, size) = (page.as_mut_ptr().expose_provenance() as u64, page.len() as u32);
+    // The words of `struct nvme_passthru_cmd`: opcode, namespace, address, length, and command word 10.
+    (command[0], command[1]) = (GET_LOG_PAGE, u32::MAX);
+    (command[6], command[7], command[9]) = (address as u32, (address >> 32) as u32, size);
+    command[10] = ((size / 4 - 1) << 16) | HEALTH;
+    // SAFETY: the kernel reads the 72 bytes of `command`, and writes to it and to `size` bytes of `page`.
+    match unsafe { libc::ioctl(device.as_raw_fd(), NVME_IOCTL_ADMIN_CMD as _, command.as_mut_ptr()) } {
+        0 => Ok(page),
+        ..0 => Err(io::Error::last_os_error()),
+        status => Err(io::Error::other(format!("NVMe status {status:#x}"))),
     }
 }
 
@@ -228,6 +260,7 @@ pub fn sync() {
 
 /// If the call fails, init exits, and the kernel panics and reboots.
 pub fn reboot(how: libc::c_int) -> ! {
+    crate::log::previous::close();
     console::flush();
     crate::log::syslog::flush();
     // SAFETY: the call takes no pointer.

@@ -4,13 +4,14 @@
 //! Invariant: nothing is formatted or repaired here, and `log.dirs` does not change.
 
 use crate::console::say;
+use crate::disk_fault::Fault;
 use crate::disk_settings::DiskSettings;
 use crate::disks::{self, Known};
 use crate::os::Context;
 use crate::retry::{self, Scans};
 use crate::volumes::{self, Volumes};
 use crate::xfs::{self, DATA};
-use crate::{devices, inventory, job};
+use crate::{devices, inventory, job, status};
 use std::time::{Duration, Instant};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(300);
@@ -54,9 +55,14 @@ impl<'a> Recovery<'a> {
         }
         if self.scans.begin(Instant::now(), devices::block_devices()) {
             let found = volumes::scan(&self.boot_disk, self.settings);
-            for DataDisk { known: Known { uuid, .. }, is_online, .. } in &mut self.disks {
-                let result = xfs::mount(uuid, disks::holder(&found, uuid));
-                *is_online = result.inspect_err(|error| say!("warning: {DATA}/{uuid}: {error}")).is_ok();
+            for DataDisk { known, is_online, .. } in &mut self.disks {
+                let (uuid, holder) = (&known.uuid, disks::holder(&found, &known.uuid));
+                let fault = xfs::mount(uuid, holder).err().map(|error| {
+                    say!("warning: {DATA}/{uuid}: {error}");
+                    holder.map_or_else(|| Fault::of_scan(known, &found), |_| Fault::of_mount(&error))
+                });
+                *is_online = fault.is_none();
+                status::disks::set_fault(uuid, fault);
             }
             self.report();
         }
@@ -69,6 +75,9 @@ impl<'a> Recovery<'a> {
         for disk in self.disks.iter_mut().filter(|disk| disk.is_online && xfs::is_shut_down(&disk.known.uuid))
         {
             (disk.is_online, has_changed, self.scans) = (false, true, Scans::default());
+            let fault =
+                if retry::is_exhausted(&disk.restarts) { Fault::Recurring } else { Fault::shut_down() };
+            status::disks::set_fault(&disk.known.uuid, Some(fault));
         }
         if self.disks.iter().all(|disk| disk.is_online) {
             return false;
@@ -84,9 +93,13 @@ impl<'a> Recovery<'a> {
         let found = volumes::scan(&self.boot_disk, self.settings);
         for disk in self.disks.iter_mut().filter(|disk| is_candidate(disk)) {
             let uuid = &disk.known.uuid;
-            let Some(device) = disks::holder(&found, uuid) else { continue };
+            let Some(device) = disks::holder(&found, uuid) else {
+                status::disks::set_fault(uuid, Some(Fault::of_scan(&disk.known, &found)));
+                continue;
+            };
+            let record = |error: String| status::disks::set_fault(uuid, Some(Fault::of_mount(&error)));
             // A failed file system cannot be unmounted for a test, because the broker has files open on it.
-            if xfs::is_mounted(uuid) || xfs::mount(uuid, Some(device)).is_ok() {
+            if xfs::is_mounted(uuid) || xfs::mount(uuid, Some(device)).map_err(record).is_ok() {
                 say!("disk {} with {DATA}/{uuid} is back; restarting the broker", device.name);
                 disk.restarts.push(now);
                 self.scans = Scans::default();
@@ -98,7 +111,7 @@ impl<'a> Recovery<'a> {
 
     fn check_metadata_disk(&self) -> Result<(), String> {
         match self.disks.iter().find(|disk| !disk.is_online && disk.known.uuid == self.metadata_disk) {
-            Some(disk) => Err(format!("{}\nit has the metadata log", disk.known.advice())),
+            Some(disk) => Err(format!("{}\nit has the metadata log", status::disks::advice(&disk.known))),
             None => Ok(()),
         }
     }
@@ -109,7 +122,7 @@ impl<'a> Recovery<'a> {
         let offline: Vec<Known> =
             self.disks.iter().filter(|disk| !disk.is_online).map(|disk| disk.known.clone()).collect();
         for known in &offline {
-            say!("warning: {DATA}/{}/log is offline: {}", known.uuid, known.advice());
+            say!("warning: {DATA}/{}/log is offline: {}", known.uuid, status::disks::advice(known));
         }
         if self.check_metadata_disk().is_ok() {
             let root = xfs::root(&self.metadata_disk);

@@ -37,6 +37,11 @@ pub fn may_restart(earlier: &[Instant], now: Instant) -> bool {
         .is_none_or(|last| RESTART_GAPS.get(earlier.len() - 1).is_some_and(|gap| now >= *last + *gap))
 }
 
+/// Whether the disk causes no further restart in this boot.
+pub fn is_exhausted(earlier: &[Instant]) -> bool {
+    earlier.len() > RESTART_GAPS.len()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -59,5 +64,6 @@ mod tests {
             restarts.extend(may_restart(&restarts, now).then_some(now));
         }
         assert_eq!(restarts, [0, 10, 70].map(at));
+        assert!(is_exhausted(&restarts) && !is_exhausted(&restarts[..2]));
     }
 }

@@ -1,9 +1,30 @@
-//! The summary on the console when the broker is ready. There is no login, so it shows what an operator would
-//! look up.
+//! The node's present state and its problems, for `corelog appliance status`, and the summary on the console
+//! when the broker is ready. There is no login, so they show what an operator would look up.
+//!
+//! Invariant: nothing here waits for the main thread, or for a disk beyond a few seconds.
+
+pub mod broker;
+pub mod disks;
+pub mod time;
 
 use crate::console::say;
 use crate::os::{names, read};
+use crate::{log, management, network, nvme};
 use std::net::{IpAddr, SocketAddr};
+
+/// The state of one part of the machine.
+#[derive(Debug, Default)]
+pub struct Survey {
+    pub lines: Vec<String>,
+    pub problems: Vec<String>,
+}
+
+/// Starts the threads that follow the broker, the time servers and the NVMe disks.
+pub fn start() -> Result<(), String> {
+    std::thread::spawn(time::follow_servers);
+    std::thread::spawn(nvme::follow);
+    broker::listen()
+}
 
 pub fn print(address: IpAddr) {
     let mounts = read("/proc/mounts");
@@ -32,20 +53,43 @@ pub fn print(address: IpAddr) {
     );
 }
 
-/// Lines for `corelog appliance status`. They come from `/proc`, which a hung disk cannot block.
+/// Lines for `corelog appliance status`.
 pub fn describe() -> Vec<String> {
-    let (mounts, init) = (read("/proc/mounts"), read("/proc/self/status"));
-    let disks = mounts.lines().filter_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
-        [device, dir, "xfs", ..] => Some(format!("data disk: {device} at {dir}")),
-        _ => None,
-    });
+    let init = read("/proc/self/status");
+    let parts = [disks::survey().lines, time::survey().lines, log::previous::describe()].concat().into_iter();
     let peak = init.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or_default();
     let others = [
         format!("host name: {}", read("/proc/sys/kernel/hostname")),
         format!("uptime: {} s", read("/proc/uptime").split('.').next().unwrap_or_default()),
         format!("peak memory of init: {}", peak.trim()),
     ];
-    disks.chain(others).collect()
+    parts.chain(others).collect()
+}
+
+/// What makes the node unhealthy, apart from a broker that is not ready.
+pub fn problems() -> Vec<String> {
+    [disks::survey().problems, problems_besides_disks()].concat()
+}
+
+/// Why a trial would fail if it ended now. It touches no disk.
+pub fn cause_of_failure() -> String {
+    let (broker, problems) = (broker::summary(), [disks::faults(), problems_besides_disks()].concat());
+    let unreached = management::awaits_operator().then(|| "no request reached the management port".into());
+    let addresses = network::describe().into_iter().filter(|line| line.starts_with("address "));
+    let addresses = addresses.map(|line| format!("the node had the {line}"));
+    broker
+        .lines()
+        .map(String::from)
+        .chain(unreached)
+        .chain(problems)
+        .chain(addresses)
+        .collect::<Vec<_>>()
+        .join("; ")
+}
+
+fn problems_besides_disks() -> Vec<String> {
+    let network = network::problems().into_iter().map(|line| format!("network: {line}")).collect();
+    [broker::problems(), time::survey().problems, network].concat()
 }
 
 /// The local addresses of the sockets in `state`, from a table of `/proc/net`.

@@ -87,9 +87,12 @@ impl Store {
         lock(&self.rollbacks).clone()
     }
 
+    /// The first rollback after a trial is preceded by what that trial saw.
     pub fn report_rollback(&self, message: String) {
-        say!("{message}");
-        lock(&self.rollbacks).push(message);
+        for message in crate::log::previous::take_cause().into_iter().chain([message]) {
+            say!("{message}");
+            lock(&self.rollbacks).push(message);
+        }
     }
 
     /// Overwrites the block in place, as GRUB does.

@@ -9,7 +9,8 @@ use crate::network::Network;
 use crate::network::addresses::Addresses;
 use crate::os::{self, Context};
 use crate::recovery::Recovery;
-use crate::{management, power, status};
+use crate::status::broker::Process;
+use crate::{log, management, metrics, power, status};
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
@@ -65,10 +66,12 @@ pub fn run(
     let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
     socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
     std::os::unix::fs::chown(SOCKET, Some(os::BROKER_ID), None).context(SOCKET)?;
+    // The previous boot explains no rollback from here on.
+    log::previous::take_cause();
     let (mut running, mut exits, mut start_at) = (None::<Broker>, 0, Instant::now());
     let (mut scanned, mut outage, mut is_restart) = (Instant::now(), Outage::default(), false);
     while power::requested().is_none() {
-        management::set_broker_ready(running.as_ref().is_some_and(|broker| broker.health.is_some()));
+        status::broker::set_process(running.as_ref().map_or(Process::Absent, Broker::process));
         network.poll();
         clock.poll();
         let is_scan_due = scanned.elapsed() > SCAN_INTERVAL;
@@ -107,13 +110,13 @@ pub fn run(
             }
         }
         if let Ok(Some(status)) = broker.child.try_wait() {
+            status::broker::on_exit(&status.to_string());
             exits = if healthy > BACKOFF_MAX { 1 } else { exits + 1 };
             if boot.is_trial && exits >= TRIAL_EXITS_MAX {
                 return Err(format!("the broker exited {exits} times"));
             }
             let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
             say!("the broker exited ({status}); restarting it in {} s", backoff.as_secs());
-            management::set_error(&format!("the broker exited ({status})"));
             (running, start_at) = (None, Instant::now() + backoff);
         } else if let Some(killed) = broker.killed {
             if killed.elapsed() > KILL_TIMEOUT {
@@ -144,9 +147,19 @@ impl Broker {
         let mut command = os::corelog(&["start", PROPERTIES]);
         command.env("NOTIFY_SOCKET", SOCKET).env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string());
         command.env("CORELOG_RETENTION_HOLD_FILE", clock::HOLD_FILE);
+        command.env("CORELOG_STATE_SOCKET", status::broker::SOCKET);
+        command.env("CORELOG_HOST_METRICS_SOCKET", metrics::SOCKET);
         let mut child = os::spawn(command.stdout(Stdio::piped()))?;
         child.stdout.take().into_iter().for_each(console::forward);
         Ok(Broker { child, address, health: None, killed: None })
+    }
+
+    fn process(&self) -> Process {
+        match (self.killed, self.health) {
+            (Some(_), _) => Process::Killed,
+            (None, Some(_)) => Process::Ready,
+            (None, None) => Process::Starting,
+        }
     }
 
     fn on_message(&mut self, message: &[u8]) {
@@ -154,6 +167,7 @@ impl Broker {
         match message {
             b"READY=1" => {
                 self.health = Some((now, now));
+                status::broker::set_process(self.process());
                 self.address.main().into_iter().for_each(status::print);
             }
             b"WATCHDOG=1" => self.health = self.health.map(|(ready, _)| (ready, now)),

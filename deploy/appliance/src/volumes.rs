@@ -9,12 +9,13 @@ use crate::boot_disk::BootDisk;
 use crate::config::Config;
 use crate::console::say;
 use crate::devices::{self, Drivers};
+use crate::disk_fault::Fault;
 use crate::disk_settings::DiskSettings;
 use crate::disks::{self, Action, Content, Disk, Known};
 use crate::log_dirs::{self, Located};
 use crate::os::{self, Context};
 use crate::xfs::{self, DATA};
-use crate::{inventory, job, power, usage};
+use crate::{inventory, job, power, status, usage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -72,6 +73,7 @@ impl<'a> Opener<'a> {
             *content = xfs::classify(disk);
         }
         let Survey { mut online, offline, listed } = self.survey(boot, &mut found)?;
+        self.publish(&found, &online, &offline);
         let previous_usage = usage::check(data, &known(&online), config)?;
         let actions = disks::plan(&found, &listed, &offline, &config.disks)?;
         if !self.may_format && actions.iter().any(|action| matches!(action, Action::Format | Action::Erase)) {
@@ -80,6 +82,7 @@ impl<'a> Opener<'a> {
         disks::unmatched(&found, &config.disks).iter().for_each(|line| say!("{line}"));
         for ((disk, content), action) in found.iter().zip(actions) {
             let outcome = self.carry_out(disk, content, action, &mut online);
+            let outcome = outcome.inspect_err(|reason| status::disks::set_unused(disk, reason));
             let outcome = outcome.unwrap_or_else(|reason| format!("left alone: {reason}"));
             say!(
                 "disk {} ({} MiB, id [{}]): {outcome}",
@@ -89,7 +92,14 @@ impl<'a> Opener<'a> {
             );
         }
 
+        self.publish(&found, &online, &offline);
+        // The unreadable disk may be the data disk, so this is no time to advise a format.
+        let unreadable = found.iter().find(|(_, content)| matches!(content, Content::Unreadable(_)));
+        if let Some((disk, _)) = unreadable.filter(|_| online.is_empty() && offline.is_empty()) {
+            return Err(format!("no data disk; {} cannot be read, and is being retried", disk.name));
+        }
         let located = log_dirs::locate(data, &online, &offline, config)?;
+        status::disks::set_metadata_disk(&located.metadata_disk);
         if !self.may_format && located.cluster_id.is_none() {
             return Err("no log directory is formatted while the config file has an unknown key".into());
         }
@@ -105,6 +115,17 @@ impl<'a> Opener<'a> {
         offline.iter().try_for_each(|known| xfs::create_mount_point(&known.uuid))?;
         let is_new = listed.is_empty() && previous_usage.is_none();
         Ok(Volumes { online: known(&online), offline, located, is_new })
+    }
+
+    fn publish(&self, found: &[(Disk, Content)], online: &[(String, Disk)], offline: &[Known]) {
+        let fault = |known: &Known| match self.mounts.get(&known.uuid) {
+            Some(Err(error)) => Fault::of_mount(error),
+            _ => Fault::of_scan(known, found),
+        };
+        let offline = offline.iter().map(|known| (known.clone(), Some(fault(known))));
+        status::disks::set_data_disks(
+            known(online).into_iter().map(|it| (it, None)).chain(offline).collect(),
+        );
     }
 
     fn wait_for_disks(
@@ -174,7 +195,7 @@ impl<'a> Opener<'a> {
         let done = match action {
             Action::Leave(reason) => return Err(reason),
             Action::Mount(uuid) => {
-                self.mount(&uuid, disk).map_err(|error| format!("{error}; {}", disks::remedies(&uuid)))?;
+                self.mount(&uuid, disk).map_err(|error| Fault::of_mount(&error).explain(&uuid))?;
                 return Ok(format!("mounted, at {DATA}/{uuid}"));
             }
             _ if power::requested().is_some() => return Err("the machine is stopping".into()),

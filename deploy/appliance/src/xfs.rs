@@ -6,7 +6,7 @@
 
 use crate::disks::{self, Content, Disk};
 use crate::os::{self, Context};
-use crate::{console, devices, job};
+use crate::{console, devices, disk_fault, job};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt};
@@ -117,8 +117,9 @@ pub fn unmount(uuid: &str) -> Result<(), String> {
 /// Runs xfs_repair, with its output on the console.
 pub fn repair(uuid: &str, disk: &Disk, may_discard_journal: bool) -> Result<(), String> {
     let replay_journal = || {
-        let _ = mount(uuid, Some(disk));
-        unmount(uuid)
+        // A mount that has timed out says nothing about the journal.
+        let error = mount(uuid, Some(disk)).err().filter(|error| !disk_fault::may_be_bad_journal(error));
+        unmount(uuid).and(error.map_or(Ok(()), Err))
     };
     let run = |options: &[&str]| {
         let mut command = os::command("xfs_repair", options);

@@ -12,6 +12,17 @@ pub const CONFIG_SIZE_MAX: u64 = 1 << 20;
 const RESPONSE_SIZE_MAX: u64 = 4 << 20;
 const MAGIC: [u8; 4] = *b"CLA1";
 
+// The values of `Status::broker`.
+/// There is no broker process.
+pub const DOWN: &str = "down";
+/// The process has not been ready yet. It may be a live voter.
+pub const STARTING: &str = "starting";
+pub const READY: &str = "ready";
+/// It has been ready, and has lost contact with the quorum's leader.
+pub const NO_QUORUM: &str = "no-quorum";
+/// It has been ready, and is fenced, unresponsive or stopping.
+pub const NOT_SERVING: &str = "not-serving";
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Command {
     Status,
@@ -19,6 +30,8 @@ pub enum Command {
     Logs {
         since: u64,
     },
+    /// The end of the previous boot's log, and its kernel panic.
+    PreviousLogs,
     /// Validates the config file in the body.
     Check,
     /// Reboots to try the config file in the body.
@@ -52,8 +65,14 @@ pub struct Status {
     /// An update or a config would be rolled back by a reboot.
     pub is_on_trial: bool,
     pub is_broker_ready: bool,
-    /// Why the broker is down, if that is known.
+    /// [`READY`] or another of those values. Empty from 0.2.0, whose broker stays "ready" while it runs.
+    pub broker: String,
+    /// Whether the broker is in contact with the quorum's leader. `None` if that is unknown.
+    pub has_quorum_leader: Option<bool>,
+    /// Why the broker is not ready, if that is known.
     pub error: String,
+    /// What else makes the node unhealthy.
+    pub problems: Vec<String>,
     /// What this boot has rolled back or rejected.
     pub rollbacks: Vec<String>,
     /// Lines for people: slot, network, disks and memory.
@@ -72,7 +91,9 @@ impl Request {
             Command::Check | Command::Apply => (CONFIG_SIZE_MAX, "the config file is larger than 1 MiB"),
             Command::Update { .. } => (update::SIZE_MAX, "the update is larger than a slot of 128 MiB"),
             Command::Confirm => (64, "the id is too long"),
-            Command::Status | Command::Logs { .. } | Command::Reboot => (0, "the command takes no body"),
+            Command::Status | Command::Logs { .. } | Command::PreviousLogs | Command::Reboot => {
+                (0, "the command takes no body")
+            }
         };
         if body_size > size_max { Err(io::Error::other(error)) } else { Ok(Request { command, body_size }) }
     }
@@ -90,6 +111,7 @@ impl Request {
             5 => Command::Confirm,
             6 => Command::Update { allows_downgrade: argument == 1 },
             7 => Command::Reboot,
+            32 => Command::PreviousLogs,
             _ => return Err(io::Error::other("this version does not know the command")),
         };
         Request::new(command, body_size)
@@ -104,6 +126,7 @@ impl Request {
             Command::Confirm => (5, 0),
             Command::Update { allows_downgrade } => (6, allows_downgrade.into()),
             Command::Reboot => (7, 0),
+            Command::PreviousLogs => (32, 0),
         };
         to.write_all(
             &[&MAGIC[..], &[code], &argument.to_be_bytes(), &self.body_size.to_be_bytes()].concat(),
@@ -138,6 +161,10 @@ pub fn copy_exactly(from: &mut impl Read, to: &mut impl Write, size: u64) -> io:
 }
 
 impl Status {
+    pub fn is_healthy(&self) -> bool {
+        self.is_broker_ready && self.problems.is_empty()
+    }
+
     pub fn to_json(&self) -> Value {
         json!({
             "boot_id": self.boot_id,
@@ -147,7 +174,11 @@ impl Status {
             "cluster_id": self.cluster_id,
             "on_trial": self.is_on_trial,
             "broker_ready": self.is_broker_ready,
+            "broker_state": self.broker,
+            "quorum_leader": self.has_quorum_leader,
+            "healthy": self.is_healthy(),
             "error": self.error,
+            "problems": self.problems,
             "rollbacks": self.rollbacks,
             "details": self.details,
         })
@@ -165,7 +196,10 @@ impl Status {
             cluster_id: text(&all["cluster_id"])?,
             is_on_trial: all["on_trial"].as_bool()?,
             is_broker_ready: all["broker_ready"].as_bool()?,
+            broker: text(&all["broker_state"]).unwrap_or_default(),
+            has_quorum_leader: all["quorum_leader"].as_bool(),
             error: text(&all["error"])?,
+            problems: list(&all["problems"]).unwrap_or_default(),
             rollbacks: list(&all["rollbacks"])?,
             details: list(&all["details"])?,
         })

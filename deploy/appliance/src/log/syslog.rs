@@ -5,7 +5,7 @@
 
 use super::{DAEMON, Log, Record};
 use crate::console::say;
-use crate::network::{self, settings::is_host_name};
+use crate::network::{self, addresses::Addresses, settings::is_host_name};
 use crate::os;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs, UdpSocket};
@@ -139,12 +139,18 @@ fn forward(server: &Server, is_failing: &mut bool) -> io::Result<()> {
             std::thread::sleep(IDLE);
             continue;
         }
-        let hostname = os::read("/proc/sys/kernel/hostname");
+        let hostname = sender(os::read("/proc/sys/kernel/hostname"), &addresses);
         connection.send(&records.iter().map(|record| message(record, &hostname)).collect::<Vec<_>>())?;
         NEXT.store(next, Ordering::Relaxed);
     }
     *is_failing = false;
     Ok(())
+}
+
+/// All nodes share the default host name, so their address stands in for it (RFC 5424, 6.2.4).
+fn sender(hostname: String, addresses: &Addresses) -> String {
+    let address = addresses.main().or_else(|| addresses.0.values().find_map(|address| *address));
+    address.filter(|_| hostname == network::HOSTNAME).map_or(hostname, |address| address.to_string())
 }
 
 /// The next records to send, and the sequence number after them.
@@ -196,6 +202,12 @@ mod tests {
         ];
         assert_eq!(records.iter().map(|record| message(record, "n1")).collect::<Vec<_>>(), expected);
         assert_eq!((next, batch(&log, next).0.len()), (10, 0));
+    }
+
+    #[test]
+    fn node_without_a_host_name_is_known_to_syslog_by_its_address() {
+        let addresses = Addresses([("{address}".into(), Some([192, 0, 2, 7].into()))].into());
+        assert_eq!(["corelog", "n1"].map(|name| sender(name.into(), &addresses)), ["192.0.2.7", "n1"]);
     }
 
     #[test]

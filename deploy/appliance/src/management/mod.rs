@@ -20,7 +20,8 @@ use crate::network::{self, Network};
 use crate::os::{self, Context};
 use crate::slots::Step;
 use crate::store::{Store, warn};
-use crate::{broker, kernel, power, status};
+use crate::{broker, kernel, log, power, status};
+use fleet::message::{DOWN, READY};
 use fleet::server::{REQUESTS_MAX, lock};
 use node::{Facts, Host, Node};
 use settings::Settings;
@@ -60,7 +61,7 @@ pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>
         return Ok(Some(config));
     };
     let boot_id = os::read("/proc/sys/kernel/random/boot_id");
-    let facts = Facts { boot_id, config_id: fleet::id_of(&local), ..Facts::default() };
+    let facts = Facts { boot_id, config_id: fleet::id_of(&local), broker: DOWN, ..Facts::default() };
     let node = NODE.get_or_init(|| Node::new(store.clone(), Box::new(Machine), facts));
     let is_unconfirmed = || matches!(node.store.state().applied, Some((Step::Trial, _)));
     if is_unconfirmed() {
@@ -94,6 +95,7 @@ fn maybe_repeat_boot(store: &Store, was_applied: bool, origin: &Origin) -> Resul
         }
         state.is_fetched_on_trial = is_fallback;
     })?;
+    log::previous::hand_over(store.rollbacks());
     Ok(true)
 }
 
@@ -113,18 +115,16 @@ pub fn awaits_operator() -> bool {
     NODE.get().is_some_and(Node::awaits_operator)
 }
 
-pub fn set_broker_ready(is_ready: bool) {
+/// `state` is a value of [`fleet::message::Status::broker`].
+pub fn set_broker(state: &'static str, has_quorum_leader: Option<bool>, error: String) {
     let Some(mut facts) = NODE.get().map(|node| lock(&node.facts)) else { return };
-    facts.is_broker_ready = is_ready;
-    if is_ready {
-        (facts.was_broker_ready, facts.error) = (true, String::new());
-    }
+    (facts.broker, facts.has_quorum_leader, facts.error) = (state, has_quorum_leader, error);
+    facts.was_broker_ready |= state == READY;
 }
 
 /// Records why the broker is down.
 pub fn set_error(error: &str) {
-    let Some(mut facts) = NODE.get().map(|node| lock(&node.facts)) else { return };
-    (facts.is_broker_ready, facts.error) = (false, error.into());
+    status::broker::set_error(error);
 }
 
 impl Host for Machine {
@@ -139,6 +139,10 @@ impl Host for Machine {
 
     fn details(&self) -> Vec<String> {
         [network::describe(), status::describe()].concat()
+    }
+
+    fn problems(&self) -> Vec<String> {
+        status::problems()
     }
 
     fn is_stopping(&self) -> bool {

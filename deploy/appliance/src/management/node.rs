@@ -12,7 +12,7 @@ use crate::console::say;
 use crate::log;
 use crate::os::{self, Context};
 use crate::store::{Policy, Store};
-use fleet::message::{Command, Request, Response, Status, copy_exactly, write_response};
+use fleet::message::{Command, READY, Request, Response, Status, copy_exactly, write_response};
 use fleet::server::{IDLE_TIMEOUT, lock};
 use std::fs::File;
 use std::io::{self, Read};
@@ -23,6 +23,8 @@ pub trait Host: Send + Sync {
     /// Validates what [`Config::parse`] cannot: the broker's keys, and certificates.
     fn check(&self, config: &Config) -> Result<(), String>;
     fn details(&self) -> Vec<String>;
+    /// What makes the node unhealthy, apart from a broker that is not ready.
+    fn problems(&self) -> Vec<String>;
     fn is_stopping(&self) -> bool;
     fn reboot(&self);
 }
@@ -34,7 +36,9 @@ pub struct Facts {
     pub config_id: String,
     pub settings: Settings,
     pub identity: Identity,
-    pub is_broker_ready: bool,
+    /// As in [`Status`].
+    pub broker: &'static str,
+    pub has_quorum_leader: Option<bool>,
     pub was_broker_ready: bool,
     /// An operator's request has arrived under the port's current settings.
     pub was_reached: bool,
@@ -89,7 +93,10 @@ impl Node {
         stream.set_write_timeout(Some(IDLE_TIMEOUT))?;
         let request = Request::read(&mut stream)?;
         let mut body = (&stream).take(request.body_size);
-        let is_change = !matches!(request.command, Command::Status | Command::Logs { .. } | Command::Reboot);
+        let is_change = !matches!(
+            request.command,
+            Command::Status | Command::Logs { .. } | Command::PreviousLogs | Command::Reboot
+        );
         let mut changing = is_change.then(|| self.changing.try_lock());
         let response = match changing {
             Some(Err(_)) => Err("another change is in flight".into()),
@@ -119,6 +126,7 @@ impl Node {
                 let (lines, next) = log::since(since);
                 Ok(lines.into_iter().fold(format!("{next} {}\n", facts.boot_id), |all, it| all + &it + "\n"))
             }
+            Command::PreviousLogs => log::previous::text(),
             Command::Reboot => Ok("rebooting".into()),
             Command::Check => self.check(&text()?, &facts).map(|()| "the config is valid".into()),
             _ if self.host.is_stopping() => Err("the node is shutting down".into()),
@@ -157,8 +165,11 @@ impl Node {
             config_id: facts.config_id,
             cluster_id: facts.identity.cluster_id,
             is_on_trial: self.store.is_on_trial() || state.is_fetched_on_trial,
-            is_broker_ready: facts.is_broker_ready,
+            is_broker_ready: facts.broker == READY,
+            broker: facts.broker.into(),
+            has_quorum_leader: facts.has_quorum_leader,
             error: log::redact(&facts.error),
+            problems: redact(self.host.problems()),
             rollbacks: redact(self.store.rollbacks()),
             details: redact(details),
         }

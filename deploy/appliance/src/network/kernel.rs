@@ -40,6 +40,13 @@ impl Applied {
         errors
     }
 
+    pub fn failures(&self) -> impl Iterator<Item = String> {
+        self.failed.iter().map(|step| match &step.action {
+            Action::Run(line) => format!("`{line}` fails"),
+            Action::Write(path, _) => format!("{path} cannot be written"),
+        })
+    }
+
     pub fn has(&self, action: &Action) -> bool {
         self.done.iter().any(|step| step.action == *action)
     }

@@ -22,6 +22,7 @@ use crate::console::say;
 use crate::{log, os};
 use addresses::Addresses;
 use monitor::{Monitor, Report};
+pub use plan::HOSTNAME;
 use search::Search;
 use settings::Settings;
 use std::io::Write;
@@ -101,6 +102,11 @@ pub fn time_servers() -> Vec<String> {
 /// The ports, links and addresses, and what is being waited for.
 pub fn describe() -> Vec<String> {
     lock().report.lines.clone()
+}
+
+/// The lines that show a network, or its redundancy, to be missing.
+pub fn problems() -> Vec<String> {
+    lock().report.problems.clone()
 }
 
 pub fn macs() -> Vec<String> {

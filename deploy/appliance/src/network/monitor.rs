@@ -30,6 +30,7 @@ pub struct Report {
     pub port: String,
     /// The state for an operator. A line is logged when it first appears.
     pub lines: Vec<String>,
+    pub problems: Vec<String>,
 }
 
 #[derive(Default)]
@@ -72,6 +73,9 @@ impl Monitor {
         self.run_dhcp(settings, &attachments, &search.active);
 
         let mut report = self.report(settings, &ports, &attachments, search);
+        let spare = search.active.iter().filter(|port| search.chosen.as_ref().is_some_and(|it| it != *port));
+        report.problems = problems(&report.lines, &spare.map(|port| port.name.as_str()).collect::<Vec<_>>());
+        report.problems.extend(self.applied.failures());
         if report.addresses.0.values().any(Option::is_some) {
             let servers = plan::configured_or_leased(&settings.ntp, &attachments, |lease| {
                 lease.ntp.iter().map(ToString::to_string).collect()
@@ -172,6 +176,15 @@ impl Monitor {
     }
 }
 
+/// `spare` are the ports that are only being searched.
+fn problems(lines: &[String], spare: &[&str]) -> Vec<String> {
+    let is_problem = |line: &&String| {
+        ["waiting for ", "no active port", "warning: ", "error: "].iter().any(|words| line.contains(words))
+            && !spare.iter().any(|port| line.ends_with(&format!(" on {port}")))
+    };
+    lines.iter().filter(is_problem).cloned().collect()
+}
+
 fn describe_bond(bond: &str, mode: &str) -> String {
     let value = |name: &str| attribute(bond, &format!("bonding/{name}"));
     match (mode, value("active_slave").as_str(), value("ad_partner_mac").as_str()) {
@@ -179,5 +192,14 @@ fn describe_bond(bond: &str, mode: &str) -> String {
         ("802.3ad", _, partner) => format!("{bond}: LACP on {} ports with {partner}", value("ad_num_ports")),
         (_, "", _) => format!("{bond}: no active port"),
         (_, port, _) => format!("{bond}: active port {port}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn lost_link_is_a_problem_unless_its_port_is_only_searched() {
+        let lines = ["link up on eth0", "waiting for a link on eth1", "waiting for a link on eth11"];
+        assert_eq!(super::problems(&lines.map(String::from), &["eth1"]), [lines[2]]);
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the time of each server to the second (RFC 4330). It sets no clock.
+//! Reads the time of each server (RFC 4330). It sets no clock.
 //!
 //! Invariant: an address counts once, under however many names it is configured.
 
@@ -6,7 +6,7 @@ use crate::os;
 use crate::trusted_time::Reading;
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 pub const PORT: u16 = 123;
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,19 +16,39 @@ const REQUEST: u8 = 0x23;
 const SERVER_MODE: u8 = 4;
 const UNSYNCHRONIZED: u8 = 3;
 
+/// A server's time since 1970, at an instant.
+#[derive(Clone, Copy)]
+pub struct Sample {
+    time: Duration,
+    at: Instant,
+}
+
 /// One reading for each server that responds. It blocks.
 pub fn query_all(servers: &[String], port: u16) -> Vec<Reading> {
     let mut seen = BTreeSet::new();
+    let reading = |sample: Sample| Reading { time: sample.time.as_secs() as i64, uptime: os::raw_uptime() };
     let query_new = |server: &String| {
         let addresses: Vec<SocketAddr> = (server.as_str(), port).to_socket_addrs().ok()?.collect();
         let is_new = addresses.iter().all(|address| !seen.contains(address));
         seen.extend(addresses.iter().copied());
-        addresses.into_iter().filter(|_| is_new).find_map(query)
+        addresses.into_iter().filter(|_| is_new).find_map(query).map(reading)
     };
     servers.iter().filter_map(query_new).collect()
 }
 
-fn query(server: SocketAddr) -> Option<Reading> {
+/// It blocks.
+pub fn sample(server: &str, port: u16) -> Option<Sample> {
+    (server, port).to_socket_addrs().ok()?.find_map(query)
+}
+
+impl Sample {
+    /// How far the server is ahead of the system clock now, also if that has been stepped since.
+    pub fn offset_seconds(&self) -> f64 {
+        (self.time + self.at.elapsed()).as_secs_f64() - UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
+    }
+}
+
+fn query(server: SocketAddr) -> Option<Sample> {
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
     socket.connect(server).and_then(|()| socket.set_read_timeout(Some(TIMEOUT))).ok()?;
     // The server echoes the transmit timestamp, whatever its value.
@@ -36,14 +56,17 @@ fn query(server: SocketAddr) -> Option<Reading> {
     let mut packet = [0; 48];
     packet[0] = REQUEST;
     packet[40..].copy_from_slice(&nonce);
+    let sent = Instant::now();
     socket.send(&packet).ok()?;
-    let size = socket.recv(&mut packet).ok()?;
+    let (size, at) = (socket.recv(&mut packet).ok()?, Instant::now());
     let (leap, mode, stratum) = (packet[0] >> 6, packet[0] & 7, packet[1]);
     let is_response = size == packet.len() && mode == SERVER_MODE && packet[24..32] == nonce;
     let is_synchronized = leap != UNSYNCHRONIZED && (1..16).contains(&stratum);
     // NTP's seconds wrap in 2036. This reads them as a time from 1970 to 2106.
     let time = u32::from_be_bytes(*packet[40..].first_chunk()?).wrapping_sub(SECONDS_FROM_1900_TO_1970);
-    (is_response && is_synchronized).then(|| Reading { time: time.into(), uptime: os::raw_uptime() })
+    let nanos = (u64::from(u32::from_be_bytes(*packet[44..].first_chunk()?)) * 1_000_000_000) >> 32;
+    let time = Duration::new(time.into(), nanos as u32) + (at - sent) / 2;
+    (is_response && is_synchronized).then_some(Sample { time, at })
 }
 
 #[cfg(test)]
@@ -62,6 +85,7 @@ mod tests {
                 packet.copy_within(40.., 24);
                 packet[..2].copy_from_slice(&[0x24, 2]);
                 packet[40..44].copy_from_slice(&TIME.wrapping_add(SECONDS_FROM_1900_TO_1970).to_be_bytes());
+                packet[44..].fill(0);
                 edit(&mut packet);
                 socket.send_to(&packet, client).unwrap();
             }

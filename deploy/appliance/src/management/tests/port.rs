@@ -4,7 +4,7 @@ use super::*;
 use crate::config::Config;
 use crate::management::node::{Facts, Host, Node};
 use fleet::client::{Client, LogPosition};
-use fleet::message::{Command, Request};
+use fleet::message::{Command, DOWN, READY, Request};
 use fleet::rolling::{Change, Rollout};
 use fleet::server::{self, HANDSHAKES_MAX};
 use std::cell::RefCell;
@@ -31,6 +31,10 @@ impl Host for Model {
         Vec::new()
     }
 
+    fn problems(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     fn is_stopping(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
@@ -52,7 +56,7 @@ fn boot(disk: &Disk, number: u32) -> Node {
     }
     let mut facts =
         Facts { boot_id: number.to_string(), config_id: fleet::id_of(&text), error, ..Facts::default() };
-    (facts.is_broker_ready, facts.was_broker_ready) = (is_ready, is_ready);
+    (facts.broker, facts.was_broker_ready) = (if is_ready { READY } else { DOWN }, is_ready);
     let node = Node::new(store.into(), Box::<Model>::default(), facts);
     node.use_config(&config);
     node
