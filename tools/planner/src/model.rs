@@ -2,13 +2,14 @@
 //!
 //! A rule may move a replica many times. Only the difference between a stage's start and end becomes a move.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::cluster::{Broker, BrokerId, BrokerState, Cluster, Goals, Partition, Replica, Topic};
 use crate::disks::{Disk, Limit};
 use crate::placement::{Placement, Slot};
-use crate::plan::{Load, Move, Obstacle, Reason};
+use crate::plan::{Move, Obstacle, Reason};
 
 pub(crate) struct Model<'a> {
     /// Sorted by id.
@@ -16,8 +17,11 @@ pub(crate) struct Model<'a> {
     /// Each topic with its range of `placements`, which is sorted by size.
     pub topics: Vec<(&'a Topic, Range<usize>)>,
     pub placements: Vec<Placement>,
+    /// Where disks differ, the counts of the nodes that take replicas are raised by `quotas`.
     pub replicas: Tally,
     pub leaders: Tally,
+    /// The steps that have been considered. It stands in for a clock.
+    work: Cell<u64>,
 }
 
 pub(crate) struct Node<'a> {
@@ -28,6 +32,11 @@ pub(crate) struct Node<'a> {
     pub disks: Vec<Disk<'a>>,
     /// Why it is to be emptied.
     pub evacuation: Option<Reason>,
+    /// Why controllers reject a replica list that names it.
+    pub rejection: Option<Obstacle>,
+    pub has_failed_dir: bool,
+    /// Its offline replicas are to be rebuilt elsewhere.
+    pub replaces_offline: bool,
 }
 
 /// The rack of the brokers that have none.
@@ -51,6 +60,13 @@ impl Tally {
         topic.map_or(&self.totals, |topic| &self.cells[topic * width..][..width])
     }
 
+    pub fn raise(&mut self, topic: Option<usize>, node: usize, count: u32) {
+        match topic {
+            Some(topic) => self.cells[topic * self.totals.len() + node] += count,
+            None => self.totals[node] += count,
+        }
+    }
+
     fn add(&mut self, topic: usize, node: usize) {
         self.cells[topic * self.totals.len() + node] += 1;
         self.totals[node] += 1;
@@ -68,8 +84,21 @@ impl Node<'_> {
         self.state == BrokerState::Active && self.evacuation.is_none()
     }
 
+    pub fn takes_repairs(&self) -> bool {
+        self.takes_leaders()
+            && self.rejection.is_none()
+            && (self.disks.is_empty() || self.disks.iter().any(|disk| !disk.dir.cordoned))
+    }
+
     pub fn takes_replicas(&self) -> bool {
-        self.takes_leaders() && (self.disks.is_empty() || self.disks.iter().any(|disk| !disk.dir.cordoned))
+        self.takes_repairs() && !self.has_failed_dir
+    }
+
+    /// Of all its log dirs, if that is known.
+    pub fn capacity_bytes(&self) -> Option<f64> {
+        let sizes =
+            self.disks.iter().map(|disk| (disk.dir.total_bytes > 0).then_some(disk.dir.total_bytes as f64));
+        sizes.sum::<Option<f64>>().filter(|_| !self.disks.is_empty())
     }
 
     /// The size of the largest replica that evening out may add.
@@ -99,14 +128,15 @@ impl<'a> Model<'a> {
         let nodes = nodes(cluster, goals);
         let tally = || Tally::new(cluster.topics.len(), nodes.len());
         let (replicas, leaders) = (tally(), tally());
-        let mut model = Self { nodes, topics: Vec::new(), placements: Vec::new(), replicas, leaders };
+        let (topics, placements) = (Vec::new(), Vec::new());
+        let mut model = Self { nodes, topics, placements, replicas, leaders, work: Cell::new(0) };
         // The order of a Metadata response must not decide between equally good plans.
         let mut topics: Vec<&Topic> = cluster.topics.iter().collect();
         topics.sort_by_key(|topic| &topic.name);
         for topic in topics {
             let start = model.placements.len();
             for partition in &topic.partitions {
-                model.add_partition(model.topics.len(), partition);
+                model.add_partition(model.topics.len(), partition, topic.forbidden);
             }
             model.placements[start..].sort_by_key(|placement| (placement.size_bytes, placement.index));
             model.topics.push((topic, start..model.placements.len()));
@@ -114,8 +144,26 @@ impl<'a> Model<'a> {
         model
     }
 
+    /// Why the replica has to leave its broker.
+    pub fn evacuation(&self, slot: &Slot) -> Option<Reason> {
+        let node = &self.nodes[slot.node];
+        node.evacuation.or((slot.offline && node.replaces_offline).then_some(Reason::FailedDisk(node.id)))
+    }
+
+    /// Whether the replica protects nothing at the moment.
+    pub fn is_lost(&self, slot: &Slot) -> bool {
+        slot.offline || matches!(self.nodes[slot.node].state, BrokerState::Fenced { .. })
+    }
+
+    /// A replica for which controllers would reject any new list that keeps it, and why.
+    pub fn rejection(&self, partition: usize) -> Option<(Slot, Obstacle)> {
+        let mut slots = self.placements[partition].slots.iter();
+        slots.find_map(|slot| Some((*slot, self.nodes[slot.node].rejection?)))
+    }
+
     /// Whether the replica of `from` may go to `to`, space apart.
     pub fn suits(&self, partition: usize, from: usize, to: usize) -> bool {
+        self.add_work(1);
         self.placements[partition].position(to).is_none() && self.keeps_racks(partition, from, to)
     }
 
@@ -133,7 +181,7 @@ impl<'a> Model<'a> {
         let disk = (0..disks.len())
             .filter(|&disk| disks[disk].accepts(size_bytes, limit))
             .min_by_key(|&disk| (disks[disk].percent(), disks[disk].replicas_count));
-        Slot { node, disk, size_bytes, in_sync: true }
+        Slot { node, disk, size_bytes, in_sync: true, offline: false }
     }
 
     /// The replica that `node` had at the start of the stage, or else a new one.
@@ -192,20 +240,23 @@ impl<'a> Model<'a> {
         moves
     }
 
-    pub fn loads(&self) -> Vec<Load> {
-        let load = |(index, node): (usize, &Node)| Load {
-            broker: node.id,
-            replicas: self.replicas.of(None)[index] as usize,
-            leaders: self.leaders.of(None)[index] as usize,
-            bytes: 0,
-            disk_percent: node.disks.iter().filter_map(Disk::percent).max(),
-            ..Load::default()
-        };
-        let mut loads: Vec<Load> = self.nodes.iter().enumerate().map(load).collect();
-        for slot in self.placements.iter().flat_map(|placement| &placement.slots) {
-            loads[slot.node].bytes = loads[slot.node].bytes.saturating_add(slot.size_bytes);
+    /// Without the quotas.
+    pub fn count_replicas(&self) -> Tally {
+        let mut tally = Tally::new(self.topics.len(), self.nodes.len());
+        for placement in &self.placements {
+            placement.slots.iter().for_each(|slot| tally.add(placement.topic, slot.node));
         }
-        loads
+        tally
+    }
+
+    #[inline]
+    pub fn work(&self) -> u64 {
+        self.work.get()
+    }
+
+    #[inline]
+    pub fn add_work(&self, count: usize) {
+        self.work.set(self.work.get() + count as u64);
     }
 
     fn describe(&self, placement: &Placement) -> Move {
@@ -232,7 +283,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    fn add_partition(&mut self, topic: usize, partition: &Partition) {
+    fn add_partition(&mut self, topic: usize, partition: &Partition, forbidden: bool) {
         let size_bytes = partition.replicas.iter().map(|replica| replica.size_bytes).max().unwrap_or(0);
         let mut slots: Vec<Slot> = Vec::with_capacity(partition.replicas.len());
         for replica in &partition.replicas {
@@ -249,9 +300,15 @@ impl<'a> Model<'a> {
             topic,
             index: partition.index,
             size_bytes,
+            bytes_per_second: partition.bytes_per_second.unwrap_or(0),
             origin: slots.clone(),
             slots,
             leader: 0,
+            leading: partition
+                .leader
+                .and_then(|id| self.nodes.binary_search_by_key(&id, |node| node.id).ok()),
+            forbidden,
+            pinned: partition.pinned,
             frozen: match partition.leader {
                 None => Some(Obstacle::Offline),
                 Some(_) => in_flight.then_some(Obstacle::Reassigning),
@@ -271,7 +328,7 @@ impl<'a> Model<'a> {
         let index = self.nodes.partition_point(|node| node.id < replica.broker);
         let node = &mut self.nodes[index];
         let (adding, removing) = (of.adding.contains(&node.id), of.removing.contains(&node.id));
-        let mut disk = node.known_disk(replica.dir);
+        let mut disk = node.known_disk(replica.dir).filter(|_| !replica.offline);
         if let Some(disk) = disk.filter(|_| removing || replica.future.is_some()) {
             node.disks[disk].used_bytes -= i128::from(replica.size_bytes);
         }
@@ -281,7 +338,7 @@ impl<'a> Model<'a> {
         if let Some(future) = replica.future {
             disk = node.known_disk(Some(future.dir));
             node.expect_bytes(disk, full_bytes.saturating_sub(future.size_bytes));
-        } else if adding || !replica.in_sync {
+        } else if !replica.offline && (adding || !replica.in_sync) {
             node.expect_bytes(disk, full_bytes - replica.size_bytes);
         }
         if let Some(disk) = disk {
@@ -289,7 +346,8 @@ impl<'a> Model<'a> {
         }
         self.replicas.add(topic, index);
         let size_bytes = if adding || !replica.in_sync { full_bytes } else { replica.size_bytes };
-        Some(Slot { node: index, disk, size_bytes, in_sync: replica.in_sync || adding })
+        let in_sync = !replica.offline && (replica.in_sync || adding);
+        Some(Slot { node: index, disk, size_bytes, in_sync, offline: replica.offline })
     }
 }
 
@@ -304,12 +362,22 @@ fn nodes<'a>(cluster: &'a Cluster, goals: &Goals) -> Vec<Node<'a>> {
     let mut racks = BTreeMap::from([(None, NO_RACK)]);
     let node = |(id, broker): (BrokerId, Option<&'a Broker>)| {
         let next_rack = racks.len();
+        let registered = broker.filter(|broker| !broker.unregistered);
+        let failed_for_ms = broker.and_then(|broker| broker.failed_dir_for_ms);
         Node {
             id,
-            rack: broker.map(|broker| *racks.entry(broker.rack.as_deref()).or_insert(next_rack)),
+            rack: registered.map(|broker| *racks.entry(broker.rack.as_deref()).or_insert(next_rack)),
             state: broker.map_or(BrokerState::Fenced { for_ms: 0 }, |broker| broker.state),
             disks: broker.iter().flat_map(|broker| &broker.dirs).map(|dir| Disk::new(dir, goals)).collect(),
             evacuation: goals.leaving.contains(&id).then_some(Reason::Decommission(id)),
+            rejection: match registered {
+                None => Some(Obstacle::Unregistered(id)),
+                Some(broker) => broker.cordoned.then_some(Obstacle::Cordoned(id)),
+            },
+            has_failed_dir: failed_for_ms.is_some(),
+            replaces_offline: goals
+                .replace_offline_after_ms
+                .is_some_and(|ms| ms <= failed_for_ms.unwrap_or(0)),
         }
     };
     brokers.into_iter().map(node).collect()

@@ -9,6 +9,8 @@ pub(crate) struct Slot {
     pub disk: Option<usize>,
     pub size_bytes: u64,
     pub in_sync: bool,
+    /// It is in a failed log dir.
+    pub offline: bool,
 }
 
 pub(crate) struct Placement {
@@ -16,20 +18,36 @@ pub(crate) struct Placement {
     pub index: i32,
     /// What a new replica copies.
     pub size_bytes: u64,
+    pub bytes_per_second: u64,
     pub origin: Vec<Slot>,
     /// As long as `origin`, and never empty. A node that is in both has the same position in both.
     pub slots: Vec<Slot>,
     /// The position of the preferred leader.
     pub leader: usize,
+    /// The node that leads it before the plan.
+    pub leading: Option<usize>,
     /// Why it cannot move.
     pub frozen: Option<Obstacle>,
-    /// The first repair that has changed it in this stage.
+    pub forbidden: bool,
+    pub pinned: bool,
+    /// The first rule that has changed it in this stage, other than evening out.
     pub reason: Option<Reason>,
 }
 
 impl Placement {
     pub fn is_healthy(&self) -> bool {
         self.frozen != Some(Obstacle::Offline) && self.origin.iter().all(|slot| slot.in_sync)
+    }
+
+    /// Why no replica can be copied, on whichever brokers they are.
+    pub fn copy_obstacle(&self) -> Option<Obstacle> {
+        self.frozen.or(self.forbidden.then_some(Obstacle::Forbidden))
+    }
+
+    /// What one replica, or the leader, adds to the load that `goal` levels.
+    #[inline]
+    pub fn amount(&self, goal: Reason) -> u64 {
+        if goal == Reason::Bytes { self.size_bytes } else { self.bytes_per_second }
     }
 
     pub fn is_changed(&self) -> bool {

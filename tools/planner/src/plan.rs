@@ -224,8 +224,8 @@ impl fmt::Display for Problem {
             ),
             Self::Postponed { partitions } => write!(
                 f,
-                "rack repair and evening out are postponed: {partitions} {} offline or under-replicated",
-                if *partitions == 1 { "partition is" } else { "partitions are" }
+                "rack repair and evening out are postponed for {partitions} {} offline or under-replicated",
+                if *partitions == 1 { "partition that is" } else { "partitions that are" }
             ),
         }
     }

@@ -5,7 +5,7 @@
 //! Invariant: a move that [`Model::keeps_racks`] allows never raises the sum of the squared replica counts
 //! per rack, and never lowers the number of racks. Rack repair lowers that sum, so it ends.
 
-use crate::model::Model;
+use crate::model::{Model, NO_RACK};
 
 impl Model<'_> {
     /// The partition's replicas in the rack of `node`.
@@ -16,11 +16,11 @@ impl Model<'_> {
         slots.filter(|slot| rack.is_some() && self.nodes[slot.node].rack == rack).count()
     }
 
-    /// Like `in_rack`, without the replica of `from` and those on brokers that are emptied.
+    /// Like `in_rack`, without the replica of `from` and those that are lost or have to leave.
     pub fn staying_in_rack(&self, partition: usize, from: usize, node: usize) -> usize {
         let others = self.placements[partition].slots.iter().filter(|slot| slot.node != from);
-        let nodes = others.map(|slot| &self.nodes[slot.node]);
-        nodes.filter(|other| other.rack == self.nodes[node].rack && other.evacuation.is_none()).count()
+        let in_rack = others.filter(|slot| self.nodes[slot.node].rack == self.nodes[node].rack);
+        in_rack.filter(|slot| self.evacuation(slot).is_none() && !self.is_lost(slot)).count()
     }
 
     /// Whether the replica of `from` may go to the rack of `to`, which is registered.
@@ -43,8 +43,14 @@ impl Model<'_> {
         self.in_rack(partition, to) + 2 <= self.in_rack(partition, from)
     }
 
-    /// Whether that move lowers the partition's number of racks.
+    /// Whether that move lowers the number of racks with a live replica. Brokers without a rack give no
+    /// protection to lose, and neither does a single named rack.
     pub fn loses_rack(&self, partition: usize, from: usize, to: usize) -> bool {
-        self.in_rack(partition, from) == 1 && !self.keeps_racks(partition, from, to)
+        let others =
+            self.placements[partition].slots.iter().filter(|slot| slot.node != from && !self.is_lost(slot));
+        let racks = others.map(|slot| self.nodes[slot.node].rack);
+        let has = |node: usize| racks.clone().any(|rack| rack == self.nodes[node].rack);
+        let is_named = |rack: Option<usize>| rack.is_some_and(|rack| rack != NO_RACK);
+        is_named(self.nodes[from].rack) && !has(from) && has(to) && racks.clone().any(is_named)
     }
 }

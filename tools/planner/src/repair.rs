@@ -1,4 +1,5 @@
-//! The rules that force a replica to move: leaving and dead brokers, full disks and rack placement.
+//! The rules that force a replica to move: leaving and dead brokers, failed and full disks, and rack
+//! placement.
 //!
 //! Each takes the target with the fewest replicas. Evening out may redirect the move afterwards at no cost.
 
@@ -11,14 +12,15 @@ use crate::cluster::{BrokerState, Goals};
 use crate::disks::Limit;
 use crate::model::{Model, NO_RACK};
 use crate::placement::Slot;
-use crate::plan::{Obstacle, Problem, Reason};
+use crate::plan::{Obstacle, Problem, Reason, Warning};
 
-/// The problems of one stage.
+/// The problems and warnings of one stage.
 #[derive(Default)]
 pub(crate) struct Findings {
     /// The first partition, and the number of all.
     unreachable: BTreeMap<(Reason, Obstacle), (usize, usize)>,
     others: Vec<Problem>,
+    pub warnings: Vec<Warning>,
 }
 
 impl Findings {
@@ -30,13 +32,13 @@ impl Findings {
         self.unreachable.entry((goal, obstacle)).or_insert((partition, 0)).1 += 1;
     }
 
-    pub fn into_problems(self, model: &Model) -> Vec<Problem> {
+    pub fn into_problems(self, model: &Model) -> (Vec<Problem>, Vec<Warning>) {
         let unreachable = self.unreachable.into_iter().map(|((goal, obstacle), (first, count))| {
             let placement = &model.placements[first];
             let topic = model.topics[placement.topic].0.name.clone();
             Problem::Unreachable { goal, obstacle, count, topic, partition: placement.index }
         });
-        unreachable.chain(self.others).collect()
+        (unreachable.chain(self.others).collect(), self.warnings)
     }
 }
 
@@ -65,20 +67,33 @@ pub(crate) fn mark_dead_brokers(model: &mut Model, goals: &Goals, findings: &mut
 }
 
 /// Lost replicas go first, and then the largest, while there is the most space to choose from.
-pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
+pub(crate) fn evacuate(model: &mut Model, goals: &Goals, findings: &mut Findings) {
     let mut replicas = Vec::new();
     for (partition, placement) in model.placements.iter().enumerate() {
-        for slot in &placement.slots {
-            if let Some(reason) = model.nodes[slot.node].evacuation {
-                let is_dead = matches!(reason, Reason::DeadBroker(_));
-                replicas.push((!is_dead, Reverse(placement.size_bytes), partition, slot.node, reason));
+        for (position, slot) in placement.slots.iter().enumerate() {
+            if let Some(reason) = model.evacuation(slot) {
+                replicas.push((
+                    !model.is_lost(slot),
+                    Reverse(placement.size_bytes),
+                    partition,
+                    position,
+                    reason,
+                ));
             }
         }
     }
     replicas.sort_unstable();
-    for (_, _, partition, from, reason) in replicas {
-        match choose_evacuation_target(model, partition, from) {
-            Ok(slot) => relocate(model, partition, from, slot, reason),
+    let choose =
+        |model: &Model, partition, from: Slot| choose_evacuation_target(model, goals, partition, from);
+    for (_, _, partition, position, reason) in replicas {
+        let from = model.placements[partition].origin[position];
+        if model.placements[partition].position(from.node).is_none() {
+            continue;
+        }
+        let moved = choose(model, partition, from)
+            .and_then(|slot| relocate(model, partition, from.node, slot, reason, choose));
+        match moved {
+            Ok(()) => {}
             Err(Obstacle::TooFewRacks | Obstacle::NoSpace) if lacks_brokers(model, partition, reason) => {
                 findings.add_unreachable(reason, Obstacle::TooFewBrokers, partition);
             }
@@ -89,10 +104,16 @@ pub(crate) fn evacuate(model: &mut Model, findings: &mut Findings) {
 
 /// A lost replica is rebuilt wherever there is space. A live one keeps the number of racks, and makes them
 /// less even only as far as the remaining brokers force it to.
-fn choose_evacuation_target(model: &Model, partition: usize, from: usize) -> Result<Slot, Obstacle> {
-    if matches!(model.nodes[from].state, BrokerState::Fenced { .. }) {
-        return choose_target(model, partition, from, Limit::Max, |_| true);
+fn choose_evacuation_target(
+    model: &Model,
+    goals: &Goals,
+    partition: usize,
+    from: Slot,
+) -> Result<Slot, Obstacle> {
+    if model.is_lost(&from) || goals.allow_rack_loss {
+        return choose_target(model, partition, from.node, Limit::Max, |_| true);
     }
+    let from = from.node;
     let keeps_count = |to: usize| !model.loses_rack(partition, from, to);
     let staying = |to: usize| model.staying_in_rack(partition, from, to);
     let least = OnceCell::new();
@@ -104,18 +125,27 @@ fn choose_evacuation_target(model: &Model, partition: usize, from: usize) -> Res
     choose_target(model, partition, from, Limit::Max, suits)
 }
 
+/// For a replica that could also stay where it is.
+fn choose_equal_target(model: &Model, partition: usize, from: usize, limit: Limit) -> Result<Slot, Obstacle> {
+    let suits = |to: usize| model.nodes[to].takes_replicas() && model.keeps_racks(partition, from, to);
+    choose_target(model, partition, from, limit, suits)
+}
+
 /// Whether more replicas must move for this kind of reason than there are brokers to take them.
 fn lacks_brokers(model: &Model, partition: usize, reason: Reason) -> bool {
     let slots = &model.placements[partition].slots;
-    let reasons = slots.iter().filter_map(|slot| model.nodes[slot.node].evacuation);
+    let reasons = slots.iter().filter_map(|slot| model.evacuation(slot));
     let moving_count = reasons.filter(|other| discriminant(other) == discriminant(&reason)).count();
     candidates(model, partition).count() < moving_count
 }
 
-/// The nodes that take replicas and have none of the partition.
+/// The nodes that take repairs and have no replica of the partition, nor had one in a failed log dir.
 fn candidates(model: &Model, partition: usize) -> impl Iterator<Item = usize> {
     let placement = &model.placements[partition];
-    (0..model.nodes.len()).filter(|&to| model.nodes[to].takes_replicas() && placement.position(to).is_none())
+    let is_free =
+        |to: usize| placement.position(to).is_none() && placement.original(to).is_none_or(|it| !it.offline);
+    model.add_work(model.nodes.len());
+    (0..model.nodes.len()).filter(move |&to| model.nodes[to].takes_repairs() && is_free(to))
 }
 
 pub(crate) fn relieve_disks(model: &mut Model, findings: &mut Findings) {
@@ -130,7 +160,9 @@ pub(crate) fn relieve_disks(model: &mut Model, findings: &mut Findings) {
         }
     }
     for (partition, placement) in model.placements.iter().enumerate() {
-        for slot in placement.origin.iter().filter(|slot| slot.size_bytes > 0 && placement.frozen.is_none()) {
+        for slot in
+            placement.origin.iter().filter(|slot| slot.size_bytes > 0 && placement.copy_obstacle().is_none())
+        {
             if let Some(replicas) = slot.disk.and_then(|disk| full.get_mut(&(slot.node, disk))) {
                 replicas.push((slot.size_bytes, partition));
             }
@@ -168,14 +200,20 @@ fn relieve(model: &mut Model, node: usize, disk: usize, replicas: &mut Vec<(u64,
         let larger = if suffice { None } else { untried.range((excess, 0)..).next() };
         let Some(&replica @ (_, partition)) = larger.or(smaller.clone().next_back()) else { break };
         untried.remove(&replica);
+        // It may have left a cordoned broker together with another replica.
+        if model.placements[partition].position(node).is_none() {
+            continue;
+        }
         let local = model.new_slot(partition, node, limit);
         let target = match local.disk {
-            Some(_) if model.nodes[node].takes_replicas() => Ok(local),
-            _ => choose_target(model, partition, node, limit, |to| model.keeps_racks(partition, node, to)),
+            Some(_) if model.nodes[node].takes_repairs() => Ok(local),
+            _ => choose_equal_target(model, partition, node, limit),
         };
-        match target {
-            Ok(slot) => relocate(model, partition, node, slot, Reason::FullDisk(model.nodes[node].id)),
-            Err(_) => replicas.push(replica),
+        let choose =
+            |model: &Model, partition, from: Slot| choose_equal_target(model, partition, from.node, limit);
+        let reason = Reason::FullDisk(model.nodes[node].id);
+        if target.and_then(|slot| relocate(model, partition, node, slot, reason, choose)).is_err() {
+            replicas.push(replica);
         }
     }
     replicas.extend(untried);
@@ -197,23 +235,28 @@ pub(crate) fn repair_racks(model: &mut Model, findings: &mut Findings) {
     for partition in 0..model.placements.len() {
         while let placement = &model.placements[partition]
             && placement.frozen.is_none()
+            && placement.is_healthy()
         {
             let nodes = placement.slots.iter().map(|slot| slot.node);
             let rank = |&node: &usize| (model.in_rack(partition, node), load(model, partition, node));
             let Some(from) = nodes.max_by_key(rank) else { break };
-            let improves = |to: usize| model.improves_racks(partition, from, to);
+            let improves =
+                |to: usize| model.nodes[to].takes_replicas() && model.improves_racks(partition, from, to);
             let has_target = |nodes: &Vec<usize>| {
                 improves(nodes[0]) && nodes.iter().any(|&to| placement.position(to).is_none())
             };
             if model.in_rack(partition, from) < 2 || !racks.values().any(has_target) {
                 break;
             }
-            match choose_target(model, partition, from, Limit::Max, improves) {
-                Ok(slot) => relocate(model, partition, from, slot, Reason::Racks),
-                Err(obstacle) => {
-                    findings.add_unreachable(Reason::Racks, obstacle, partition);
-                    break;
-                }
+            let target = choose_target(model, partition, from, Limit::Max, improves);
+            let choose = |model: &Model, partition, from: Slot| {
+                choose_equal_target(model, partition, from.node, Limit::Max)
+            };
+            if let Err(obstacle) =
+                target.and_then(|slot| relocate(model, partition, from, slot, Reason::Racks, choose))
+            {
+                findings.add_unreachable(Reason::Racks, obstacle, partition);
+                break;
             }
         }
     }
@@ -228,7 +271,7 @@ fn choose_target(
     suits: impl Fn(usize) -> bool,
 ) -> Result<Slot, Obstacle> {
     let placement = &model.placements[partition];
-    if let Some(obstacle) = placement.frozen {
+    if let Some(obstacle) = placement.copy_obstacle() {
         return Err(obstacle);
     }
     let mut obstacle = Obstacle::TooFewBrokers;
@@ -246,6 +289,7 @@ fn choose_target(
             (
                 model.staying_in_rack(partition, from, to),
                 others_count,
+                model.nodes[to].has_failed_dir,
                 is_tight,
                 load(model, partition, to),
                 to,
@@ -260,7 +304,31 @@ fn load(model: &Model, partition: usize, node: usize) -> (u32, u32) {
     (model.replicas.of(Some(model.placements[partition].topic))[node], model.replicas.of(None)[node])
 }
 
-fn relocate(model: &mut Model, partition: usize, from: usize, slot: Slot, reason: Reason) {
-    model.replace(partition, from, slot);
+/// Controllers reject a new replica list that names a cordoned or unregistered broker, even one that has the
+/// replica already. So `choose` finds another for each of those, or else nothing moves.
+fn relocate(
+    model: &mut Model,
+    partition: usize,
+    from: usize,
+    slot: Slot,
+    reason: Reason,
+    choose: impl Fn(&Model, usize, Slot) -> Result<Slot, Obstacle>,
+) -> Result<(), Obstacle> {
+    let mut taken = vec![(slot.node, model.replace(partition, from, slot))];
+    while let Some((rejected, rejection)) = model.rejection(partition).filter(|_| slot.node != from) {
+        match choose(model, partition, rejected) {
+            Ok(slot) => taken.push((slot.node, model.replace(partition, rejected.node, slot))),
+            Err(obstacle) => {
+                for (node, previous) in taken.into_iter().rev() {
+                    model.replace(partition, node, previous);
+                }
+                // Of brokers that leave together, the cordons are not the cause.
+                let is_leaving = |it: Option<Reason>| matches!(it, Some(Reason::Decommission(_)));
+                let is_joint = is_leaving(Some(reason)) && is_leaving(model.evacuation(&rejected));
+                return Err(if is_joint { obstacle } else { rejection });
+            }
+        }
+    }
     model.placements[partition].reason.get_or_insert(reason);
+    Ok(())
 }

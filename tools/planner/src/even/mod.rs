@@ -2,13 +2,15 @@
 //!
 //! This is a minimum-cost flow from partitions to brokers, solved in three steps to keep it fast. Sweeps make
 //! the cheapest direct moves, which is nearly all of the work. `chains` finds what only several moves
-//! together achieve. `exchanges` then trades moves for cheaper ones.
+//! together achieve. `exchanges` then trades moves for cheaper ones. `load` levels bytes and traffic within
+//! the counts that result.
 //!
 //! Invariant: each change lowers the sum of the squared counts per topic, or keeps it and lowers that of the
 //! totals, or keeps both and lowers the price.
 
 mod chains;
 mod exchanges;
+mod load;
 mod targets;
 
 use std::cmp::Reverse;
@@ -19,6 +21,7 @@ use crate::disks::Limit;
 use crate::model::Model;
 use crate::placement::{Placement, Slot};
 use crate::plan::{Obstacle, Reason};
+use crate::quotas;
 use crate::repair::Findings;
 use targets::Targets;
 
@@ -64,13 +67,17 @@ impl<'m, 'a> Spread<'m, 'a> {
         };
         let mut held = vec![Vec::new(); model.nodes.len()];
         for (partition, placement) in model.placements.iter().enumerate() {
+            let obstacle = if unit == Unit::Leaders { placement.frozen } else { placement.copy_obstacle() };
+            if obstacle.is_some() || model.rejection(partition).is_some() {
+                continue;
+            }
             for (position, slot) in placement.slots.iter().enumerate() {
                 let may_move = match unit {
                     Unit::Replicas | Unit::ReplicasTo(_) => placement.is_healthy(),
                     Unit::NewReplicas => placement.original(slot.node).is_none(),
                     Unit::Leaders => position == placement.leader && placement.is_healthy(),
                 };
-                if may_move && placement.frozen.is_none() && is_member(slot.node) {
+                if may_move && is_member(slot.node) {
                     held[slot.node].push(partition);
                 }
             }
@@ -110,8 +117,31 @@ impl<'m, 'a> Spread<'m, 'a> {
         }
     }
 
-    /// Reports the partitions whose move would make the cluster more even if there were space.
-    pub fn report_lack_of_space(&self, findings: &mut Findings) {
+    /// Reports the partitions whose move would make the cluster more even, and what is in its way.
+    pub fn report_obstacles(&self, findings: &mut Findings) {
+        self.report_lack_of_space(findings);
+        for (partition, placement) in self.model.placements.iter().enumerate() {
+            let rejection = self.model.rejection(partition).map(|(_, obstacle)| obstacle);
+            let Some(obstacle) = placement.copy_obstacle().or(rejection) else { continue };
+            let is_wanted = |from: usize| {
+                [Some(placement.topic), None].into_iter().any(|topic| {
+                    let mut targets = self.targets.with_space(self.model, partition, from);
+                    let improves = self.improves(topic, partition, from);
+                    targets.any(|to| improves(&to) && self.model.suits(partition, from, to))
+                })
+            };
+            let mut sources =
+                placement.slots.iter().filter(|slot| self.members.binary_search(&slot.node).is_ok());
+            if placement.frozen.is_none()
+                && placement.is_healthy()
+                && sources.any(|slot| is_wanted(slot.node))
+            {
+                findings.add_unreachable(Reason::Replicas, obstacle, partition);
+            }
+        }
+    }
+
+    fn report_lack_of_space(&self, findings: &mut Findings) {
         let mut blocked = vec![false; self.model.placements.len()];
         for topic in self.topics_then_all().filter(|&topic| !self.is_even(topic)) {
             for from in self.sources(topic) {
@@ -125,10 +155,13 @@ impl<'m, 'a> Spread<'m, 'a> {
         }
     }
 
+    /// That a smaller disk holds fewer replicas is no problem.
     fn lacks_space(&self, topic: Option<usize>, partition: usize, from: usize) -> bool {
         let full = self.targets.without_space(self.model.placements[partition].size_bytes);
         full.filter(self.improves(topic, partition, from)).any(|to| {
-            self.model.suits(partition, from, to) && !self.model.has_space(partition, to, Limit::Target)
+            self.model.suits(partition, from, to)
+                && !self.model.has_space(partition, to, Limit::Target)
+                && (matches!(self.unit, Unit::ReplicasTo(_)) || !quotas::is_smaller(self.model, to, from))
         })
     }
 
@@ -242,10 +275,9 @@ impl<'m, 'a> Spread<'m, 'a> {
 
     /// The price of a unit anywhere but at its origin. Even an empty replica is better left where it is.
     fn weight(&self, partition: usize) -> i64 {
-        match self.unit {
-            Unit::Leaders => 1,
-            _ => 1 + self.model.placements[partition].size_bytes.min(PRICE_MAX) as i64,
-        }
+        let placement = &self.model.placements[partition];
+        let bytes = if self.unit == Unit::Leaders { 0 } else { placement.size_bytes };
+        1 + if placement.pinned { PRICE_MAX } else { bytes.min(PRICE_MAX) } as i64
     }
 
     fn price(&self, partition: usize, node: usize) -> i64 {
@@ -255,6 +287,10 @@ impl<'m, 'a> Spread<'m, 'a> {
             _ => placement.original(node).is_some(),
         };
         if is_origin { 0 } else { self.weight(partition) }
+    }
+
+    fn slot_for(&self, step: Step) -> Slot {
+        self.model.slot_on(step.partition, step.to, Limit::Target)
     }
 
     /// Takes all steps or none. Steps that are allowed one by one may compete for a unit, a rack or space, or
@@ -270,8 +306,7 @@ impl<'m, 'a> Spread<'m, 'a> {
             cost.0 += growth(self.counts(Some(self.model.placements[partition].topic)));
             cost.1 += growth(self.counts(None));
             cost.2 = cost.2.saturating_add(self.price(partition, to) - self.price(partition, from));
-            let slot = self.model.slot_on(partition, to, Limit::Target);
-            taken.push((step, self.put(partition, from, slot)));
+            taken.push((step, self.put(partition, from, self.slot_for(step))));
         }
         let Some(failed) = steps.get(taken.len()).or(steps.first().filter(|_| cost >= (0, 0, 0))) else {
             return Ok(());

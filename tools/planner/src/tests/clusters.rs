@@ -14,6 +14,14 @@ pub fn for_seeds(count: u64, test: impl Fn(&mut Rng)) {
     }
 }
 
+pub fn is_long() -> bool {
+    std::env::var_os("PLANNER_SEEDS").is_some()
+}
+
+pub fn counts_only() -> Goals {
+    Goals { load_margin_percent: None, ..Goals::default() }
+}
+
 /// A broker for each letter, which is its rack; `-` is none. Ids count from 0.
 pub fn brokers(racks: &str) -> Vec<Broker> {
     let broker =
@@ -33,6 +41,32 @@ pub fn dir(path: &str, used_bytes: u64, total_bytes: u64) -> LogDir {
 
 pub fn partitions(cluster: &Cluster) -> impl Iterator<Item = &Partition> {
     cluster.topics.iter().flat_map(|topic| &topic.partitions)
+}
+
+pub fn partitions_mut(cluster: &mut Cluster) -> impl Iterator<Item = &mut Partition> {
+    cluster.topics.iter_mut().flat_map(|topic| &mut topic.partitions)
+}
+
+pub fn fence(cluster: &mut Cluster, id: BrokerId) {
+    cluster.brokers[id as usize].state = BrokerState::Fenced { for_ms: 1000 };
+    for partition in partitions_mut(cluster) {
+        partition.replicas.iter_mut().for_each(|replica| replica.in_sync &= replica.broker != id);
+        partition.leader = partition.replicas.iter().find(|replica| replica.in_sync).map(|r| r.broker);
+    }
+}
+
+/// The broker's last log dir failed a second ago.
+pub fn fail_dir(cluster: &mut Cluster, id: BrokerId) {
+    let broker = &mut cluster.brokers[id as usize];
+    broker.dirs.pop();
+    broker.failed_dir_for_ms = Some(1000);
+    let failed = Some(broker.dirs.len());
+    for partition in partitions_mut(cluster) {
+        for replica in partition.replicas.iter_mut().filter(|it| it.broker == id && it.dir == failed) {
+            *replica = Replica { broker: id, offline: true, ..Replica::default() };
+        }
+        partition.leader = partition.replicas.iter().find(|replica| replica.in_sync).map(|r| r.broker);
+    }
 }
 
 /// Topics placed at random on the first `brokers_count` brokers, with sizes over six orders of magnitude.
@@ -57,7 +91,7 @@ pub fn topics(rng: &mut Rng, count: u64, brokers_count: u64, factors: &[u64]) ->
     (0..count).map(topic).collect()
 }
 
-/// Unequal racks, tight disks, brokers in every state and moves in flight, with any goals.
+/// Unequal racks, tight and failed disks, brokers in every state and moves in flight, with any goals.
 pub fn troubled(rng: &mut Rng) -> (Cluster, Goals) {
     let count = 2 + rng.below(8);
     let letters = ["-", "-", "ab", "abc", "aaabc", "abcde", "ab-"][rng.below(7) as usize].as_bytes();
@@ -83,7 +117,21 @@ pub fn troubled(rng: &mut Rng) -> (Cluster, Goals) {
         dir.total_bytes += dir.usable_bytes;
         dir.cordoned = rng.one_in(12);
     }
+    for id in 0..count as usize {
+        let broker = &mut cluster.brokers[id];
+        let is_fenced = matches!(broker.state, BrokerState::Fenced { .. });
+        broker.unregistered = is_fenced && rng.one_in(4);
+        if !is_fenced && broker.dirs.len() > 1 && rng.one_in(12) {
+            fail_dir(&mut cluster, id as BrokerId);
+        }
+        let broker = &mut cluster.brokers[id];
+        broker.cordoned = !broker.dirs.is_empty() && broker.dirs.iter().all(|dir| dir.cordoned);
+    }
+    cluster.topics.iter_mut().for_each(|topic| topic.forbidden = rng.one_in(20));
     let goals = Goals {
+        replace_offline_after_ms: Some(rng.below(1500)),
+        allow_rack_loss: rng.one_in(4),
+        load_margin_percent: [None, Some(20), Some(20), Some(5)][rng.below(4) as usize],
         leaving: (0..count as BrokerId).filter(|_| rng.one_in(10)).collect(),
         replace_fenced_after_ms: rng.one_in(2).then_some(500),
         scope: match rng.below(8) {
@@ -98,6 +146,7 @@ pub fn troubled(rng: &mut Rng) -> (Cluster, Goals) {
 
 /// Also puts each replica in a log dir, and adds its size to that dir's `total_bytes`.
 fn disturb(rng: &mut Rng, partition: &mut Partition, brokers: &mut [Broker]) {
+    (partition.bytes_per_second, partition.pinned) = (Some((1 << 20) / (1 + rng.below(40))), rng.one_in(20));
     if let [first, .., last] = &mut partition.replicas[..]
         && rng.one_in(20)
     {

@@ -1,8 +1,10 @@
 //! One small cluster for each rule and each problem.
 
-use super::clusters::{brokers, dir, partition};
+use super::clusters::{brokers, counts_only, dir, fail_dir, fence, partition};
 use super::rules::{balance, carry_out};
-use crate::{BrokerId, BrokerState, Cluster, Goals, Move, Obstacle, Problem, Reason, Scope, Topic, plan};
+use crate::{
+    BrokerId, BrokerState, Cluster, Goals, Load, Move, Obstacle, Problem, Reason, Scope, Topic, Warning, plan,
+};
 
 /// One topic, from the replicas and the size of each partition.
 fn cluster(racks: &str, partitions: &[(&[BrokerId], u64)]) -> Cluster {
@@ -10,14 +12,6 @@ fn cluster(racks: &str, partitions: &[(&[BrokerId], u64)]) -> Cluster {
     Cluster {
         brokers: brokers(racks),
         topics: vec![Topic { name: "t".into(), partitions, ..Topic::default() }],
-    }
-}
-
-fn fence(cluster: &mut Cluster, id: BrokerId) {
-    cluster.brokers[id as usize].state = BrokerState::Fenced { for_ms: 1000 };
-    for partition in &mut cluster.topics[0].partitions {
-        partition.replicas.iter_mut().for_each(|replica| replica.in_sync &= replica.broker != id);
-        partition.leader = partition.replicas.iter().find(|replica| replica.in_sync).map(|r| r.broker);
     }
 }
 
@@ -35,6 +29,7 @@ fn check(cluster: &Cluster, goals: &Goals, expected: &[&str]) {
     let mut lines: Vec<String> = plan.moves.iter().map(show).collect();
     lines.extend(plan.later.iter().map(|planned| format!("later {}", show(planned))));
     lines.extend(plan.problems.iter().map(ToString::to_string));
+    lines.extend(plan.warnings.iter().map(|warning| format!("warning: {warning}")));
     assert_eq!(lines, expected);
 }
 
@@ -58,7 +53,8 @@ fn decommission_names_its_obstacle() {
 #[test]
 fn dead_broker_is_replaced_only_on_request_and_not_in_an_outage() {
     let after = |ms| Goals { replace_fenced_after_ms: Some(ms), ..Goals::default() };
-    let postponed = "rack repair and evening out are postponed: 1 partition is offline or under-replicated";
+    let postponed =
+        "rack repair and evening out are postponed for 1 partition that is offline or under-replicated";
     let outage = "no dead broker is replaced: the fenced brokers [0, 1] are in several racks or over a third of the cluster";
     for racks in ["-----", "abcabc"] {
         let mut cluster = cluster(racks, &[(&[0, 1, 2], 10)]);
@@ -160,12 +156,14 @@ fn only_a_lost_replica_makes_the_racks_uneven_for_lack_of_space() {
 }
 
 #[test]
-fn cordoned_broker_takes_leaderships_and_drained_broker_does_not() {
+fn leaders_are_not_reordered_onto_a_drained_broker_or_beside_a_cordoned_one() {
     let mut cluster = cluster("--", &[(&[0, 1], 1), (&[0], 1), (&[0], 1)]);
     cluster.brokers[1].dirs = vec![dir("/a", 1, 100)];
     cluster.brokers[1].dirs[0].cordoned = true;
     check(&cluster, &Goals::default(), &["t-0 to [1, 0]: even out leaders"]);
-    cluster.brokers[1].state = BrokerState::Drained;
+    cluster.brokers[1].cordoned = true;
+    check(&cluster, &Goals::default(), &[]);
+    (cluster.brokers[1].state, cluster.brokers[1].cordoned) = (BrokerState::Drained, false);
     check(&cluster, &Goals::default(), &[]);
 }
 
@@ -196,4 +194,159 @@ fn too_few_brokers_are_reported_before_racks_and_space() {
             |goal| Problem::Unreachable { goal, obstacle, count: 1, topic: "t".into(), partition: 0 };
         assert_eq!(plan(&cluster, &goals).problems, [2, 3].map(Reason::Decommission).map(problem), "{racks}");
     }
+}
+
+#[test]
+fn last_broker_of_a_rack_leaves_when_it_is_dead_or_the_loss_is_allowed() {
+    let goals = Goals { scope: Scope::Evacuate, ..leaving(0) };
+    let moved = ["t-0 to [2, 1]: empty broker 0"];
+    let mut racked = cluster("abb", &[(&[0, 1], 10)]);
+    check(&racked, &Goals { allow_rack_loss: true, ..goals.clone() }, &moved);
+    fence(&mut racked, 0);
+    check(&racked, &goals, &moved);
+    // Brokers without a rack give no protection to lose.
+    check(&cluster("a--", &[(&[0, 1], 10)]), &goals, &moved);
+    check(&cluster("-aa", &[(&[0, 1], 10)]), &goals, &moved);
+    // The rack of a dead replica counts as empty.
+    let mut racked = cluster("abcc", &[(&[0, 1, 2], 10)]);
+    fence(&mut racked, 2);
+    check(&racked, &goals, &["t-0 to [3, 1, 2]: empty broker 0"]);
+}
+
+#[test]
+fn replicas_in_a_failed_log_dir_are_rebuilt_elsewhere_or_reported() {
+    let mut cluster = cluster("---", &[(&[0, 1], 10), (&[0], 10)]);
+    cluster.brokers[0].dirs = vec![dir("/a", 0, 100), dir("/b", 20, 100)];
+    cluster.topics[0].partitions.iter_mut().for_each(|partition| partition.replicas[0].dir = Some(1));
+    fail_dir(&mut cluster, 0);
+    let postponed =
+        |what| format!("rack repair and evening out are postponed for {what} offline or under-replicated");
+    let after = |ms| Goals { replace_offline_after_ms: Some(ms), ..Goals::default() };
+    check(&cluster, &after(1001), &[&postponed("2 partitions that are")]);
+    let expected = [
+        "t-0 to [2, 1]: replace a failed log dir of broker 0",
+        "cannot replace a failed log dir of broker 0: there is no leader to copy from (t-1)",
+        &postponed("1 partition that is"),
+    ];
+    check(&cluster, &after(1000), &expected);
+}
+
+#[test]
+fn only_the_partitions_that_are_not_in_sync_are_postponed() {
+    let mut cluster = cluster("---", &[(&[0], 1), (&[1], 1), (&[1], 2)]);
+    fence(&mut cluster, 0);
+    let postponed =
+        "rack repair and evening out are postponed for 1 partition that is offline or under-replicated";
+    check(&cluster, &Goals::default(), &["t-1 to [2]: even out replicas", postponed]);
+}
+
+#[test]
+fn cordoned_or_unregistered_replica_goes_in_the_same_move_or_is_reported() {
+    let goals = Goals { scope: Scope::Evacuate, ..leaving(0) };
+    let rejected = "controllers reject a move that keeps a replica on";
+    for (racks, is_cordoned, expected) in [
+        ("-----", true, "t-0 to [3, 4, 2]: empty broker 0".to_owned()),
+        ("-----", false, "t-0 to [3, 4, 2]: empty broker 0".to_owned()),
+        ("----", true, format!("cannot empty broker 0: {rejected} cordoned broker 1 (t-0)")),
+        ("----", false, format!("cannot empty broker 0: {rejected} unregistered broker 1 (t-0)")),
+    ] {
+        let mut cluster = cluster(racks, &[(&[0, 1, 2], 10)]);
+        (cluster.brokers[1].cordoned, cluster.brokers[1].unregistered) = (is_cordoned, !is_cordoned);
+        if !is_cordoned {
+            fence(&mut cluster, 1);
+        }
+        check(&cluster, &goals, &[&expected]);
+    }
+    let mut cluster = cluster("----", &[(&[0, 1, 2], 10), (&[1, 0, 2], 10)]);
+    cluster.brokers[2].cordoned = true;
+    let expected = format!("cannot even out replicas: {rejected} cordoned broker 2 (t-0 and 1 more)");
+    check(&cluster, &Goals::default(), &[&expected]);
+}
+
+#[test]
+fn topic_whose_throttle_is_forbidden_is_reported() {
+    let mut cluster = cluster("--", &[(&[0], 1), (&[0], 1)]);
+    cluster.topics[0].forbidden = true;
+    let why = "you are not authorized to describe and alter the topic's configs (t-0 and 1 more)";
+    check(&cluster, &Goals::default(), &[&format!("cannot even out replicas: {why}")]);
+    check(&cluster, &leaving(0), &[&format!("cannot empty broker 0: {why}")]);
+}
+
+#[test]
+fn smaller_disk_that_is_full_is_no_problem() {
+    let mut cluster = cluster("--", &[(&[0][..], 10); 8]);
+    cluster.brokers[0].dirs = vec![dir("/a", 80, 1000)];
+    cluster.brokers[1].dirs = vec![dir("/a", 140, 200)];
+    check(&cluster, &counts_only(), &["t-7 to [1]: even out replicas"]);
+}
+
+const MIB: u64 = 1 << 20;
+
+#[test]
+fn hot_replica_is_swapped_for_a_cold_one_only_above_the_margin() {
+    let sized = |hot: u64, cold: u64| cluster("--", &[(&[0], hot), (&[0], hot), (&[1], cold), (&[1], cold)]);
+    let swap = ["t-2 to [0]: level disk usage", "t-0 to [1]: level disk usage"];
+    check(&sized(61 * MIB, 39 * MIB), &Goals::default(), &swap);
+    check(&sized(61 * MIB, 39 * MIB), &counts_only(), &[]);
+    check(&sized(61 * MIB, 39 * MIB), &Goals { load_margin_percent: Some(25), ..Goals::default() }, &[]);
+    check(&sized(59 * MIB, 41 * MIB), &Goals::default(), &[]);
+    check(&sized(59 * MIB, 41 * MIB), &Goals { is_levelling: true, ..Goals::default() }, &swap);
+    check(&sized(9000, 1000), &Goals::default(), &[]);
+
+    let mut pinned = sized(90 * MIB, 10 * MIB);
+    pinned.topics[0].partitions[..2].iter_mut().for_each(|partition| partition.pinned = true);
+    let warning =
+        "warning: broker 0 stays 80% above the mean: no further move is worth it to level disk usage";
+    check(&pinned, &Goals::default(), &[warning]);
+}
+
+#[test]
+fn leaders_traffic_is_levelled_without_a_copy() {
+    let mut cluster = cluster("--", &[(&[0, 1], 1), (&[0, 1], 1), (&[1, 0], 1), (&[1, 0], 1)]);
+    for (partition, rate) in cluster.topics[0].partitions.iter_mut().zip([9 * MIB, 9 * MIB, MIB, MIB]) {
+        partition.bytes_per_second = Some(rate);
+    }
+    check(
+        &cluster,
+        &Goals::default(),
+        &["t-0 to [1, 0]: level leader traffic", "t-2 to [0, 1]: level leader traffic"],
+    );
+    let plan = plan(&cluster, &Goals::default());
+    let rates = |loads: &[Load]| (loads[0].bytes_per_second, loads[0].leader_bytes_per_second);
+    assert_eq!(rates(&plan.before), (Some(20 * MIB), Some(18 * MIB)));
+    assert_eq!((rates(&plan.after), plan.elections), ((Some(20 * MIB), Some(10 * MIB)), 2));
+}
+
+#[test]
+fn plan_shows_the_leaders_as_they_are_and_the_elections_to_come() {
+    let mut cluster = cluster("--", &[(&[0, 1], 1), (&[1, 0], 1)]);
+    cluster.topics[0].partitions[1].leader = Some(0);
+    let plan = plan(&cluster, &Goals::default());
+    let leading = |loads: &[Load]| [loads[0].leading, loads[1].leading];
+    assert_eq!((leading(&plan.before), leading(&plan.after), plan.elections), ([2, 0], [1, 1], 1));
+    assert_eq!((plan.before[0].bytes_per_second, plan.moves), (None, vec![]));
+}
+
+#[test]
+fn rack_that_looks_misspelt_is_named() {
+    let warnings = |racks: &[&str]| {
+        let mut cluster = cluster(&"-".repeat(racks.len()), &[(&[0, 1, 2][..], 1); 12]);
+        cluster.brokers.iter_mut().zip(racks).for_each(|(broker, rack)| broker.rack = Some((*rack).into()));
+        plan(&cluster, &Goals::default()).warnings
+    };
+    for (right, wrong) in
+        [("east", "esat"), ("east", "East "), ("zone-a", "zone_a"), ("north", "nprth"), ("west-1", "wst-1")]
+    {
+        let expected = Warning::MisspeltRack { broker: 3, rack: wrong.into(), like: right.into() };
+        assert_eq!(warnings(&[right, "x", "y", wrong]), [expected]);
+    }
+    for racks in [
+        ["a", "b", "c"],
+        ["rack1", "rack12", "rack21"],
+        ["eu-1a", "eu-1b", "eu-2a"],
+        ["dc-a-1", "dc-b-1", "east"],
+    ] {
+        assert_eq!(warnings(&racks), []);
+    }
+    assert_eq!(warnings(&["a", "a", "b", "b", "x"]), [Warning::LoneRack { broker: 4, rack: "x".into() }]);
 }

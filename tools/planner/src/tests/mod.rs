@@ -2,6 +2,7 @@
 
 mod clusters;
 mod examples;
+mod load;
 mod optimum;
 mod properties;
 mod rules;

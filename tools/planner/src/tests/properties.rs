@@ -2,7 +2,7 @@
 
 use protocol::Rng;
 
-use super::clusters::{brokers, for_seeds, partitions, topics, troubled};
+use super::clusters::{brokers, counts_only, for_seeds, partitions, topics, troubled};
 use super::optimum::least_bytes;
 use super::rules::{assert_within_one, balance, carry_out, find, ids, rack_squares, racks_count};
 use crate::{
@@ -33,7 +33,7 @@ fn plans_keep_the_rules_and_reach_or_report_each_goal() {
 fn resize(cluster: &mut Cluster, count: BrokerId, scope: Scope, factors: &[u64]) {
     let staying: Vec<BrokerId> = (0..count).collect();
     let goals =
-        Goals { leaving: (count..cluster.brokers.len() as BrokerId).collect(), scope, ..Goals::default() };
+        Goals { leaving: (count..cluster.brokers.len() as BrokerId).collect(), scope, ..counts_only() };
     let least = least_bytes(cluster, &staying);
     let plan = balance(cluster, &goals);
     assert!((least..=least + least / 10).contains(&plan.bytes()), "{} bytes for {least}", plan.bytes());
@@ -142,7 +142,7 @@ fn replanning_in_mid_move_copies_no_more_than_the_first_plan() {
     for_seeds(12, |rng| {
         let racks = if rng.one_in(2) { "------" } else { "abcabc" };
         let mut cluster = Cluster { brokers: brokers(racks), topics: topics(rng, 4, 5, &[2, 3]) };
-        let goals = Goals { leaving: Vec::from_iter(rng.one_in(2).then_some(0)), ..Goals::default() };
+        let goals = Goals { leaving: Vec::from_iter(rng.one_in(2).then_some(0)), ..counts_only() };
         let (mut bytes_left, mut moves_left) =
             (plan(&cluster, &goals).bytes(), 2 * partitions(&cluster).count());
         let mut in_flight = Vec::new();

@@ -19,8 +19,24 @@ pub fn balance(cluster: &mut Cluster, goals: &Goals) -> Plan {
         next = plan(cluster, goals);
     }
     assert_eq!(made, [&first.moves[..], &first.later].concat());
-    assert_eq!((&next.before, &next.problems), (&first.after, &first.problems));
+    elect(cluster, goals);
+    let next = plan(cluster, goals);
+    assert_eq!((&next.problems, &next.warnings, next.elections), (&first.problems, &first.warnings, 0));
+    assert_eq!(next.before, first.after);
     first
+}
+
+fn elect(cluster: &mut Cluster, goals: &Goals) {
+    for partition in cluster.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+        let first = &partition.replicas[0];
+        let is_at_rest =
+            partition.adding.is_empty() && partition.replicas.iter().all(|it| it.future.is_none());
+        let may_lead = cluster.brokers[first.broker as usize].state == BrokerState::Active
+            && !goals.leaving.contains(&first.broker);
+        if may_lead && is_at_rest && first.in_sync && partition.leader.is_some() {
+            partition.leader = Some(first.broker);
+        }
+    }
 }
 
 /// Makes all copies before it deletes anything, which is the worst order for the disks.
@@ -38,9 +54,13 @@ pub fn carry_out(cluster: &mut Cluster, goals: &Goals, moves: &[Move]) {
         let replicas: Vec<Replica> = planned.to.iter().map(replica).collect();
         let gone: Vec<Replica> = old.replicas.into_iter().filter(|old| !replicas.contains(old)).collect();
         assert_eq!(planned.bytes, size_bytes * gone.len() as u64);
-        assert_eq!(gone.is_empty(), planned.reason == Reason::Leaders, "{planned:?}");
+        assert_eq!(gone.is_empty(), planned.reason >= Reason::Leaders, "{planned:?}");
         deleted.extend(gone);
-        find(cluster, planned).replicas = replicas;
+        let partition = find(cluster, planned);
+        if partition.leader.is_some_and(|id| !planned.to.contains(&id)) {
+            partition.leader = replicas.iter().find(|replica| replica.in_sync).map(|replica| replica.broker);
+        }
+        partition.replicas = replicas;
     }
     for replica in deleted {
         if let Some(dir) =
@@ -94,11 +114,24 @@ fn check(cluster: &Cluster, goals: &Goals, planned: &Move, old: &Partition) {
     assert_eq!(planned.to.len(), planned.from.len());
     assert_eq!(planned.to.iter().collect::<BTreeSet<_>>().len(), planned.from.len());
     let removed = || planned.from.iter().filter(|id| !planned.to.contains(id));
-    let is_lost = |id: &BrokerId| matches!(cluster.brokers[*id as usize].state, BrokerState::Fenced { .. });
+    let broker = |id: &BrokerId| &cluster.brokers[*id as usize];
+    let is_lost = |id: &BrokerId| {
+        matches!(broker(id).state, BrokerState::Fenced { .. })
+            || old.replicas.iter().any(|replica| replica.broker == *id && replica.offline)
+    };
+    assert!(
+        planned.from == planned.to || !planned.to.iter().map(broker).any(|it| it.cordoned || it.unregistered)
+    );
+    let is_forbidden = cluster.topics.iter().any(|topic| topic.name == planned.topic && topic.forbidden);
+    assert!(!is_forbidden || planned.reason >= Reason::Leaders);
     let (before, after) = (rack_squares(cluster, &planned.from), rack_squares(cluster, &planned.to));
-    if !removed().any(is_lost) {
-        assert!(racks_count(cluster, &planned.to) >= racks_count(cluster, &planned.from));
-        assert!(after <= before || removed().any(|id| goals.leaving.contains(id)), "{planned:?}");
+    let is_leaving = removed().any(|id| goals.leaving.contains(id));
+    let may_lose_racks = removed().any(is_lost) || (is_leaving && goals.allow_rack_loss);
+    if !may_lose_racks {
+        assert!(after <= before || is_leaving, "{planned:?}");
+        if planned.from.iter().all(|id| broker(id).rack.is_some() && !is_lost(id)) {
+            assert!(racks_count(cluster, &planned.to) >= racks_count(cluster, &planned.from), "{planned:?}");
+        }
     }
     assert!(old.leader.is_some() && old.adding.is_empty() && old.removing.is_empty());
     assert!(old.replicas.iter().all(|replica| replica.future.is_none()));
@@ -114,7 +147,9 @@ fn check(cluster: &Cluster, goals: &Goals, planned: &Move, old: &Partition) {
             assert!(for_ms >= goals.replace_fenced_after_ms.unwrap() && !planned.to.contains(&id));
         }
         Reason::FailedDisk(id) => assert!(old.replicas.iter().any(|it| it.broker == id && it.offline)),
-        Reason::Bytes | Reason::Traffic | Reason::LogDirs => assert!(!old.pinned),
+        Reason::Bytes | Reason::Traffic | Reason::LogDirs => {
+            assert!(!old.pinned && goals.load_margin_percent.is_some() && goals.scope == Scope::All);
+        }
         Reason::FullDisk(_) => assert_eq!(goals.scope, Scope::All),
         Reason::Racks => assert!(after < before),
         Reason::Replicas => assert_ne!(goals.scope, Scope::Evacuate),
