@@ -95,7 +95,7 @@ fn joined(domain: &str, mut keys: Vec<(&str, Cow<'_, str>)>, order: KeyOrder) ->
 }
 
 /// Splits a name at the commas outside quotes. Values keep their quotes.
-fn parse(name: &str) -> (&str, Vec<(&str, &str)>) {
+pub fn parse(name: &str) -> (&str, Vec<(&str, &str)>) {
     let (domain, keys) = name.split_once(':').unwrap_or((name, ""));
     let (mut is_quoted, mut is_escaped) = (false, false);
     let keys = keys.split(|c| {

@@ -8,21 +8,19 @@
 //! A request's error is reported in the response body, with HTTP status 200.
 
 use crate::admin::bean::{self, KeyOrder, Pattern};
-use crate::admin::history::{Baseline, History, QUANTILES, count_of};
-use crate::admin::metric::{Kind, Value as Found, parts_of};
+use crate::admin::history::History;
+use crate::admin::mbeans::{self, Datum};
 use crate::admin::table::TABLE;
 use crate::admin::view::{Parts, View};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Bounds a bulk request.
 const REQUESTS_MAX: usize = 1_000;
 /// A request's bean name and attributes are bounded, because every series is matched against them.
 const BEAN_SIZE_MAX: usize = 1_000;
 const ATTRIBUTES_MAX: usize = 100;
-/// Each rate's window in minutes, and its attribute.
-const RATES: [(u64, &str); 3] = [(1, "OneMinuteRate"), (5, "FiveMinuteRate"), (15, "FifteenMinuteRate")];
 
 /// One request with its processing parameters.
 #[derive(Clone, PartialEq, Debug)]
@@ -397,80 +395,25 @@ fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Bean
     let mut found = Beans::new();
     let pattern = Pattern::of(pattern);
     for metric in TABLE.iter().filter(|metric| pattern.may_match(metric)) {
-        let window = history.window_of(metric, view);
-        let is_meter = matches!(metric.kind, Kind::Meter(_) | Kind::Timer(_));
-        let rates = RATES.iter().filter(|_| is_meter).map(|(minutes, name)| {
-            (*name, history.values_before(metric, view, Duration::from_secs(60 * minutes)))
-        });
-        let rates: Vec<(&str, Baseline)> = rates.collect();
-        metric.values(view, &mut |stars, value| {
-            let (domain, keys) = parts_of(metric.bean);
-            let mut stars_left = stars.iter().copied();
-            let keys: Vec<(&str, &str)> = keys
-                .map(|(key, value)| (key, if value == "*" { stars_left.next().unwrap_or("") } else { value }))
-                .filter(|(_, value)| !value.is_empty() || !metric.omits_empty_keys())
-                .collect();
-            if !pattern.matches(domain, &keys) {
-                return;
-            }
-            let attributes = found.entry(bean::name(domain, &keys, order)).or_default();
-            match (metric.kind, value) {
-                (Kind::Meter(unit), value) => {
-                    meter(attributes, view, &rates, stars, count_of(value), unit);
-                }
-                (Kind::Ratio, Found::Float(part)) => {
-                    for name in ["MeanRate"].into_iter().chain(RATES.map(|(_, name)| name)) {
-                        attributes.insert(name.to_owned(), json!(part));
-                    }
-                }
-                (kind, Found::Histogram(spread, scale)) => {
-                    if let Kind::Timer(unit) = kind {
-                        meter(attributes, view, &rates, stars, count_of(value), unit);
-                    }
-                    let new =
-                        window.as_ref().map_or_else(|| spread.clone(), |window| window.new_in(stars, spread));
-                    let (mean, deviation) = new.mean_and_deviation();
-                    let mut put =
-                        |name: &str, value: f64| attributes.insert(name.to_owned(), json!(value * scale));
-                    QUANTILES.iter().for_each(|(part, name, _)| drop(put(name, new.quantile(*part))));
-                    put("Min", new.quantile(0.0));
-                    put("Max", new.quantile(1.0));
-                    put("Mean", mean);
-                    put("StdDev", deviation);
-                    attributes.insert("Count".to_owned(), json!(spread.count()));
-                }
-                (_, value) => drop(attributes.insert(metric.attribute.to_owned(), plain(value))),
-            }
+        let is_wanted = |domain: &str, keys: &[(&str, &str)]| pattern.matches(domain, keys);
+        mbeans::read(metric, view, history, is_wanted, &mut |domain, keys, attributes| {
+            let attributes = attributes.into_iter().map(|(name, value)| (name.to_owned(), plain(value)));
+            found.entry(bean::name(domain, keys, order)).or_default().extend(attributes);
         });
     }
     found
 }
 
-fn meter(
-    attributes: &mut Map<String, Value>,
-    view: &View,
-    rates: &[(&str, Baseline)],
-    stars: &[&str],
-    count: i64,
-    unit: &str,
-) {
-    for (name, before) in rates {
-        attributes.insert((*name).to_owned(), json!(before.rate(stars, count, view.at)));
-    }
-    let mean = count as f64 / view.uptime().as_secs_f64().max(1e-3);
-    attributes.insert("MeanRate".to_owned(), json!(mean));
-    attributes.insert("Count".to_owned(), json!(count));
-    attributes.insert("EventType".to_owned(), json!(unit));
-    attributes.insert("RateUnit".to_owned(), json!("SECONDS"));
-}
-
-fn plain(value: Found<'_>) -> Value {
+fn plain(value: Datum) -> Value {
     match value {
-        Found::Int(number) | Found::Scaled(number, _) => json!(number),
-        Found::Float(number) => json!(number),
-        Found::Word(word) => json!(word),
-        Found::Usage(used) => json!({ "init": 0, "used": used, "committed": used, "max": -1 }),
-        Found::Histogram(spread, _) => json!(spread.count()),
+        Datum::Byte(number) => json!(number),
+        Datum::Short(number) => json!(number),
+        Datum::Int(number) => json!(number),
+        Datum::Long(number) => json!(number),
+        Datum::Double(number) => json!(number),
+        Datum::Text(text) => json!(text),
+        Datum::TimeUnit(unit) => json!(unit),
+        Datum::Usage(used) => Value::from_iter(Datum::usage_items(used)),
     }
 }
 

@@ -21,6 +21,7 @@ mod host;
 mod jolokia;
 mod lag;
 pub mod listener;
+mod mbeans;
 pub mod metric;
 mod names;
 mod process;
