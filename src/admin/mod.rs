@@ -16,6 +16,7 @@ mod bean;
 mod clients;
 mod connections;
 mod console;
+pub mod exporter;
 mod history;
 mod host;
 mod jolokia;

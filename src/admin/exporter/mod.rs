@@ -1,0 +1,224 @@
+//! The JMX exporter's agent: serves the node's beans under the names that the user's rule file gives them.
+//!
+//! Invariants:
+//! - rules run on a thread of their own, one scrape at a time, so they delay neither a shard nor a probe;
+//! - a changed file is read at the next scrape, and an invalid one leaves the previous rules in effect;
+//! - as in the exporter, `httpServer` is read only at the start.
+
+mod config;
+mod families;
+mod http_server;
+mod rule;
+mod scrape;
+mod template;
+#[cfg(test)]
+mod tests;
+mod unmatched;
+mod yaml;
+
+use crate::admin::mbeans::{MBean, Snapshot};
+use crate::admin::prometheus::{self, Families, Family, line};
+use crate::admin::table::TABLE;
+use crate::log;
+use config::{Config, Release};
+use http_server::HttpServer;
+use metadata::config::Props;
+use scrape::{Cache, Error, Scrape};
+use std::io::Read;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+use tokio::sync::Mutex;
+use yaml::{Node, Remark};
+
+const FILE_SIZE_MAX: usize = 1 << 20;
+/// After this time a scrape returns the series that it has, with `jmx_scrape_error` 1.
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone)]
+pub struct Exporter {
+    file: String,
+    server: Arc<HttpServer>,
+    first_config: Arc<Config>,
+    rules: Arc<Mutex<Rules>>,
+}
+
+/// The state that scrapes share.
+struct Rules {
+    file: String,
+    /// The file's time and size when it was last read.
+    stamp: Option<(SystemTime, u64)>,
+    config: Arc<Config>,
+    cache: Cache,
+    reloads_count: u64,
+    failed_reloads_count: u64,
+    /// An error is logged once while it lasts.
+    last_error: Option<Error>,
+}
+
+/// `jar` is the agent's file, whose name has the exporter's version. An error starts with `FILE:LINE`.
+pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
+    let stamp = stamp_of(file);
+    let root = read(file)?;
+    let config = Arc::new(Config::read(&root, Release::of_jar(jar)).map_err(|it| located(file, &it))?);
+    let server = Arc::new(HttpServer::read(&root).map_err(|it| located(file, &it))?);
+    let rules = Rules {
+        file: file.to_owned(),
+        stamp,
+        config: Arc::clone(&config),
+        cache: Cache::default(),
+        reloads_count: 0,
+        failed_reloads_count: 0,
+        last_error: None,
+    };
+    Ok(Exporter { file: file.to_owned(), server, first_config: config, rules: Arc::new(Mutex::new(rules)) })
+}
+
+impl Exporter {
+    pub fn has_users(&self) -> bool {
+        self.server.user.is_some()
+    }
+
+    /// Whether an `Authorization` header has the file's user and password.
+    pub async fn accepts(&self, header: &[u8]) -> bool {
+        match &self.server.user {
+            Some(user) => user.accepts(header).await,
+            None => false,
+        }
+    }
+
+    /// `httpServer.ssl`, under the names of Kafka's configs.
+    pub fn tls(&self) -> Option<Props> {
+        self.server.tls.clone()
+    }
+
+    /// The rules that will match nothing and the keys without effect, each as `FILE:LINE: text`.
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = [self.first_config.notes.clone(), unmatched::find(&self.first_config)].concat();
+        notes.sort();
+        notes.iter().map(|note| located(&self.file, note)).collect()
+    }
+
+    /// The body of a scrape. `own` is what the port serves without rules, and is kept whole.
+    pub async fn text(&self, snapshot: Arc<Snapshot>, own: Option<String>) -> String {
+        // The thread holds the lock, so scrapes that their clients have abandoned do not run side by side.
+        let mut rules = Arc::clone(&self.rules).lock_owned().await;
+        let text = tokio::task::spawn_blocking(move || rules.text(&snapshot.beans, own.as_deref()));
+        text.await.unwrap_or_else(|_| "jmx_scrape_error 1\n".to_owned())
+    }
+}
+
+impl std::fmt::Debug for Exporter {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Exporter({})", self.file)
+    }
+}
+
+impl Rules {
+    fn text(&mut self, beans: &[MBean], own: Option<&str>) -> String {
+        let began = Instant::now();
+        self.maybe_reload();
+        let Scrape { families, error, .. } =
+            Scrape::run(&self.config, &mut self.cache, beans, began + SCRAPE_TIMEOUT);
+        match error.filter(|_| error != self.last_error) {
+            Some(Error::Rule { line }) => log::warn(
+                "a rule of the JMX exporter has an invalid replacement or backtracks too much; omitting its series",
+                &[("file", &self.file), ("line", &line)],
+            ),
+            Some(Error::TimedOut) => {
+                log::warn("the JMX exporter's rules timed out; omitting series", &[("file", &self.file)]);
+            }
+            None => {}
+        }
+        self.last_error = error;
+        let mut fixed = Families::default();
+        if own.is_none() && !self.config.excludes_jvm {
+            add_process(beans, &mut fixed);
+        }
+        self.add_status(began, &mut fixed);
+        families.text(&[own.unwrap_or_default(), &fixed.text()].concat())
+    }
+
+    fn maybe_reload(&mut self) {
+        let stamp = stamp_of(&self.file);
+        if std::mem::replace(&mut self.stamp, stamp) == stamp {
+            return;
+        }
+        let release = self.config.release;
+        match read(&self.file)
+            .and_then(|it| Config::read(&it, release).map_err(|it| located(&self.file, &it)))
+        {
+            Ok(config) => {
+                (self.config, self.cache) = (Arc::new(config), Cache::default());
+                self.reloads_count += 1;
+                log::info("reloaded the JMX exporter's rules", &[("file", &self.file)]);
+            }
+            Err(why) => {
+                self.failed_reloads_count += 1;
+                log::error(
+                    "cannot reload the JMX exporter's rules; keeping the previous ones",
+                    &[("why", &why)],
+                );
+            }
+        }
+    }
+
+    /// Adds the series that the exporter has about itself.
+    fn add_status(&self, began: Instant, families: &mut Families) {
+        let mut add = |name: &str, help: &'static str, labels: &str, value: f64| {
+            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+            line(&mut families.at(name.to_owned(), kind, help).series, name, "", labels, value);
+        };
+        let build = concat!("name=\"corelog\",version=\"", env!("CARGO_PKG_VERSION"), "\"");
+        add("jmx_exporter_build_info", "Always 1. The label is the version of Corelog.", build, 1.0);
+        add("jmx_config_reload_success_total", "Reloads of the rule file.", "", self.reloads_count as f64);
+        add("jmx_config_reload_failure_total", "Reloads that failed.", "", self.failed_reloads_count as f64);
+        add("jmx_scrape_duration_seconds", "Time that the rules took.", "", began.elapsed().as_secs_f64());
+        add("jmx_scrape_error", "1 if series are missing, else 0.", "", self.last_error.is_some().into());
+        add("jmx_scrape_cached_beans", "Attributes whose rule is cached.", "", self.cache.count() as f64);
+    }
+}
+
+/// Adds the `jvm_*` and `process_*` series of `/metrics`, which the agent also serves whatever its rules are.
+fn add_process(beans: &[MBean], families: &mut Families) {
+    let is_of_process = |name: &&&str| name.starts_with("jvm_") || name.starts_with("process_");
+    for (metric, name) in
+        TABLE.iter().flat_map(|it| it.names.iter().filter(is_of_process).map(move |name| (it, name)))
+    {
+        let attributes =
+            beans.iter().filter(|bean| bean.name == metric.bean).flat_map(|bean| &bean.attributes);
+        let mut values =
+            attributes.filter(|it| it.name == metric.attribute).map(|it| scrape::printed(&it.value).1);
+        let Some(value) = values.next().flatten() else { continue };
+        let per_second = match metric.attribute {
+            "ProcessCpuTime" => 1e9,
+            "StartTime" | "Uptime" => 1e3,
+            _ => 1.0,
+        };
+        let Family { series, .. } = families.at((*name).to_owned(), prometheus::kind_of(metric), metric.help);
+        line(series, name, "", &prometheus::labels_of(metric, &[], &[]), value / per_second);
+    }
+}
+
+fn stamp_of(file: &str) -> Option<(SystemTime, u64)> {
+    std::fs::metadata(file).and_then(|it| Ok((it.modified()?, it.len()))).ok()
+}
+
+fn read(file: &str) -> Result<Node, String> {
+    // Opening a pipe would block.
+    if !std::fs::metadata(file).map_err(|error| format!("{file}: {error}"))?.is_file() {
+        return Err(format!("{file}: not a file"));
+    }
+    let mut bytes = Vec::new();
+    let opened = std::fs::File::open(file);
+    match opened.and_then(|it| it.take(FILE_SIZE_MAX as u64 + 1).read_to_end(&mut bytes)) {
+        Ok(..=FILE_SIZE_MAX) => {
+            yaml::parse(&String::from_utf8_lossy(&bytes)).map_err(|it| located(file, &it))
+        }
+        Ok(_) => Err(format!("{file}: larger than 1 MiB")),
+        Err(error) => Err(format!("{file}: {error}")),
+    }
+}
+
+fn located(file: &str, (line, message): &Remark) -> String {
+    format!("{file}:{line}: {message}")
+}
