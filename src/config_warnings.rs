@@ -46,7 +46,8 @@ pub fn find(settings: &Settings) -> Vec<Warning> {
     warnings.extend(
         settings.reporter.warning.map(|(key, reason)| Warning { key: key.into(), reason: reason.into() }),
     );
-    let of_jvm = tls::jvm::Options::of_process().warnings();
+    let mut of_jvm = tls::jvm::Options::of_process().warnings();
+    of_jvm.retain(|(key, _)| !(key.starts_with("-Djavax.net.ssl.keyStore") && settings.java.names_port()));
     warnings.extend(of_jvm.into_iter().map(|(key, reason)| Warning { key, reason }));
     warnings
 }

@@ -3,9 +3,13 @@
 //!
 //! Invariant: values are never logged, because they may hold secrets.
 
+use crate::admin::java::options;
 use crate::log;
 use crate::settings::Settings;
 use std::collections::BTreeMap;
+
+pub const JAVA_OPTIONS_HINT: &str = "there is no JVM; only the options for JMX, the JMX exporter, Jolokia and \
+    javax.net.ssl.trustStore*, and the SASL options in KAFKA_OPTS, are read";
 
 /// What a variable was meant to configure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -38,11 +42,9 @@ pub fn report(settings: &Settings) {
             Purpose::Config => {
                 "start with --from-env, or set the key in server.properties or with --override"
             }
-            Purpose::Jmx => "there is no JMX port; metrics are served over HTTP on corelog.admin.listener",
+            Purpose::Jmx => "set JMX_PORT and KAFKA_JMX_OPTS, or start with --from-env",
             Purpose::Logging => "use --log-level and --log-format",
-            Purpose::JavaOptions => {
-                "there is no JVM; only javax.net.ssl.trustStore* and the SASL options in KAFKA_OPTS are read"
-            }
+            Purpose::JavaOptions => JAVA_OPTIONS_HINT,
             Purpose::JvmTuning => "there is no JVM",
         };
         let write = if purpose == Purpose::JvmTuning { log::info } else { log::warn };
@@ -62,12 +64,22 @@ pub fn are_all_read(java_options: &str) -> bool {
     java_options.split_whitespace().all(is_read)
 }
 
+/// Whether a variable only names or configures the JMX port and the ports of the agents.
+pub fn is_for_java_ports(name: &str, value: &str) -> bool {
+    // `kafka-run-class.sh` takes these three from the start of `EXTRA_ARGS`.
+    let is_known = |word| options::is_read(word) || ["-name", "kafkaServer", "-loggc"].contains(&word);
+    match name {
+        "JMX_PORT" | "KAFKA_JMX_OPTS" => true,
+        "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => value.split_whitespace().all(is_known),
+        _ => false,
+    }
+}
+
 fn purpose(name: &str, value: &str) -> Option<Purpose> {
-    if value.is_empty() || is_service_link(name, value) {
+    if value.is_empty() || is_service_link(name, value) || is_for_java_ports(name, value) {
         return None;
     }
     Some(match name {
-        "JMX_PORT" => Purpose::Jmx,
         "CLUSTER_ID" => Purpose::Config,
         "EXTRA_ARGS" => Purpose::JavaOptions,
         _ => match name.strip_prefix("KAFKA_")? {
@@ -91,7 +103,7 @@ fn is_read(option: &str) -> bool {
         "-Dorg.apache.kafka.sasl.oauthbearer.allowed.",
         "-Doauth.",
     ];
-    prefixes.iter().any(|prefix| option.starts_with(prefix))
+    prefixes.iter().any(|prefix| option.starts_with(prefix)) || options::is_read(option)
 }
 
 #[cfg(test)]
@@ -101,8 +113,11 @@ mod tests {
     #[test]
     fn kafkas_variables_are_recognised_and_kubernetes_service_links_are_not() {
         for (name, value, expected) in [
-            ("JMX_PORT", "9999", Some(Purpose::Jmx)),
-            ("KAFKA_JMX_OPTS", "-Dx", Some(Purpose::Jmx)),
+            ("JMX_PORT", "9999", None),
+            ("KAFKA_JMX_OPTS", "-Dx", None),
+            ("KAFKA_JMX_PORT", "9999", Some(Purpose::Jmx)),
+            ("EXTRA_ARGS", "-name kafkaServer -javaagent:/jolokia.jar", None),
+            ("KAFKA_OPTS", "-javaagent:/jmx_prometheus_javaagent.jar=7071:/rules.yml", None),
             ("KAFKA_LOG4J_OPTS", "-Dx", Some(Purpose::Logging)),
             ("KAFKA_OPTS", "-javaagent:x", Some(Purpose::JavaOptions)),
             ("KAFKA_HEAP_OPTS", "-Xmx1G", Some(Purpose::JvmTuning)),

@@ -4,7 +4,7 @@
 //! `corelog.*` keys.
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
-use crate::admin::{console_view, reporter};
+use crate::admin::{console_view, java, reporter};
 use crate::services::balancer::config as balancer;
 use crate::services::cruise_control;
 use crate::{config_check, output};
@@ -44,6 +44,8 @@ pub struct Settings {
     pub metrics: Option<Listener>,
     /// `prometheus.metrics.reporter.*`.
     pub reporter: reporter::config::Config,
+    /// `corelog.java.ports.*`, and the Java options of the environment.
+    pub java: java::Config,
     /// `corelog.metrics.lag.series.max`.
     pub lag_series_max: usize,
     /// `corelog.console.*`; `None` if the web console is off, or the admin listener is.
@@ -100,7 +102,7 @@ pub fn is_secret(key: &str) -> bool {
             .any(|end| key.ends_with(end))
 }
 
-pub const OWN_KEYS: [OwnKey; 47] = [
+pub const OWN_KEYS: [OwnKey; 49] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -161,6 +163,20 @@ pub const OWN_KEYS: [OwnKey; 47] = [
         doc: [
             "No authentication",
             "`NAME:PASSWORD,...` for HTTP Basic authentication on the metrics listener",
+        ],
+    },
+    OwnKey {
+        name: java::ENABLE,
+        doc: [
+            "`true`",
+            "Whether the [ports that Java options name](java-ports.md) open: JMX, the JMX exporter's, Jolokia's",
+        ],
+    },
+    OwnKey {
+        name: java::ALLOW_INSECURE,
+        doc: [
+            "`false`",
+            "Whether those ports may lack a password or TLS that the admin or metrics listener has",
         ],
     },
     OwnKey {
@@ -420,6 +436,12 @@ impl Settings {
         Ok(config)
     }
 
+    /// Corelog's own HTTP listeners. The metrics listener binds first, so that the console is never served on
+    /// its address.
+    pub fn http_listeners(&self) -> Vec<Listener> {
+        self.metrics.iter().chain(&self.reporter.listener).chain(&self.admin).cloned().collect()
+    }
+
     pub fn https_listeners(&self) -> Vec<shards::HttpsListener> {
         self.admin
             .iter()
@@ -485,6 +507,7 @@ pub fn from_props(
     balancer::Config::read(&props)?;
     let [admin, metrics] = Listener::read_both(&props)?;
     let reporter = reporter::config::Config::read(&props, admin.as_ref(), metrics.as_ref());
+    let java = java::Config::read(&props)?;
     let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
         text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;
@@ -503,6 +526,7 @@ pub fn from_props(
         admin,
         metrics,
         reporter,
+        java,
         lag_series_max: lag_series_max.unwrap_or(LAG_SERIES_DEFAULT),
         console,
         console_view,

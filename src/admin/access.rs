@@ -71,6 +71,10 @@ impl Users {
         users.collect::<Result<_, _>>().map(Self)
     }
 
+    pub fn one(name: &str, password: &str) -> Self {
+        Self(vec![Secret::new(format!("{name}:{password}"))])
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

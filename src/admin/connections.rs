@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a connection may stay without a request while another waits for its slot.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The backoff after a failed accept.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Passes each request to `route`, until the process ends.
 pub async fn accept(

@@ -44,6 +44,16 @@ pub const REPORTER: Keys = Keys {
     address_default: "",
 };
 
+/// The ports of the two Java agents, which only Java options configure.
+pub const EXPORTER: Keys = Keys {
+    name: "jmx-exporter",
+    address: "",
+    tls: "",
+    users: "the JMX exporter's file",
+    address_default: "",
+};
+pub const JOLOKIA: Keys = Keys { name: "jolokia", users: "the Jolokia agent", ..EXPORTER };
+
 #[derive(Clone, Debug)]
 pub struct Listener {
     pub keys: &'static Keys,
@@ -101,11 +111,20 @@ impl Listener {
     }
 
     pub fn overlaps(&self, other: &Self) -> bool {
-        let [port, other_port] = [self, other].map(|it| split(&it.address).map_or(0, |(_, port)| port));
-        let hosts = [self, other].map(|it| if it.host() == "localhost" { "127.0.0.1" } else { it.host() });
-        let has_wildcard = hosts.iter().any(|host| ["0.0.0.0", "[::]"].contains(host));
-        port != 0 && port == other_port && (has_wildcard || hosts[0] == hosts[1])
+        overlap(&self.address, &other.address)
     }
+}
+
+/// Whether two addresses cannot both be bound.
+pub fn overlap(one: &str, other: &str) -> bool {
+    let parts = [one, other].map(|address| split(address).unwrap_or_default());
+    let hosts = parts.map(|(host, _)| if host == "localhost" { "127.0.0.1" } else { host });
+    let is_same_port = parts[0].1 != 0 && parts[0].1 == parts[1].1;
+    is_same_port && (is_wildcard(one) || is_wildcard(other) || hosts[0] == hosts[1])
+}
+
+pub fn is_wildcard(address: &str) -> bool {
+    split(address).is_some_and(|(host, _)| ["0.0.0.0", "[::]"].contains(&host))
 }
 
 fn split(address: &str) -> Option<(&str, u16)> {

@@ -3,7 +3,7 @@
 //! It serves `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers, and
 //! `/jolokia/` for JMX collectors. Values come from a [`view::View`] of the node, and `table.rs` defines all
 //! metrics. `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a
-//! Strimzi pod.
+//! Strimzi pod. `java/` decides which ports of Kafka's Java options open, and `rmi/` serves the JMX port.
 //!
 //! Shards are queried asynchronously, and serve clients with or without this server. A port that is in use is
 //! logged.
@@ -19,6 +19,7 @@ mod console;
 pub mod exporter;
 mod history;
 mod host;
+pub mod java;
 mod jolokia;
 mod lag;
 pub mod listener;
@@ -31,6 +32,7 @@ mod raft_rates;
 #[cfg(test)]
 mod reference;
 pub mod reporter;
+pub mod rmi;
 mod server;
 mod socket;
 mod table;
@@ -79,10 +81,8 @@ impl Lifecycle {
 /// console's URL once it is served.
 pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecycle, Receiver<String>) {
     let (lifecycle, (url_sender, console_url)) = (Lifecycle::starting(), channel());
-    // The metrics listener binds first, so that the console is never served on its address.
-    let listeners: Vec<Listener> =
-        settings.metrics.iter().chain(&settings.reporter.listener).chain(&settings.admin).cloned().collect();
-    if listeners.is_empty() {
+    let (listeners, java) = (settings.http_listeners(), settings.java.clone());
+    if listeners.is_empty() && !java.names_port() {
         return (lifecycle, console_url);
     }
     let facts = Arc::new(Facts::new(settings, cluster));
@@ -95,6 +95,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
         let new =
             |config| console::Service::new(config, &view, observer.clone(), &facts, own_lifecycle.clone());
         let console = console.map(new).transpose()?.map(Rc::new);
+        let ports = java.ports(&listeners);
         let endpoint = |config: &Listener, address: SocketAddr| {
             let tls = observer.listener_tls(config.keys.name);
             let console = console.clone().filter(|_| *config.keys != REPORTER);
@@ -104,13 +105,21 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
                 let _ = url_sender.send(url);
             }
             Endpoint::new(config.clone(), tls, console)
+                .with_rules(java::sockets::rules_of(&ports, config.keys))
         };
         let mut endpoints: Vec<(TcpListener, Endpoint)> = Vec::new();
         let mut open = |config: &Listener| -> std::io::Result<()> {
             if let Some((socket, reporter)) = endpoints.iter_mut().find(|(_, it)| it.has_port_of(config)) {
                 reporter.share_with(endpoint(config, socket.local_addr()?));
+            } else if *config.keys == ADMIN
+                && let Some((socket, mut agent)) = java::sockets::open_around_admin(&ports)
+            {
+                log_serving(&socket, config)?;
+                agent.share_with(endpoint(config, socket.local_addr()?));
+                endpoints.push((socket, agent));
             } else {
-                let socket = listen(config)?;
+                let socket = bind(&config.address)?;
+                log_serving(&socket, config)?;
                 let address = socket.local_addr()?;
                 endpoints.push((socket, endpoint(config, address)));
             }
@@ -127,13 +136,14 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
             }
         }
         drop(url_sender);
+        let jmx = java::sockets::open(ports, &mut endpoints);
         shards::run_in_background();
         let lag = lag::Monitor::new(
             observer.clone(),
             facts.node_id,
             if facts.is_broker { lag_series_max } else { 0 },
         );
-        Server::new(observer, facts, own_lifecycle, lag, reporter).run(endpoints)
+        Server::new(observer, facts, own_lifecycle, lag, reporter).run(endpoints, jmx)
     };
     let failed =
         |error: std::io::Error| log::error("cannot serve metrics and health checks", &[("why", &error)]);
@@ -145,16 +155,18 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
     (lifecycle, console_url)
 }
 
-fn listen(config: &Listener) -> std::io::Result<TcpListener> {
+fn bind(address: &str) -> std::io::Result<TcpListener> {
     // A name may resolve to IPv4 and IPv6. If the first address is in use, binding the other would hide that.
-    let first =
-        config.address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
-    let listener = TcpListener::from(shards::listen(first, BACKLOG, None)?);
+    let first = address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or(ErrorKind::NotFound)?;
+    Ok(TcpListener::from(shards::listen(first, BACKLOG, None)?))
+}
+
+fn log_serving(listener: &TcpListener, config: &Listener) -> std::io::Result<()> {
     log::info(
         "serving metrics and health checks",
         &[("at", &listener.local_addr()?), ("listener", &config.keys.name)],
     );
-    Ok(listener)
+    Ok(())
 }
 
 const BACKLOG: i32 = 128;

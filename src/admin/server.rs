@@ -1,10 +1,15 @@
 //! Routes the admin server's HTTP requests.
 
+mod agents;
+
 use crate::admin::access::{Access, Denial, check_peer, node_suffix};
 use crate::admin::console::Service;
+use crate::admin::exporter::Exporter;
 use crate::admin::history::History;
-use crate::admin::listener::{ADMIN, Listener, REPORTER};
+use crate::admin::java::{self, sockets::Jmx};
+use crate::admin::listener::{ADMIN, Keys, Listener, REPORTER};
 use crate::admin::reporter::Reporter;
+use crate::admin::rmi;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
 use crate::admin::{Lifecycle, connections, host, jolokia, lag, prometheus};
 use crate::log;
@@ -31,6 +36,7 @@ const BULK_VALUES_MAX: usize = 200_000;
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
 const WRONG_SECRET: &str = "wrong corelog.console.peers.secret";
 
+const ROUTES: &str = "there are /metrics, /live, /ready and /jolokia/";
 const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json; charset=utf-8";
 
@@ -47,6 +53,8 @@ pub struct Server {
     history: Mutex<History>,
     /// Whether `/ready?replicated` has succeeded since the start.
     was_replicated: Cell<bool>,
+    /// Locked while a snapshot is taken, so that waiting clients share it.
+    latest_beans: Mutex<Option<agents::Latest>>,
 }
 
 /// The state that the connections of one listener share.
@@ -55,8 +63,12 @@ pub struct Endpoint {
     tls: Option<Arc<ListenerTls>>,
     /// `None` on the reporter's listener, and if the console is off. The metrics listener serves only peers.
     console: Option<Rc<Service>>,
-    /// The default admin listener, if the reporter has its port.
+    /// The admin listener on localhost, if the reporter or an agent has its port.
     local: Option<Box<Endpoint>>,
+    /// Set on the port of the JMX exporter or of Jolokia, in place of the listener's routes, users and TLS.
+    agent: Option<java::Http>,
+    /// The JMX exporter's rules, if its options name the port of this listener.
+    rules: Option<Exporter>,
     failure_logged_at: Cell<Option<Instant>>,
     /// The permits that enforce [`LARGE_RESPONSES_MAX`].
     capacity: Arc<Semaphore>,
@@ -77,7 +89,22 @@ impl AsRef<[u8]> for Large {
 impl Endpoint {
     pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Rc<Service>>) -> Self {
         let capacity = Arc::new(Semaphore::new(LARGE_RESPONSES_MAX));
-        Self { config, tls, console, local: None, failure_logged_at: Cell::new(None), capacity }
+        let failure_logged_at = Cell::new(None);
+        Self { config, tls, console, local: None, agent: None, rules: None, failure_logged_at, capacity }
+    }
+
+    pub fn of_agent(address: &str, agent: java::Http) -> Self {
+        let (keys, address, tls) = (agent.keys(), address.to_owned(), agent.tls.clone());
+        let config = Listener { keys, address, tls: None, users: Default::default(), has_jolokia: false };
+        Self { agent: Some(agent), ..Self::new(config, tls, None) }
+    }
+
+    pub fn with_rules(self, rules: Option<Exporter>) -> Self {
+        Self { rules, ..self }
+    }
+
+    pub fn listener_of(&self, keys: &Keys) -> Option<&Listener> {
+        Some(&self.config).filter(|config| config.keys == keys)
     }
 
     pub fn has_port_of(&self, other: &Listener) -> bool {
@@ -141,19 +168,38 @@ impl Server {
             reporter: RefCell::new(reporter),
             history: Mutex::default(),
             was_replicated: Cell::new(false),
+            latest_beans: Mutex::default(),
         }
     }
 
     /// Serves until the process ends. Returns only if it cannot start, or has no listener.
-    pub fn run(self, endpoints: Vec<(std::net::TcpListener, Endpoint)>) -> std::io::Result<()> {
+    pub fn run(
+        self,
+        endpoints: Vec<(std::net::TcpListener, Endpoint)>,
+        jmx: Option<Jmx>,
+    ) -> std::io::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (plane, tasks) = (Rc::new(self), tokio::task::LocalSet::new());
         runtime.block_on(async {
             for (listener, endpoint) in endpoints {
                 let listener = tokio::net::TcpListener::from_std(listener)?;
-                let (plane, tls) = (Rc::clone(&plane), endpoint.tls.clone());
-                let route = async move |request, peer| plane.serve(&endpoint, request, peer).await;
+                let tls = endpoint.tls.clone().or_else(|| endpoint.local.as_ref()?.tls.clone());
+                let plane = Rc::clone(&plane);
+                let route = async move |request, peer| match &endpoint.agent {
+                    Some(agent) => plane.serve_agent(&endpoint, agent, request, peer).await,
+                    None => plane.serve(&endpoint, request, peer).await,
+                };
                 tasks.spawn_local(connections::accept(listener, tls, route));
+            }
+            if let Some(Jmx { sockets, connector, seed }) = jmx {
+                let port = sockets.last().expect("the registry has a socket").local_addr()?.port();
+                let service = Rc::new(rmi::Service::new(Rc::clone(&plane), connector, port, &seed));
+                for socket in sockets {
+                    tasks.spawn_local(rmi::accept(
+                        tokio::net::TcpListener::from_std(socket)?,
+                        Rc::clone(&service),
+                    ));
+                }
             }
             tasks.await;
             Ok(())
@@ -196,7 +242,10 @@ impl Server {
         let path = request.uri().path().to_owned();
         let is_get = matches!(*request.method(), Method::GET | Method::HEAD);
         match path.trim_end_matches('/') {
-            "/metrics" if is_get => self.metrics(endpoint).await,
+            "/metrics" if is_get => match &endpoint.rules {
+                Some(rules) => self.export(endpoint, rules, true).await,
+                None => self.metrics(endpoint).await,
+            },
             "/live" if is_get => match check_liveness(&self.observer).await {
                 Ok(()) => text(StatusCode::OK, "live"),
                 Err(silent) => unresponsive_error(&silent),
@@ -213,20 +262,29 @@ impl Server {
             _ if !endpoint.config.has_jolokia => {
                 text(StatusCode::NOT_FOUND, "there are /metrics, /live and /ready")
             }
-            _ => {
-                match path.strip_prefix("/jolokia").filter(|rest| rest.is_empty() || rest.starts_with('/')) {
-                    // Telegraf posts to `/jolokia/read`; the path of a POST is ignored.
-                    Some(_) if *request.method() == Method::POST => {
-                        self.jolokia_body(endpoint, request).await
-                    }
-                    Some(rest) if is_get => {
-                        let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default());
-                        let capacity = endpoint.capacity().await;
-                        json(&self.jolokia(vec![call]).await[0], capacity)
-                    }
-                    _ => text(StatusCode::NOT_FOUND, "there are /metrics, /live, /ready and /jolokia/"),
-                }
+            _ => match below("/jolokia", &path) {
+                Some(rest) => self.jolokia_response(endpoint, rest, request).await,
+                None => text(StatusCode::NOT_FOUND, ROUTES),
+            },
+        }
+    }
+
+    /// `rest` is the path after Jolokia's context.
+    async fn jolokia_response(
+        &self,
+        endpoint: &Endpoint,
+        rest: &str,
+        request: Request<Incoming>,
+    ) -> HttpResponse {
+        match *request.method() {
+            // Telegraf posts to `/jolokia/read`; the path of a POST is ignored.
+            Method::POST => self.jolokia_body(endpoint, request).await,
+            Method::GET | Method::HEAD => {
+                let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default());
+                let capacity = endpoint.capacity().await;
+                json(&self.jolokia(vec![call]).await[0], capacity)
             }
+            _ => text(StatusCode::NOT_FOUND, ROUTES),
         }
     }
 
@@ -334,6 +392,11 @@ impl Server {
         }
         responses
     }
+}
+
+/// The rest of a path that is `context` or lies below it.
+fn below<'a>(context: &str, path: &'a str) -> Option<&'a str> {
+    path.strip_prefix(context).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 fn respond(

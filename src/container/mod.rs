@@ -21,6 +21,7 @@ pub use files::exec_with;
 pub use pod::shards_count;
 pub use storage::holds_partitions;
 
+use crate::admin::java;
 use crate::cli::{self, Command, StartOptions};
 use crate::log::{self, Level};
 use crate::settings::{self, Settings};
@@ -171,6 +172,7 @@ impl Draft {
 
     fn resolve(&mut self, args: &Args) -> Result<Settings, String> {
         variables::check_encoding(&self.variables)?;
+        let java_options = java::options::Options::read(&self.variables, true);
         let bitnami_file = self.bitnami_file("server.properties");
         self.is_bitnami =
             bitnami_file.is_some() || self.variables.keys().any(|name| name.starts_with(variables::BITNAMI));
@@ -214,6 +216,7 @@ impl Draft {
             }
         })?;
         settings.entries = entries;
+        settings.java.options = java_options;
         Ok(settings)
     }
 

@@ -115,8 +115,7 @@ fn an_ineffective_environment_variable_is_reported_once_and_sets_no_config() {
          KAFKA_SERVICE_HOST=a|KAFKA_LOG4J_ROOT_LOGLEVEL=WARN|KAFKA_NUM_PARTITIONS=1|KAFKA_CFG_NUM_PARTITIONS=2|\
          KAFKA_SSL_KEY_CREDENTIALS=a",
     );
-    let expected =
-        "JMX_PORT KAFKA_HEAP_OPTS KAFKA_JMX_PORT KAFKA_OPTS KAFKA_NUM_PARTITIONS KAFKA_SSL_KEY_CREDENTIALS";
+    let expected = "KAFKA_HEAP_OPTS KAFKA_OPTS KAFKA_NUM_PARTITIONS KAFKA_SSL_KEY_CREDENTIALS";
     assert_eq!(ineffective(&draft).join(" "), expected);
     assert_eq!(draft.origins.keys().collect::<Vec<_>>(), ["num.partitions"]);
 }

@@ -1,7 +1,7 @@
 //! Converts variables to config keys, and reports the variables that are not keys.
 //!
-//! Invariant: a `KAFKA_*` variable becomes a key or gets a note, unless it only describes the image or a
-//! Kubernetes service.
+//! Invariant: a `KAFKA_*` variable becomes a key or gets a note, unless it configures JMX, or only describes
+//! the image or a Kubernetes service.
 
 use super::Draft;
 use crate::environment;
@@ -30,7 +30,11 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
                 continue;
             }
         }
-        if let Some((level, hint)) = replacement(name.trim_end_matches(super::files::SUFFIX), &value) {
+        let is_of_image = ["KAFKA_JMX_PORT", "KAFKA_JMX_HOSTNAME"].contains(&&*name);
+        if is_of_image || environment::is_for_java_ports(&name, &value) {
+            continue;
+        }
+        if let Some((level, hint)) = replacement(name.trim_end_matches(super::files::SUFFIX)) {
             if !value.is_empty() {
                 draft.note_no_effect(level, &name, hint);
             }
@@ -104,20 +108,11 @@ fn unescape(value: &str) -> Result<String, &'static str> {
 }
 
 /// Names the replacement for a variable that is not a config key.
-fn replacement(name: &str, value: &str) -> Option<(Level, &'static str)> {
-    const METRICS: &str =
-        "there is no JMX; scrape /metrics or /jolokia/ on corelog.admin.listener, port 9404";
+fn replacement(name: &str) -> Option<(Level, &'static str)> {
+    const JMX: &str = "set KAFKA_JMX_PORT, KAFKA_JMX_HOSTNAME and KAFKA_JMX_OPTS";
     const LOGGING: &str = "set CORELOG_LOG and CORELOG_LOG_FORMAT; the log goes to standard error";
     Some(match name {
-        "JMX_PORT" => (Level::Warn, METRICS),
-        "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" if value.contains("-javaagent") => (
-            Level::Warn,
-            "a -javaagent is not loaded, though SASL options are read; scrape /metrics on corelog.admin.listener, port 9404",
-        ),
-        "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => (
-            Level::Warn,
-            "there is no JVM; only javax.net.ssl.trustStore* and the SASL options in KAFKA_OPTS are read",
-        ),
+        "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => (Level::Warn, environment::JAVA_OPTIONS_HINT),
         "KAFKA_HEAP_OPTS" => {
             (Level::Info, "there is no heap; KAFKA_QUEUED_MAX_REQUEST_BYTES bounds the buffers")
         }
@@ -139,7 +134,7 @@ fn replacement(name: &str, value: &str) -> Option<(Level, &'static str)> {
             (Level::Info, "no client properties are generated; pass your own with --command-config")
         }
         "KAFKA_MOUNTED_CONF_DIR" => (Level::Warn, "mount the files in /bitnami/kafka/config"),
-        _ if name.starts_with("KAFKA_JMX_") => (Level::Warn, METRICS),
+        _ if name.starts_with("KAFKA_JMX_") => (Level::Warn, JMX),
         _ if name.starts_with("KAFKA_") && name.contains("LOG4J") => (Level::Warn, LOGGING),
         _ if name.starts_with("CONFLUENT_") || name.starts_with("KAFKA_CONFLUENT_") => {
             (Level::Warn, "Confluent's extensions are not part of Apache Kafka")

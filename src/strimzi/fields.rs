@@ -55,9 +55,6 @@ pub fn explain(error: &str, props: &Props) -> String {
 /// quotes a value.
 pub fn without_effect(pod: &Pod) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
-    if pod.variable("STRIMZI_JMX_ENABLED") == Some("true") {
-        fields.push(("spec.kafka.jmxOptions", "there is no JMX port; use spec.kafka.metricsConfig".into()));
-    }
     for option in java_options(pod).filter(|it| !environment::are_all_read(it)) {
         if let Some((name, _)) = option.strip_prefix("-D").and_then(|property| property.split_once('=')) {
             fields.push((SYSTEM_PROPERTIES, format!("{name} is not read")));
@@ -75,9 +72,11 @@ pub fn check_plugins(pod: &Pod, props: &Props) -> Result<(), String> {
     }
     let is_agent =
         |option: &str| ["-javaagent", "-agentlib", "-agentpath"].iter().any(|it| option.starts_with(it));
-    if java_options(pod).any(is_agent) {
+    if java_options(pod).any(|option| is_agent(option) && !environment::are_all_read(option)) {
         let variables = JAVA_OPTIONS.join(", ");
-        return Err(format!("{VARIABLES}: Java agents cannot be loaded; remove them from {variables}"));
+        return Err(format!(
+            "{VARIABLES}: Java agents but the JMX exporter and Jolokia cannot be loaded; remove them from {variables}"
+        ));
     }
     Ok(())
 }

@@ -139,7 +139,7 @@ fn jvm_fields_are_reported_without_their_values() {
     let options = "-Doauth.client.id=a -Dvault.token=secret -javaagent:/secret.jar";
     let pod = Fixture::new("jvm", &[("STRIMZI_JMX_ENABLED", "true"), ("KAFKA_OPTS", options)]);
     let (fields, hints): (Vec<_>, String) = fields::without_effect(&pod.0).into_iter().unzip();
-    let expected = ["jmxOptions", "jvmOptions.javaSystemProperties"];
+    let expected = ["jvmOptions.javaSystemProperties"];
     assert_eq!(fields, expected.map(|field| format!("spec.kafka.{field}")));
     assert!(hints.contains("vault.token") && !hints.contains("secret"), "{hints}");
     let error = pod.load("").err().unwrap();

@@ -32,7 +32,7 @@ services:
       - for topic in orders payments; do /opt/kafka/bin/kafka-topics.sh --bootstrap-server broker:19092 --create --topic $$topic; done
 x-test:
   log:
-    - variable=JMX_PORT hint=.*9404
+    - serving a port of the Java options.*:9999
     - variable=KAFKA_HEAP_OPTS hint=
-    - variable=KAFKA_OPTS hint=.*javaagent
+    - cannot open the jmx-exporter listener.*/opt/kafka.yml
     - Created topic payments

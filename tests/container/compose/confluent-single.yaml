@@ -28,4 +28,4 @@ services:
 volumes:
   data:
 x-test:
-  log: [variable=KAFKA_JMX_PORT, Created topic orders, "(?s)\\A(?!.*level=info)"]
+  log: [variable=KAFKA_CONFLUENT_SUPPORT_METRICS_ENABLE, Created topic orders, "(?s)\\A(?!.*level=info)"]

@@ -9,7 +9,6 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use security::jaas::system_properties;
 use security::secret::Secret;
 
 use crate::settings::{CRL_LOCATION, ClientAuth, Source, Store};
@@ -18,7 +17,7 @@ use crate::verifier::CHAIN_COUNT_MAX;
 
 /// The environment variables with JVM options, in command-line order. If an option is repeated, the last
 /// value wins.
-const VARIABLES: [&str; 10] = [
+pub const VARIABLES: [&str; 10] = [
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
     "KAFKA_HEAP_OPTS",
@@ -159,11 +158,12 @@ impl Options {
     }
 }
 
-/// Parses the `-D` options of an environment variable. Quotes are honoured in the variables that the JVM
-/// reads itself. Kafka's scripts only split their variables at white space.
-fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
+/// Splits an environment variable into options. Quotes are honoured in the variables that the JVM reads
+/// itself. Kafka's scripts only split their variables at white space.
+#[must_use]
+pub fn words(variable: &str, options: &str) -> Vec<String> {
     if !variable.contains("JAVA") {
-        return system_properties(options);
+        return options.split_whitespace().map(str::to_owned).collect();
     }
     let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
     for c in options.chars().chain([' ']) {
@@ -174,6 +174,12 @@ fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
             _ => word.push(c),
         }
     }
+    words
+}
+
+/// Parses the `-D` options of an environment variable.
+fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
+    let words = words(variable, options);
     let pairs = words.iter().filter_map(|word| word.strip_prefix("-D")?.split_once('='));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }

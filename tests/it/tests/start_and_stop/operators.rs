@@ -121,14 +121,21 @@ fn ineffective_variables_typos_and_reporters_are_warned_of_at_startup() {
     ];
     let mut node = Node::format("warnings", &settings);
     node.start_with(|command| {
-        command.envs([("JMX_PORT", "9999"), ("KAFKA_SSL_KEY_PASSWORD", "hunter2"), ("KAFKA_RACK", "east")]);
+        command.envs([
+            ("KAFKA_JMX_PORT", "9999"),
+            ("KAFKA_SSL_KEY_PASSWORD", "hunter2"),
+            ("KAFKA_RACK", "east"),
+        ]);
     });
     node.wait_until_it_serves();
     assert!(node.stop().success());
     let log = node.log();
-    for words in
-        ["JMX_PORT", "KAFKA_SSL_KEY_PASSWORD", "did you mean log.retention.hours?", "key=metric.reporters"]
-    {
+    for words in [
+        "KAFKA_JMX_PORT",
+        "KAFKA_SSL_KEY_PASSWORD",
+        "did you mean log.retention.hours?",
+        "key=metric.reporters",
+    ] {
         assert!(
             log.lines().any(|line| line.contains("level=warn") && line.contains(words)),
             "{words}: {log}"
