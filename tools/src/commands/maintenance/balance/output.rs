@@ -85,28 +85,24 @@ pub(super) fn moves(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), EarlyE
 
 /// Each broker's load before and after the plan, and the plan's totals.
 pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let cells = |load: &Load| {
-        let disk = load.disk_percent.map_or("-".to_owned(), |percent| format!("{percent}%"));
-        [load.broker.to_string(), load.replicas.to_string(), load.leaders.to_string(), size(load.bytes), disk]
-    };
-    let change = |(before, after)| if before == after { before } else { format!("{before} -> {after}") };
-    let row = |(before, after)| cells(before).into_iter().zip(cells(after)).map(change).collect();
-    let rows: Vec<Vec<String>> = plan.before.iter().zip(&plan.after).map(row).collect();
-    table::print(&["BROKER", "REPLICAS", "LEADERS", "SIZE", "DISK"], &rows, streams)?;
+    let (head, rows) = load_table(plan);
+    table::print(head, &rows, streams)?;
     writeln!(streams.out, "\nMoves planned: {}. To copy: {}.", plan.moves.len(), size(plan.bytes()))?;
+    if !plan.later.is_empty() {
+        writeln!(streams.out, "Moves expected after those, and counted above: {}.", plan.later.len())?;
+    }
+    if plan.elections > 0 {
+        writeln!(streams.out, "Elections of preferred leaders: {}.", plan.elections)?;
+    }
+    plan.warnings.iter().for_each(|warning| streams.note(&format!("Warning: {warning}.\n")));
     if plan.is_partial {
         writeln!(
             streams.out,
             "The plan is partial: more moves may follow, and solve problems that it reports."
         )?;
     }
-    if plan.problems.iter().any(|problem| {
-        matches!(
-            problem,
-            Problem::DiskStaysFull { .. } | Problem::Unreachable { obstacle: Obstacle::NoSpace, .. }
-        )
-    }) {
-        writeln!(streams.out, "A higher --disk-limit may allow more moves.")?;
+    for hint in plan.problems.iter().filter_map(hint).collect::<BTreeSet<_>>() {
+        writeln!(streams.out, "{hint}")?;
     }
     if let count @ 1.. = snapshot.record.moves.len() {
         writeln!(streams.out, "Moves that an earlier run has started, counted as finished: {count}.")?;
@@ -116,6 +112,38 @@ pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) 
         writeln!(streams.out, "{} being decommissioned.", brokers_are(&leaving))?;
     }
     Ok(())
+}
+
+/// The columns of traffic are left out unless it was measured.
+fn load_table(plan: &Plan) -> (&'static [&'static str], Vec<Vec<String>>) {
+    const HEAD: [&str; 8] =
+        ["BROKER", "REPLICAS", "LEADERS", "SIZE", "DISK", "PREFERRED", "WRITES", "LEADER-WRITES"];
+    let cells = |load: &Load| {
+        let disk = load.disk_percent.map_or("-".to_owned(), |percent| format!("{percent}%"));
+        let counts = [load.broker.to_string(), load.replicas.to_string(), load.leading.to_string()];
+        let rates = [load.bytes_per_second, load.leader_bytes_per_second].into_iter().flatten();
+        let others = [size(load.bytes), disk, load.leaders.to_string()];
+        counts.into_iter().chain(others).chain(rates.map(|rate| format!("{}/s", size(rate))))
+    };
+    let change = |(before, after)| if before == after { before } else { format!("{before} -> {after}") };
+    let row = |(before, after)| cells(before).zip(cells(after)).map(change).collect();
+    let rows: Vec<Vec<String>> = plan.before.iter().zip(&plan.after).map(row).collect();
+    (&HEAD[..rows.first().map_or(HEAD.len(), Vec::len)], rows)
+}
+
+fn hint(problem: &Problem) -> Option<&'static str> {
+    match problem {
+        Problem::DiskStaysFull { .. } | Problem::Unreachable { obstacle: Obstacle::NoSpace, .. } => {
+            Some("A higher --disk-limit may allow more moves.")
+        }
+        Problem::Unreachable { obstacle: Obstacle::TooFewRacks, .. } => {
+            Some("With --allow-rack-loss, partitions may end in fewer racks.")
+        }
+        Problem::Unreachable { obstacle: Obstacle::Cordoned(_), .. } => {
+            Some("Lift the cordon (cordoned.log.dirs), or add a broker that can take the cordoned replicas.")
+        }
+        _ => None,
+    }
 }
 
 pub(super) fn problems_of(plan: &Plan, snapshot: &Snapshot) -> Vec<String> {
@@ -184,6 +212,20 @@ pub(super) fn list(ids: &[i32]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_table_has_the_actual_leaders_and_only_measured_traffic() {
+        let before = Load { broker: 3, replicas: 12, leaders: 4, ..Load::default() };
+        let after = Load { leading: 4, ..before.clone() };
+        let mut plan = Plan { before: vec![before], after: vec![after], ..Plan::default() };
+        let (head, rows) = load_table(&plan);
+        assert_eq!((head.len(), rows[0].join("|").as_str()), (6, "3|12|0 -> 4|0 B|-|4"));
+        for (load, rate) in [(&mut plan.before[0], 0), (&mut plan.after[0], 1 << 20)] {
+            (load.bytes_per_second, load.leader_bytes_per_second) = (Some(3 << 20), Some(rate));
+        }
+        let (head, rows) = load_table(&plan);
+        assert_eq!((head.len(), rows[0][6..].join("|").as_str()), (8, "3.0 MiB/s|0 B/s -> 1.0 MiB/s"));
+    }
 
     #[test]
     fn the_progress_line_has_the_bytes_and_the_time_left() {
