@@ -239,8 +239,8 @@ impl fmt::Display for Warning {
             }
             Self::LoneRack { broker, rack } => write!(
                 f,
-                "broker {broker} is alone in rack {rack:?}, and so gets more than its share of replicas. Check \
-                 whether its broker.rack is misspelt"
+                "broker {broker} is alone in rack {rack:?}, and so gets more than its share of replicas. \
+                 Check whether its broker.rack is misspelt"
             ),
             Self::StaysAboveMargin { broker, goal, percent } => write!(
                 f,

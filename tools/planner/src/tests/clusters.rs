@@ -131,7 +131,7 @@ pub fn troubled(rng: &mut Rng) -> (Cluster, Goals) {
     let goals = Goals {
         replace_offline_after_ms: Some(rng.below(1500)),
         allow_rack_loss: rng.one_in(4),
-        load_margin_percent: [None, Some(20), Some(20), Some(5)][rng.below(4) as usize],
+        load_margin_percent: rng.one_in(5).then(|| [20, 20, 5][rng.below(3) as usize]),
         leaving: (0..count as BrokerId).filter(|_| rng.one_in(10)).collect(),
         replace_fenced_after_ms: rng.one_in(2).then_some(500),
         scope: match rng.below(8) {

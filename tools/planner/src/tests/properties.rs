@@ -97,15 +97,16 @@ fn assert_racks_are_optimal(cluster: &Cluster, usable: &[BrokerId]) {
 #[test]
 fn racks_are_as_even_as_their_live_brokers_allow_after_every_kind_of_move() {
     for_seeds(60, |rng| {
+        let usual = if rng.one_in(5) { Goals::default() } else { counts_only() };
         let racks = ["aabbaabb", "ababbbab", "abbbbbab", "abcabcab", "aabbccca"][rng.below(5) as usize];
         let mut all: Vec<BrokerId> = (0..8).collect();
         let mut cluster = Cluster { brokers: brokers(racks), topics: topics(rng, 3, 6, &[2, 3, 4, 4, 5, 6]) };
-        assert_eq!(balance(&mut cluster, &Goals::default()).problems, []);
+        assert_eq!(balance(&mut cluster, &usual).problems, []);
         assert_racks_are_optimal(&cluster, &all);
 
         // Every rack has two brokers or more, so one that leaves does not take its rack along.
         let leaving = all.remove(rng.below(8) as usize);
-        let mut goals = Goals { leaving: vec![leaving], scope: Scope::Evacuate, ..Goals::default() };
+        let mut goals = Goals { leaving: vec![leaving], scope: Scope::Evacuate, ..usual };
         assert_eq!(balance(&mut cluster, &goals).problems, []);
         assert_racks_are_optimal(&cluster, &all);
 
