@@ -106,6 +106,13 @@ pub fn usable_ipv6(table: &str, device: &str, previous: Option<Cidr>) -> Option<
     table.lines().filter_map(parse).min_by_key(rank).map(|(_, cidr)| cidr)
 }
 
+/// The flags of an address in `/proc/net/if_inet6`.
+pub fn ipv6_flags(table: &str, address: IpAddr) -> Option<u32> {
+    let IpAddr::V6(address) = address else { return None };
+    let line = table.lines().find(|line| line.starts_with(&format!("{:032x} ", address.to_bits())))?;
+    u32::from_str_radix(line.split_whitespace().nth(4)?, 16).ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -130,5 +137,7 @@ mod tests {
                      fd000000000000000000000000000004 02 40 00 00 eth0";
         let after = |previous| usable_ipv6(table, "eth0", Cidr::parse(previous)).unwrap().to_string();
         assert_eq!(["", "fd00::5/64", "fd00::2/64"].map(after), ["fd00::4/64", "fd00::5/64", "fd00::4/64"]);
+        let flags = |address: &str| ipv6_flags(table, address.parse().unwrap());
+        assert_eq!(["fd00::1", "fd00::9"].map(flags), [Some(libc::IFA_F_TENTATIVE), None]);
     }
 }

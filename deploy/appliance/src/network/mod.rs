@@ -6,6 +6,7 @@
 
 pub mod addresses;
 mod chrony;
+mod claims;
 mod dhcp;
 mod kernel;
 mod monitor;
@@ -35,8 +36,9 @@ const PASS_INTERVAL: Duration = Duration::from_millis(500);
 const PORT_FILE: &str = "port";
 
 /// The broker's view of the networks. They stay up when it is dropped.
-pub struct Network<'a> {
-    config: &'a Config,
+pub struct Network {
+    /// The values of the broker's keys that have a placeholder.
+    values: Vec<String>,
     saved_port: String,
 }
 
@@ -48,9 +50,9 @@ struct Shared {
     report: Report,
 }
 
-impl<'a> Network<'a> {
+impl Network {
     /// Returns at once. Networks that are up with other settings are taken down first.
-    pub fn start(config: &'a Config) -> Network<'a> {
+    pub fn start(config: &Config) -> Network {
         let saved_port = os::read(Path::new(LOADER_DIR).join(PORT_FILE));
         log::syslog::send_to(config.syslog.clone());
         let mut shared = lock();
@@ -66,12 +68,19 @@ impl<'a> Network<'a> {
         if previous.is_none() {
             std::thread::spawn(run);
         }
-        Network { config, saved_port }
+        let mut network = Network { values: Vec::new(), saved_port };
+        network.use_broker_keys(config);
+        network
+    }
+
+    pub fn use_broker_keys(&mut self, config: &Config) {
+        let values = config.broker.iter().map(|entry| &entry.value);
+        self.values = values.filter(|value| value.contains("{address")).cloned().collect();
     }
 
     /// The main address and those that the broker's keys name, once all of them are there.
     pub fn addresses(&self) -> Option<Addresses> {
-        current().require(|placeholder| self.config.broker.iter().any(|it| it.value.contains(placeholder)))
+        current().require(|placeholder| self.values.iter().any(|it| it.contains(placeholder)))
     }
 
     pub fn has_time_server(&self) -> bool {
@@ -92,6 +101,11 @@ impl<'a> Network<'a> {
 
 pub fn current() -> Addresses {
     lock().report.addresses.clone()
+}
+
+/// Describes the main network's static address if another host has it.
+pub fn conflict() -> Option<String> {
+    lock().report.conflict.clone()
 }
 
 /// Those that chronyd uses.

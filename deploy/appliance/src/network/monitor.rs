@@ -7,6 +7,7 @@
 
 use super::addresses::{self, Addresses, Cidr};
 use super::chrony::Chrony;
+use super::claims::Claims;
 use super::dhcp::Client;
 use super::kernel::{self, Applied};
 use super::plan::{self, Attachment};
@@ -28,6 +29,8 @@ pub struct Report {
     pub time_servers: Vec<String>,
     /// The MAC address to prefer at the next boot.
     pub port: String,
+    /// Describes the main network's address if another host has it.
+    pub conflict: Option<String>,
     /// The state for an operator. A line is logged when it first appears.
     pub lines: Vec<String>,
     pub problems: Vec<String>,
@@ -36,6 +39,7 @@ pub struct Report {
 #[derive(Default)]
 pub struct Monitor {
     applied: Applied,
+    claims: Claims,
     /// By interface, with the kernel's index of it.
     dhcp: BTreeMap<String, (String, Result<Client, String>)>,
     chrony: Chrony,
@@ -66,10 +70,14 @@ impl Monitor {
         }
         let mut attachments = plan::attach(settings, &ports, search.chosen.as_ref());
         attachments.iter_mut().for_each(|it| it.lease = lease(&it.device));
+        if settings.probes {
+            self.claims.restrict(&mut attachments, is_retry_due);
+        }
         let steps = plan::steps(settings, &attachments, &search.active);
         for error in self.applied.converge(steps, is_retry_due, kernel::perform) {
             say!("warning: {error}; retrying");
         }
+        self.claims.probe(&attachments, &self.applied, is_retry_due);
         self.run_dhcp(settings, &attachments, &search.active);
 
         let mut report = self.report(settings, &ports, &attachments, search);
@@ -152,7 +160,10 @@ impl Monitor {
             Ok(client) => client.lease.is_none().then(|| format!("waiting for DHCP on {device}")),
             Err(error) => Some(format!("warning: {error}; retrying")),
         }));
-        Report { addresses, port: search.remembered.clone(), lines, ..Report::default() }
+        let conflicts = attachments.iter().filter_map(|it| self.claims.conflict(it));
+        lines.extend(conflicts.map(|conflict| format!("error: {conflict}; retrying")));
+        let conflict = attachments.first().filter(|it| it.index == 0).and_then(|it| self.claims.conflict(it));
+        Report { addresses, port: search.remembered.clone(), conflict, lines, ..Report::default() }
     }
 
     /// The IPv4 and IPv6 addresses that listeners can bind.

@@ -44,6 +44,10 @@ pub struct Attachment<'a> {
     /// The interface that has the addresses: the uplink, or a VLAN on it.
     pub device: String,
     pub lease: Option<Lease>,
+    /// Another host has the static address, or may have it.
+    pub is_ipv4_withheld: bool,
+    /// The number of the attempt, if the kernel is to check the static address for a duplicate.
+    pub ipv6_probe: Option<u32>,
 }
 
 #[derive(Default)]
@@ -64,7 +68,8 @@ pub fn attach<'a>(settings: &'a Settings, all: &'a [Port], chosen: Option<&'a Po
         let ports: Vec<&Port> = owned.chain(chosen.filter(|_| profile.ports.is_empty())).collect();
         let uplink = profile.bond.map_or(ports.first()?.name.clone(), |_| format!("bond{first}"));
         let device = profile.vlan.map_or(uplink.clone(), |id| format!("{uplink}.{id}"));
-        Some(Attachment { index, profile, ports, uplink, device, lease: None })
+        let (lease, is_ipv4_withheld, ipv6_probe) = Default::default();
+        Some(Attachment { index, profile, ports, uplink, device, lease, is_ipv4_withheld, ipv6_probe })
     };
     settings.networks.iter().enumerate().filter_map(attachment).collect()
 }
@@ -110,7 +115,7 @@ fn uplink_mtu(attachments: &[Attachment], uplink: &str) -> Option<u16> {
 impl Attachment<'_> {
     pub fn ipv4(&self) -> Option<Cidr> {
         match self.profile.ipv4 {
-            Method::Static(address) => Some(address),
+            Method::Static(address) => (!self.is_ipv4_withheld).then_some(address),
             _ => self.lease.as_ref().map(|lease| lease.address),
         }
     }
@@ -124,7 +129,7 @@ impl Attachment<'_> {
         self.profile.mtu.or_else(|| self.lease.as_ref()?.mtu)
     }
 
-    fn basis(&self) -> String {
+    pub fn basis(&self) -> String {
         if self.profile.bond.is_some() { String::new() } else { self.ports[0].index.to_string() }
     }
 
@@ -215,8 +220,7 @@ impl Plan {
         let is_slaac = usize::from(profile.ipv6 == Method::Automatic);
         for (name, value) in [
             ("autoconf", is_slaac),
-            // The kernel never retries a static address that has failed duplicate detection.
-            ("accept_dad", is_slaac),
+            ("accept_dad", is_slaac.max(attachment.ipv6_probe.is_some().into())),
             ("accept_ra", profile.ipv6_gateway.is_none().into()),
             ("ra_defrtr_metric", if *index == 0 { 1024 } else { FURTHER_METRIC + index }),
             ("router_solicitation_max_interval", 30),
@@ -231,7 +235,9 @@ impl Plan {
         let ipv6 = if let Method::Static(address) = profile.ipv6 { Some(address) } else { None };
         for (family, own) in [("-4", attachment.ipv4()), ("-6", ipv6)] {
             let is_ipv4 = family == "-4";
-            self.basis = format!("{} {own:?}", attachment.basis());
+            // The kernel never retries an address that has failed duplicate detection, so it is set again.
+            let attempt = attachment.ipv6_probe.filter(|_| !is_ipv4);
+            self.basis = format!("{} {own:?} {attempt:?}", attachment.basis());
             let mut tables =
                 vec![if *index == 0 { String::new() } else { format!(" metric {}", FURTHER_METRIC + index) }];
             if let Some(own) = own {

@@ -17,6 +17,8 @@ pub struct Settings {
     pub dns: Vec<IpAddr>,
     pub search: Vec<String>,
     pub ntp: Vec<String>,
+    /// Whether a static address is used only if no other host has it.
+    pub probes: bool,
     /// The main network is always there, and first.
     pub networks: Vec<Profile>,
 }
@@ -50,7 +52,14 @@ pub enum Method {
 impl Default for Settings {
     fn default() -> Settings {
         let networks = vec![Profile::new("")];
-        Settings { hostname: None, dns: Vec::new(), search: Vec::new(), ntp: Vec::new(), networks }
+        Settings {
+            hostname: None,
+            dns: Vec::new(),
+            search: Vec::new(),
+            ntp: Vec::new(),
+            probes: true,
+            networks,
+        }
     }
 }
 
@@ -72,6 +81,9 @@ impl Settings {
             "network.dns" => {
                 self.dns =
                     list(value, |text| text.parse().ok()).ok_or("needs addresses, such as 192.0.2.1")?;
+            }
+            "network.probe" => {
+                self.probes = value.to_lowercase().parse().map_err(|_| "needs true or false")?
             }
             "network.search" => self.search = list(value, host).ok_or("needs domain names")?,
             _ => {
