@@ -209,7 +209,7 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 30] = [
+pub const COMMANDS: [(&str, &str); 32] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
@@ -228,8 +228,10 @@ pub const COMMANDS: [(&str, &str); 30] = [
     ("appliance sign", appliance::help::SIGN),
     ("appliance status", appliance::help::STATUS),
     ("appliance logs", appliance::help::LOGS),
+    ("appliance doctor", appliance::help::DOCTOR),
     ("appliance apply", appliance::help::APPLY),
     ("appliance update", appliance::help::UPDATE),
+    ("appliance rollback", appliance::help::ROLLBACK),
     ("appliance reboot", appliance::help::REBOOT),
     ("bench", bench::HELP),
     ("bench compare", bench::HELP_COMPARE),

@@ -22,6 +22,15 @@ pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
     unreachable.map_or(Ok(()), |id| Err(format!("broker {id} does not respond at its advertised address")))
 }
 
+/// `None` if no broker of the cluster responds, or if it does not tell.
+pub fn has_leader(cluster: &mut Cluster, id: &str) -> Option<bool> {
+    cluster.id().ok().filter(|found| found == id)?;
+    match quorum::load(cluster) {
+        Ok(quorum) => Some(quorum.leader_id >= 0),
+        Err(it) => (it.is("Timeout") || it.is("NotLeaderOrFollower")).then_some(false),
+    }
+}
+
 fn check_voters(quorum: &Quorum) -> Result<(), String> {
     let behind = quorum::voters_behind(quorum).ok_or("the quorum has no leader")?;
     behind.first().map_or(Ok(()), |(voter, _)| Err(format!("controller {} is behind", voter.replica_id)))

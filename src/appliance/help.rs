@@ -6,13 +6,15 @@ Operate appliances over the network
 Usage: corelog appliance COMMAND [OPTIONS]
 
 Commands:
-  keys    Create the keys of a fleet
-  sign    Sign an update
-  status  Show the state of nodes
-  logs    Print a node's log
-  apply   Replace the config files of nodes, one node at a time
-  update  Install a signed update, one node at a time
-  reboot  Reboot nodes, one at a time
+  keys      Create the keys of a fleet
+  sign      Sign an update
+  status    Show the state of nodes
+  logs      Print a node's log
+  doctor    Check the limits, file systems and kernel settings of nodes
+  apply     Replace the config files of nodes, one node at a time
+  update    Install a signed update, one node at a time
+  rollback  Return to the previous release, one node at a time
+  reboot    Reboot nodes, one at a time
 
 A NODE is HOST or HOST:PORT; the default port is 9406. See docs/appliance-fleet.md.
 ";
@@ -32,6 +34,12 @@ macro_rules! keys_option {
 Options:
   --keys DIR                    The fleet's keys; also CORELOG_APPLIANCE_KEYS
 "
+    };
+}
+
+macro_rules! together_option {
+    () => {
+        "  --together                    Reboot all nodes at once; needs --force while the quorum has a leader\n"
     };
 }
 
@@ -84,14 +92,30 @@ Usage: corelog appliance logs NODE --keys DIR [--follow | --previous]
 "
 );
 
+pub const DOCTOR: &str = concat!(
+    "\
+Check the limits, file systems and kernel settings of nodes
+
+Usage: corelog appliance doctor NODE... --keys DIR [--json]
+
+Each node runs `corelog doctor` on itself. Nothing is changed.
+",
+    keys_option!(),
+    "  --json                        Print a line of JSON for each node
+
+Exit code: 0 if there is nothing to change, 1 on a problem or if a node does not respond, 2 if there are only
+warnings.
+"
+);
+
 pub const APPLY: &str = concat!(
     "\
 Replace the config files of nodes, one node at a time
 
 Usage: corelog appliance apply NODE=FILE... --keys DIR [OPTIONS]
 
-Every node validates its file first. Then each reboots into it, and rolls it back unless this command reaches
-the node again and finds the cluster healthy.
+Every node validates its file first. Then each restarts its broker, or reboots if more than the broker's keys
+change. It rolls the file back unless this command reaches the node again and finds the cluster healthy.
 ",
     keys_option!(),
     "  --dry-run                     Only validate the files
@@ -110,6 +134,21 @@ Each node installs FILE while its broker runs, reboots into it, and falls back u
 ",
     keys_option!(),
     "  --allow-downgrade             Accept an update that is older than the running one\n",
+    together_option!(),
+    rolling_options!()
+);
+
+pub const ROLLBACK: &str = concat!(
+    "\
+Return to the previous release, one node at a time
+
+Usage: corelog appliance rollback NODE... --keys DIR [OPTIONS]
+
+Each node reboots into the release in its other slot, and falls back unless the broker is healthy.
+",
+    keys_option!(),
+    "  --allow-downgrade             Needed if that release is older than the running one, as it usually is\n",
+    together_option!(),
     rolling_options!()
 );
 

@@ -12,7 +12,7 @@ use crate::output;
 use fleet::client::{Client, LogPosition};
 use fleet::keys::{self, SigningKey};
 use fleet::message::{CONFIG_SIZE_MAX, Command, Status};
-use fleet::rolling::{Change, Rollout};
+use fleet::rolling::{Change, Rollout, previous_release};
 use fleet::update::Update;
 use kafka_client::calendar;
 use kafka_client::cluster::{self, Cluster};
@@ -57,6 +57,7 @@ fn perform(options: &Options) -> Result<u8, String> {
             Ok(print(&Client::new(&dir?)?.call(node, Command::PreviousLogs, &[]).map_err(about(node))?))
         }
         Action::Logs => logs(&Client::new(&dir?)?, &options.nodes[0], options.follows),
+        Action::Doctor => Ok(doctor(&Client::new(&dir?)?, options)),
         Action::Apply => {
             let mut steps = Vec::new();
             for (node, path) in nodes.zip(&options.paths) {
@@ -74,6 +75,14 @@ fn perform(options: &Options) -> Result<u8, String> {
             let (id, allows_downgrade) = (&update.manifest.id, options.allows_downgrade);
             let steps = nodes.map(|node| (node, Change::Update { file, id, allows_downgrade }));
             roll(&dir?, options, &steps.collect::<Vec<_>>())
+        }
+        Action::Rollback => {
+            let (dir, allows_downgrade) = (dir?, options.allows_downgrade);
+            let client = Client::new(&dir)?;
+            let ids: Vec<String> =
+                nodes.clone().map(|node| previous_release(&client, node)).collect::<Result<_, _>>()?;
+            let steps = nodes.zip(&ids).map(|(node, id)| (node, Change::Rollback { id, allows_downgrade }));
+            roll(&dir, options, &steps.collect::<Vec<_>>())
         }
         Action::Reboot => roll(&dir?, options, &nodes.map(|node| (node, Change::Reboot)).collect::<Vec<_>>()),
     }
@@ -128,6 +137,27 @@ fn logs(client: &Client, node: &str, follows: bool) -> Result<u8, String> {
     Ok(code)
 }
 
+fn doctor(client: &Client, options: &Options) -> u8 {
+    let examine = |node: &String| -> Result<u8, String> {
+        const MALFORMED: &str = "the report is malformed";
+        let response = client.call(node, Command::Doctor { is_json: options.is_json }, &[])?;
+        let (code, report) = response.split_once('\n').ok_or(MALFORMED)?;
+        let text = if options.is_json {
+            let mut json: serde_json::Map<_, _> = serde_json::from_str(report).map_err(|_| MALFORMED)?;
+            json.insert("node".into(), node.as_str().into());
+            format!("{}\n", serde_json::Value::from(json))
+        } else {
+            visible(&format!("{node}\n{report}"))
+        };
+        Ok(output::print(&text, code.parse().map_err(|_| MALFORMED)?))
+    };
+    let codes = options
+        .nodes
+        .iter()
+        .map(|node| examine(node).inspect_err(|cause| print_error(&format!("{node}: {cause}"))).unwrap_or(1));
+    codes.filter(|code| *code != 0).min().unwrap_or(0)
+}
+
 fn roll(keys: &Path, options: &Options, steps: &[(&str, Change<'_>)]) -> Result<u8, String> {
     let servers = options.bootstrap_server.clone().unwrap_or_else(|| {
         let hosts = options.nodes.iter().filter_map(|node| node.rsplit_once(':'));
@@ -139,18 +169,17 @@ fn roll(keys: &Path, options: &Options, steps: &[(&str, Change<'_>)]) -> Result<
         // Waiting would not correct these options.
         connect()?;
     }
-    let check_cluster = |id: &str| {
-        if options.is_forced {
-            return Ok(());
-        }
+    let ask = |seconds| {
         let mut cluster = connect()?;
         cluster.set_quiet();
-        cluster.set_timeout(Duration::from_secs(20));
-        health::check(&mut cluster, id)
+        cluster.set_timeout(Duration::from_secs(seconds));
+        Ok::<_, String>(cluster)
     };
     let rollout = Rollout {
         client: &Client::new(keys)?,
-        check_cluster: &check_cluster,
+        check_cluster: &|id| health::check(&mut ask(20)?, id),
+        has_leader: &|id| health::has_leader(&mut ask(10).ok()?, id),
+        is_forced: options.is_forced,
         // A closed output must not abandon a node in mid-trial.
         report: &|line| _ = print(line),
         timeout: Duration::from_secs(options.timeout_seconds.into()),
@@ -158,6 +187,7 @@ fn roll(keys: &Path, options: &Options, steps: &[(&str, Change<'_>)]) -> Result<
     };
     match options.is_dry_run {
         true => rollout.check(steps).map(|()| print("Every node accepts its file. No node was changed.")),
+        false if options.is_together => rollout.run_together(steps).map(|()| 0),
         false => rollout.run(steps).map(|()| 0),
     }
 }

@@ -11,8 +11,10 @@ pub enum Action {
     #[default]
     Status,
     Logs,
+    Doctor,
     Apply,
     Update,
+    Rollback,
     Reboot,
 }
 
@@ -33,16 +35,19 @@ pub struct Options {
     pub is_dry_run: bool,
     pub is_forced: bool,
     pub is_json: bool,
+    pub is_together: bool,
     pub is_previous: bool,
 }
 
-const ACTIONS: [(&str, Action); 7] = [
+const ACTIONS: [(&str, Action); 9] = [
     ("keys", Action::Keys),
     ("sign", Action::Sign),
     ("status", Action::Status),
     ("logs", Action::Logs),
+    ("doctor", Action::Doctor),
     ("apply", Action::Apply),
     ("update", Action::Update),
+    ("rollback", Action::Rollback),
     ("reboot", Action::Reboot),
 ];
 
@@ -85,6 +90,7 @@ pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
             ("--previous", None) => options.is_previous = true,
             ("--dry-run", None) => options.is_dry_run = true,
             ("--force", None) => options.is_forced = true,
+            ("--together", None) => options.is_together = true,
             ("--json", None) => options.is_json = true,
             _ => return Err(wrong(format!("{name} takes no value"))),
         }
@@ -157,6 +163,8 @@ mod tests {
             ("update update.tar", "NODE is missing"),
             ("update update.tar a --dry-run", "unexpected argument '--dry-run'"),
             ("update update.tar a --allow-downgrade=false", "takes no value"),
+            ("reboot a --together", "unexpected argument '--together'"),
+            ("rollback --together", "NODE is missing"),
             ("reboot a a:9406", "listed twice"),
             ("reboot a,b", "is not HOST"),
             ("reboot a --timeout 0", "at least 1"),

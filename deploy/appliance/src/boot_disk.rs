@@ -10,14 +10,14 @@ use crate::disks::{Content, Disk, Known};
 use crate::os::{self, Context};
 use crate::slots::Slot;
 use crate::store::{Paths, Store};
-use crate::{inventory, log, media, status, xfs};
+use crate::{inventory, log, media, shared_files, status, xfs};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-const CONFIG_DIR: &str = "/boot";
+pub const CONFIG_DIR: &str = "/run/config";
 pub const DUPLICATE: &str = "two disks hold this image; power off and detach one";
 pub const LOADER_DIR: &str = "/run/loader";
 const STATE: &str = "/run/loader/grub/grubenv";
@@ -60,10 +60,11 @@ impl BootDisk {
         Ok(BootDisk { disk, is_trial: is_trial(), store })
     }
 
-    /// The broker can read the partition, which may hold its key stores, and can never write it.
+    /// Only root can read the partition. The broker gets [`shared_files`].
     pub fn mount_config(&self) -> Result<(), String> {
-        let options = format!("uid=0,gid={},umask=027", os::BROKER_ID);
-        os::mount(&partition(&self.disk, 1)?, CONFIG_DIR, "vfat", FLAGS | libc::MS_RDONLY, &options)
+        let options = format!("size=64m,mode=750,gid={}", os::BROKER_ID);
+        os::mount("tmpfs", shared_files::DIR, "tmpfs", FLAGS, &options)?;
+        os::mount(&partition(&self.disk, 1)?, CONFIG_DIR, "vfat", FLAGS | libc::MS_RDONLY, "umask=077")
     }
 
     pub fn commit(&mut self) -> Result<(), String> {

@@ -38,9 +38,7 @@ pub fn properties(config: &Config, addresses: &Addresses, dirs: &Dirs, cpus: Opt
         }
     };
     let voter_port = own_voter(config).and_then(|voter| voter.rsplit(':').next());
-    let is_controller = !config.has_quorum() || voter_port.is_some() || config.initial_quorum.is_some();
-    let roles =
-        config.get("process.roles").unwrap_or(if is_controller { "broker,controller" } else { "broker" });
+    let roles = roles(config);
     let controller_host = if config.has_quorum() { &address } else { "127.0.0.1" };
     let listeners = [
         ("broker", format!("PLAINTEXT://{address}:9092")),
@@ -70,6 +68,12 @@ pub fn properties(config: &Config, addresses: &Addresses, dirs: &Dirs, cpus: Opt
         default("share.coordinator.state.topic.min.isr", "1");
     }
     text
+}
+
+pub fn roles(config: &Config) -> &str {
+    let is_controller =
+        !config.has_quorum() || own_voter(config).is_some() || config.initial_quorum.is_some();
+    config.get("process.roles").unwrap_or(if is_controller { "broker,controller" } else { "broker" })
 }
 
 /// Whether this node holds the only copy of the metadata log.

@@ -16,6 +16,7 @@ mod devices;
 mod disk_fault;
 mod disk_settings;
 mod disks;
+mod identity;
 mod inventory;
 mod job;
 mod kernel;
@@ -34,6 +35,7 @@ mod recovery;
 #[cfg(test)]
 mod release_tests;
 mod retry;
+mod shared_files;
 mod slots;
 mod status;
 mod store;
@@ -185,11 +187,12 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     watchdog::set_timeout(config.watchdog_seconds);
     let layout = tuning::layout(Path::new("/"), &config);
     let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
-    let configure = |address: &Addresses, dirs: &Dirs| {
-        std::fs::write(PROPERTIES, broker::properties(&config, address, dirs, cpus.as_deref()))
+    let configure = |config: &Config, address: &Addresses, dirs: &Dirs| {
+        shared_files::publish(config);
+        std::fs::write(PROPERTIES, broker::properties(config, address, dirs, cpus.as_deref()))
             .context(PROPERTIES)
     };
-    configure(&config.network.example_addresses(), &Dirs::example())?;
+    configure(&config, &config.network.example_addresses(), &Dirs::example())?;
     let are_keys_known = check_properties()?;
 
     let mut network = Network::start(&config);
@@ -204,12 +207,15 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
 
     let mut opener = Opener::new(&config, are_keys_known);
     let prepared = retry_until_stopped(boot.is_trial, drivers, |drivers| {
-        let volumes = opener.open(boot, drivers)?;
+        let volumes = opener.open(boot, drivers);
+        management::record_identity(&boot.store, volumes.is_ok());
+        let volumes = volumes?;
         let roots = volumes.all().iter().map(|known| xfs::root(&known.uuid)).collect();
         let clock = Clock::start(roots, hardware_clock, &config, &mut network)?;
-        configure(network.addresses().as_ref().unwrap_or(&address), &volumes.located.dirs)?;
+        configure(&config, network.addresses().as_ref().unwrap_or(&address), &volumes.located.dirs)?;
         format_log_dirs(&config, &volumes)?;
         volumes.record(boot, &config)?;
+        management::record_identity(&boot.store, true);
         Ok((volumes, clock))
     });
     let Some((volumes, mut clock)) = prepared? else { return Ok(()) };
@@ -226,7 +232,11 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     if let (Ok(file), false) = (&mut wake_latency, config.is_untuned) {
         let _ = file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes());
     }
-    supervisor::run(boot, &mut network, drivers, &mut clock, &mut disks, |address| configure(address, &dirs))
+    let configure = |config: &Config, address: &Addresses| configure(config, address, &dirs);
+    management::set_supervised(true);
+    let result = supervisor::run(boot, &mut network, drivers, &mut clock, &mut disks, &config, configure);
+    management::set_supervised(false);
+    result
 }
 
 /// Returns whether the broker knows every key. An unknown key may be a typo, so it prevents formatting. It

@@ -5,6 +5,7 @@
 //! - GRUB clears `next` before it boots that slot, so any reset during a trial returns to `active`;
 //! - the variables fit into the block's first sector, so a write cannot be torn.
 
+use crate::identity::Identity;
 use std::fmt;
 
 const HEADER: &str = "# GRUB Environment Block\n";
@@ -75,6 +76,10 @@ pub struct State {
     pub trial: Option<Slot>,
     /// That update came over the management port, which must therefore work under it.
     pub is_trial_remote: bool,
+    /// Other nodes reboot at the same time, so the broker may exit for want of a quorum.
+    pub is_trial_shared: bool,
+    /// The slot to which `rollback` has returned, so that repeating the command does not undo it.
+    pub returned: Option<Slot>,
     /// The id of the update that was taken from an attached disk, so that it is tried only once.
     pub attached: Option<String>,
     /// With the id of the file.
@@ -83,6 +88,7 @@ pub struct State {
     pub fetched: Option<String>,
     /// A newer config from the server is on trial, so the next boot uses the last good one.
     pub is_fetched_on_trial: bool,
+    pub identity: Option<Identity>,
 }
 
 impl State {
@@ -97,22 +103,29 @@ impl State {
             next: slot("next"),
             trial: slot("trial"),
             is_trial_remote: get("remote").is_some(),
+            is_trial_shared: get("shared").is_some(),
+            returned: slot("returned"),
             attached: id("attached"),
             applied: steps.into_iter().find_map(|step| Some((step, id(step.key())?))),
             fetched: id("fetched"),
             is_fetched_on_trial: get("fetched_trial").is_some(),
+            identity: get("node").and_then(Identity::parse),
         }
     }
 
     pub fn block(&self) -> String {
         let mut text = format!("{HEADER}active={}\n", self.active);
-        for (key, slot) in [("spare", self.spare), ("next", self.next), ("trial", self.trial)] {
+        let slots = [self.spare, self.next, self.trial, self.returned];
+        for (key, slot) in ["spare", "next", "trial", "returned"].into_iter().zip(slots) {
             if let Some(slot) = slot {
                 text += &format!("{key}={slot}\n");
             }
         }
         if self.is_trial_remote && self.trial.is_some() {
             text += "remote=1\n";
+        }
+        if self.is_trial_shared && self.trial.is_some() {
+            text += "shared=1\n";
         }
         if let Some(id) = &self.attached {
             text += &format!("attached={id}\n");
@@ -125,6 +138,9 @@ impl State {
         }
         if self.is_fetched_on_trial {
             text += "fetched_trial=1\n";
+        }
+        if let Some(identity) = &self.identity {
+            text += &format!("node={identity}\n");
         }
         format!("{text:#<BLOCK_SIZE$}")
     }
@@ -148,7 +164,8 @@ impl State {
     /// The state must be saved before the inactive slot is overwritten.
     pub fn begin_install(&mut self) {
         (self.spare, self.next, self.trial) = (None, None, None);
-        self.is_trial_remote = false;
+        (self.is_trial_remote, self.is_trial_shared) = (false, false);
+        self.returned = self.returned.filter(|slot| *slot == self.active);
     }
 
     pub fn finish_install(&mut self) {
@@ -158,6 +175,7 @@ impl State {
 
     pub fn commit(&mut self, booted: Slot) {
         (self.active, self.spare, self.next, self.trial) = (booted, Some(booted.other()), None, None);
+        self.returned = self.returned.filter(|slot| *slot == booted);
     }
 }
 
@@ -172,7 +190,8 @@ mod tests {
         state.begin_install();
         assert_eq!(state.spare, None, "a half-written slot is no fallback");
         state.finish_install();
-        state.is_trial_remote = true;
+        (state.is_trial_remote, state.is_trial_shared, state.returned) = (true, true, Some(Slot::B));
+        state.identity = Identity::parse(&format!("{}:{}:cluster", i32::MAX, "A".repeat(36)));
         state
     }
 
@@ -181,7 +200,7 @@ mod tests {
         let block = installed().block();
         assert_eq!(State::parse(&block), installed());
         assert_eq!(block.len(), BLOCK_SIZE);
-        assert!(block.trim_end_matches('#').len() < 400);
+        assert!(block.trim_end_matches('#').len() < 450, "GRUB adds its attempts");
         assert_eq!(State::parse("active=c\nnext=\n\0"), State::default());
     }
 

@@ -38,6 +38,8 @@ pub struct Store {
     pub paths: Paths,
     pub slot: Slot,
     pub running: Result<Manifest, String>,
+    /// What the other slot held at the boot.
+    other: Option<Manifest>,
     writer: Writer,
     /// Never locked during I/O, so that `status` responds while the disk hangs.
     state: Mutex<State>,
@@ -56,11 +58,12 @@ pub struct Policy<'a> {
 impl Store {
     /// Records this boot.
     pub fn open(paths: Paths, slot: Slot, is_trial: bool, writer: Writer) -> Store {
-        let running = open(&paths.slots[slot as usize]).and_then(|file| Manifest::read(&file));
+        let read = |slot: Slot| open(&paths.slots[slot as usize]).and_then(|file| Manifest::read(&file));
+        let (running, other) = (read(slot), read(slot.other()).ok());
         let mut state = State::parse(&os::read(&paths.state));
         let fallback = if is_trial { None } else { state.on_boot(slot) };
         let (saving, rollbacks) = Default::default();
-        let store = Store { paths, slot, running, writer, state: state.into(), saving, rollbacks };
+        let store = Store { paths, slot, running, other, writer, state: state.into(), saving, rollbacks };
         say!("{}, slot {slot}{}", store.version(), if is_trial { ", on trial" } else { "" });
         fallback.into_iter().for_each(|message| store.report_rollback(message));
         if !is_trial {
@@ -81,6 +84,12 @@ impl Store {
     pub fn is_on_trial(&self) -> bool {
         let state = self.state();
         state.active != self.slot || matches!(state.applied, Some((Step::Trial, _)))
+    }
+
+    /// The release in the other slot, if that has been the active one.
+    pub fn previous(&self) -> Option<&Manifest> {
+        let (state, other) = (self.state(), self.slot.other());
+        self.other.as_ref().filter(|_| state.active == other || state.spare == Some(other))
     }
 
     pub fn rollbacks(&self) -> Vec<String> {
@@ -122,12 +131,29 @@ impl Store {
         if !policy.keys.is_empty() {
             update.verify_signature(file, policy.keys)?;
         }
+        self.check_age(&update, policy).map(|()| Some(update))
+    }
+
+    /// Applies the rules for an update to the other slot, which must hold the one with this id.
+    pub fn accept_other_slot(&self, id: &str, policy: &Policy<'_>) -> Result<Manifest, String> {
+        let file = open(&self.paths.slots[self.slot.other() as usize]).inspect(os::drop_cache)?;
+        let update = Update::read(&file)?;
+        if update.manifest.id != id {
+            return Err("the slot holds another release".into());
+        }
+        if !policy.keys.is_empty() {
+            update.verify_slot_signature(&file, policy.keys)?;
+        }
+        self.check_age(&update, policy).map(|()| update.manifest)
+    }
+
+    fn check_age(&self, update: &Update, policy: &Policy<'_>) -> Result<(), String> {
         match (policy.downgrade_hint, &self.running) {
             (Some(hint), Err(error)) => Err(format!("the running version is unknown ({error}); {hint}")),
             (Some(hint), Ok(running)) if update.manifest.release < running.release => {
                 Err(format!("{} is older than the running build; {hint}", update.manifest.version))
             }
-            _ => Ok(Some(update)),
+            _ => Ok(()),
         }
     }
 
@@ -153,7 +179,8 @@ impl Store {
         }
     }
 
-    /// The config file of this boot. Call it once: it moves an applied config to its next step.
+    /// The config file of this boot, or of a restart for a staged one. It moves an applied config to its next
+    /// step.
     pub fn config_for_boot(&self) -> Result<Option<Vec<u8>>, String> {
         let Some((step, id)) = self.state().applied else { return self.confirmed_config() };
         let cause = match (step, self.read_by_id(APPLIED, &id)) {
@@ -243,6 +270,10 @@ impl Store {
     fn read_by_id(&self, name: &str, id: &str) -> Option<Vec<u8>> {
         self.read(name).ok()?.filter(|text| id_of(text) == id)
     }
+}
+
+pub fn is_config_copy(name: &str) -> bool {
+    name == APPLIED || FETCHED.contains(&name)
 }
 
 pub fn warn(result: Result<(), String>) {

@@ -3,6 +3,7 @@
 
 use crate::boot_disk::BootDisk;
 use crate::clock::{self, Clock};
+use crate::config::Config;
 use crate::console::{self, say};
 use crate::devices::Drivers;
 use crate::network::Network;
@@ -61,7 +62,8 @@ pub fn run(
     drivers: &mut Drivers,
     clock: &mut Clock,
     disks: &mut Recovery,
-    configure: impl Fn(&Addresses) -> Result<(), String>,
+    config: &Config,
+    configure: impl Fn(&Config, &Addresses) -> Result<(), String>,
 ) -> Result<(), String> {
     let socket = UnixDatagram::bind(SOCKET).context(SOCKET)?;
     socket.set_read_timeout(Some(TICK)).context(SOCKET)?;
@@ -70,6 +72,7 @@ pub fn run(
     log::previous::take_cause();
     let (mut running, mut exits, mut start_at) = (None::<Broker>, 0, Instant::now());
     let (mut scanned, mut outage, mut is_restart) = (Instant::now(), Outage::default(), false);
+    let mut applied = None;
     while power::requested().is_none() {
         status::broker::set_process(running.as_ref().map_or(Process::Absent, Broker::process));
         network.poll();
@@ -84,9 +87,16 @@ pub fn run(
         let mut buffer = [0; 64];
         let size = socket.recv(&mut buffer).unwrap_or(0);
         let Some(broker) = &mut running else {
+            if management::wants_restart() {
+                let Some(config) = management::switch_config() else { break };
+                network.use_broker_keys(&config);
+                (applied, exits, start_at) = (Some(config), 0, Instant::now());
+            }
+            let config = applied.as_ref().unwrap_or(config);
             if let Some(address) = network.addresses().filter(|_| Instant::now() >= start_at) {
                 let mounted = if std::mem::replace(&mut is_restart, true) { disks.remount() } else { Ok(()) };
-                match mounted.and_then(|()| configure(&address)).and_then(|()| Broker::start(address)) {
+                match mounted.and_then(|()| configure(config, &address)).and_then(|()| Broker::start(address))
+                {
                     Ok(broker) => (running, outage) = (Some(broker), Outage::default()),
                     Err(error) if boot.is_trial => return Err(error),
                     Err(error) => {
@@ -112,7 +122,7 @@ pub fn run(
         if let Ok(Some(status)) = broker.child.try_wait() {
             status::broker::on_exit(&status.to_string());
             exits = if healthy > BACKOFF_MAX { 1 } else { exits + 1 };
-            if boot.is_trial && exits >= TRIAL_EXITS_MAX {
+            if boot.is_trial && exits >= TRIAL_EXITS_MAX && !boot.store.state().is_trial_shared {
                 return Err(format!("the broker exited {exits} times"));
             }
             let backoff = Duration::from_secs(1 << (exits - 1).min(6)).min(BACKOFF_MAX);
@@ -123,6 +133,9 @@ pub fn run(
                 say!("error: the broker has not exited {} s after it was killed", KILL_TIMEOUT.as_secs());
                 return Ok(());
             }
+        } else if management::wants_restart() {
+            say!("the config changes; restarting the broker");
+            running.take_if(|broker| broker.stop(STOP_TIMEOUT));
         } else if network.addresses().is_some_and(|address| address != broker.address) {
             say!("the address has changed; restarting the broker");
             running.take_if(|broker| broker.stop(STOP_TIMEOUT));

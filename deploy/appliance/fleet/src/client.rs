@@ -53,7 +53,7 @@ impl Client {
         let mut exchange = || {
             let request = Request::new(command, size)?;
             let mut channel = self.connect(node)?;
-            if size > 0 {
+            if size > 0 || matches!(command, Command::Doctor { .. }) {
                 channel.set_timeout(RESPONSE_TIMEOUT)?;
             }
             match request.write(body, &mut channel) {

@@ -9,6 +9,7 @@ pub mod keys;
 pub mod message;
 pub mod rolling;
 pub mod server;
+mod together;
 pub mod update;
 
 use sha2::{Digest, Sha256};

@@ -36,6 +36,8 @@ pub enum Command {
     Check,
     /// Reboots to try the config file in the body.
     Apply,
+    /// Like `Apply`, but restarts only the broker if that is enough. Release 0.2.0 takes it for `Apply`.
+    ApplyInPlace,
     /// Keeps the config file that is on trial. The body is its id.
     Confirm,
     /// Reboots to try the update in the body.
@@ -43,6 +45,28 @@ pub enum Command {
         allows_downgrade: bool,
     },
     Reboot,
+    /// Writes the update in the body to the other slot, for a `Switch` in this boot.
+    Stage {
+        allows_downgrade: bool,
+    },
+    /// Reboots to try the other slot: a staged update, or the previous release. The body is its id.
+    Switch {
+        allows_downgrade: bool,
+        trial: Trial,
+    },
+    /// The response's first line is the exit code of `corelog doctor`.
+    Doctor {
+        is_json: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Trial {
+    /// Only checks whether the node would begin one.
+    DryRun,
+    Alone,
+    /// The other nodes reboot too.
+    Shared,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -59,7 +83,13 @@ pub struct Status {
     pub boot_id: String,
     pub version: String,
     pub update_id: String,
+    /// The id of the release to which `rollback` returns, if the other slot has one.
+    pub previous_id: String,
+    /// `rollback` has brought the node to the running release.
+    pub is_rolled_back: bool,
     pub config_id: String,
+    /// How often this boot has restarted the broker for another config.
+    pub restarts_count: u64,
     /// Empty for a single node.
     pub cluster_id: String,
     /// An update or a config would be rolled back by a reboot.
@@ -80,20 +110,28 @@ pub struct Status {
 }
 
 impl Command {
+    /// Whether it may reboot the node.
     pub fn reboots(self) -> bool {
-        matches!(self, Command::Apply | Command::Update { .. } | Command::Reboot)
+        matches!(self, Command::Apply | Command::ApplyInPlace | Command::Update { .. } | Command::Reboot)
+            || matches!(self, Command::Switch { trial: Trial::Alone | Trial::Shared, .. })
     }
 }
 
 impl Request {
     pub fn new(command: Command, body_size: u64) -> io::Result<Request> {
         let (size_max, error) = match command {
-            Command::Check | Command::Apply => (CONFIG_SIZE_MAX, "the config file is larger than 1 MiB"),
-            Command::Update { .. } => (update::SIZE_MAX, "the update is larger than a slot of 128 MiB"),
-            Command::Confirm => (64, "the id is too long"),
-            Command::Status | Command::Logs { .. } | Command::PreviousLogs | Command::Reboot => {
-                (0, "the command takes no body")
+            Command::Check | Command::Apply | Command::ApplyInPlace => {
+                (CONFIG_SIZE_MAX, "the config file is larger than 1 MiB")
             }
+            Command::Update { .. } | Command::Stage { .. } => {
+                (update::SIZE_MAX, "the update is larger than a slot of 128 MiB")
+            }
+            Command::Confirm | Command::Switch { .. } => (64, "the id is too long"),
+            Command::Doctor { .. }
+            | Command::Status
+            | Command::Logs { .. }
+            | Command::PreviousLogs
+            | Command::Reboot => (0, "the command takes no body"),
         };
         if body_size > size_max { Err(io::Error::other(error)) } else { Ok(Request { command, body_size }) }
     }
@@ -107,10 +145,16 @@ impl Request {
             1 => Command::Status,
             2 => Command::Logs { since: argument },
             3 => Command::Check,
+            4 if argument == 1 => Command::ApplyInPlace,
             4 => Command::Apply,
             5 => Command::Confirm,
             6 => Command::Update { allows_downgrade: argument == 1 },
             7 => Command::Reboot,
+            16 => Command::Stage { allows_downgrade: argument == 1 },
+            17 => Command::Switch { allows_downgrade: argument == 1, trial: Trial::DryRun },
+            18 => Command::Switch { allows_downgrade: argument == 1, trial: Trial::Alone },
+            19 => Command::Switch { allows_downgrade: argument == 1, trial: Trial::Shared },
+            20 => Command::Doctor { is_json: argument == 1 },
             32 => Command::PreviousLogs,
             _ => return Err(io::Error::other("this version does not know the command")),
         };
@@ -123,9 +167,15 @@ impl Request {
             Command::Logs { since } => (2, since),
             Command::Check => (3, 0),
             Command::Apply => (4, 0),
+            Command::ApplyInPlace => (4, 1),
             Command::Confirm => (5, 0),
             Command::Update { allows_downgrade } => (6, allows_downgrade.into()),
             Command::Reboot => (7, 0),
+            Command::Stage { allows_downgrade } => (16, allows_downgrade.into()),
+            Command::Switch { allows_downgrade, trial: Trial::DryRun } => (17, allows_downgrade.into()),
+            Command::Switch { allows_downgrade, trial: Trial::Alone } => (18, allows_downgrade.into()),
+            Command::Switch { allows_downgrade, trial: Trial::Shared } => (19, allows_downgrade.into()),
+            Command::Doctor { is_json } => (20, is_json.into()),
             Command::PreviousLogs => (32, 0),
         };
         to.write_all(
@@ -170,7 +220,10 @@ impl Status {
             "boot_id": self.boot_id,
             "version": self.version,
             "update_id": self.update_id,
+            "previous_id": self.previous_id,
+            "rolled_back": self.is_rolled_back,
             "config_id": self.config_id,
+            "config_restarts": self.restarts_count,
             "cluster_id": self.cluster_id,
             "on_trial": self.is_on_trial,
             "broker_ready": self.is_broker_ready,
@@ -192,7 +245,10 @@ impl Status {
             boot_id: text(&all["boot_id"])?,
             version: text(&all["version"])?,
             update_id: text(&all["update_id"])?,
+            previous_id: text(&all["previous_id"]).unwrap_or_default(),
+            is_rolled_back: all["rolled_back"].as_bool().unwrap_or_default(),
             config_id: text(&all["config_id"])?,
+            restarts_count: all["config_restarts"].as_u64().unwrap_or_default(),
             cluster_id: text(&all["cluster_id"])?,
             is_on_trial: all["on_trial"].as_bool()?,
             is_broker_ready: all["broker_ready"].as_bool()?,

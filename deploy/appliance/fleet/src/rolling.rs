@@ -1,22 +1,27 @@
-//! Takes nodes through an update, a new config or a reboot, one at a time.
+//! Takes nodes through an update, a rollback, a new config or a reboot, one at a time.
 //!
 //! Invariants:
 //! - nothing changes until every node has responded and has accepted its config file;
-//! - a node whose broker serves is rebooted only while its cluster is healthy;
+//! - a broker that serves or may vote is stopped only while its cluster is healthy;
 //! - the first failure ends the run, and a second run skips the nodes that have the update or config;
 //! - a config is confirmed only over a connection that was made under it, and a cluster that was healthy
 //!   must be so again.
 
 use crate::client::Client;
 use crate::id_of;
-use crate::message::{Command, Status};
+use crate::message::{Command, DOWN, STARTING, Status, Trial};
+use crate::together::upload;
 use std::fs::File;
-use std::io::Seek;
 use std::time::{Duration, Instant};
 
 pub enum Change<'a> {
     Update {
         file: &'a File,
+        id: &'a str,
+        allows_downgrade: bool,
+    },
+    /// `id` is from [`previous_release`].
+    Rollback {
         id: &'a str,
         allows_downgrade: bool,
     },
@@ -32,24 +37,46 @@ pub struct Rollout<'a> {
     pub client: &'a Client,
     /// Returns why the cluster with this id cannot spare a node.
     pub check_cluster: &'a dyn Fn(&str) -> Result<(), String>,
+    /// Whether a Kafka client finds a leader of that cluster's quorum. `None` if it cannot tell.
+    pub has_leader: &'a dyn Fn(&str) -> Option<bool>,
+    /// Skips the checks of the cluster.
+    pub is_forced: bool,
     pub report: &'a dyn Fn(&str),
     /// For each wait.
     pub timeout: Duration,
     pub poll_interval: Duration,
 }
 
-enum Progress {
+pub(crate) enum Progress {
     Done,
     Waiting(String),
     Failed(String),
+}
+
+/// The id of the release to which `node` is to return: the running one, if it has returned already.
+pub fn previous_release(client: &Client, node: &str) -> Result<String, String> {
+    let id = client.status(node).and_then(|status| match status {
+        Status { is_rolled_back: true, .. } => Ok(status.update_id),
+        _ if status.broker.is_empty() => {
+            Err(format!("{} cannot roll back; use `update --allow-downgrade`", status.version))
+        }
+        _ if status.previous_id.is_empty() => Err("its other slot has no previous release".into()),
+        _ => Ok(status.previous_id),
+    });
+    id.map_err(|cause| format!("{node}: {cause}\nNo node was changed."))
 }
 
 impl Rollout<'_> {
     /// Changes nothing.
     pub fn check(&self, steps: &[(&str, Change<'_>)]) -> Result<(), String> {
         steps.iter().try_for_each(|(node, change)| {
-            let checked = self.client.status(node).and_then(|_| match change {
+            let checked = self.client.status(node).and_then(|status| match change {
                 Change::Apply { text, .. } => self.client.call(node, Command::Check, text).map(drop),
+                Change::Rollback { id, allows_downgrade } if status.update_id != *id => {
+                    let command =
+                        Command::Switch { allows_downgrade: *allows_downgrade, trial: Trial::DryRun };
+                    self.client.call(node, command, id.as_bytes()).map(drop)
+                }
                 _ => Ok(()),
             });
             checked.map_err(|cause| format!("{node}: {cause}\nNo node was changed."))
@@ -77,46 +104,84 @@ impl Rollout<'_> {
                 return Ok("unchanged");
             }
             // An interrupted run has left the trial. Whether the broker served before it is unknown.
-            return self.wait(node, || self.poll(node, change, "", true)).map(|()| "done");
+            return self.wait(node, || self.poll(node, change, None, true)).map(|()| "done");
         }
-        // Rebooting a node whose broker is down takes nothing from the cluster, and may be the repair.
-        if before.is_broker_ready {
-            self.wait(node, || self.poll_cluster(&before))?;
-        }
+        let (before, needs_broker) = self.wait_until_spare(node)?;
         let (response, address) = match *change {
-            Change::Update { mut file, allows_downgrade, .. } => {
-                let size = file.rewind().and_then(|()| file.metadata()).map_err(|it| it.to_string())?.len();
+            Change::Update { file, allows_downgrade, .. } => {
                 (self.report)(&format!("{node}: sending the update"));
-                (self.client.send(node, Command::Update { allows_downgrade }, size, &mut file)?, node)
+                (upload(self.client, node, Command::Update { allows_downgrade }, file)?, node)
+            }
+            Change::Rollback { id, allows_downgrade } => {
+                let command = Command::Switch { allows_downgrade, trial: Trial::Alone };
+                (self.client.call(node, command, id.as_bytes())?, node)
             }
             Change::Apply { ref text, new_address } => {
-                (self.client.call(node, Command::Apply, text)?, new_address)
+                (self.client.call(node, Command::ApplyInPlace, text)?, new_address)
             }
             Change::Reboot => (self.client.call(node, Command::Reboot, &[])?, node),
         };
         (self.report)(&format!("{node}: {response}"));
         self.wait(node, || {
-            let progress = self.poll(address, change, &before.boot_id, before.is_broker_ready);
+            let progress = self.poll(address, change, Some(&before), needs_broker);
             // A rollback returns the node to its old address.
             let is_moving = address != node && matches!(progress, Progress::Waiting(_));
             let old = is_moving.then(|| self.client.status(node).ok()).flatten();
-            let old = old.filter(|status| status.boot_id != before.boot_id);
-            old.and_then(|status| change.failure(&status)).map_or(progress, Progress::Failed)
+            let old = old.filter(|status| has_restarted(&before, status));
+            old.and_then(|status| change.failure(Some(&before), &status)).map_or(progress, Progress::Failed)
         })?;
-        Ok(if before.is_broker_ready {
-            "done"
-        } else {
-            "done; its broker was down before, so check its status"
-        })
+        Ok(if needs_broker { "done" } else { "done; its broker did not serve before, so check its status" })
     }
 
-    fn poll(&self, node: &str, change: &Change<'_>, old_boot_id: &str, needs_broker: bool) -> Progress {
+    /// Returns the node's last status, and whether its broker has to serve after the change.
+    fn wait_until_spare(&self, node: &str) -> Result<(Status, bool), String> {
+        let mut last = (Status::default(), false);
+        self.wait(node, || {
+            let status = match self.client.status(node) {
+                Ok(status) => status,
+                Err(cause) => return Progress::Waiting(format!("the node: {cause}")),
+            };
+            let is_checked = !self.is_forced && !status.cluster_id.is_empty() && self.takes_part(&status);
+            let progress = if is_checked { self.poll_cluster(&status) } else { Progress::Done };
+            // Release 0.2.0 stays ready after it has lost its quorum, and would not become so again.
+            let may_be_stale = status.broker.is_empty() && !status.cluster_id.is_empty();
+            let serves = || !may_be_stale || (self.has_leader)(&status.cluster_id) != Some(false);
+            let needs_broker = is_checked || (status.is_broker_ready && serves());
+            last = (status, needs_broker);
+            progress
+        })?;
+        Ok(last)
+    }
+
+    /// Stopping any other broker takes nothing from the cluster, and may be the repair.
+    fn takes_part(&self, status: &Status) -> bool {
+        let has_leader = || (self.has_leader)(&status.cluster_id) == Some(true);
+        match status.broker.as_str() {
+            DOWN => false,
+            // A controller votes while its broker still loads the logs.
+            STARTING => status.has_quorum_leader.unwrap_or_else(has_leader),
+            "" => status.is_broker_ready || (status.error.is_empty() && has_leader()),
+            // Without a quorum, a broker still serves the partitions that it leads.
+            _ => true,
+        }
+    }
+
+    /// `before` is the status at which the change was sent.
+    pub(crate) fn poll(
+        &self,
+        node: &str,
+        change: &Change<'_>,
+        before: Option<&Status>,
+        needs_broker: bool,
+    ) -> Progress {
         let status = match self.client.status(node) {
-            Ok(status) if status.boot_id == old_boot_id => return Progress::Waiting("the shutdown".into()),
+            Ok(status) if before.is_some_and(|before| !has_restarted(before, &status)) => {
+                return Progress::Waiting("the shutdown".into());
+            }
             Ok(status) => status,
             Err(cause) => return Progress::Waiting(format!("the node: {cause}")),
         };
-        if let Some(cause) = change.failure(&status) {
+        if let Some(cause) = change.failure(before, &status) {
             return Progress::Failed(cause);
         }
         if needs_broker && !status.is_broker_ready {
@@ -140,16 +205,19 @@ impl Rollout<'_> {
     }
 
     fn poll_cluster(&self, status: &Status) -> Progress {
-        if status.cluster_id.is_empty() {
+        if self.is_forced || status.cluster_id.is_empty() {
             return Progress::Done;
         }
         match (self.check_cluster)(&status.cluster_id) {
             Ok(()) => Progress::Done,
+            Err(cause) if !status.is_broker_ready => Progress::Waiting(format!(
+                "a healthy cluster: {cause}; this broker is not ready, but may vote or serve (see --force)"
+            )),
             Err(cause) => Progress::Waiting(format!("a healthy cluster: {cause}")),
         }
     }
 
-    fn wait(&self, node: &str, poll: impl Fn() -> Progress) -> Result<(), String> {
+    pub(crate) fn wait(&self, node: &str, mut poll: impl FnMut() -> Progress) -> Result<(), String> {
         let (start, mut reported) = (Instant::now(), String::new());
         loop {
             match poll() {
@@ -173,20 +241,27 @@ impl Rollout<'_> {
 }
 
 impl Change<'_> {
-    fn is_running(&self, status: &Status) -> Option<bool> {
+    pub(crate) fn is_running(&self, status: &Status) -> Option<bool> {
         match self {
-            Change::Update { id, .. } => Some(status.update_id == *id),
+            Change::Update { id, .. } | Change::Rollback { id, .. } => Some(status.update_id == *id),
             Change::Apply { text, .. } => Some(status.config_id == id_of(text)),
             Change::Reboot => None,
         }
     }
 
-    /// `status` is from after the reboot.
-    fn failure(&self, status: &Status) -> Option<String> {
-        match (self.is_running(status), status.rollbacks.is_empty()) {
+    /// `status` is from after the restart.
+    fn failure(&self, before: Option<&Status>, status: &Status) -> Option<String> {
+        // Without a reboot, the list still has the causes of earlier failures.
+        let earlier = before.filter(|it| it.boot_id == status.boot_id).map_or(0, |it| it.rollbacks.len());
+        let causes = status.rollbacks.get(earlier..).unwrap_or_default();
+        match (self.is_running(status), causes.is_empty()) {
             (Some(true), _) | (None, true) => None,
             (Some(false), true) => Some("the node has come back without the change".into()),
-            (_, false) => Some(status.rollbacks.join("; ")),
+            (_, false) => Some(causes.join("; ")),
         }
     }
+}
+
+fn has_restarted(before: &Status, status: &Status) -> bool {
+    (&status.boot_id, status.restarts_count) != (&before.boot_id, before.restarts_count)
 }

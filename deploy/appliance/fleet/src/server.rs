@@ -80,7 +80,7 @@ impl Server<'_> {
 
     fn relay(&self, channel: &mut Channel, client: &str) -> io::Result<()> {
         let request = Request::read(channel)?;
-        if request.command.reboots() || request.command == Command::Confirm {
+        if request.command.reboots() || matches!(request.command, Command::Confirm | Command::Stage { .. }) {
             eprintln!("management: {:?} requested by {client}", request.command);
         }
         let mut init = UnixStream::connect(self.init)?;

@@ -4,8 +4,9 @@
 //! output of `sha256sum` for the following members. After those, a signed update has the member `signature`.
 //! Release 7404ebe6 ignores both that line and that member.
 //!
-//! Invariant: the signature covers every byte that is copied to a slot, including the tar headers, which GRUB
-//! interprets.
+//! A slot keeps the signature in the second block of the trailer, since GRUB stops at the first.
+//!
+//! Invariant: the signature covers every byte of a slot that GRUB interprets, including the tar headers.
 
 use crate::keys::{PublicKey, SigningKey};
 use crate::{hex, id_of};
@@ -107,11 +108,13 @@ impl Update {
     }
 
     pub fn verify_signature(&self, file: &File, keys: &[PublicKey]) -> Result<(), String> {
-        let signature = self.signature(file)?;
-        match keys.iter().any(|key| key.verifies(self.signed_text().as_bytes(), &signature)) {
-            true => Ok(()),
-            false => Err("its signature matches no key of appliance.update.public.keys".into()),
-        }
+        self.verify(&self.signature(file)?, keys)
+    }
+
+    /// A slot that came with the image, or that release 0.2.0 has written, has no signature to verify.
+    pub fn verify_slot_signature(&self, slot: &File, keys: &[PublicKey]) -> Result<(), String> {
+        let signature = read(slot, self.size + BLOCK, SIGNATURE_SIZE)?;
+        if signature.iter().all(|byte| *byte == 0) { Ok(()) } else { self.verify(&signature, keys) }
     }
 
     /// Adds or replaces the signature. The signed bytes are not written, so an interruption loses nothing.
@@ -129,7 +132,9 @@ impl Update {
         for at in (0..self.size).step_by(PIECE as usize) {
             to.write_all_at(&read(from, at, PIECE.min(self.size - at)).map_err(io::Error::other)?, at)?;
         }
-        to.write_all_at(&[0; 2 * BLOCK as usize], self.size)?;
+        let mut trailer = [vec![0; BLOCK as usize], self.signature(from).unwrap_or_default()].concat();
+        trailer.resize(2 * BLOCK as usize, 0);
+        to.write_all_at(&trailer, self.size)?;
         to.sync_all()
     }
 
@@ -137,6 +142,13 @@ impl Update {
     pub fn verify_copy(&self, copy: &File) -> Result<(), String> {
         let is_equal = Manifest::read(copy)? == self.manifest && digest(copy, 0, self.size)? == self.digest;
         if is_equal { Ok(()) } else { Err("the slot differs from the update after the copy".into()) }
+    }
+
+    fn verify(&self, signature: &[u8], keys: &[PublicKey]) -> Result<(), String> {
+        match keys.iter().any(|key| key.verifies(self.signed_text().as_bytes(), signature)) {
+            true => Ok(()),
+            false => Err("its signature matches no key of appliance.update.public.keys".into()),
+        }
     }
 
     fn signed_text(&self) -> String {

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::FileExt;
-use std::process::Command;
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 use tls::http::Client;
 
@@ -39,8 +39,18 @@ pub fn input(text: &str) -> Result<File, String> {
     file.write_all_at(text.as_bytes(), 0).map(|()| file).context("standard input")
 }
 
-/// Returns the standard output, or after a failure both streams. Ends the command at a timeout or a shutdown.
-pub fn run(mut command: Command) -> Result<Vec<u8>, String> {
+/// Returns the standard output, or after a failure both streams.
+pub fn run(command: Command) -> Result<Vec<u8>, String> {
+    let (status, out, err) = output(command)?;
+    if status.success() {
+        return Ok(out);
+    }
+    let text = String::from_utf8_lossy(&[out, err].concat()).trim().to_string();
+    Err(if text.is_empty() { status.to_string() } else { text })
+}
+
+/// Ends the command at a timeout or a shutdown.
+pub fn output(mut command: Command) -> Result<(ExitStatus, Vec<u8>, Vec<u8>), String> {
     let (out, err) = (os::memory_file()?, os::memory_file()?);
     command.stdout(out.try_clone().context("dup")?).stderr(err.try_clone().context("dup")?);
     let (mut child, start) = (command.spawn().context("cannot start a process")?, Instant::now());
@@ -60,11 +70,7 @@ pub fn run(mut command: Command) -> Result<Vec<u8>, String> {
             io::Seek::rewind(&mut file).and_then(|()| file.take(CONFIG_SIZE_MAX).read_to_end(&mut bytes));
         size.map(|_| bytes).context("output")
     };
-    if status.success() {
-        return read(out);
-    }
-    let text = String::from_utf8_lossy(&[read(out)?, read(err)?].concat()).trim().to_string();
-    Err(if text.is_empty() { status.to_string() } else { text })
+    Ok((status, read(out)?, read(err)?))
 }
 
 /// The child's side of [`command`].

@@ -7,7 +7,9 @@
 //!   broker.
 
 pub mod child;
+mod doctor;
 mod node;
+mod restart;
 pub mod settings;
 mod source;
 #[cfg(test)]
@@ -16,14 +18,17 @@ mod tests;
 use crate::config::{Config, FILE};
 use crate::console::say;
 use crate::devices::Drivers;
+use crate::identity::Identity;
 use crate::network::{self, Network};
 use crate::os::{self, Context};
 use crate::slots::Step;
 use crate::store::{Store, warn};
-use crate::{broker, kernel, log, power, status};
+use crate::{boot_disk, broker, inventory, job, kernel, log, power, shared_files, status, xfs};
+use fleet::message::Response;
 use fleet::message::{DOWN, READY};
 use fleet::server::{REQUESTS_MAX, lock};
 use node::{Facts, Host, Node};
+use restart::{BootKeys, Restart};
 use settings::Settings;
 use source::{Choice, Origin, Uplink};
 use std::fs;
@@ -38,6 +43,8 @@ const TICK: Duration = Duration::from_secs(1);
 /// For the link, DHCP and the config server together.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(90);
 const BACKOFF: Duration = Duration::from_secs(30);
+/// Longer than the broker may take to stop.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(600);
 
 static NODE: OnceLock<Node> = OnceLock::new();
 
@@ -63,7 +70,7 @@ pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>
     let boot_id = os::read("/proc/sys/kernel/random/boot_id");
     let facts = Facts { boot_id, config_id: fleet::id_of(&local), broker: DOWN, ..Facts::default() };
     let node = NODE.get_or_init(|| Node::new(store.clone(), Box::new(Machine), facts));
-    let is_unconfirmed = || matches!(node.store.state().applied, Some((Step::Trial, _)));
+    let is_unconfirmed = || node.is_config_on_trial() && lock(&node.facts).restarts_count == 0;
     if is_unconfirmed() {
         say!("the applied config is on trial");
         spawn(move || limit_trial(node, "the applied config was not confirmed", is_unconfirmed))?;
@@ -73,6 +80,7 @@ pub fn start(store: &Arc<Store>, drivers: &mut Drivers) -> Result<Option<Config>
         return Ok(None);
     };
     set_error("");
+    lock(&node.facts).boot_keys = BootKeys::of(&config, &local);
     // Kernel arguments take effect one boot later, and must not escape a trial or outlast its rollback.
     if config.kernel.apply() && maybe_repeat_boot(store, was_applied, &origin)? {
         return Ok(None);
@@ -111,6 +119,39 @@ fn local_config(store: &Store, loader_settings: &str, command_line: &str) -> Res
     }
 }
 
+/// Records what the mounted data disks are formatted with. `are_all`: no disk of this node was left out.
+pub fn record_identity(store: &Store, are_all: bool) {
+    let Ok(identity) = job::run("identity", xfs::TIMEOUT, || Ok(Identity::read(xfs::DATA.as_ref()))) else {
+        return;
+    };
+    if identity.is_none() && !are_all {
+        return;
+    }
+    NODE.get().into_iter().for_each(|node| lock(&node.facts).identity.clone_from(&identity));
+    if store.state().identity != identity {
+        warn(store.save(|state| state.identity = identity));
+    }
+}
+
+/// Whether the main thread follows [`wants_restart`].
+pub fn set_supervised(is_supervised: bool) {
+    NODE.get().into_iter().for_each(|node| lock(&node.facts).is_supervised = is_supervised);
+}
+
+/// Whether the broker is to be stopped for [`switch_config`].
+pub fn wants_restart() -> bool {
+    NODE.get().is_some_and(|node| lock(&node.facts).restart.is_some())
+}
+
+/// Returns `None` if a reboot has to do it.
+pub fn switch_config() -> Option<Config> {
+    let config = NODE.get()?.switch_config().inspect_err(|error| {
+        say!("error: the config cannot be changed without a reboot: {error}");
+        power::request_reboot();
+    });
+    config.ok()
+}
+
 pub fn awaits_operator() -> bool {
     NODE.get().is_some_and(Node::awaits_operator)
 }
@@ -134,7 +175,8 @@ impl Host for Machine {
         let mut command = os::corelog(&["config", "check", INPUT]);
         let addresses = config.network.example_addresses();
         command.stdin(child::input(&broker::properties(config, &addresses, &broker::Dirs::example(), None))?);
-        child::run(command).map(drop).map_err(|report| report.replace(INPUT, FILE))
+        let check = || child::run(command).map(drop).map_err(|report| report.replace(INPUT, FILE));
+        shared_files::lend(config, check)
     }
 
     fn details(&self) -> Vec<String> {
@@ -151,6 +193,21 @@ impl Host for Machine {
 
     fn reboot(&self) {
         power::request_reboot();
+    }
+
+    fn limit_restart(&self) {
+        if NODE.get().is_none_or(|node| spawn(move || limit_restart(node)).is_err()) {
+            self.reboot();
+        }
+    }
+
+    fn doctor(&self, is_json: bool) -> Response {
+        doctor::run(is_json)
+    }
+
+    fn gives_up_all_disks(&self, config: &Config) -> bool {
+        let disks = inventory::read(boot_disk::LOADER_DIR.as_ref()).unwrap_or_default();
+        !disks.is_empty() && disks.iter().all(|disk| config.disks.forgets(&disk.uuid))
     }
 }
 
@@ -237,10 +294,45 @@ fn keep_when_proven(node: &Node, text: &[u8], changes_port: bool) {
 fn limit_trial(node: &Node, failure: &str, is_on_trial: impl Fn() -> bool) {
     let start = Instant::now();
     while is_on_trial() {
+        // No operator can reach the node, and the other host must not be disturbed.
+        if let Some(conflict) = network::conflict() {
+            say!("error: {conflict}; rolling the config back");
+            return power::request_reboot();
+        }
         let timeout = lock(&node.facts).settings.timeout;
         if start.elapsed() > timeout {
             say!("{failure} within {} s; rolling it back", timeout.as_secs());
             return power::request_reboot();
+        }
+        sleep(TICK);
+    }
+}
+
+/// Follows a trial without a reboot, and requests its rollback at the timeout.
+fn limit_restart(node: &Node) {
+    let wait_for_restart = || {
+        let start = Instant::now();
+        while lock(&node.facts).restart.is_some() {
+            if start.elapsed() > RESTART_TIMEOUT {
+                say!("error: the broker was not restarted within {} s; rebooting", RESTART_TIMEOUT.as_secs());
+                power::request_reboot();
+                return false;
+            }
+            sleep(TICK / 4);
+        }
+        true
+    };
+    if !wait_for_restart() {
+        return;
+    }
+    let (start, Facts { restarts_count, settings, .. }) = (Instant::now(), lock(&node.facts).clone());
+    while node.is_config_on_trial() && lock(&node.facts).restarts_count == restarts_count {
+        if start.elapsed() > settings.timeout {
+            let seconds = settings.timeout.as_secs();
+            let cause = format!("it was not confirmed within {seconds} s: {}", status::cause_of_failure());
+            lock(&node.facts).restart = Some(Restart::Rollback(cause));
+            wait_for_restart();
+            return;
         }
         sleep(TICK);
     }
@@ -278,7 +370,7 @@ fn supervise_server(node: &Node) {
             sleep(TICK);
             continue;
         };
-        let is_wanted = || wanted().as_ref() == Some(&current);
+        let is_wanted = || wanted().is_some_and(|it| it.0 == current.0 && it.1.has_same_port(&current.1));
         let ended = start(&current).and_then(|mut server| {
             while is_wanted() && matches!(server.try_wait(), Ok(None)) {
                 sleep(TICK);

@@ -5,15 +5,18 @@
 //! - one change is in flight at a time, and none starts during a trial or a shutdown;
 //! - a body is complete and valid before anything is written.
 
+use super::restart::{BootKeys, RESTARTING, Restart};
 use super::settings::{PUBLIC_KEYS, Settings, TRUST};
 use super::source;
 use crate::config::Config;
 use crate::console::say;
+use crate::identity::Identity;
 use crate::log;
 use crate::os::{self, Context};
 use crate::store::{Policy, Store};
-use fleet::message::{Command, READY, Request, Response, Status, copy_exactly, write_response};
+use fleet::message::{Command, READY, Request, Response, Status, Trial, copy_exactly, write_response};
 use fleet::server::{IDLE_TIMEOUT, lock};
+use fleet::update::Manifest;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::net::UnixStream;
@@ -27,6 +30,11 @@ pub trait Host: Send + Sync {
     fn problems(&self) -> Vec<String>;
     fn is_stopping(&self) -> bool;
     fn reboot(&self);
+    /// Watches over the restart that [`Facts::restart`] requests, and over its trial.
+    fn limit_restart(&self);
+    fn doctor(&self, is_json: bool) -> Response;
+    /// Whether `config` erases or forgets every data disk.
+    fn gives_up_all_disks(&self, config: &Config) -> bool;
 }
 
 /// What the boot has found out so far.
@@ -35,7 +43,17 @@ pub struct Facts {
     pub boot_id: String,
     pub config_id: String,
     pub settings: Settings,
-    pub identity: Identity,
+    pub boot_keys: BootKeys,
+    /// Empty for a single node.
+    pub cluster_id: String,
+    /// `None` until the data disks are formatted.
+    pub identity: Option<Identity>,
+    /// The boot has come so far that the broker can be restarted.
+    pub is_supervised: bool,
+    pub restart: Option<Restart>,
+    pub restarts_count: u64,
+    /// The id of the update that this boot has staged.
+    pub staged_id: String,
     /// As in [`Status`].
     pub broker: &'static str,
     pub has_quorum_leader: Option<bool>,
@@ -45,41 +63,23 @@ pub struct Facts {
     pub error: String,
 }
 
-/// What the data disks are formatted with.
-#[derive(Clone, Default, PartialEq)]
-pub struct Identity {
-    node_id: String,
-    /// Empty for a single node.
-    cluster_id: String,
-}
-
 pub struct Node {
     pub store: Arc<Store>,
     pub host: Box<dyn Host>,
     pub facts: Mutex<Facts>,
-    changing: Mutex<()>,
-}
-
-impl Identity {
-    pub fn of(config: &Config) -> Identity {
-        let cluster_id = config.cluster_id.clone().filter(|_| config.has_quorum()).unwrap_or_default();
-        Identity { node_id: config.get("node.id").unwrap_or("1").into(), cluster_id }
-    }
-
-    /// A single node may become the first of a cluster.
-    fn may_become(&self, new: &Identity) -> bool {
-        self.node_id == new.node_id && (self.cluster_id.is_empty() || self.cluster_id == new.cluster_id)
-    }
+    pub(super) changing: Mutex<()>,
 }
 
 impl Node {
     pub fn new(store: Arc<Store>, host: Box<dyn Host>, facts: Facts) -> Node {
+        let facts = Facts { identity: store.state().identity, ..facts };
         Node { store, host, facts: facts.into(), changing: Mutex::default() }
     }
 
     pub fn use_config(&self, config: &Config) {
         let mut facts = lock(&self.facts);
-        (facts.settings, facts.identity) = (config.management.clone(), Identity::of(config));
+        facts.settings = config.management.clone();
+        facts.cluster_id = config.cluster_id.clone().filter(|_| config.has_quorum()).unwrap_or_default();
     }
 
     /// Whether the update on trial has yet to show that the port, by which it came, still works.
@@ -95,14 +95,18 @@ impl Node {
         let mut body = (&stream).take(request.body_size);
         let is_change = !matches!(
             request.command,
-            Command::Status | Command::Logs { .. } | Command::PreviousLogs | Command::Reboot
+            Command::Doctor { .. }
+                | Command::Status
+                | Command::Logs { .. }
+                | Command::PreviousLogs
+                | Command::Reboot
         );
         let mut changing = is_change.then(|| self.changing.try_lock());
         let response = match changing {
             Some(Err(_)) => Err("another change is in flight".into()),
             _ => self.handle(request, &mut body).map_err(|error| log::redact(&error)),
         };
-        let reboots = response.is_ok() && request.command.reboots();
+        let reboots = response.as_ref().is_ok_and(|text| text != RESTARTING) && request.command.reboots();
         drop(changing.take_if(|_| !reboots));
         let sent = io::copy(&mut body, &mut io::sink()).and_then(|_| write_response(&response, &mut &stream));
         if reboots {
@@ -128,25 +132,57 @@ impl Node {
             }
             Command::PreviousLogs => log::previous::text(),
             Command::Reboot => Ok("rebooting".into()),
-            Command::Check => self.check(&text()?, &facts).map(|()| "the config is valid".into()),
+            Command::Doctor { is_json } => self.host.doctor(is_json).map(|report| log::redact(&report)),
+            Command::Check => self.check(&text()?, &facts).map(|_| "the config is valid".into()),
             _ if self.host.is_stopping() => Err("the node is shutting down".into()),
+            _ if facts.restart.is_some() => Err("the broker is being restarted for another config".into()),
             Command::Confirm if text()? != facts.config_id.as_bytes() => {
                 Err("another config is running".into())
             }
             Command::Confirm => self.store.confirm_config().map(|()| "confirmed".into()),
+            Command::Switch { .. } if self.store.state().active != self.store.slot => {
+                let id = text()?;
+                let previous = self.store.previous().filter(|previous| previous.id.as_bytes() == id);
+                let previous = previous.ok_or("an update is on trial; wait for its end, or roll it back")?;
+                Ok(format!("rebooting to end the trial and return to {}", previous.version))
+            }
             _ if self.store.is_on_trial() => {
                 Err("an update or a config is on trial; wait for its end, or reboot to roll it back".into())
             }
-            Command::Apply => {
+            Command::Apply | Command::ApplyInPlace => {
                 let text = text()?;
-                self.check(&text, &facts)?;
-                self.store.stage_config(&text).map(|()| "rebooting to try the config".into())
+                let is_restart_enough = self.check(&text, &facts)?;
+                self.store.stage_config(&text)?;
+                if !is_restart_enough || request.command == Command::Apply {
+                    return Ok("rebooting to try the config".into());
+                }
+                lock(&self.facts).restart = Some(Restart::Trial);
+                self.host.limit_restart();
+                Ok(RESTARTING.into())
             }
-            Command::Update { allows_downgrade } => {
+            Command::Update { allows_downgrade } | Command::Stage { allows_downgrade } => {
                 let mut file = os::memory_file()?;
                 let received = copy_exactly(body, &mut file, request.body_size).context("the upload");
-                let installed = received.and_then(|()| self.update(&file, &facts.settings, allows_downgrade));
-                installed.context("the update is rejected").inspect_err(|error| say!("warning: {error}"))
+                let installed =
+                    received.and_then(|()| self.install(&file, &facts.settings, allows_downgrade));
+                let manifest = installed
+                    .context("the update is rejected")
+                    .inspect_err(|error| say!("warning: {error}"))?;
+                if let Command::Update { .. } = request.command {
+                    return self.begin_trial(&manifest, Trial::Alone, false);
+                }
+                lock(&self.facts).staged_id = manifest.id;
+                Ok(format!("staged {}", manifest.version))
+            }
+            Command::Switch { allows_downgrade, trial } => {
+                let id = String::from_utf8_lossy(&text()?).into_owned();
+                let is_rollback = self.store.previous().is_some_and(|previous| previous.id == id);
+                if !is_rollback && (id.is_empty() || id != facts.staged_id) {
+                    return Err("the other slot has neither the previous release nor a staged update".into());
+                }
+                let manifest = self.store.accept_other_slot(&id, &policy(&facts.settings, allows_downgrade));
+                let subject = if is_rollback { "the rollback is rejected" } else { "the update is rejected" };
+                self.begin_trial(&manifest.context(subject)?, trial, is_rollback)
             }
         }
     }
@@ -157,13 +193,18 @@ impl Node {
         let mut details = vec![format!("slot: {}", self.store.slot)];
         let fetched = state.fetched.filter(|_| !facts.settings.url.is_empty());
         details.extend(fetched.map(|id| format!("last good fetched config: {id}")));
+        let previous = self.store.previous();
+        details.extend(previous.map(|manifest| format!("previous release: {}", manifest.version)));
         details.extend(self.host.details());
         Status {
             boot_id: facts.boot_id,
             version: self.store.version().into(),
             update_id: self.store.running.as_ref().map(|manifest| manifest.id.clone()).unwrap_or_default(),
             config_id: facts.config_id,
-            cluster_id: facts.identity.cluster_id,
+            previous_id: previous.map(|manifest| manifest.id.clone()).unwrap_or_default(),
+            is_rolled_back: state.returned == Some(self.store.slot),
+            restarts_count: facts.restarts_count,
+            cluster_id: facts.cluster_id,
             is_on_trial: self.store.is_on_trial() || state.is_fetched_on_trial,
             is_broker_ready: facts.broker == READY,
             broker: facts.broker.into(),
@@ -175,37 +216,62 @@ impl Node {
         }
     }
 
-    fn check(&self, text: &[u8], facts: &Facts) -> Result<(), String> {
+    /// The config that a boot with this file would use, and whether it lacks nothing from a config server.
+    pub(super) fn load(&self, text: &[u8]) -> Result<(Config, bool), String> {
+        let config = Config { is_from_file: true, ..Config::parse(text)? };
+        if config.management.url.is_empty() {
+            return Ok((config, true));
+        }
+        match self.store.fetched_config() {
+            Some(fetched) => Ok((source::merge(text, &fetched)?, true)),
+            None => Ok((config, false)),
+        }
+    }
+
+    /// Returns whether a restart of the broker is enough to try the file.
+    fn check(&self, text: &[u8], facts: &Facts) -> Result<bool, String> {
         let check = || {
-            let mut config = Config::parse(text)?;
-            let fetched = self.store.fetched_config().filter(|_| !config.management.url.is_empty());
-            if let Some(fetched) = &fetched {
-                config = source::merge(text, fetched)?;
-            }
+            let (config, is_complete) = self.load(text)?;
             if !config.management.is_port_open() {
                 return Err(format!("without {TRUST} it could not be confirmed"));
             }
-            let is_complete = config.management.url.is_empty() || fetched.is_some();
-            if is_complete && facts.was_broker_ready && !facts.identity.may_become(&Identity::of(&config)) {
-                return Err("it changes node.id or the cluster; is it another node's file?".into());
+            if let Some(identity) = &facts.identity
+                && is_complete
+                && !self.host.gives_up_all_disks(&config)
+            {
+                identity.check(&config)?;
             }
-            self.host.check(&config)
+            self.host.check(&config)?;
+            let is_settled = is_complete && facts.is_supervised && !self.store.state().is_fetched_on_trial;
+            Ok(is_settled && BootKeys::of(&config, text) == facts.boot_keys)
         };
         check().context("the config is rejected")
     }
 
-    fn update(&self, file: &File, settings: &Settings, allows_downgrade: bool) -> Response {
+    fn install(&self, file: &File, settings: &Settings, allows_downgrade: bool) -> Result<Manifest, String> {
         if settings.public_keys.is_empty() {
             return Err(format!("updates over the network need {PUBLIC_KEYS}"));
         }
-        let downgrade_hint = (!allows_downgrade).then_some("pass --allow-downgrade to install it");
-        let update = self.store.accept(file, &Policy { keys: &settings.public_keys, downgrade_hint })?;
+        let update = self.store.accept(file, &policy(settings, allows_downgrade))?;
         let update = update.ok_or("it is already running")?;
-        self.store.install(file, &update)?;
+        self.store.install(file, &update).map(|()| update.manifest)
+    }
+
+    /// Makes the next boot try the other slot.
+    fn begin_trial(&self, manifest: &Manifest, trial: Trial, is_rollback: bool) -> Response {
+        if trial == Trial::DryRun {
+            return Ok(format!("{} can be tried", manifest.version));
+        }
         self.store.save(|state| {
             state.finish_install();
-            state.is_trial_remote = true;
+            (state.is_trial_remote, state.is_trial_shared) = (true, trial == Trial::Shared);
+            state.returned = state.next.filter(|_| is_rollback).or(state.returned);
         })?;
-        Ok(format!("rebooting to try {}", update.manifest.version))
+        Ok(format!("rebooting to try {}", manifest.version))
     }
+}
+
+fn policy(settings: &Settings, allows_downgrade: bool) -> Policy<'_> {
+    let downgrade_hint = (!allows_downgrade).then_some("pass --allow-downgrade to accept it");
+    Policy { keys: &settings.public_keys, downgrade_hint }
 }

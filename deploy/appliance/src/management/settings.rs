@@ -11,7 +11,7 @@ pub const LISTENER: &str = "appliance.management.listener";
 pub const PUBLIC_KEYS: &str = "appliance.update.public.keys";
 pub const URL: &str = "appliance.config.url";
 pub const URL_TRUST: &str = "appliance.config.trust";
-const TIMEOUT: &str = "appliance.config.timeout.seconds";
+pub const TIMEOUT: &str = "appliance.config.timeout.seconds";
 
 /// An empty text is not set.
 #[derive(Clone, PartialEq)]

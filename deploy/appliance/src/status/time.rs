@@ -1,6 +1,7 @@
 //! The clock, its hold, and its offset from each time server.
 //!
-//! chronyd has no command port here, and leaves the kernel's offset at zero, so init queries the same servers.
+//! chronyd has no command port here, and leaves the kernel's offset at zero, so init queries the same
+//! servers.
 
 use super::Survey;
 use crate::network::{self, sntp};

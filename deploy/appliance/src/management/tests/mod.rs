@@ -4,6 +4,7 @@ mod config_server;
 mod kernel_arguments;
 mod port;
 mod power_cuts;
+mod repairs;
 mod updates;
 
 use crate::config::FILE;

@@ -2,9 +2,11 @@
 
 use super::*;
 use crate::config::Config;
+use crate::identity::Identity;
 use crate::management::node::{Facts, Host, Node};
+use crate::management::restart::{BootKeys, Restart};
 use fleet::client::{Client, LogPosition};
-use fleet::message::{Command, DOWN, READY, Request};
+use fleet::message::{Command, DOWN, NO_QUORUM, NOT_SERVING, READY, Request, Response, STARTING};
 use fleet::rolling::{Change, Rollout};
 use fleet::server::{self, HANDSHAKES_MAX};
 use std::cell::RefCell;
@@ -13,7 +15,7 @@ use std::os::unix::net::UnixListener;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-const CLUSTER: &str =
+pub const CLUSTER: &str =
     "appliance.cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nnode.id=1\ncontroller.quorum.voters=1@a:1";
 const UPDATE: Command = Command::Update { allows_downgrade: false };
 /// A trial that does not succeed times out after this many requests.
@@ -42,24 +44,47 @@ impl Host for Model {
     fn reboot(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
+
+    fn limit_restart(&self) {}
+
+    fn doctor(&self, _: bool) -> Response {
+        Err("there is no host".into())
+    }
+
+    fn gives_up_all_disks(&self, config: &Config) -> bool {
+        config.disks.forgets("all")
+    }
 }
 
-/// The broker does not start in the version `broken`, or with the key `down`, whose value is the error.
-fn boot(disk: &Disk, number: u32) -> Node {
+/// With the key `supervised`, a new config may be tried without a reboot.
+pub(super) fn boot(disk: &Disk, number: u32) -> Node {
     let store = disk.boot();
     let text = store.config_for_boot().unwrap().unwrap();
     let config = Config::parse(&text).unwrap();
-    let error = config.get("down").unwrap_or_default().to_string();
-    let is_ready = error.is_empty() && store.version() != "broken";
-    if is_ready && store.state().active != store.slot {
-        store.save(|state| state.commit(store.slot)).unwrap();
-    }
-    let mut facts =
-        Facts { boot_id: number.to_string(), config_id: fleet::id_of(&text), error, ..Facts::default() };
-    (facts.broker, facts.was_broker_ready) = (if is_ready { READY } else { DOWN }, is_ready);
+    let (boot_id, is_supervised) = (number.to_string(), config.get("supervised").is_some());
+    let (config_id, boot_keys) = (fleet::id_of(&text), BootKeys::of(&config, &text));
+    let facts = Facts { boot_id, config_id, boot_keys, is_supervised, ..Facts::default() };
     let node = Node::new(store.into(), Box::<Model>::default(), facts);
     node.use_config(&config);
+    start_broker(&node, &config);
     node
+}
+
+/// The broker does not start in the version `broken`, or with the key `down`, whose value is the error.
+/// Otherwise the keys `state`, `state.of.VERSION` and `leader` describe it.
+fn start_broker(node: &Node, config: &Config) {
+    let (store, mut facts) = (&node.store, server::lock(&node.facts));
+    facts.error = config.get("down").unwrap_or_default().into();
+    facts.has_quorum_leader = config.get("leader").map(|value| value == "true");
+    facts.broker = match config.get("state").or(config.get(&format!("state.of.{}", store.version()))) {
+        _ if !facts.error.is_empty() || store.version() == "broken" => DOWN,
+        Some(state) => [STARTING, NO_QUORUM, NOT_SERVING].into_iter().find(|it| *it == state).unwrap_or(""),
+        None => READY,
+    };
+    if facts.broker == READY && store.state().active != store.slot {
+        store.save(|state| state.commit(store.slot)).unwrap();
+    }
+    facts.identity = facts.identity.take().or(Identity::parse("1:MkU3OEVBNTcwNTJENDM2Qk:single"));
 }
 
 /// Returns the node's address and disk.
@@ -73,10 +98,21 @@ fn start(config: &str) -> (String, Arc<Disk>) {
     let (mut node, weak) = (boot(&disk, 0), Arc::downgrade(&disk));
     std::thread::spawn(move || {
         for number in 1.. {
-            for (count, stream) in (1..).zip(init.incoming()) {
+            let mut count = 0;
+            for stream in init.incoming() {
                 let _ = node.serve(stream.unwrap());
-                if node.host.is_stopping() || node.store.is_on_trial() && count >= TRIAL_REQUESTS_COUNT {
+                count += 1;
+                let has_failed = node.store.is_on_trial() && count >= TRIAL_REQUESTS_COUNT;
+                let mut facts = server::lock(&node.facts);
+                if node.host.is_stopping() || has_failed && facts.restarts_count == 0 {
                     break;
+                } else if has_failed {
+                    facts.restart = Some(Restart::Rollback(facts.error.clone()));
+                }
+                if facts.restart.is_some() {
+                    drop(facts);
+                    start_broker(&node, &node.switch_config().unwrap());
+                    count = 0;
                 }
             }
             let Some(disk) = weak.upgrade() else { return };
@@ -86,45 +122,52 @@ fn start(config: &str) -> (String, Arc<Disk>) {
     (address, disk)
 }
 
-struct Fleet {
-    keys: Keys,
-    client: Client,
-    nodes: [(String, Arc<Disk>); 3],
+pub struct Fleet {
+    pub(super) keys: Keys,
+    pub client: Client,
+    pub(super) nodes: [(String, Arc<Disk>); 3],
 }
 
 impl Fleet {
-    fn new(more: &str) -> Fleet {
+    pub fn new(more: &str) -> Fleet {
         let keys = Keys::new();
         let nodes = [(); 3].map(|()| start(&keys.config(&format!("{CLUSTER}\n{more}"))));
         Fleet { client: Client::new(keys.0.path()).unwrap(), keys, nodes }
     }
 
     /// How often each node has rebooted.
-    fn boots(&self) -> String {
+    pub fn boots(&self) -> String {
         self.nodes.iter().map(|(node, _)| self.client.status(node).unwrap().boot_id).collect()
     }
 
     /// Returns `boots` at each check of the cluster, which is unhealthy at every other one.
-    fn roll<'a>(&self, seconds: u64, change: impl Fn(usize) -> Change<'a>) -> Result<String, String> {
+    pub fn roll<'a>(&self, seconds: u64, change: impl Fn(usize) -> Change<'a>) -> Result<String, String> {
         let checks = RefCell::new(Vec::new());
         let check_cluster = &|_: &str| {
             checks.borrow_mut().push(self.boots());
             if checks.borrow().len().is_multiple_of(2) { Ok(()) } else { Err("lagging".to_string()) }
         };
         let (timeout, poll_interval) = (Duration::from_secs(seconds), Duration::from_millis(1));
-        let rollout =
-            Rollout { client: &self.client, check_cluster, report: &|_| {}, timeout, poll_interval };
+        let rollout = Rollout {
+            client: &self.client,
+            check_cluster,
+            has_leader: &|_| None,
+            is_forced: false,
+            report: &|_| {},
+            timeout,
+            poll_interval,
+        };
         rollout.run(&[0, 1, 2].map(|index| (self.nodes[index].0.as_str(), change(index))))?;
         Ok(checks.take().join(" "))
     }
 
-    fn update(&self, version: &str, release: u32, allows_downgrade: bool) -> Result<String, String> {
+    pub fn update(&self, version: &str, release: u32, allows_downgrade: bool) -> Result<String, String> {
         let file = &file(&self.keys.sign(&update(version, release)));
         let id = &Update::read(file)?.manifest.id;
         self.roll(120, |_| Change::Update { file, id, allows_downgrade })
     }
 
-    fn apply(&self, lines: [&str; 3]) -> Result<String, String> {
+    pub fn apply(&self, lines: [&str; 3]) -> Result<String, String> {
         let text = |index: usize| self.keys.config(&format!("{CLUSTER}\n{}", lines[index])).into();
         self.roll(120, |index| Change::Apply { text: text(index), new_address: &self.nodes[index].0 })
     }
@@ -160,7 +203,15 @@ fn config_that_leaves_the_cluster_unhealthy_is_rolled_back() {
     let check_cluster =
         &|_: &str| if client.status(node)?.boot_id == "0" { Ok(()) } else { Err("lagging".into()) };
     let (timeout, poll_interval) = (Duration::from_secs(120), Duration::from_millis(1));
-    let rollout = Rollout { client, check_cluster, report: &|_| {}, timeout, poll_interval };
+    let rollout = Rollout {
+        client,
+        check_cluster,
+        has_leader: &|_| None,
+        is_forced: false,
+        report: &|_| {},
+        timeout,
+        poll_interval,
+    };
     let text = keys.config(&format!("{CLUSTER}\na.b=1")).into();
     assert_fails(rollout.run(&[(node, Change::Apply { text, new_address: node })]), "was rolled back");
     assert!(!disk.config().contains("a.b=1"));
