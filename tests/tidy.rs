@@ -38,7 +38,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("metadata", &["protocol", "security", "raft"]),
     ("coordinator", &["protocol"]),
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
-    ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker"]),
+    ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker", "topology"]),
+    ("topology", &[]),
     ("kafka-client", &["protocol", "security", "tls", "client", "storage", "metadata", "planner"]),
     (
         "tools",
@@ -69,6 +70,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "raft",
             "metadata",
             "shards",
+            "topology",
             "kafka-client",
             "tools",
             "console",
@@ -91,7 +93,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("bench", &["protocol", "kafka-client"]),
     ("benches", &["protocol", "security", "storage", "raft", "metadata", "broker"]),
     ("fleet", &["tls"]),
-    ("appliance", &["protocol", "tls", "client", "metadata", "fleet", "it"]),
+    ("appliance", &["protocol", "tls", "client", "metadata", "fleet", "topology", "it"]),
 ];
 
 /// Crates that any crate's tests may use.

@@ -58,7 +58,7 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("`topic-creation`: topics being auto-created", "shards/broker/src/broker_lifecycle/auto_create.rs", "IN_FLIGHT_COUNT_MAX"),
     ]),
     ("Node and storage", &[
-        ("Shards", "shards/src/cpus.rs", "SHARDS_MAX"),
+        ("Shards", "shards/topology/src/cpus.rs", "SHARDS_MAX"),
         ("A decompressed batch that can be compacted", "storage/src/jobs/clean/filter.rs", "DECOMPRESSED_BYTES_MAX"),
         ("Records from remote storage in one Fetch response", "shards/broker/src/api/fetch/remote.rs", "RESPONSE_BYTES_MAX"),
         ("Pending remote reads; more get no records", "storage/objects/src/store.rs", "PENDING_READS_MAX"),
