@@ -17,8 +17,8 @@
 
 mod backlog;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, Token};
@@ -148,41 +148,62 @@ pub struct Channels {
     pub connections: Vec<Moving>,
 }
 
+/// The sending ends of the channels, by sender and receiver, until their senders take them.
+pub struct Wiring {
+    bells: Vec<Arc<Bell>>,
+    outgoing: Mutex<Vec<Vec<(usize, Outgoing)>>>,
+}
+
+impl Wiring {
+    /// `bells` has the bell of each core.
+    pub fn new(bells: &[Arc<Bell>]) -> Self {
+        Self { bells: bells.to_vec(), outgoing: Mutex::new(bells.iter().map(|_| Vec::new()).collect()) }
+    }
+
+    fn outgoing(&self) -> MutexGuard<'_, Vec<Vec<(usize, Outgoing)>>> {
+        self.outgoing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Channels {
-    /// Creates the channels between all cores, given each core's bell. Returns one set of ends per core.
-    pub fn between(bells: &[Arc<Bell>]) -> Vec<Self> {
-        let count = bells.len();
-        let capacity = (CORE_CAPACITY_MAX / count.max(1)).next_power_of_two().clamp(16, CHANNEL_CAPACITY_MAX);
-        let mut all: Vec<Self> = (0..count)
-            .map(|me| Self {
-                me: CoreId(me as u16),
-                outgoing: (0..count).map(|_| None).collect(),
-                incoming: (0..count).map(|_| None).collect(),
-                arrivals: Arc::default(),
-                used: Vec::with_capacity(count),
-                backlogged: Vec::with_capacity(count),
-                backlog_max: 0,
-                connections: Vec::new(),
-            })
-            .collect();
-        for from in 0..count {
-            for to in (0..count).filter(|&to| to != from) {
-                let (sender, receiver) = spsc::channel(capacity);
-                let wants_capacity = Arc::new(AtomicBool::new(false));
-                let arrivals = Arc::clone(&all[to].arrivals);
-                all[from].outgoing[to] = Some(Outgoing {
-                    sender,
-                    waiting: Backlog::default(),
-                    wants_capacity: wants_capacity.clone(),
-                    bell: bells[to].clone(),
-                    arrivals,
-                    pushed: Pushed::Nothing,
-                });
-                all[to].incoming[from] =
-                    Some(Incoming { receiver, wants_capacity, bell: bells[from].clone() });
-            }
+    /// Creates the channels to `me`. Its own thread calls this, so that they are on its NUMA node.
+    pub fn new(me: CoreId, wiring: &Wiring) -> Self {
+        let (count, to) = (wiring.bells.len(), usize::from(me.0));
+        let capacity = (CORE_CAPACITY_MAX / count).next_power_of_two().clamp(16, CHANNEL_CAPACITY_MAX);
+        let arrivals = Arc::<Arrivals>::default();
+        let channel_from = |from: usize| {
+            let (sender, receiver) = spsc::channel(capacity);
+            let wants_capacity = Arc::new(AtomicBool::new(false));
+            let outgoing = Outgoing {
+                sender,
+                waiting: Backlog::default(),
+                wants_capacity: wants_capacity.clone(),
+                bell: wiring.bells[to].clone(),
+                arrivals: arrivals.clone(),
+                pushed: Pushed::Nothing,
+            };
+            wiring.outgoing()[from].push((to, outgoing));
+            Incoming { receiver, wants_capacity, bell: wiring.bells[from].clone() }
+        };
+        Self {
+            me,
+            outgoing: (0..count).map(|_| None).collect(),
+            incoming: (0..count).map(|from| (from != to).then(|| channel_from(from))).collect(),
+            arrivals,
+            used: Vec::with_capacity(count),
+            backlogged: Vec::with_capacity(count),
+            backlog_max: 0,
+            connections: Vec::new(),
         }
-        all
+    }
+
+    /// Takes the sending ends, once every core has created its channels.
+    pub fn connect(&mut self, wiring: &Wiring) {
+        let ends = std::mem::take(&mut wiring.outgoing()[usize::from(self.me.0)]);
+        assert_eq!(ends.len() + 1, self.outgoing.len());
+        for (to, outgoing) in ends {
+            self.outgoing[to] = Some(outgoing);
+        }
     }
 
     /// Sends a message to another core. If there is no such core, drops it and returns false.
@@ -348,8 +369,7 @@ mod tests {
 
     #[test]
     fn sender_sees_freed_capacity_before_it_sleeps() {
-        let bells = [(); 2].map(|()| Arc::new(Bell::new().expect("a descriptor")));
-        let mut ends = Channels::between(&bells);
+        let (_, mut ends) = ends(2);
         let (mut there, mut here) = (ends.remove(1), ends.remove(0));
         let message = || ChannelMessage::PeerResponse(Token::NONE, Ok(Bytes::new()));
         (0..2 * CHANNEL_CAPACITY_MAX).for_each(|_| assert!(here.send(CoreId(1), message())));
@@ -362,7 +382,9 @@ mod tests {
 
     fn ends(count: usize) -> (Vec<Arc<Bell>>, Vec<Channels>) {
         let bells: Vec<_> = (0..count).map(|_| Arc::new(Bell::new().expect("a descriptor"))).collect();
-        let ends = Channels::between(&bells);
+        let wiring = Wiring::new(&bells);
+        let mut ends: Vec<_> = (0..count).map(|me| Channels::new(CoreId(me as u16), &wiring)).collect();
+        ends.iter_mut().for_each(|end| end.connect(&wiring));
         (bells, ends)
     }
 

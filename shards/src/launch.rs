@@ -4,6 +4,9 @@
 //! Machines are created only after all have succeeded, since a machine may write to disk. On exit a thread
 //! waits for the others, because they may still send to its ring.
 //!
+//! Linux puts a page on the NUMA node of the thread that first writes it. So a shard's thread is pinned from
+//! its start, and allocates its own channels, ring, buffers and machine.
+//!
 //! The caller opens the listeners.
 
 use std::hash::{BuildHasher, RandomState};
@@ -23,7 +26,7 @@ use crate::backend::pool::FilePools;
 use crate::backend::ring::{Reserve, Ring, RingSize};
 use crate::backend::{Backend, Bell};
 use crate::buffers::{Budget, Buffers};
-use crate::channels::Channels;
+use crate::channels::{Channels, Wiring};
 use crate::event_loop::{Loop, Notify, Parts};
 use crate::files::Files;
 use crate::files::appends::Offload;
@@ -136,7 +139,6 @@ type Run<M, B> = fn(&mut Loop<M, B>) -> std::io::Result<()>;
 /// The inputs of one core's thread.
 struct CoreInputs {
     core: CoreId,
-    channels: Channels,
     inbox: Arc<Inbox>,
     bell: Arc<Bell>,
     load: Arc<Load>,
@@ -148,6 +150,7 @@ struct CoreInputs {
 struct Shared<F> {
     plan: Arc<Plan<F>>,
     hosts: Arc<[Host]>,
+    wiring: Wiring,
     limits: Arc<SocketLimits>,
     budget: Arc<Budget>,
     releases: Arc<Releases>,
@@ -194,6 +197,9 @@ where
         all_cpus = [&setup.others[..], &setup.pinned].concat();
         set_affinity(&all_cpus);
     }
+    if !setup.pinned.is_empty() {
+        sys::thread::allow_arenas_for(plan.cpus_count);
+    }
     let (shard_threads, quorum_threads) = match runtime {
         // With io_uring, the shards' pool is needed mainly to open files.
         Runtime::Ring if setup.separate_devices().is_empty() => {
@@ -224,6 +230,7 @@ where
             .iter()
             .map(|bell| Host { inbox: Inbox::new(bell.clone()), load: Arc::default() })
             .collect(),
+        wiring: Wiring::new(&bells),
         limits: Arc::new(SocketLimits {
             request_size_max: setup.request_size_max,
             idle: setup.idle,
@@ -258,12 +265,11 @@ where
         releases: shared.releases.clone(),
     };
     let mut failure = None;
-    for (index, channels) in Channels::between(&bells).into_iter().enumerate() {
-        let bell = bells[index].clone();
+    let own_cpus = sys::thread::usable_cpus();
+    for (index, bell) in bells.into_iter().enumerate() {
         let host = shared.hosts[index].clone();
         let inputs = CoreInputs {
             core: CoreId(index as u16),
-            channels,
             inbox: host.inbox.clone(),
             bell,
             load: host.load.clone(),
@@ -275,7 +281,15 @@ where
         let is_quorum = Some(inputs.core) == shared.quorum;
         let name = if is_quorum { "quorum".to_string() } else { format!("shard-{index}") };
         let shared = shared.clone();
-        match std::thread::Builder::new().name(name).spawn(move || shared.core(runtime, inputs)) {
+        // A thread writes to its stack and its allocator's arena before its main function runs, so it has to
+        // inherit its CPU. The core's file job thread inherits it in turn.
+        let cpu = setup.pinned.get(index);
+        cpu.into_iter().for_each(|cpu| set_affinity(&[*cpu]));
+        let spawned = std::thread::Builder::new().name(name).spawn(move || shared.core(runtime, inputs));
+        if cpu.is_some() {
+            set_affinity(&own_cpus);
+        }
+        match spawned {
             Ok(thread) => launched.threads.push(thread),
             Err(error) => {
                 failure = Some(StartError::Thread(error));
@@ -337,10 +351,6 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let _guard = AbortOnPanic;
         let core = inputs.core;
         let setup = &self.plan.setup;
-        if let Some(cpu) = setup.pinned.get(usize::from(core.0)) {
-            // The core's file job thread is started from here and inherits this affinity.
-            let _ = sys::thread::set_affinity(&[*cpu]);
-        }
         let pools =
             Arc::clone(if Some(core) == self.quorum { &self.quorum_pools } else { &self.shard_pools });
         match runtime {
@@ -372,10 +382,11 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
             Ok(resources) => (Ok(()), Some(resources)),
             Err(error) => (Err(error), None),
         };
+        let channels = Channels::new(inputs.core, &self.wiring);
         let _ = inputs.init_sender.send(init_result);
         let may_run = self.start_signal.wait_for_signal();
         match resources {
-            Some((backend, jobs)) if may_run => self.run(backend, jobs, inputs, run),
+            Some((backend, jobs)) if may_run => self.run(backend, jobs, channels, inputs, run),
             // Dropped only after the other cores have received the start signal too.
             resources => {
                 self.ended.end(inputs.core);
@@ -384,8 +395,16 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         }
     }
 
-    fn run<B: Backend>(&self, backend: B, jobs: Jobs, inputs: CoreInputs, run: Run<M, B>) {
+    fn run<B: Backend>(
+        &self,
+        backend: B,
+        jobs: Jobs,
+        mut channels: Channels,
+        inputs: CoreInputs,
+        run: Run<M, B>,
+    ) {
         let (core, setup) = (inputs.core, &self.plan.setup);
+        channels.connect(&self.wiring);
         sys::thread::run_as_soon_as_awake();
         self.background.close_for_this_thread();
         let machine = (self.plan.machine)(CoreContext {
@@ -414,7 +433,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
                 inputs.load,
             ),
             files,
-            channels: inputs.channels,
+            channels,
             jobs,
             tls: setup.tls.clone(),
             remote_store: setup.remote_store.clone(),

@@ -38,13 +38,17 @@ pub struct Receiver<T> {
     tail_seen: usize,
 }
 
-/// A queue of `capacity` values, a power of two.
+/// A queue of `capacity` values, a power of two. Its memory is on the calling thread's NUMA node.
 pub fn channel<T: Send>(capacity: usize) -> (Sender<T>, Receiver<T>) {
     assert!(capacity.is_power_of_two());
+    let mut slots: Box<[_]> = (0..capacity).map(|_| UnsafeCell::new(MaybeUninit::<T>::uninit())).collect();
+    // The kernel places a page at its first write, which would otherwise be the sender's. The compiler must
+    // not replace this write by an allocation of untouched zero pages.
+    std::hint::black_box(&mut slots).fill_with(|| UnsafeCell::new(MaybeUninit::zeroed()));
     let shared = Arc::new(Shared {
         head: CachePadded(AtomicUsize::new(0)),
         tail: CachePadded(AtomicUsize::new(0)),
-        slots: (0..capacity).map(|_| UnsafeCell::new(MaybeUninit::uninit())).collect(),
+        slots,
     });
     (Sender { shared: shared.clone(), tail: 0, head_seen: 0 }, Receiver { shared, head: 0, tail_seen: 0 })
 }

@@ -1,10 +1,54 @@
-//! Tests the CPU affinity of a node's threads. This is a single test, since it inspects all threads of its
-//! process.
+//! Tests the CPU affinity of a node's threads, and which of them allocates a shard's memory. The tests run
+//! one at a time, since they inspect all threads of their process.
 
 mod support;
 
 use shards::cpus;
+use std::alloc::{GlobalAlloc, Layout, System};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError};
 use support::{ALL, eventually, start};
+
+static ONE_TEST: Mutex<()> = Mutex::new(());
+static IS_COUNTING: AtomicBool = AtomicBool::new(false);
+/// The bytes that shards have allocated while they were pinned, and before that.
+static PINNED: AtomicUsize = AtomicUsize::new(0);
+static UNPINNED: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static OWN: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+struct Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;
+
+// SAFETY: the system's allocator does the work, and counting does not allocate.
+unsafe impl GlobalAlloc for Counting {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if IS_COUNTING.load(Relaxed) {
+            OWN.set(OWN.get() + layout.size());
+            let (mut name, mut mask) = ([0u8; 16], [0u64; 128]);
+            // SAFETY: the kernel writes at most 16 bytes of the name, and the given size of the mask.
+            unsafe {
+                libc::prctl(libc::PR_GET_NAME, name.as_mut_ptr());
+                libc::sched_getaffinity(0, size_of_val(&mask), mask.as_mut_ptr().cast());
+            }
+            if name.starts_with(b"shard-") {
+                let is_pinned = mask.iter().map(|word| word.count_ones()).sum::<u32>() == 1;
+                if is_pinned { &PINNED } else { &UNPINNED }.fetch_add(layout.size(), Relaxed);
+            }
+        }
+        // SAFETY: the caller's guarantees are passed on.
+        unsafe { System.alloc(layout) }
+    }
+
+    unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
+        // SAFETY: as above.
+        unsafe { System.dealloc(memory, layout) }
+    }
+}
 
 /// The CPUs that the kernel lets a thread of this process run on.
 fn allowed(task: &str) -> Option<Vec<usize>> {
@@ -14,6 +58,7 @@ fn allowed(task: &str) -> Option<Vec<usize>> {
 
 #[test]
 fn thread_affinity_matches_the_cpu_layout() {
+    let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
     let usable = allowed("self").expect("the kernel reports the affinity");
     // On a host with a single CPU, `one` and `other` are the same CPU.
     let (one, other) = (usable[0], usable[usable.len() - 1]);
@@ -47,5 +92,30 @@ fn thread_affinity_matches_the_cpu_layout() {
                 && expected.iter().all(|(name, cpu)| threads.contains(&((*name).to_owned(), vec![*cpu])))
         });
         node.stop();
+    }
+}
+
+/// Linux puts a page on the NUMA node of the CPU that first writes it.
+#[test]
+fn shard_allocates_its_memory_itself_after_it_is_pinned() {
+    const SHARDS: usize = 8;
+    let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
+    let usable = allowed("thread-self").expect("the kernel reports the affinity");
+    for runtime in ALL {
+        OWN.set(0);
+        PINNED.store(0, Relaxed);
+        IS_COUNTING.store(true, Relaxed);
+        let node = start(runtime, SHARDS as u16, |setup| {
+            setup.pinned = usable.iter().copied().cycle().take(SHARDS).collect();
+            setup.others.clone_from(&usable);
+        });
+        let by_launcher = OWN.get();
+        assert_eq!(allowed("thread-self").as_ref(), Some(&usable));
+        node.stop();
+        IS_COUNTING.store(false, Relaxed);
+        // The channels to one shard take 300 KiB.
+        assert!(by_launcher < SHARDS * (32 << 10), "{runtime:?}: the launcher allocated {by_launcher} bytes");
+        assert!(PINNED.load(Relaxed) > SHARDS * (256 << 10), "{runtime:?}");
+        assert_eq!(UNPINNED.load(Relaxed), 0, "{runtime:?}");
     }
 }

@@ -75,7 +75,7 @@ type CpuMask = [libc::c_ulong; NUMBERS_END / WORD_BITS];
 const WORD_BITS: usize = libc::c_ulong::BITS as usize;
 
 /// The CPUs this process may run on, by number.
-fn usable_cpus() -> Vec<usize> {
+pub fn usable_cpus() -> Vec<usize> {
     let mut mask: CpuMask = [0; _];
     // SAFETY: the kernel writes at most the size given.
     if unsafe { libc::sched_getaffinity(0, size_of::<CpuMask>(), mask.as_mut_ptr().cast()) } != 0 {
@@ -124,6 +124,20 @@ pub fn set_affinity(cpus: &[usize]) -> io::Result<()> {
     // SAFETY: the kernel reads the size given.
     check(unsafe { libc::sched_setaffinity(0, size_of::<CpuMask>(), mask.as_ptr().cast()) as isize })
         .map(drop)
+}
+
+/// Lets glibc create its default of eight arenas per CPU, so that no two shards share one. Versions 2.34 to
+/// 2.38 count the CPUs of the thread that needs the ninth arena, which is one if that thread is pinned.
+pub fn allow_arenas_for(cpus_count: usize) {
+    let is_configured = std::env::var_os("MALLOC_ARENA_MAX").is_some()
+        || std::env::var("GLIBC_TUNABLES").is_ok_and(|all| all.contains("arena_max"));
+    if !is_configured && cpus_count > 0 {
+        #[cfg(target_env = "gnu")]
+        // SAFETY: the call takes two integers.
+        unsafe {
+            libc::mallopt(libc::M_ARENA_MAX, 8 * cpus_count as libc::c_int);
+        }
+    }
 }
 
 /// What the calling thread has used so far.
