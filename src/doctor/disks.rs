@@ -1,5 +1,5 @@
 //! The checks of each log directory: its file system, its mount options, whether an append can block a shard,
-//! and the scheduler of the disks below it.
+//! and the scheduler and TRIM of the disks below it.
 
 use super::host::Host;
 use super::{Finding, Node, kernel, table};
@@ -17,7 +17,8 @@ struct Mount {
     options: Vec<String>,
 }
 
-pub fn check(host: &Host, node: &Node) -> Vec<Finding> {
+/// Also returns the names of the disks.
+pub fn check(host: &Host, node: &Node) -> (Vec<Finding>, BTreeSet<String>) {
     let table = host.read("/proc/self/mountinfo").unwrap_or_default();
     let mounts: Vec<Mount> = table.lines().filter_map(Mount::parse).collect();
     let (mut findings, mut disks) = (Vec::new(), BTreeSet::new());
@@ -45,7 +46,8 @@ pub fn check(host: &Host, node: &Node) -> Vec<Finding> {
         findings.push(Finding::skipped("scheduler", "no block device was found"));
     }
     findings.extend(disks.iter().map(|disk| scheduler(host, disk).about(disk)));
-    findings
+    findings.extend(trim(host, &disks));
+    (findings, disks)
 }
 
 fn mount_of<'a>(mounts: &'a [Mount], dir: &Path) -> Option<&'a Mount> {
@@ -183,4 +185,28 @@ fn scheduler(host: &Host, disk: &str) -> Finding {
         },
         None => Finding::skipped("scheduler", "the device has none"),
     }
+}
+
+/// `None` without an SSD that accepts discards.
+fn trim(host: &Host, disks: &BTreeSet<String>) -> Option<Finding> {
+    const CHECK: &str = "trim";
+    let is_zero =
+        |disk: &str, file: &str| Some(host.read(&format!("/sys/block/{disk}/queue/{file}"))? == "0");
+    disks.iter().find(|it| {
+        (is_zero(it, "rotational"), is_zero(it, "discard_max_bytes")) == (Some(true), Some(false))
+    })?;
+    let exists = |path: &str| host.path(path).symlink_metadata().is_ok();
+    let is_wanted = |dir: &&str| exists(&format!("{dir}/systemd/system/timers.target.wants/fstrim.timer"));
+    Some(if exists("/etc/corelog-appliance") {
+        Finding::skipped(CHECK, "the appliance does it; see its status")
+    } else if ["/etc", "/usr/lib"].iter().any(is_wanted) {
+        Finding::ok(CHECK, "fstrim.timer is enabled")
+    } else if exists("/run/systemd/system") {
+        Finding::ok(CHECK, "fstrim.timer is not enabled").warn(
+            "An SSD that is never trimmed takes the blocks of deleted segments for live data, and slows down.",
+            "systemctl enable --now fstrim.timer",
+        )
+    } else {
+        Finding::skipped(CHECK, "systemd is not running")
+    })
 }

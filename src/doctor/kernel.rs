@@ -1,10 +1,9 @@
-//! The checks that concern the whole host: kernel, limits, CPUs, interrupts, memory, clock and sysctls.
+//! The checks that concern the whole host: kernel, limits, CPU frequency, memory, clock and sysctls.
 
 use super::host::Host;
 use super::table::{self, Setting};
 use super::{Finding, Node};
 use crate::output;
-use shards::cpus::{self, Layout, Usable};
 
 const CPUS: &str = "/sys/devices/system/cpu";
 
@@ -76,69 +75,14 @@ pub fn governor(host: &Host) -> Finding {
     setting.judge(&governors.join(", "), &format!("echo {} | tee {}", setting.value, setting.file))
 }
 
-pub fn huge_pages(host: &Host) -> Finding {
-    let setting = table::get("transparent-hugepages");
-    match host.choice(setting.file) {
+pub fn huge_pages(host: &Host) -> [Finding; 2] {
+    let settings = ["transparent-hugepages", "transparent-hugepages-defrag"].map(table::get);
+    let is_off = host.choice(settings[0].file).is_some_and(|mode| mode == "never");
+    settings.map(|setting| match host.choice(setting.file) {
+        Some(mode) if is_off => Finding::ok(setting.name, mode),
         Some(mode) => setting.judge(&mode, &format!("echo {} > {}", setting.value, setting.file)),
         None => Finding::skipped(setting.name, "not in this kernel"),
-    }
-}
-
-/// Looks for device interrupts on the CPUs that shards are pinned to.
-pub fn interrupts(host: &Host, node: &Node) -> Finding {
-    const CHECK: &str = "interrupts";
-    let list = |file: &str| cpus::parse(&host.read(file)?);
-    let allowed = host.field(&format!("/proc/{}/status", host.process), "Cpus_allowed_list:");
-    let (Some(online), Some(allowed)) =
-        (list(&format!("{CPUS}/online")), allowed.and_then(|it| cpus::parse(&it)))
-    else {
-        return Finding::skipped(CHECK, "the CPU set is unknown");
-    };
-    let mut usable = node.cpus.clone().unwrap_or(allowed);
-    if node.cpus.is_some() && usable.iter().any(|cpu| !online.contains(cpu)) {
-        return Finding::ok(CHECK, format!("corelog.cpus is {}", cpus::list(&usable))).fail(
-            "A node does not start on CPUs that the host lacks.",
-            &format!("choose corelog.cpus from {}", cpus::list(&online)),
-        );
-    }
-    usable.retain(|cpu| online.contains(cpu));
-    let siblings =
-        usable.iter().filter_map(|cpu| list(&format!("{CPUS}/cpu{cpu}/topology/thread_siblings_list")));
-    let siblings = siblings.collect();
-    let is_assigned = usable != online && !node.is_pod_without_cpu_limit;
-    let usable = Usable { time: usable.len(), is_assigned, cpus: usable, siblings };
-    let pinned = Layout::of(&usable, node.shards, node.cpus.as_deref()).unwrap_or_default().pinned;
-    if pinned.is_empty() {
-        return Finding::skipped(CHECK, "shards are not pinned");
-    }
-    let numbers = host.list("/proc/irq");
-    if numbers.is_empty() {
-        return Finding::skipped(CHECK, "/proc/irq is unreadable");
-    }
-    let misplaced = numbers.into_iter().filter(|irq| {
-        let dir = format!("/proc/irq/{irq}");
-        let mut handlers = host.list(&dir);
-        handlers.retain(|name| host.path(&format!("{dir}/{name}")).is_dir());
-        // The kernel ties the queues of NVMe and virtio disks to their CPUs, and does not let them be moved.
-        let is_managed = handlers.iter().any(|name| name.starts_with("nvme") || name.contains("-req"))
-            || host
-                .path(&format!("{dir}/smp_affinity_list"))
-                .metadata()
-                .is_ok_and(|it| it.permissions().readonly());
-        let targets = list(&format!("{dir}/effective_affinity_list"))
-            .or_else(|| list(&format!("{dir}/smp_affinity_list")))
-            .unwrap_or_default();
-        irq != "0" && !handlers.is_empty() && !is_managed && targets.iter().any(|cpu| pinned.contains(cpu))
-    });
-    let (misplaced, shard_cpus) = (misplaced.collect::<Vec<_>>().join(" "), cpus::list(&pinned));
-    if misplaced.is_empty() {
-        return Finding::ok(CHECK, format!("none on the shards' CPUs {shard_cpus}"));
-    }
-    let others: Vec<usize> = online.into_iter().filter(|cpu| !pinned.contains(cpu)).collect();
-    Finding::ok(CHECK, format!("IRQ {misplaced} on the shards' CPUs {shard_cpus}")).warn(
-        "An interrupt preempts the shard that is pinned to its CPU. irqbalance moves interrupts back unless those CPUs are banned.",
-        &format!("for n in {misplaced}; do echo {} > /proc/irq/$n/smp_affinity_list; done", cpus::list(&others)),
-    )
+    })
 }
 
 pub fn clock_sync(host: &Host) -> Finding {

@@ -1,7 +1,8 @@
 //! `corelog doctor`: checks a host for settings that slow a node down or endanger its data, and recommends
 //! changes.
 //!
-//! The recommended values are in `deploy/tuning.tsv`, which the appliance applies.
+//! The recommended values are in `deploy/tuning.tsv` and come from the `topology` crate; the appliance
+//! applies both.
 //!
 //! Invariants:
 //! - nothing is written, and no directory is created;
@@ -10,6 +11,7 @@
 mod disks;
 mod host;
 mod kernel;
+mod layout;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -208,8 +210,11 @@ fn read_node(options: &Options) -> Result<Node, String> {
 fn examine(host: &Host, node: &Node) -> Vec<Finding> {
     let mut findings = vec![kernel::version(host), kernel::io_uring(host, node)];
     findings.extend(kernel::limits(host, node));
-    findings.extend(disks::check(host, node));
-    findings.extend([kernel::governor(host), kernel::interrupts(host, node), kernel::huge_pages(host)]);
+    let (of_disks, disks) = disks::check(host, node);
+    findings.extend(of_disks);
+    findings.push(kernel::governor(host));
+    findings.extend(layout::check(host, node, &disks));
+    findings.extend(kernel::huge_pages(host));
     findings.extend([kernel::clock_sync(host), kernel::clock_source(host)]);
     findings.extend(kernel::sysctls(host));
     findings

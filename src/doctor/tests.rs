@@ -18,7 +18,7 @@ impl Fake {
         let temp = std::env::temp_dir().canonicalize().unwrap();
         let root = temp.join(format!("corelog-doctor-{name}-{}", std::process::id()));
         let host = Host { root, process: "self".into(), ring: Ok(()), is_clock_synchronised: Some(true) };
-        let node = Node { dirs: vec!["/var/lib/corelog/new".into()], cpus: cpus("0-7"), ..Node::default() };
+        let node = Node { dirs: vec!["/var/lib/corelog/new".into()], cpus: cpus("1-7"), ..Node::default() };
         let fake = Self { host, node };
         for setting in table::all().filter(|setting| setting.file != "-") {
             let instances: &[&str] = match setting.name {
@@ -126,6 +126,9 @@ fn untuned_host_gets_advice_with_reasons() {
     for (file, text) in [
         ("/sys/devices/system/cpu/cpu1/cpufreq/scaling_governor", "powersave"),
         ("/sys/kernel/mm/transparent_hugepage/enabled", "[always] madvise never"),
+        ("/sys/kernel/mm/transparent_hugepage/defrag", "defer [madvise]"),
+        ("/sys/block/nvme0n1/queue/discard_max_bytes", "2199023255040"),
+        ("/run/systemd/system/x", ""),
         ("/sys/block/nvme0n1/queue/scheduler", "none [bfq]"),
         ("/sys/devices/system/clocksource/clocksource0/current_clocksource", "hpet"),
         ("/proc/irq/30/effective_affinity_list", "5"),
@@ -165,15 +168,21 @@ fn untuned_host_gets_advice_with_reasons() {
         warning  scheduler of nvme0n1: bfq
                    Why: A solid-state disk orders its own queue; a scheduler only adds latency.
                    Change: echo none > /sys/block/nvme0n1/queue/scheduler
+        warning  trim: fstrim.timer is not enabled
+                   Why: An SSD that is never trimmed takes the blocks of deleted segments for live data, and slows down.
+                   Change: systemctl enable --now fstrim.timer
         warning  governor: performance, powersave
                    Why: A CPU that has clocked down serves the first requests after a pause slowly.
                    Change: echo performance | tee /sys/devices/system/cpu/cpu*/cpufreq/scaling_governor
-        warning  interrupts: IRQ 30 on the shards' CPUs 1-7
-                   Why: An interrupt preempts the shard that is pinned to its CPU. irqbalance moves interrupts back unless those CPUs are banned.
-                   Change: for n in 30; do echo 0 > /proc/irq/$n/smp_affinity_list; done
+        warning  interrupts: IRQ 30 on the broker's CPUs 1-7
+                   Why: An interrupt preempts the shard or the quorum on its CPU. irqbalance moves interrupts back unless those CPUs are banned.
+                   Change: echo 0 > /proc/irq/30/smp_affinity_list
         warning  transparent-hugepages: always
                    Why: Compacting memory for huge pages stalls the thread that allocates.
                    Change: echo madvise > /sys/kernel/mm/transparent_hugepage/enabled
+        warning  transparent-hugepages-defrag: madvise
+                   Why: Otherwise a shard that allocates a read buffer for a lagging consumer may wait for reclaim and compaction.
+                   Change: echo defer > /sys/kernel/mm/transparent_hugepage/defrag
         warning  clock-sync: not synchronised
                    Why: Retention, record timestamps and certificate validity depend on the wall clock.
                    Change: run chrony or systemd-timesyncd
@@ -190,7 +199,7 @@ fn untuned_host_gets_advice_with_reasons() {
                    Why: The last number bounds a send buffer that is set to -1.
                    Change: sysctl -w 'net.ipv4.tcp_wmem=4096 65536 16777216'
 
-        Problems: 1, warnings: 15, ok: 0, skipped: 0.
+        Problems: 1, warnings: 17, ok: 0, skipped: 0.
         The commands need root and last until a reboot; /etc/sysctl.d and /etc/tmpfiles.d make them permanent.
     "#]].assert_eq(&text(&findings));
 }
@@ -260,6 +269,62 @@ fn settings_that_do_not_matter_on_this_host_are_not_reported() {
     assert!(fake.summary().0.ends_with("warning interrupts"), "a CPU set of its own pins the shards");
     fake.node.is_pod_without_cpu_limit = true;
     assert!(fake.summary().0.ends_with("skipped interrupts"), "such a pod shares its CPU set");
+}
+
+#[test]
+fn two_sockets_get_the_layout_and_the_queue_settings_of_the_appliance() {
+    let mut fake = Fake::new("sockets");
+    for cpu in 0..8 {
+        fake.write(&format!("/sys/devices/system/cpu/cpu{cpu}/node{}/x", cpu % 2), "");
+        fake.write(
+            &format!("/sys/devices/system/cpu/cpu{cpu}/topology/physical_package_id"),
+            &(cpu % 2).to_string(),
+        );
+    }
+    let card =
+        "flags=0x1003 device/irq=30 device/numa_node=1 queues/rx-0/rps_cpus=00 queues/rx-0/rps_flow_cnt=0";
+    for (file, text) in card.split(' ').filter_map(|it| it.split_once('=')) {
+        fake.write(&format!("/sys/class/net/eth0/{file}"), text);
+    }
+    ["size", "device/x", "queue/nomerges"]
+        .iter()
+        .for_each(|it| fake.write(&format!("/sys/block/nvme0n1/{it}"), "1"));
+    fake.write("/proc/irq/30/effective_affinity_list", "2");
+    let mut reports = String::new();
+    for list in ["", "0-7", "2-7"] {
+        fake.node.cpus = cpus(list);
+        let mut findings = fake.findings();
+        findings.retain(|it| it.check == "cpu-layout" || (list == "2-7" && it.status == Status::Warning));
+        reports += text(&findings).split("\nProblems").next().unwrap();
+    }
+    expect![[r#"
+        warning  cpu-layout: shards are not pinned, and there are 2 NUMA nodes
+                   Why: A shard that the scheduler moves to another NUMA node leaves its memory behind.
+                   Change: on a dedicated host, set corelog.cpus=2-7, for shards on 3-7, the quorum on 2, interrupts on 0-1
+        warning  cpu-layout: shards on 1-7, the quorum on 0, interrupts on 0
+                   Why: Network interrupts then delay the quorum's heartbeats and elections.
+                   Change: set corelog.cpus=2-7, for shards on 3-7, the quorum on 2, interrupts on 0-1
+        ok       cpu-layout: shards on 3-7, the quorum on 2, interrupts on 0-1
+        warning  interrupts: IRQ 30 on the broker's CPUs 2-7
+                   Why: An interrupt preempts the shard or the quorum on its CPU. irqbalance moves interrupts back unless those CPUs are banned.
+                   Change: echo 1 > /proc/irq/30/smp_affinity_list
+        warning  queues of eth0: 1 rx, 0 tx
+                   Why: Without RPS, RFS and XPS, the interrupts' CPUs process every packet, far from the shard that reads it.
+                   Change: echo fb > /sys/class/net/eth0/queues/rx-0/rps_cpus; echo 32768 > /sys/class/net/eth0/queues/rx-0/rps_flow_cnt
+        warning  queues of nvme0n1: nomerges is 1
+                   Why: Looking for requests to merge costs CPU time, and gains an SSD little.
+                   Change: echo 2 > /sys/block/nvme0n1/queue/nomerges
+    "#]].assert_eq(&reports);
+
+    let changes = fake.findings().into_iter().filter_map(|finding| finding.advice);
+    for advice in changes {
+        for (value, file) in
+            advice.change.split("; ").filter_map(|it| it.strip_prefix("echo ")?.split_once(" > "))
+        {
+            fake.write(file, value);
+        }
+    }
+    assert_eq!(fake.summary(), (String::new(), 0));
 }
 
 #[test]
