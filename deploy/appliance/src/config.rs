@@ -6,7 +6,7 @@
 
 use crate::disk_settings::DiskSettings;
 use crate::kernel::KernelSettings;
-use crate::{log, management, network, watchdog};
+use crate::{log, management, network, tuning, watchdog};
 use metadata::config::properties::{self, Entry};
 use std::path::Path;
 
@@ -25,8 +25,7 @@ pub struct Config {
     pub disks: DiskSettings,
     pub kernel: KernelSettings,
     pub watchdog_seconds: Option<u32>,
-    pub is_untuned: bool,
-    pub sysctls: Vec<(String, String)>,
+    pub tuning: tuning::settings::Settings,
     pub update_timeout_seconds: Option<u32>,
     pub management: management::settings::Settings,
     pub broker: Vec<Entry>,
@@ -80,6 +79,9 @@ impl Config {
         }
         config.network.finish(&entries)?;
         config.management.validate()?;
+        config.tuning.options.broker = config.get("corelog.cpus").and_then(topology::cpus::parse);
+        config.tuning.options.shards = config.get("corelog.shards").and_then(|count| count.parse().ok());
+        config.kernel.follow(&config.tuning);
         if config.has_quorum() && (config.cluster_id.is_none() || config.get("node.id").is_none()) {
             return Err("a node of a cluster needs node.id and appliance.cluster.id".into());
         }
@@ -133,10 +135,6 @@ impl Config {
             return Ok(());
         };
         let value = entry.value.trim();
-        let word = |text: &str, extra: &str, error| match is_word(text, extra) {
-            true => Ok(text.to_string()),
-            false => Err(error),
-        };
         match key {
             _ if network::settings::Settings::has_key(key) => self.network.set(key, value)?,
             _ if self.management.set(&entry.key, value)? => {}
@@ -156,17 +154,12 @@ impl Config {
             _ if key.starts_with("disks.") => self.disks.set(&key["disks.".len()..], value)?,
             "console.port" | "console.speed" | "kernel.arguments" => self.kernel.set(key, value)?,
             "watchdog.seconds" => self.watchdog_seconds = Some(watchdog::parse_timeout(value)?),
-            "tuning" => {
-                self.is_untuned = !value.to_lowercase().parse::<bool>().map_err(|_| "needs true or false")?
-            }
+            _ if tuning::settings::Settings::has_key(key) => self.tuning.set(key, value)?,
             "update.timeout.seconds" => {
                 let seconds = value.parse().ok().filter(|seconds| *seconds >= 20);
                 self.update_timeout_seconds = Some(seconds.ok_or("needs a number, at least 20")?);
             }
-            _ => {
-                let name = key.strip_prefix("sysctl.").ok_or("is not a known key")?;
-                self.sysctls.push((word(name, "._-", "is not the name of a sysctl")?, value.to_string()));
-            }
+            _ => return Err("is not a known key"),
         }
         Ok(())
     }

@@ -7,12 +7,18 @@ use crate::boot_disk::{self, LOADER_DIR};
 use crate::config::Config;
 use crate::console::{self, say};
 use crate::os::{self, Context};
+use crate::tuning::settings::Settings;
 use std::fs::{self, File};
 use std::io::Write;
+use std::path::Path;
+use topology::machine::Machine;
+use topology::plan::{Options, Plan};
 
 /// The argument with which `build` runs this program, to get the block for a config file.
 pub const COMMAND: &str = "loader-settings";
 const ARGUMENTS_SIZE_MAX: usize = 400;
+/// With those of the tuning.
+const ALL_ARGUMENTS_SIZE_MAX: usize = 450;
 /// These would replace init, or defeat the fallback to the other slot.
 const RESERVED: [&str; 5] = ["init", "rdinit", "initrd", "root", "panic"];
 const SPEEDS: [(u32, libc::speed_t); 5] = [
@@ -35,6 +41,8 @@ pub struct Serial {
 pub struct KernelSettings {
     serial: Serial,
     arguments: Vec<String>,
+    /// Set if the tuning adds arguments. They depend on the machine, so the file alone does not give them.
+    tuning: Option<Options>,
 }
 
 impl Default for Serial {
@@ -72,6 +80,10 @@ impl KernelSettings {
             _ => return Err("is not a known key"),
         }
         Ok(())
+    }
+
+    pub fn follow(&mut self, tuning: &Settings) {
+        self.tuning = (tuning.options.isolates && !tuning.is_off).then(|| tuning.options.clone());
     }
 
     /// Moves init's output to the serial port.
@@ -113,7 +125,7 @@ impl KernelSettings {
 
     /// Whether GRUB has these arguments in its `stored` block, and left them out after two failed boots.
     pub fn has_failed_to_boot(&self, stored: &str, command_line: &str) -> bool {
-        stored.contains(&format!("\nextra={}\n", self.arguments.join(" ")))
+        stored.contains(&format!("\nextra={}\n", self.all_arguments().join(" ")))
             && !self.are_arguments_in(command_line)
     }
 
@@ -124,7 +136,24 @@ impl KernelSettings {
     }
 
     fn are_arguments_in(&self, command_line: &str) -> bool {
-        self.arguments.iter().all(|argument| command_line.split(' ').any(|word| word == argument))
+        self.all_arguments().iter().all(|argument| command_line.split(' ').any(|word| word == argument))
+    }
+
+    fn all_arguments(&self) -> Vec<String> {
+        match self.tuning {
+            Some(_) => self.arguments_for(&topology::sysfs::processors(Path::new("/"))),
+            None => self.arguments.clone(),
+        }
+    }
+
+    /// An argument of the config replaces the tuning's of the same name. The tuning's are left out if the
+    /// sector has no space for them.
+    fn arguments_for(&self, machine: &Machine) -> Vec<String> {
+        let name = |word: &str| word.split('=').next().unwrap_or_default().replace('-', "_");
+        let mut all = self.tuning.as_ref().map_or(Vec::new(), |it| Plan::of(machine, it).kernel_arguments);
+        all.retain(|derived| !self.arguments.iter().any(|own| name(own) == name(derived)));
+        all.extend_from_slice(&self.arguments);
+        if all.join(" ").len() <= ALL_ARGUMENTS_SIZE_MAX { all } else { self.arguments.clone() }
     }
 
     /// Has only the variables that differ from the defaults in `grub.cfg`.
@@ -134,8 +163,9 @@ impl KernelSettings {
             let port = self.serial.port.map_or("none".into(), |port| port.to_string());
             text += &format!("port={port}\nspeed={}\n", self.serial.speed.0);
         }
-        if !self.arguments.is_empty() {
-            text += &format!("extra={}\n", self.arguments.join(" "));
+        let arguments = self.all_arguments();
+        if !arguments.is_empty() {
+            text += &format!("extra={}\n", arguments.join(" "));
         }
         format!("{text:#<1024}")
     }
@@ -145,8 +175,10 @@ pub fn block_path() -> String {
     format!("{LOADER_DIR}/grub/settings")
 }
 
+/// The image is built on another machine, so the block lacks the arguments of the tuning.
 pub fn block_for_file(path: &str) -> Result<String, String> {
-    Ok(Config::parse(&fs::read(path).context(path)?).context(path)?.kernel.block())
+    let settings = Config::parse(&fs::read(path).context(path)?).context(path)?.kernel;
+    Ok(KernelSettings { tuning: None, ..settings }.block())
 }
 
 fn port(name: &str) -> Option<u8> {
@@ -190,8 +222,27 @@ mod tests {
         assert!(!settings.is_in("console=tty0 console=ttyS1,57600 quiet"));
         assert!(!settings.is_in("console=tty0 console=ttyS0,115200 iommu=pt nosmt"));
         assert!(parse("appliance.console.port=none").unwrap().is_in("console=tty0 quiet"));
-        let longest = parse(&format!("{text}{}", "a".repeat(ARGUMENTS_SIZE_MAX))).unwrap().block();
+        let longest = parse(&format!("{text}{}", "a".repeat(ARGUMENTS_SIZE_MAX))).unwrap();
+        let longest =
+            KernelSettings { arguments: vec!["a".repeat(ALL_ARGUMENTS_SIZE_MAX)], ..longest }.block();
         assert!(longest.len() == 1024 && longest.trim_end_matches('#').len() < 512);
+    }
+
+    #[test]
+    fn isolation_adds_the_arguments_that_the_config_does_not_set() {
+        let core = |cpu| topology::machine::Core { socket: 0, node: 0, cpus: vec![cpu] };
+        let machine = Machine { cores: (0..8).map(core).collect(), ..Machine::default() };
+        let long = "a".repeat(ARGUMENTS_SIZE_MAX);
+        for (more, own, expected) in [
+            ("", "nosmt", "nohz_full=2-7 rcu_nocbs=2-7 isolcpus=managed_irq,2-7 nosmt"),
+            ("corelog.cpus=4-7", "nohz-full=7", "rcu_nocbs=5-7 isolcpus=managed_irq,5-7 nohz-full=7"),
+            ("appliance.tuning=false", "nosmt", "nosmt"),
+            ("", long.as_str(), long.as_str()),
+        ] {
+            let text = format!("appliance.tuning.isolation=true\nappliance.kernel.arguments={own}\n{more}");
+            assert_eq!(parse(&text).unwrap().arguments_for(&machine).join(" "), expected);
+        }
+        assert!(parse("").unwrap().arguments_for(&machine).is_empty());
     }
 
     #[test]

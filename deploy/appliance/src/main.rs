@@ -11,7 +11,6 @@ mod broker;
 mod clock;
 mod config;
 mod console;
-mod cpus;
 mod devices;
 mod disk_fault;
 mod disk_settings;
@@ -59,15 +58,11 @@ use network::addresses::Addresses;
 use os::Context;
 use recovery::Recovery;
 use retry::Scans;
-use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use supervisor::{Outage, PROPERTIES, TICK};
 use volumes::{Opener, Volumes};
-
-/// Rules out the deep C-states, which take a hundred microseconds or more to leave.
-const WAKE_LATENCY_MICROS_MAX: i32 = 10;
 
 fn main() -> ExitCode {
     if std::process::id() != 1 || !Path::new("/etc/corelog-appliance").exists() {
@@ -185,8 +180,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
         power::set_trial_timeout(seconds);
     }
     watchdog::set_timeout(config.watchdog_seconds);
-    let layout = tuning::layout(Path::new("/"), &config);
-    let cpus = layout.as_ref().map(|layout| cpus::list(&layout.broker));
+    let cpus = tuning::broker_cpus(&config);
     let configure = |config: &Config, address: &Addresses, dirs: &Dirs| {
         shared_files::publish(config);
         std::fs::write(PROPERTIES, broker::properties(config, address, dirs, cpus.as_deref()))
@@ -223,15 +217,7 @@ fn run(boot: &mut BootDisk, drivers: &mut Drivers) -> Result<(), String> {
     let dirs = volumes.located.dirs;
 
     // Network cards have allocated their interrupts by now.
-    tuning::apply(Path::new("/"), &config, layout.as_ref()).iter().for_each(|line| say!("{line}"));
-    if let Some(layout) = &layout {
-        os::confine_all_threads(&layout.system);
-    }
-    // The limit holds while the file is open.
-    let mut wake_latency = std::fs::File::options().write(true).open("/dev/cpu_dma_latency");
-    if let (Ok(file), false) = (&mut wake_latency, config.is_untuned) {
-        let _ = file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes());
-    }
+    tuning::start(&config);
     let configure = |config: &Config, address: &Addresses| configure(config, address, &dirs);
     management::set_supervised(true);
     let result = supervisor::run(boot, &mut network, drivers, &mut clock, &mut disks, &config, configure);

@@ -1,5 +1,7 @@
 //! The system calls of the init process, and small file reads. All unsafe code of the crate is here.
 
+pub mod ioctl;
+
 use crate::console;
 use std::ffi::CString;
 use std::fmt::Display;

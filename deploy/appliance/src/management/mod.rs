@@ -23,7 +23,7 @@ use crate::network::{self, Network};
 use crate::os::{self, Context};
 use crate::slots::Step;
 use crate::store::{Store, warn};
-use crate::{boot_disk, broker, inventory, job, kernel, log, power, shared_files, status, xfs};
+use crate::{boot_disk, broker, inventory, job, kernel, log, power, shared_files, status, tuning, xfs};
 use fleet::message::Response;
 use fleet::message::{DOWN, READY};
 use fleet::server::{REQUESTS_MAX, lock};
@@ -171,6 +171,7 @@ pub fn set_error(error: &str) {
 impl Host for Machine {
     fn check(&self, config: &Config) -> Result<(), String> {
         const INPUT: &str = "/proc/self/fd/0";
+        tuning::check(config)?;
         child::run(child::command(child::CHECK, &config.management, &[])?)?;
         let mut command = os::corelog(&["config", "check", INPUT]);
         let addresses = config.network.example_addresses();
@@ -180,7 +181,7 @@ impl Host for Machine {
     }
 
     fn details(&self) -> Vec<String> {
-        [network::describe(), status::describe()].concat()
+        [network::describe(), status::describe(), tuning::describe()].concat()
     }
 
     fn problems(&self) -> Vec<String> {

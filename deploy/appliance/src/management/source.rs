@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - a key of the config file overrides the server's, so the server cannot replace the keys that are trusted;
+//! - the server cannot make the machine run a program or write a path of its choice (`tuning::fetched`);
 //! - the broker never starts on the config file alone if that names a server;
 //! - a fetched config is used only if it is valid and the server can be reached under it;
 //! - the last good config is replaced only after the broker has become ready under a new one, and an operator
@@ -12,6 +13,7 @@ use crate::config::{Config, FILE};
 use crate::console::say;
 use crate::os::Context;
 use crate::store::{Store, warn};
+use crate::tuning::fetched;
 use metadata::config::properties::{self, Entry};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -73,6 +75,9 @@ pub fn choose(store: &Store, local: &[u8], uplink: &mut impl Uplink) -> Result<O
             }
         }
     };
+    for entry in from_server(local, &kept)?.iter().filter(|entry| fetched::is_privileged(entry)) {
+        say!("warning: {} of the last good config is ignored; set it in {FILE}", entry.key);
+    }
     uplink.connect(&good);
     let origin = match has_failed {
         // A trial tests one change, so that a failure has one cause.
@@ -123,7 +128,11 @@ fn try_out(
         }
         uplink.check(&config).map(|()| config)
     };
-    let config = merge(local, &text).and_then(check).context("the fetched config is rejected")?;
+    let allowed = from_server(local, &text).and_then(|entries| fetched::check(entries.iter()));
+    let config = allowed
+        .and_then(|()| merge(local, &text))
+        .and_then(check)
+        .context("the fetched config is rejected")?;
     uplink.connect(&config);
     uplink.fetch(&config).context("the fetched config cuts the node off")?;
     say!("using the fetched config {}", fleet::id_of(&text));
@@ -131,17 +140,25 @@ fn try_out(
     Ok(Choice { config, origin: Origin::Fetched { text, changes_port } })
 }
 
-/// The fetched keys keep their line numbers, so that errors point into the server's file.
-pub fn merge(local: &[u8], fetched: &[u8]) -> Result<Config, String> {
+/// The fetched entries that the config file does not override.
+fn from_server(local: &[u8], fetched: &[u8]) -> Result<Vec<Entry>, String> {
     let local = properties::parse(local).context(FILE)?;
-    let fetched = properties::parse(fetched).map_err(|error| error.to_string())?;
+    let mut fetched = properties::parse(fetched).map_err(|error| error.to_string())?;
     if fetched.is_empty() {
         return Err("it has no settings".into());
     }
     let overridden: std::collections::BTreeSet<&str> =
         local.iter().map(|entry| entry.key.as_str()).chain([URL, URL_TRUST]).collect();
+    fetched.retain(|entry| !overridden.contains(entry.key.as_str()));
+    Ok(fetched)
+}
+
+/// The fetched keys keep their line numbers, so that errors point into the server's file. Privileged ones,
+/// which a config that an earlier release has kept may have, are left out.
+pub fn merge(local: &[u8], fetched: &[u8]) -> Result<Config, String> {
+    let (fetched, local) = (from_server(local, fetched)?, properties::parse(local).context(FILE)?);
     let (mut text, mut number) = (String::new(), 1);
-    for Entry { key, value, line } in fetched.iter().filter(|it| !overridden.contains(it.key.as_str())) {
+    for Entry { key, value, line } in fetched.iter().filter(|entry| !fetched::is_privileged(entry)) {
         text += &"\n".repeat(line.saturating_sub(number) as usize);
         text += &properties::line(key, value);
         number = line + 1;

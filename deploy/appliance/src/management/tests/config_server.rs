@@ -46,6 +46,7 @@ fn last_good_config_outlives_every_failure_of_the_server() {
         (Some(""), Some("1"), "no settings"),
         (Some("a=2\n\nappliance.typo=1"), Some("1"), "line 3: appliance.typo"),
         (Some("a=2\ninvalid=1"), Some("1"), "is rejected"),
+        (Some("a=2\nappliance.sysctl.kernel.modprobe=x"), Some("1"), "could run a program"),
         (Some("a=2\ncut=1"), Some("1"), "cuts the node off"),
         (Some("a=2\ndown=1"), Some("2"), ""),
         (Some("a=2\ndown=1"), Some("1"), "did not pass its trial"),
@@ -68,6 +69,24 @@ fn last_good_config_outlives_every_failure_of_the_server() {
     }
     choose(&disk.boot(), b"", &mut Model(None, false)).unwrap();
     assert_eq!(disk.boot().fetched_config(), None, "a file without a server ends its use");
+}
+
+#[test]
+fn privileged_key_counts_only_in_the_config_file_and_does_not_void_a_config_of_0_2_0() {
+    const KEY: &str = "appliance.sysctl.kernel.core_pattern";
+    let served = format!("a=1\n{KEY}=|x");
+    for (local, is_kept, expected) in
+        [(LOCAL.into(), true, None), (format!("{LOCAL}\n{KEY}=core"), false, Some("core"))]
+    {
+        let disk = Disk::new(&local);
+        if is_kept {
+            disk.boot().keep_fetched_config(served.as_bytes()).unwrap();
+        }
+        let config =
+            choose(&disk.boot(), local.as_bytes(), &mut Model(Some(&served), false)).unwrap().unwrap().config;
+        let value = config.tuning.overrides.first().map(|it| it.value.as_str());
+        assert_eq!((config.get("a"), value), (Some("1"), expected));
+    }
 }
 
 #[test]
