@@ -32,7 +32,7 @@ has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,failover,on-off,share,tiered,days,balance,bugs} \
-    appliance:{qemu,network,management,disks,board,rolling} \
+    appliance:{qemu,network,management,disks,board,tuning,rolling} \
     cluster:upgrade packages:{pgo,pgo-script,debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
@@ -318,6 +318,7 @@ long_part() {
     packages:targets) need rustup aarch64-linux-gnu-gcc musl-gcc; tests/packages/targets;;
     appliance:*)
       [ "$2" != management ] || need nc
+      [ "$2" != tuning ] || need ip
       [ "$2" != rolling ] || need_release
       # A part is a module of the test, and qemu is its top level.
       if [ "$2" = qemu ]; then set -- --skip ::; else set -- "$2::"; fi

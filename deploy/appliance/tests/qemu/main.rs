@@ -12,6 +12,7 @@ mod rack;
 mod release;
 mod rolling;
 mod switch;
+mod tuning;
 
 use client::Connection;
 use it::ledger::Ledger;
@@ -103,7 +104,7 @@ fn single_node_formats_only_permitted_disks_and_keeps_synced_records_across_a_re
     expect_disk(&mut boot, "data", "): mounted");
     expect_disk(&mut boot, "old", "erased and formatted");
     expect_disk(&mut boot, "kafka", "holds a Kafka or Corelog log directory");
-    assert_eq!(boot.expect("interrupts run on CPUs "), "0");
+    assert_eq!(boot.expect("CPUs of interrupts: "), "1-3");
     assert_eq!(boot.expect("msg=ready "), "shards=3 cpus=1-3 runtime=ring");
     assert_eq!(boot.expect("rejected settings: "), "none");
     ledger.check(address, true);
