@@ -198,7 +198,7 @@ where
         set_affinity(&all_cpus);
     }
     if !setup.pinned.is_empty() {
-        sys::thread::allow_arenas_for(plan.cpus_count);
+        sys::thread::allow_an_arena_per_thread();
     }
     let (shard_threads, quorum_threads) = match runtime {
         // With io_uring, the shards' pool is needed mainly to open files.

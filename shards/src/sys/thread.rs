@@ -126,16 +126,17 @@ pub fn set_affinity(cpus: &[usize]) -> io::Result<()> {
         .map(drop)
 }
 
-/// Lets glibc create its default of eight arenas per CPU, so that no two shards share one. Versions 2.34 to
-/// 2.38 count the CPUs of the thread that needs the ninth arena, which is one if that thread is pinned.
-pub fn allow_arenas_for(cpus_count: usize) {
+/// Gives each later thread an arena of glibc's allocator, so that a shard reuses no memory that a thread on
+/// another NUMA node has touched. The default is eight arenas per CPU, and a node with many disks has more
+/// threads. It has no effect once the process has ten arenas.
+pub fn allow_an_arena_per_thread() {
     let is_configured = std::env::var_os("MALLOC_ARENA_MAX").is_some()
         || std::env::var("GLIBC_TUNABLES").is_ok_and(|all| all.contains("arena_max"));
-    if !is_configured && cpus_count > 0 {
+    if !is_configured {
         #[cfg(target_env = "gnu")]
         // SAFETY: the call takes two integers.
         unsafe {
-            libc::mallopt(libc::M_ARENA_MAX, 8 * cpus_count as libc::c_int);
+            libc::mallopt(libc::M_ARENA_MAX, 4_096);
         }
     }
 }
