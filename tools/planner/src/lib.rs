@@ -46,7 +46,7 @@ use repair::Findings;
 const STAGES_COUNT_MAX: usize = 32;
 const STAGES_COUNT_MIN: usize = 4;
 /// Replicas times stages. Stages after the first are only a forecast, so a large cluster gets fewer.
-const WORK_MAX: usize = 1_000_000;
+const WORK_MAX: usize = 800_000;
 /// No stage begins after this many steps have been considered.
 const STEPS_COUNT_MAX: u64 = 25_000_000;
 
