@@ -12,6 +12,7 @@ mod operator;
 mod queue;
 mod quorum;
 mod scrubbing;
+mod state_reports;
 mod status;
 mod strimzi;
 
