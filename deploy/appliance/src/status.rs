@@ -5,6 +5,7 @@
 
 pub mod broker;
 pub mod disks;
+mod stalls;
 pub mod time;
 
 use crate::console::say;
@@ -19,9 +20,10 @@ pub struct Survey {
     pub problems: Vec<String>,
 }
 
-/// Starts the threads that follow the broker, the time servers and the NVMe disks.
+/// Starts the threads that follow the broker, the time servers and the disks.
 pub fn start() -> Result<(), String> {
     std::thread::spawn(time::follow_servers);
+    std::thread::spawn(stalls::follow);
     std::thread::spawn(nvme::follow);
     broker::listen()
 }

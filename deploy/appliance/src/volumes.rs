@@ -136,7 +136,8 @@ impl<'a> Opener<'a> {
         loop {
             // Each disk that appears may list further ones.
             let mut found = scan(&boot.disk.name, &self.config.disks);
-            let offline = self.survey(boot, &mut found)?.offline;
+            let Survey { online, offline, .. } = self.survey(boot, &mut found)?;
+            self.publish(&found, &online, &offline);
             let are_present = offline.iter().all(|known| self.mounts.contains_key(&known.uuid));
             if are_present || Instant::now() >= self.deadline || power::requested().is_some() {
                 return Ok(found);

@@ -73,14 +73,7 @@ pub fn load(partition: Result<String, String>) -> Loaded {
     let opened = partition.and_then(|path| Area::open(path.as_str().into()).context(&path));
     let previous = opened.as_ref().ok().and_then(|(_, text)| text.as_deref()).map(Saved::parse);
     let panic = panic::take();
-    let cause = previous.as_ref().and_then(|saved| saved.cause.clone());
-    let cause = cause.map(|cause| match panic::headline(&panic) {
-        Some(headline) => format!("in the trial, the kernel panicked: {headline}"),
-        None if previous.as_ref().is_some_and(|saved| saved.has_shut_down) => {
-            format!("in the trial, {cause}")
-        }
-        None => format!("the trial ended with a reset or a power failure; until then, {cause}"),
-    });
+    let cause = explain(previous.as_ref(), panic::headline(&panic));
     *lock(&STATE) = State { previous, panic, cause, ..State::default() };
     Loaded(opened.map(|(area, _)| area))
 }
@@ -105,7 +98,7 @@ impl Loaded {
     }
 }
 
-/// What went wrong in the previous boot, if that was a trial. It is returned once.
+/// What went wrong in the previous boot, if that was a trial or has panicked. It is returned once.
 pub fn take_cause() -> Option<String> {
     lock(&STATE).cause.take()
 }
@@ -151,6 +144,18 @@ pub fn text() -> Result<String, String> {
     drop(state);
     lines.push(format!("--- that boot {ending} ---\n"));
     Ok(super::redact(&lines.join("\n")))
+}
+
+/// A trial may panic before it has saved anything.
+fn explain(previous: Option<&Saved>, panic: Option<String>) -> Option<String> {
+    if let Some(headline) = panic {
+        return Some(format!("the previous boot ended with a kernel panic: {headline}"));
+    }
+    let Saved { cause, has_shut_down, .. } = previous?;
+    cause.as_ref().map(|cause| match has_shut_down {
+        true => format!("in the trial, {cause}"),
+        false => format!("the trial ended with a reset or a power failure; until then, {cause}"),
+    })
 }
 
 fn keep_saving() {
@@ -302,6 +307,17 @@ mod tests {
         assert_eq!(Saved::parse(&saved.text(usize::MAX)), saved);
         let lines = saved.lines[997..].to_vec();
         assert_eq!(Saved::parse(&saved.text(96)), Saved { lines, ..saved });
+    }
+
+    #[test]
+    fn rollback_is_explained_by_a_trial_or_a_panic_and_not_by_an_ordinary_boot() {
+        let trial = |has_shut_down| Saved { has_shut_down, cause: Some("x".into()), ..Saved::default() };
+        assert_eq!(explain(Some(&Saved::default()), None), None);
+        assert_eq!(explain(Some(&trial(true)), None).unwrap(), "in the trial, x");
+        assert!(explain(Some(&trial(false)), None).unwrap().ends_with("power failure; until then, x"));
+        for previous in [None, Some(&trial(false))] {
+            assert!(explain(previous, Some("y".into())).unwrap().ends_with("kernel panic: y"));
+        }
     }
 
     #[test]

@@ -76,7 +76,8 @@ mod tests {
     /// After the wrap of NTP's seconds.
     const TIME: u32 = 2_200_000_000;
 
-    fn times(servers: &[&str], edit: fn(&mut [u8; 48])) -> Vec<i64> {
+    /// Returns the port.
+    fn serve(edit: fn(&mut [u8; 48])) -> u16 {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         let port = socket.local_addr().unwrap().port();
         std::thread::spawn(move || {
@@ -90,13 +91,26 @@ mod tests {
                 socket.send_to(&packet, client).unwrap();
             }
         });
+        port
+    }
+
+    fn times(servers: &[&str], edit: fn(&mut [u8; 48])) -> Vec<i64> {
         let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
-        query_all(&servers, port).iter().map(|reading| reading.time).collect()
+        query_all(&servers, serve(edit)).iter().map(|reading| reading.time).collect()
     }
 
     #[test]
     fn a_server_counts_once_under_all_its_names() {
         assert_eq!(times(&["127.0.0.1", "localhost", "127.0.0.1"], |_| {}), [i64::from(TIME)]);
+    }
+
+    #[test]
+    fn sample_has_the_fraction_of_a_second_and_its_offset_is_the_servers_lead() {
+        let start = Instant::now();
+        let sample = sample("127.0.0.1", serve(|it| it[44] = 0xc0)).unwrap();
+        let time = sample.offset_seconds() + UNIX_EPOCH.elapsed().unwrap().as_secs_f64();
+        let error = time - (f64::from(TIME) + 0.75);
+        assert!((-0.001..0.001 + 2.0 * start.elapsed().as_secs_f64()).contains(&error), "{error}");
     }
 
     #[test]

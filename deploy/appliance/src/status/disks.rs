@@ -2,7 +2,7 @@
 //!
 //! Invariant: each probe is a `job`, and all run in parallel, so hung disks cost one short timeout, once.
 
-use super::{Survey, broker};
+use super::{Survey, broker, stalls};
 use crate::disk_fault::Fault;
 use crate::disks::{Disk, Known};
 use crate::xfs::{self, DATA};
@@ -91,7 +91,7 @@ pub fn probe() -> Vec<Mount> {
     let _probing = lock(&PROBING);
     std::thread::scope(|scope| {
         let start = |(uuid, device): (String, String)| {
-            scope.spawn(move || Mount { space: measure(&uuid), uuid, device })
+            scope.spawn(move || Mount { space: measure(&uuid, &device), uuid, device })
         };
         let threads: Vec<_> = mounted(&os::read("/proc/mounts")).into_iter().map(start).collect();
         // A virtio disk is asked for its serial number each time.
@@ -122,7 +122,10 @@ fn mounted(table: &str) -> Vec<(String, String)> {
     table.lines().filter_map(parse).collect()
 }
 
-fn measure(uuid: &str) -> Result<Space, Fault> {
+fn measure(uuid: &str, device: &str) -> Result<Space, Fault> {
+    if let Some(stall) = stalls::of(device) {
+        return Err(Fault::Transient(format!("it has completed no request for {} s", stall.as_secs())));
+    }
     let (name, uuid) = (format!("probe {uuid}"), uuid.to_string());
     let read = move || match xfs::is_shut_down(&uuid) {
         true => Ok(None),
@@ -190,8 +193,10 @@ impl Disks {
         }
         for disk in self.attached.iter().filter(|disk| !shown.contains(&&disk.name)) {
             let reason = self.unused.iter().find(|(it, _)| it == disk).map(|(_, reason)| reason.as_str());
-            let reason =
-                reason.unwrap_or("disks are taken into use before the broker's first start in a boot");
+            let reason = reason.unwrap_or(match self.metadata_uuid.is_empty() {
+                true => "it has not been examined yet",
+                false => "it was attached after the broker's start, and is examined at the next boot",
+            });
             lines.push(format!("unused disk: {}, {} MiB: {reason}", label(disk), disk.size_bytes >> 20));
         }
         Survey { lines, problems }
