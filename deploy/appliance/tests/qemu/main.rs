@@ -11,6 +11,7 @@ mod operator;
 mod rack;
 mod release;
 mod rolling;
+mod sickness;
 mod switch;
 mod tuning;
 
