@@ -5,6 +5,7 @@
 //! Exit code: 0 if a node would start and every key is known, 1 if it would not start, 2 if a key is unknown.
 
 use crate::settings::{self, Settings};
+use crate::verdict::Verdict;
 use crate::{config_warnings, output};
 use metadata::config::keys;
 use std::fmt::Write as _;
@@ -64,7 +65,8 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         }
     };
     let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
-    section("Rejected", notices.unsupported.iter().map(|one| row(&one.key, Some(one.why))).collect());
+    let Verdict { rejected, secured, .. } = settings.verdict();
+    section("Rejected", rejected.iter().map(|one| row(&one.key, Some(one.why))).collect());
     section(
         "Unknown keys (ignored)",
         settings.unknown_keys().map(|it| (it.key, it.printable, it.hint)).collect(),
@@ -75,23 +77,23 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         notices.without_authorizer.iter().map(|key| row(key, None)).collect(),
     );
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
+    report += &crate::admin::java::report(settings);
     if let Some(cause) = crate::services::cruise_control::config_error(settings) {
         let _ =
             writeln!(report, "Cruise Control's reporter would be disabled:\n  {}", output::visible(&cause));
     }
     let count = settings.entries.len();
-    let insecure = settings.secured().err();
+    let insecure = secured.err();
     if let Some(cause) = &insecure {
         let _ = writeln!(report, "Security:\n  {}", output::visible(cause));
     }
-    let (verdict, code) =
-        match (notices.unsupported.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {
-            (false, _) => ("A node would not start with these settings.".to_owned(), 1),
-            (true, Some(_)) => {
-                (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)
-            }
-            (true, None) => (format!("A node would start with these {count} settings."), 0),
-        };
+    let (verdict, code) = match (rejected.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {
+        (false, _) => ("A node would not start with these settings.".to_owned(), 1),
+        (true, Some(_)) => {
+            (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)
+        }
+        (true, None) => (format!("A node would start with these {count} settings."), 0),
+    };
     (report + &verdict + "\n", code)
 }
 

@@ -46,6 +46,7 @@ mod strimzi;
 mod systemd;
 mod thread_dump;
 mod traffic;
+mod verdict;
 
 use cli::Command;
 use std::process::ExitCode;

@@ -7,6 +7,7 @@ use crate::admin::listener::{ADMIN, Listener, METRICS};
 use crate::admin::{console_view, java, reporter};
 use crate::services::balancer::config as balancer;
 use crate::services::cruise_control;
+use crate::verdict::{self, Host, Verdict};
 use crate::{config_check, output};
 use console::config as web;
 use metadata::config::Props;
@@ -408,32 +409,20 @@ impl Settings {
         format!("{default}Format once, with the log.dirs of the file{how}")
     }
 
-    /// Fails with the keys whose values cannot be ignored and are not supported.
+    /// The config with its JAAS file, or why a node does not start with it. Formatting needs no such check.
     pub fn check_supported(&self) -> Result<StaticConfig, String> {
-        let refused: Vec<String> =
-            self.notices.unsupported.iter().map(|r| format!("{}: {}", r.key, r.why)).collect();
+        let Verdict { rejected, secured, .. } = self.verdict();
+        let refused: Vec<String> = rejected.iter().map(|r| format!("{}: {}", r.key, r.why)).collect();
         if refused.is_empty() {
-            self.secured()
+            secured
         } else {
             Err(format!("unsupported settings: {}", refused.join("; ")))
         }
     }
 
-    /// The config with its JAAS file, once its SASL settings, TLS stores and remote store have proved usable.
-    /// Formatting needs none of these.
-    pub fn secured(&self) -> Result<StaticConfig, String> {
-        let mut config = self.config.clone();
-        // As in Java, the file must be readable only if a listener has no JAAS entry of its own.
-        let (jaas, unreadable) =
-            client::jaas_file().map_or_else(|cause| (None, Some(cause)), |file| (file, None));
-        config.jaas = jaas.map(Into::into);
-        crate::sasl::check(&config).map_err(|cause| match unreadable {
-            Some(unreadable) => format!("{unreadable}; without it: {cause}"),
-            None => cause,
-        })?;
-        shards::Stores::check(&config, &self.https_listeners())?;
-        objects::Config::read(&config)?;
-        Ok(config)
+    /// The verdict on the static config, with the files of this host.
+    pub fn verdict(&self) -> Verdict {
+        verdict::of(&self.config, &self.notices, None, Host::This(&self.https_listeners()))
     }
 
     /// Corelog's own HTTP listeners. The metrics listener binds first, so that the console is never served on

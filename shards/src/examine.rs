@@ -10,9 +10,7 @@ use broker::Quorum;
 use broker::messages::log::LogLine;
 use broker::node::identity::{self, Origin};
 use broker::quorum::offline;
-use metadata::config::dynamic::Layers;
 use metadata::config::static_config::StaticConfig;
-use metadata::config::unsupported::{self, Verdict};
 use metadata::image::Image;
 use protocol::{Mono, Now, Timestamp};
 use storage::Disk;
@@ -35,7 +33,7 @@ pub fn raise_descriptor_limit() {
     sys::thread::raise_descriptor_limit();
 }
 
-/// Runs the startup checks on the log dirs of `config`.
+/// Runs the startup checks on the log dirs of `config`. The caller judges the image's dynamic configs.
 #[must_use]
 pub fn examine(
     config: StaticConfig,
@@ -71,12 +69,6 @@ pub fn examine(
             }
         }
         Err(why) => errors.push(AssembleError::Dirs(why).to_string()),
-    }
-    let found = Layers::of_image(&config, &image).unsupported;
-    errors.extend(unsupported::error(&found, Verdict::StopStart, config.node.id));
-    // The listeners of `config` are placeholders, so a conflict with them means nothing.
-    for it in found.iter().filter(|it| it.verdict == Verdict::Warn && it.key != "listeners") {
-        messages.push(format!("dynamic config {} is ignored: {}", it.key.escape_debug(), it.why));
     }
     Examined { image, errors, messages }
 }

@@ -8,10 +8,12 @@ use super::overlay::{Change, Overlay};
 use super::{may_have_gaps, of, quorum_faults};
 use crate::log_dirs::LogDirs;
 use crate::settings;
+use crate::verdict::{self, Dynamic, Host};
 use metadata::config::Props;
-use metadata::config::static_config::StaticConfig;
+use metadata::config::static_config::{Notices, StaticConfig};
+use metadata::config::unsupported::{self, Verdict};
 use metadata::image::Image;
-use protocol::{Offset, Uuid};
+use protocol::{BrokerId, Offset, Uuid};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use storage::jobs::dir::{LockedDir, LogDir, PartitionDir, open_log_dir};
@@ -102,14 +104,27 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
         partitions.push(listed.map_err(|error| format!("{}: {error}", dir.display()))?);
     }
     let config = config(&dirs, &partitions, first.node_id)?;
-    let examined = shards::examine::examine(config, first.cluster_id, held, &disk, now);
+    let examined = shards::examine::examine(config.clone(), first.cluster_id, held, &disk, now);
     found.errors.extend(examined.errors);
     found.changes.extend(examined.messages);
+    dynamic_configs(&config, &examined.image, found);
     for (dir, log_dir) in dirs.iter().zip(&partitions) {
         changes(dir, log_dir, &examined.image, found);
     }
     missing(&examined.image, first.node_id, &partitions, found);
     Ok(())
+}
+
+fn dynamic_configs(config: &StaticConfig, image: &Image, found: &mut Findings) {
+    let (none, id) = (Props::new(), config.node.id);
+    let cluster = image.cluster_config().unwrap_or(&none);
+    let layers = Dynamic { cluster, broker: image.broker_config(BrokerId(id)).unwrap_or(&none) };
+    let all = verdict::of(config, &Notices::default(), Some(layers), Host::Other).dynamic;
+    found.errors.extend(unsupported::error(&all, Verdict::StopStart, id));
+    // The listeners of `config` are placeholders, so a conflict with them means nothing.
+    for it in all.iter().filter(|it| it.verdict == Verdict::Warn && it.key != "listeners") {
+        found.changes.push(format!("dynamic config {} is ignored: {}", it.key.escape_debug(), it.why));
+    }
 }
 
 /// The settings that the directories imply.
