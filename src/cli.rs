@@ -31,6 +31,8 @@ pub enum Command {
         dirs: Vec<String>,
         takes_over: bool,
     },
+    /// `migrate check`.
+    Migrate(crate::migrate::Options),
     /// Compare the remote store with its metadata.
     InspectRemote(RemoteOptions),
     Cluster(cluster::Command),
@@ -176,6 +178,7 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
         Some("start") => start(rest(), false),
         Some("config") => check_config(rest()),
         Some("inspect") => inspect(rest()),
+        Some("migrate") => crate::migrate::parse(rest()),
         Some("appliance") => crate::appliance::parse(rest()),
         Some("strimzi") => crate::strimzi::parse(rest()),
         Some("doctor") => crate::doctor::parse(rest()),
@@ -223,7 +226,7 @@ fn help_of(words: &[String]) -> Result<String, String> {
     let Some(first) = words.first().filter(|word| *word != "help" && !is_help(word)) else {
         return Ok(help::overview());
     };
-    let own = |name: &str| help::of(if name == "config" { "config check" } else { name }).map(str::to_owned);
+    let own = |name: &str| help::of(name).or_else(|| help::of(&format!("{name} check"))).map(str::to_owned);
     let find = |name: &str| own(name).or_else(|| tools::find(name).map(tools::help::text));
     let of_two = words.get(1).and_then(|second| {
         let name = format!("{first} {second}");
@@ -656,6 +659,9 @@ mod tests {
             ("corelog frob", "unknown command 'frob'"),
             ("corelog start", "Usage: corelog start"),
             ("corelog config check", "Usage: corelog config check"),
+            ("corelog migrate", "Usage: corelog migrate check"),
+            ("corelog migrate check --json", "--bootstrap-server is missing"),
+            ("corelog migrate check --bootstrap-server a:1 --jmx a", "--jmx must be HOST:PORT"),
             ("corelog config show f", "Usage: corelog config check"),
             ("kafka-server-start.sh", "USAGE: kafka-server-start.sh"),
             ("corelog stop --now", "unexpected argument '--now'"),

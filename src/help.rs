@@ -209,10 +209,11 @@ Existing links are replaced. Other files are left alone and reported, with exit 
 ";
 
 /// Every command of the binary itself, with its help.
-pub const COMMANDS: [(&str, &str); 32] = [
+pub const COMMANDS: [(&str, &str); 33] = [
     ("start", START),
     ("stop", STOP),
     ("config check", CONFIG_CHECK),
+    ("migrate check", crate::migrate::HELP),
     ("inspect", INSPECT),
     ("storage", STORAGE),
     ("storage format", STORAGE_FORMAT),
@@ -245,11 +246,12 @@ pub const COMMANDS: [(&str, &str); 32] = [
 ];
 
 /// The commands that the overview lists above the tools.
-const LISTED: [&str; 14] = [
+const LISTED: [&str; 15] = [
     "start",
     "stop",
     "storage",
     "config check",
+    "migrate check",
     "inspect",
     "doctor",
     "slow-requests",

@@ -27,6 +27,7 @@ mod inspect;
 mod link_tools;
 mod log;
 mod log_dirs;
+mod migrate;
 mod node;
 mod os;
 mod output;
@@ -83,6 +84,7 @@ fn main() -> ExitCode {
         Command::Strimzi(args) => strimzi::run(&args),
         Command::CheckConfig { file, overrides } => config_check::run(&file, &overrides),
         Command::Inspect { dirs, takes_over } => inspect::run(&dirs, takes_over),
+        Command::Migrate(options) => migrate::run(&options),
         Command::InspectRemote(options) => inspect::remote::run(&options),
         Command::Cluster(command) => cluster::run(&command),
         Command::Appliance(options) => appliance::run(&options),

@@ -7,8 +7,8 @@
 use super::overlay::{Change, Overlay};
 use super::{may_have_gaps, of, quorum_faults};
 use crate::log_dirs::LogDirs;
-use crate::settings;
 use crate::verdict::{self, Dynamic, Host};
+use crate::{migrate, settings};
 use metadata::config::Props;
 use metadata::config::static_config::{Notices, StaticConfig};
 use metadata::config::unsupported::{self, Verdict};
@@ -34,6 +34,8 @@ struct Findings {
     /// Records that a start would remove.
     truncations: Vec<String>,
     changes: Vec<String>,
+    /// What clients of an older Kafka will notice.
+    upgrade: Vec<String>,
 }
 
 /// The report, and the exit code.
@@ -50,6 +52,7 @@ pub fn report(dirs: &[&Path]) -> (String, u8) {
     for (what, lines) in [
         ("A node would not start", &found.errors),
         ("What a start changes", &found.changes),
+        ("Warning: a takeover of Kafka 3 is also an upgrade to Kafka 4.4", &found.upgrade),
         ("Warning: a start would truncate records. Copy these directories first", &found.truncations),
     ] {
         if !lines.is_empty() {
@@ -108,6 +111,9 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
     found.errors.extend(examined.errors);
     found.changes.extend(examined.messages);
     dynamic_configs(&config, &examined.image, found);
+    if examined.image != Image::empty() {
+        found.upgrade = migrate::takeover_notice(examined.image.features.metadata_version);
+    }
     for (dir, log_dir) in dirs.iter().zip(&partitions) {
         changes(dir, log_dir, &examined.image, found);
     }

@@ -2,6 +2,8 @@
 
 #[path = "start_and_stop/manual.rs"]
 mod manual;
+#[path = "start_and_stop/migrate.rs"]
+mod migrate;
 #[path = "start_and_stop/operators.rs"]
 mod operators;
 #[path = "start_and_stop/retention_hold.rs"]

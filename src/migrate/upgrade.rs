@@ -1,0 +1,148 @@
+//! What changes for a cluster of an older Kafka, since a takeover is also an upgrade to 4.4.
+//!
+//! Changed defaults are found by comparing those that the node describes with our table of keys.
+
+use super::configs::Configs;
+use super::report::{Report, list};
+use super::survey::{Node, Survey};
+use metadata::config::key::{Class, DefaultValue};
+use metadata::config::keys;
+use metadata::config::value::Value;
+use metadata::features::MetadataVersion;
+
+/// The first level of Kafka 4.0.
+pub const KAFKA_4: MetadataVersion = MetadataVersion(22);
+const KAFKA_4_4: MetadataVersion = MetadataVersion(31);
+
+/// The default of `message.timestamp.after.max.ms` from Kafka 4.0 on (KIP-1030).
+pub const TIMESTAMP_AHEAD_MS_MAX: i64 = 3_600_000;
+const TIMESTAMP_AHEAD: &str = "log.message.timestamp.after.max.ms";
+
+const OLD_CLIENTS: &str = "Kafka 4 no longer serves the oldest protocol versions (KIP-896): Java clients before 2.1, and other clients of that age, may fail";
+const FUTURE_RECORDS: &str =
+    "By default, Kafka 4 rejects a record that is stamped more than an hour ahead (KIP-1030)";
+
+/// Keys whose effect is lost, since Kafka 4.0 has removed them, and their successors.
+const REPLACED: [(&str, &str); 3] = [
+    (
+        "log.message.timestamp.difference.max.ms",
+        "log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
+    ),
+    ("metrics.jmx.blacklist", "metrics.jmx.exclude"),
+    ("metrics.jmx.whitelist", "metrics.jmx.include"),
+];
+
+/// The Kafka release whose highest `metadata.version` this is.
+pub fn release(newest: MetadataVersion) -> String {
+    match newest.to_string().split_once('-') {
+        Some((release, _)) => release.to_owned(),
+        None if newest < MetadataVersion::MIN => "before 3.3".to_owned(),
+        None => "after 4.4".to_owned(),
+    }
+}
+
+/// What `inspect --takeover` says of a directory at this level. Its Kafka may be newer than the level.
+pub fn takeover_notice(level: MetadataVersion) -> Vec<String> {
+    if level >= KAFKA_4 {
+        return Vec::new();
+    }
+    vec![
+        format!("metadata.version is {level}, so Kafka 3 may have run here"),
+        OLD_CLIENTS.to_owned(),
+        FUTURE_RECORDS.to_owned(),
+        "`corelog migrate check` finds both on the running cluster".to_owned(),
+    ]
+}
+
+pub fn judge_node(id: i32, node: &Node, report: &mut Report) {
+    let Some((newest, release)) = node.newest.zip(node.release()) else { return };
+    let upgrade = format!("These nodes run Kafka {release}, so a takeover is also an upgrade to 4.4");
+    if newest < KAFKA_4 {
+        let remedy =
+            "Upgrade such clients first. With --jmx or --jolokia, this check finds the versions in use.";
+        report.warning("upgrade", format!("{upgrade}. {OLD_CLIENTS}"), remedy).node(id);
+    } else if newest < KAFKA_4_4 {
+        report.note("upgrade", upgrade, "Read Kafka's upgrade notes up to 4.4.").node(id);
+    } else if newest > MetadataVersion::UNSTABLE {
+        let message = "These nodes run a Kafka after 4.4, so a takeover is a downgrade";
+        report.warning("upgrade", message, "Check that no client or config needs the newer Kafka.").node(id);
+    }
+    let Some(configs) = &node.configs else { return };
+    judge_defaults(id, configs, report);
+    if newest < KAFKA_4 {
+        judge_kafka_3(id, node, configs, report);
+    }
+}
+
+fn judge_defaults(id: i32, configs: &Configs, report: &mut Report) {
+    let changed = configs.defaults.iter().filter_map(|(name, theirs)| {
+        let key = keys::BROKER.get(name).filter(|key| key.class == Class::Honoured && !key.is_secret())?;
+        let DefaultValue::Text(ours) = key.default else { return None };
+        let is_same = Value::parse(key, theirs).is_ok_and(|value| value.to_text() == ours);
+        (!is_same && name != TIMESTAMP_AHEAD).then(|| format!("{name} from '{theirs}' to '{ours}'"))
+    });
+    let changed = list(changed);
+    if !changed.is_empty() {
+        let remedy = "To keep a value, set it in server.properties.";
+        report.note("defaults", format!("Defaults that these nodes use change: {changed}"), remedy).node(id);
+    }
+}
+
+fn judge_kafka_3(id: i32, node: &Node, configs: &Configs, report: &mut Report) {
+    if node.is_broker && !configs.is_set(TIMESTAMP_AHEAD) {
+        let remedy = format!("If producers do that, set {TIMESTAMP_AHEAD}={} on all brokers.", i64::MAX);
+        report.warning("timestamps", FUTURE_RECORDS, &remedy).node(id);
+    }
+    for (key, successor) in REPLACED.into_iter().filter(|(key, _)| configs.is_set(key)) {
+        let message = format!("{key} was removed in Kafka 4.0, and will have no effect");
+        report.warning("upgrade", message, &format!("Set {successor}.")).node(id);
+    }
+    if configs.is_set("delegation.token.master.key") && !configs.is_set("delegation.token.secret.key") {
+        let message =
+            "delegation.token.master.key was removed in Kafka 4.0, so delegation tokens would stop working";
+        report.blocker("upgrade", message, "Set delegation.token.secret.key to the same value.").node(id);
+    }
+    let is_url = |key: &str| key.contains("sasl.oauthbearer.") && key.ends_with(".endpoint.url");
+    if configs.all().any(|(key, _)| is_url(key)) {
+        let message = "From Kafka 4.0 on, a node starts only if its OAuth endpoint URLs are allowed";
+        let remedy = "List them in KAFKA_OPTS, with -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=URL,...";
+        report.warning("upgrade", message, remedy).node(id);
+    }
+    if configs.file.get("group.coordinator.rebalance.protocols").is_some_and(|it| it.contains("consumer")) {
+        let message = "The consumer group protocol of Kafka 3 is a preview, from which Kafka has no upgrade";
+        report.warning("upgrade", message, "Move those groups to group.protocol=classic first.").node(id);
+    }
+}
+
+pub fn judge_topics(survey: &Survey, report: &mut Report) {
+    for topic in &survey.stamped_ahead {
+        let message = format!("Topics have records with a future timestamp. {FUTURE_RECORDS}");
+        let remedy = format!(
+            "Correct the producers' timestamps, or set message.timestamp.after.max.ms={} on the topics.",
+            i64::MAX
+        );
+        report.blocker("timestamps", message, &remedy).topic(topic);
+    }
+    for (topic, config) in &survey.topic_configs {
+        for (name, text) in &config.own {
+            match keys::TOPIC.get(name).map(|key| Value::parse(key, text)) {
+                Some(Ok(_)) => {}
+                Some(Err(error)) => {
+                    let reason = error.message.rsplit(": ").next().unwrap_or_default();
+                    let message = format!("Kafka 4.4 does not accept these topics' {name}: {reason}");
+                    report.warning("topic-config", message, "Set a valid value first.").topic(topic);
+                }
+                None if name == "message.timestamp.difference.max.ms" => {
+                    let message = format!("{name} was removed in Kafka 4.0, and will have no effect");
+                    let remedy = "Set message.timestamp.before.max.ms and message.timestamp.after.max.ms.";
+                    report.warning("topic-config", message, remedy).topic(topic);
+                }
+                None => {
+                    let message =
+                        format!("Kafka 4.4 does not have the topic config {name}, so it is ignored");
+                    report.note("topic-config", message, "Check that nothing depends on it.").topic(topic);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,399 @@
+//! Watches a cluster's traffic, and writes it as a workload for `corelog bench`.
+//!
+//! The rate is the growth of the end offsets. The record size is measured on fetched samples if the user may
+//! read all topics. Otherwise it is the growth of the logs, less the overhead of batches and records.
+
+use super::describe;
+use super::report::Report;
+use super::survey::{TOPICS_PER_REQUEST, partitions};
+use crate::output;
+use kafka_client::admin::offsets::{LATEST, PartitionName};
+use kafka_client::admin::replicas::describe_log_dirs;
+use kafka_client::cluster::{Cluster, Route, Topic};
+use kafka_client::consumer::Fetched;
+use kafka_client::failure::Exception;
+use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use protocol::client::metadata::MetadataRequest;
+use protocol::compress::Codec;
+use protocol::enums::AclOperation;
+use protocol::records::{BATCH_OVERHEAD, Batches};
+use protocol::{ApiKey, Offset};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+const FETCH_POINTS: usize = 64;
+const FETCH_BYTES: i32 = 128 << 10;
+const POINT_RECORDS_MAX: usize = 200;
+/// The last version that names topics.
+const FETCH_VERSION_MAX: i16 = 12;
+const POLL_POINTS: usize = 8;
+const POLL_PAUSE: Duration = Duration::from_micros(300);
+const POLL_TIME_MAX: Duration = Duration::from_secs(2);
+/// With this replica id, ListOffsets returns the log end offset, which advances by one batch at a time.
+const DEBUGGING_CONSUMER: i32 = -2;
+const GROUPS_MAX: usize = 500;
+/// `corelog bench` has a thread for each client. More topics become more partitions.
+const TOPICS_MAX: usize = 100;
+const CLIENTS_PER_TOPIC_MAX: f64 = 9.0;
+const PRODUCER_BYTES_PER_SECOND: f64 = 20e6;
+
+/// How far a partition has grown.
+#[derive(Debug)]
+pub struct Growth {
+    pub partition: PartitionName,
+    pub leader: i32,
+    pub offsets: std::ops::Range<i64>,
+    /// `None` if the size is unknown, or retention or compaction has reduced it.
+    pub bytes: Option<i64>,
+}
+
+#[derive(Debug, Default)]
+pub struct Traffic {
+    pub topics: usize,
+    pub partitions: usize,
+    pub offsets_per_second: f64,
+    pub records: Records,
+    /// How many groups read a record, and their mean number of members.
+    pub groups: Option<(f64, f64)>,
+}
+
+#[derive(Debug, Default)]
+pub struct Records {
+    pub size_bytes: f64,
+    /// The share of the offsets that are transaction markers.
+    pub marker_share: f64,
+    pub is_keyed: bool,
+    /// The codec, and the compressed size relative to the original.
+    pub compression: Option<(&'static str, f64)>,
+    pub is_estimate: bool,
+}
+
+struct Snapshot {
+    at: Instant,
+    ends: BTreeMap<PartitionName, i64>,
+    /// By broker and partition.
+    sizes: BTreeMap<(i32, PartitionName), i64>,
+}
+
+pub fn write(cluster: &mut Cluster, file: &str, period: Duration, report: &mut Report) -> Result<(), String> {
+    // An unwritable file fails before the wait, and an earlier workload stays until there is a new one.
+    let existed = std::fs::symlink_metadata(file).is_ok();
+    std::fs::File::options().append(true).create(true).open(file).map_err(|error| error.to_string())?;
+    if !existed {
+        std::fs::remove_file(file).map_err(|error| error.to_string())?;
+    }
+    output::print_error(&format!("Watching the traffic for {} s", period.as_secs()));
+    let traffic = watch(cluster, period).map_err(|exception| describe(&exception))?;
+    std::fs::write(file, traffic.to_yaml()).map_err(|error| error.to_string())?;
+    let message = format!(
+        "{file} has the traffic of {} s: {} records a second of {} bytes, to {} partitions",
+        period.as_secs(),
+        traffic.rate(),
+        traffic.size(),
+        traffic.partitions
+    );
+    let file = output::shell_word(file);
+    report.note(
+        "workload",
+        message,
+        &format!("Run `corelog bench {file} --bootstrap-server HOST:PORT` on a test cluster."),
+    );
+    if traffic.records.is_estimate {
+        let message = "The records themselves: their size is estimated from the logs, so it includes keys and is after compression";
+        report.unseen("workload", message, "To measure it, run as a user with Read on all topics.");
+    }
+    if traffic.groups.is_none() {
+        let message =
+            "Consumers: no group with these topics was seen, so the workload has one consumer per topic";
+        report.unseen("workload", message, "If there are groups, grant Describe on them.");
+    }
+    Ok(())
+}
+
+fn watch(cluster: &mut Cluster, period: Duration) -> Result<Traffic, Exception> {
+    let mut topics = cluster.topics(None)?;
+    topics.retain(|topic| !topic.is_internal && !topic.name.starts_with("__"));
+    let may_read = may_read_all(cluster)?;
+    let first = Snapshot::take(cluster, &topics)?;
+    let wait_until =
+        |share: f64| std::thread::sleep(period.mul_f64(share).saturating_sub(first.at.elapsed()));
+    let mut batches_per_offset = 0.0;
+    if !may_read {
+        wait_until(0.4);
+        let growths = Snapshot::take(cluster, &topics)?.since(&first, &topics);
+        batches_per_offset =
+            count_batches(cluster, &growths, POLL_TIME_MAX.min(period / 2 / POLL_POINTS as u32));
+    }
+    wait_until(1.0);
+    let last = Snapshot::take(cluster, &topics)?;
+    let growths = last.since(&first, &topics);
+    if growths.is_empty() {
+        return Err(Exception::terse("no record was produced to the topics that this user can see"));
+    }
+    let records = may_read.then(|| sample(cluster, &growths)).flatten();
+    let records = records.or_else(|| estimate(&growths, batches_per_offset));
+    let active: BTreeSet<&str> = growths.iter().map(|it| it.partition.0.as_str()).collect();
+    Ok(Traffic {
+        topics: active.len(),
+        partitions: topics.iter().filter(|it| active.contains(&*it.name)).map(|it| it.partitions.len()).sum(),
+        offsets_per_second: offsets_count(&growths) / (last.at - first.at).as_secs_f64(),
+        records: records.ok_or_else(|| Exception::terse("the record size needs Describe on the cluster"))?,
+        groups: count_consumers(cluster, &growths),
+    })
+}
+
+impl Snapshot {
+    fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Self, Exception> {
+        let (began, mut ends, mut sizes) = (Instant::now(), BTreeMap::new(), BTreeMap::new());
+        for topics in topics.chunks(TOPICS_PER_REQUEST) {
+            let wanted: Vec<_> = topics.iter().flat_map(partitions).map(|name| (name, LATEST)).collect();
+            let offsets = cluster.available_offsets(&wanted)?;
+            ends.extend(offsets.into_iter().filter_map(|(name, end)| Some((name, end.ok()?))));
+        }
+        let at = began + began.elapsed() / 2;
+        for node in cluster.nodes()? {
+            let Ok(dirs) = describe_log_dirs(cluster, node.id) else { continue };
+            for topic in dirs.results.iter().flat_map(|dir| &dir.topics) {
+                for it in topic.partitions.iter().filter(|it| !it.is_future_key) {
+                    sizes.insert((node.id, (topic.name.to_string(), it.partition_index)), it.partition_size);
+                }
+            }
+        }
+        Ok(Self { at, ends, sizes })
+    }
+
+    /// The partitions that have new records.
+    fn since(&self, first: &Self, topics: &[Topic]) -> Vec<Growth> {
+        let all = topics.iter().flat_map(|topic| partitions(topic).zip(&topic.partitions));
+        let growths = all.filter_map(|(partition, state)| {
+            let offsets = *first.ends.get(&partition)?..*self.ends.get(&partition)?;
+            let replica = (state.leader, partition);
+            let sizes = self.sizes.get(&replica).zip(first.sizes.get(&replica));
+            let bytes = sizes.map(|(now, before)| now.saturating_sub(*before)).filter(|bytes| *bytes > 0);
+            Some(Growth { partition: replica.1, leader: state.leader, offsets, bytes })
+        });
+        growths.filter(|it| it.offsets.start >= 0 && !it.offsets.is_empty()).collect()
+    }
+}
+
+impl Growth {
+    fn count(&self) -> f64 {
+        (self.offsets.end - self.offsets.start) as f64
+    }
+}
+
+impl Traffic {
+    fn rate(&self) -> u64 {
+        // The rate 0 would mean the maximum.
+        ((self.offsets_per_second * (1.0 - self.records.marker_share)).round() as u64).max(1)
+    }
+
+    fn size(&self) -> u64 {
+        (self.records.size_bytes.round() as u64).max(1)
+    }
+
+    pub fn to_yaml(&self) -> String {
+        let topics = self.topics.clamp(1, TOPICS_MAX);
+        let partitions = (self.partitions as f64 / topics as f64).round().max(1.0);
+        let clients = |count: f64| count.round().clamp(1.0, CLIENTS_PER_TOPIC_MAX);
+        let (groups, members) = self.groups.unwrap_or((1.0, 1.0));
+        let bytes_per_topic = self.rate() as f64 * self.records.size_bytes / topics as f64;
+        let (codec, ratio) = self.records.compression.unwrap_or(("none", 1.0));
+        format!(
+            "# The mean traffic that `corelog migrate check` saw on {} topics with {} partitions.
+name: observed
+topics: {topics}
+partitionsPerTopic: {partitions}
+producerRate: {}
+# {}
+messageSize: {}
+keyDistributor: {}
+useRandomizedPayloads: true
+randomBytesRatio: {:.2}
+subscriptionsPerTopic: {}
+consumerPerSubscription: {}
+# Not observed: enough producers for the rate.
+producersPerTopic: {}
+warmupDurationMinutes: 1
+testDurationMinutes: 5
+clientConfig:
+  compression.type: {codec}
+",
+            self.topics,
+            self.partitions,
+            self.rate(),
+            if self.records.is_estimate {
+                "Estimated from the growth of the logs."
+            } else {
+                "Values and headers, before compression."
+            },
+            self.size(),
+            if self.records.is_keyed { "RANDOM_NANO" } else { "NO_KEY" },
+            ratio.min(1.0),
+            clients(groups),
+            clients(members).min(partitions),
+            clients((bytes_per_topic / PRODUCER_BYTES_PER_SECOND).ceil()),
+        )
+    }
+}
+
+/// Metadata tells this without the denials that an attempt would leave in the authorizer's log.
+fn may_read_all(cluster: &mut Cluster) -> Result<bool, Exception> {
+    let request =
+        MetadataRequest { topics: None, include_topic_authorized_operations: true, ..Default::default() };
+    cluster.call("listTopics", Route::Any, |connection| {
+        let response = connection.call_highest(&request)?;
+        let mut topics = response.topics.iter().filter(|topic| !topic.is_internal);
+        Ok(topics.all(|topic| topic.topic_authorized_operations & (1 << AclOperation::Read.code()) != 0))
+    })
+}
+
+fn offsets_count(growths: &[Growth]) -> f64 {
+    growths.iter().map(Growth::count).sum()
+}
+
+/// Evenly spaced offsets among all new ones, so that each partition is sampled by its share of the records.
+pub fn points(growths: &[Growth], count: usize) -> Vec<(&Growth, i64)> {
+    let step = offsets_count(growths) / count as f64;
+    let (mut points, mut next) = (Vec::new(), step / 2.0);
+    for growth in growths {
+        while next < growth.count() {
+            points.push((growth, growth.offsets.start + next as i64));
+            next += step;
+        }
+        next -= growth.count();
+    }
+    points
+}
+
+/// Measures the records that follow each point. No group is joined and no offset is committed.
+fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
+    let (mut points_count, mut weight, mut size, mut keyed) = (0.0, 0.0, 0.0, 0.0);
+    // By codec: the points, and the sum of their ratios.
+    let mut codecs: BTreeMap<&'static str, (usize, f64)> = BTreeMap::new();
+    for (growth, from) in points(growths, FETCH_POINTS) {
+        let Ok(bytes) = fetch(cluster, growth, from) else { continue };
+        let batch = Batches::new(&bytes).flatten().find(|batch| !batch.is_control());
+        let stored =
+            batch.map(|it| (it.codec(), it.payload().len() as f64 / f64::from(it.record_count().max(1))));
+        let (topic, index) = growth.partition.clone();
+        let mut fetched = Fetched::new(topic, index, bytes, Offset(from), Vec::new());
+        let (mut count, mut bytes, mut keys, mut end) = (0, 0, 0, from);
+        while count < POINT_RECORDS_MAX
+            && let Ok(Some(record)) = fetched.next_record()
+        {
+            let headers =
+                record.headers.into_iter().flatten().map(|it| it.key.len() + it.value.map_or(0, <[u8]>::len));
+            bytes += record.value.map_or(0, <[u8]>::len) + headers.sum::<usize>();
+            keys += usize::from(record.key.is_some());
+            (count, end) = (count + 1, record.offset + 1);
+        }
+        if count == 0 {
+            continue;
+        }
+        let (share, mean) = (count as f64 / (end - from).max(1) as f64, bytes as f64 / count as f64);
+        points_count += 1.0;
+        weight += share;
+        size += share * mean;
+        keyed += share * keys as f64 / count as f64;
+        let (codec, stored) = match stored {
+            Some((Ok(Codec::Gzip), size)) => ("gzip", size),
+            Some((Ok(Codec::Snappy), size)) => ("snappy", size),
+            Some((Ok(Codec::Lz4), size)) => ("lz4", size),
+            Some((Ok(Codec::Zstd), size)) => ("zstd", size),
+            _ => ("none", mean),
+        };
+        let sums = codecs.entry(codec).or_default();
+        *sums = (sums.0 + 1, sums.1 + stored / mean.max(1.0));
+    }
+    let (codec, (count, ratios)) = codecs.into_iter().max_by_key(|(_, (count, _))| *count)?;
+    Some(Records {
+        size_bytes: size / weight,
+        marker_share: 1.0 - weight / points_count,
+        is_keyed: keyed > weight / 2.0,
+        compression: (codec != "none").then_some((codec, ratios / count as f64)),
+        is_estimate: false,
+    })
+}
+
+fn fetch(cluster: &mut Cluster, growth: &Growth, offset: i64) -> Result<Vec<u8>, Exception> {
+    let (topic, partition) = (growth.partition.0.as_str().into(), growth.partition.1);
+    let wanted = FetchPartition {
+        partition,
+        fetch_offset: offset,
+        partition_max_bytes: FETCH_BYTES,
+        ..Default::default()
+    };
+    let topics = vec![FetchTopic { topic, partitions: vec![wanted], ..Default::default() }];
+    let request = FetchRequest { replica_id: -1, max_bytes: FETCH_BYTES, topics, ..Default::default() };
+    cluster.call("fetch", Route::Live(growth.leader), |connection| {
+        let version = connection.version(ApiKey::Fetch, FETCH_VERSION_MAX)?;
+        let response = connection.call(&request, version)?;
+        let row = response.responses.first().and_then(|topic| topic.partitions.first());
+        Ok(row.and_then(|row| row.records.as_deref()).unwrap_or_default().to_vec())
+    })
+}
+
+/// Estimates the batches per offset from the steps of some log end offsets. With small batches, their header
+/// is a large part of a log.
+fn count_batches(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> f64 {
+    let mut shares = Vec::new();
+    for (growth, _) in points(growths, POLL_POINTS) {
+        let wanted = ListOffsetsPartition {
+            partition_index: growth.partition.1,
+            timestamp: LATEST,
+            ..Default::default()
+        };
+        let topics =
+            vec![ListOffsetsTopic { name: growth.partition.0.as_str().into(), partitions: vec![wanted] }];
+        let request = ListOffsetsRequest { replica_id: DEBUGGING_CONSUMER, topics, ..Default::default() };
+        let (began, mut ends) = (Instant::now(), Vec::new());
+        while began.elapsed() < time {
+            let end = cluster.call("listOffsets", Route::Live(growth.leader), |connection| {
+                let response = connection.call_highest(&request)?;
+                Ok(response.topics.first().and_then(|topic| topic.partitions.first()).map(|it| it.offset))
+            });
+            let Ok(Some(end @ 0..)) = end else { break };
+            ends.push((began.elapsed(), end));
+            std::thread::sleep(POLL_PAUSE);
+        }
+        shares.extend(batches_per_offset(&ends));
+    }
+    shares.iter().sum::<f64>() / shares.len().max(1) as f64
+}
+
+/// `ends` has the time and result of each poll. A late poll is left out, since it may span several batches.
+pub fn batches_per_offset(ends: &[(Duration, i64)]) -> Option<f64> {
+    let mut steps: Vec<_> = ends.windows(2).map(|it| (it[1].0 - it[0].0, it[1].1 - it[0].1)).collect();
+    steps.sort_unstable();
+    let usual = steps.get(steps.len() / 2)?.0;
+    steps.retain(|(time, step)| *time <= 2 * usual && *step > 0);
+    (!steps.is_empty()).then(|| steps.len() as f64 / steps.iter().map(|(_, step)| *step as f64).sum::<f64>())
+}
+
+pub fn estimate(growths: &[Growth], batches_per_offset: f64) -> Option<Records> {
+    let sized = growths.iter().filter_map(|it| Some((it.bytes? as f64, it.count())));
+    let (bytes, count) = sized.reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1))?;
+    let record = bytes / count - BATCH_OVERHEAD as f64 * batches_per_offset;
+    // A record has seven fields beside its data. Two are lengths, which take a second byte from 64 on.
+    let size_bytes = record - if record < 71.0 { 7.0 } else { 9.0 };
+    Some(Records { size_bytes, is_estimate: true, ..Records::default() })
+}
+
+/// How many groups read a record on average, and how many members such a group has.
+fn count_consumers(cluster: &mut Cluster, growths: &[Growth]) -> Option<(f64, f64)> {
+    let counts: BTreeMap<&PartitionName, f64> =
+        growths.iter().map(|it| (&it.partition, it.count())).collect();
+    let (mut read, mut members) = (0.0, 0.0);
+    for group in cluster.list_groups(&[], &["Stable"]).ok()?.iter().take(GROUPS_MAX) {
+        let Ok(group) = cluster.describe_group(&group.id) else { continue };
+        let of_member =
+            |assigned: &[PartitionName]| assigned.iter().filter_map(|it| counts.get(it)).sum::<f64>();
+        let shares: Vec<f64> =
+            group.members.iter().map(|it| of_member(&it.assignment)).filter(|it| *it > 0.0).collect();
+        read += shares.iter().sum::<f64>();
+        members += shares.iter().sum::<f64>() * shares.len() as f64;
+    }
+    (read > 0.0).then(|| (read / offsets_count(growths), members / read))
+}

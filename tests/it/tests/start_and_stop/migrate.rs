@@ -1,0 +1,78 @@
+//! `corelog migrate check` on a running node. `compat migrate` runs it on Kafka.
+
+use it::cluster::{corelog, eventually};
+use it::node::Node;
+use it::process::Process;
+use std::process::{Command, Stdio};
+
+#[test]
+fn migrate_check_names_each_permission_that_it_lacks_and_needs_no_other() {
+    let login = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+    let jaas = format!("{login} user_checker=\"hunter2\";");
+    let node = Node::up(
+        "migrate",
+        &[
+            (
+                "listener.security.protocol.map",
+                "PLAINTEXT:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            ),
+            ("sasl.enabled.mechanisms", "PLAIN"),
+            ("listener.name.external.plain.sasl.jaas.config", &jaas),
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("super.users", "User:ANONYMOUS"),
+        ],
+    );
+    node.tool("topics --create --topic orders");
+    let client = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={login} username=checker password=hunter2;"
+    );
+    let client = node.folder().file("client.properties", &client);
+    let line =
+        format!("migrate check --bootstrap-server {} --command-config {}", node.external(), client.display());
+    let lacks = |permission: &str| {
+        let words = format!("it lacks {permission}.");
+        eventually(&words, || corelog(&line).err().filter(|report| report.contains(&words)));
+    };
+    for (permission, acl) in [
+        ("Describe on the cluster", "--operation Describe --cluster"),
+        ("DescribeConfigs on the cluster", "--operation DescribeConfigs --cluster"),
+        ("Describe on all topics", "--operation Describe --topic *"),
+        ("DescribeConfigs on all topics", "--operation DescribeConfigs --topic *"),
+    ] {
+        lacks(permission);
+        node.tool(&format!("acls --add --allow-principal User:checker {acl}"));
+    }
+    let report = eventually("no blocker", || corelog(&line).ok());
+    assert!(report.contains("Topics: orders") && report.contains("Not checked:"), "{report}");
+    assert!(
+        !report.contains("hunter2")
+            && corelog(&format!("{line} --json")).unwrap().contains("\"blockers\": []")
+    );
+}
+
+#[test]
+fn migrate_check_writes_a_workload_that_bench_runs() {
+    let (mut node, admin) = Node::with_admin("migrate", &[]);
+    node.tool("topics --create --topic orders --partitions 3");
+    node.wait_for_leaders("orders", 3);
+    let (server, file) = (node.address(), node.folder().join("observed.yaml"));
+    let check =
+        format!("migrate check --bootstrap-server {server} --workload {} --workload-seconds", file.display());
+    assert!(corelog(&format!("{check} 1")).unwrap_err().contains("no record was produced") && !file.exists());
+
+    let load = format!(
+        "producer-perf-test --bootstrap-server {server} --topic orders --throughput 200 --record-size 100 \
+         --num-records 100000 --command-property compression.type=lz4"
+    );
+    let _load =
+        Process::start(Command::new(it::binary()).args(load.split_whitespace()).stdout(Stdio::null()));
+    let report = eventually("a workload", || corelog(&format!("{check} 1 --jolokia {admin}")).ok());
+    assert!(!report.contains("Jolokia at"), "{report}");
+    // `compat migrate` checks the rate, which takes a longer watch on a busy machine.
+    let workload = std::fs::read_to_string(&file).unwrap();
+    for line in ["topics: 1\n", "partitionsPerTopic: 3\n", "messageSize: 100\n", "compression.type: lz4\n"] {
+        assert!(workload.contains(line), "{workload}");
+    }
+    let output = node.folder().join("run");
+    node.tool(&format!("bench {} --duration 1s --warmup 0 --output {}", file.display(), output.display()));
+}
