@@ -14,7 +14,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak"
+LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak migrate"
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
@@ -46,6 +46,7 @@ long_parts() {
     suites:{kgo,librdkafka,librdkafka-consumer} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cases:slow answers:all smoke:{all,scram,mtls} transactions:all \
+    migrate:{3.6,3.9,4.4} \
     tools:{kafka,ours,cluster} \
     container:all \
     strimzi:{pod,cluster,switch} \
@@ -297,7 +298,7 @@ long_part() {
       local scripts=(tests/compat/tools/*.txt)
       scripts=("${scripts[@]##*/}")
       compat tools "${scripts[@]%.txt}";;
-    tools:* | suites:*) compat "$1" "$2";;
+    tools:* | suites:* | migrate:*) compat "$1" "$2";;
     container:*) need helm; container;;
     strimzi:*)
       need etcd kube-apiserver

@@ -40,6 +40,7 @@
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
 //!                   librdkafka
 //!   compat mechanisms  the same with OAUTHBEARER and GSSAPI
+//!   compat migrate  `migrate check` on Apache Kafka 3.6, 3.9 and 4.4, and their takeover
 //!   compat node     start, stop, kill of one node by its folder, for scripts
 //!
 //! `--full` runs every combination. The prerequisites are in `peer/README.md`. The tested binary is
@@ -59,6 +60,7 @@ mod exchange;
 mod host;
 mod kafka_tests;
 mod mechanisms;
+mod migrate;
 mod peer;
 mod programs;
 mod proxy;
@@ -106,6 +108,7 @@ fn main() -> ExitCode {
                 + rounds::past::run(&[])
         }
         ["mechanisms"] => mechanisms::run(),
+        ["migrate", only @ ..] => migrate::run(only),
         ["secured"] => secured::run(),
         ["share-streams", only @ ..] => share_streams::run(only),
         ["tiered", only @ ..] => tiered::run(only, is_full),
@@ -129,7 +132,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|rejections|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|rejections|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }
