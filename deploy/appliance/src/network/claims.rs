@@ -1,5 +1,6 @@
 //! Makes sure that no other host has a static address before this machine uses it: by ARP probes and
-//! announcements for IPv4 (RFC 5227), and by the kernel's duplicate address detection for IPv6.
+//! announcements for IPv4 (RFC 5227), and by the kernel's duplicate address detection for the main
+//! network's IPv6 address.
 //!
 //! Invariants:
 //! - a conflict is not final: the address is probed again until it is free;
@@ -25,8 +26,6 @@ struct Claim {
     arping: Option<Process>,
     ipv6_attempts_count: u32,
     is_ipv6_in_use: bool,
-    /// The kernel probes only on a link, and meanwhile no listener can bind the address.
-    probes_ipv6: Option<bool>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -54,9 +53,8 @@ impl Claims {
                 let is_usable = flags.is_some_and(|flags| flags & libc::IFA_F_TENTATIVE == 0);
                 claim.is_ipv6_in_use = has_failed || (claim.is_ipv6_in_use && !is_usable);
                 claim.ipv6_attempts_count += u32::from(has_failed && is_retry_due);
-                let can_wait = || attachment.index == 0 || has_link(&attachment.device);
-                let probes = *claim.probes_ipv6.get_or_insert_with(can_wait);
-                attachment.ipv6_probe = probes.then_some(claim.ipv6_attempts_count);
+                // Without a link the address would stay tentative, and a further network needs none.
+                attachment.ipv6_probe = (attachment.index == 0).then_some(claim.ipv6_attempts_count);
             }
             self.0.insert(key(attachment), claim);
         }
