@@ -1,6 +1,7 @@
 //! Builds the image and boots it in QEMU, without KVM. With `--nocapture` it prints what each boot costs.
 
 mod board;
+mod changes;
 mod cluster;
 mod disks;
 mod https;

@@ -138,7 +138,7 @@ fn power_cut_at_each_step_of_apply_and_update_leaves_a_machine_that_boots() {
             continue;
         }
         let state =
-            machine.shell("mtype -i replay@@145M ::grub/grubenv | grep -vE '^#|^attempts|=$' | xargs");
+            machine.shell("mtype -i replay@@145M ::grub/grubenv | grep -vE '^#|^attempts|^node|=$' | xargs");
         let read = |name: &str| machine.shell(&format!("mtype -i replay@@1M ::{name} || echo absent"));
         let (file, applied) = (read("corelog.properties"), read("applied.cfg"));
         is_confirmed |= state.contains("config_confirmed");
