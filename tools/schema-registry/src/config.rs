@@ -69,6 +69,7 @@ impl Endpoint {
         (client.connect_timeout, client.timeout) = (Duration::from_secs(2), Duration::from_secs(5));
         // The schema is a JSON string, with escapes.
         client.body_size_max = 2 * decode::SCHEMA_SIZE_MAX;
+        client.accepts_unclean_close = true;
         Ok(Some(Self { servers, preferred: AtomicUsize::new(0), client }))
     }
 }

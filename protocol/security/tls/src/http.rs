@@ -33,6 +33,9 @@ pub struct Client {
     /// For the TLS handshake, the request and the whole response together.
     pub timeout: Duration,
     pub body_size_max: usize,
+    /// Over TLS, a body without a length is complete only after `close_notify` (RFC 9112, 9.8), which some
+    /// servers do not send. A caller that parses JSON may set this, since it notices a truncation itself.
+    pub accepts_unclean_close: bool,
 }
 
 /// An HTTP response with any status code, including errors.
@@ -63,6 +66,7 @@ impl Client {
             connect_timeout: timeout,
             timeout,
             body_size_max: 4 << 20,
+            accepts_unclean_close: false,
         })
     }
 
@@ -147,7 +151,8 @@ impl Client {
                     return Err(format!("the response is larger than {} bytes", self.body_size_max).into());
                 }
                 if used == 0 && !stream.fill()? {
-                    if ends_at_close {
+                    let is_clean = stream.session.as_ref().is_none_or(Session::is_closed_by_peer);
+                    if ends_at_close && (is_clean || self.accepts_unclean_close) {
                         break;
                     }
                     return Err(truncated().into());

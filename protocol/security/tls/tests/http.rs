@@ -17,6 +17,9 @@ fn client(ca: &str) -> Client {
     Client::new(&settings("ssl.truststore.location", ca)).unwrap()
 }
 
+/// At the end of a response, it makes the server close without `close_notify`.
+const DROP: &str = "<drop>";
+
 /// Returns the URL, and a thread that returns the request.
 fn serve(scheme: &'static str, response: &'static str) -> (String, JoinHandle<Option<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -36,8 +39,12 @@ fn serve(scheme: &'static str, response: &'static str) -> (String, JoinHandle<Op
             session.decrypt(&buffer[..size], |_| 0).ok()?;
         }
         session.drain(|bytes| request.write(bytes).unwrap());
-        session.encrypt(response.as_bytes()).ok()?;
-        session.close(&mut socket);
+        session.encrypt(response.trim_end_matches(DROP).as_bytes()).ok()?;
+        if response.ends_with(DROP) {
+            session.flush(&mut socket).ok()?
+        } else {
+            session.close(&mut socket)
+        }
         String::from_utf8(request).ok()
     };
     (url, std::thread::spawn(server))
@@ -59,6 +66,17 @@ fn an_http_body_ends_at_its_content_length_last_chunk_or_connection_close() {
             assert!(request.contains("x-name: value\r\n") && request.ends_with("\r\n\r\na=b"), "{request}");
         }
     }
+}
+
+#[test]
+fn a_body_without_a_length_is_complete_only_after_close_notify() {
+    let mut client = client("ca.crt");
+    let body = |client: &Client, response| client.get(&serve("https", response).0, &[]).map(|it| it.body);
+    let unframed = "HTTP/1.0 200 OK\r\n\r\na=1<drop>";
+    assert!(body(&client, unframed).unwrap_err().contains("closed before the end"));
+    assert_eq!(body(&client, "HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\na=1<drop>").unwrap(), b"a=1");
+    client.accepts_unclean_close = true;
+    assert_eq!(body(&client, unframed).unwrap(), b"a=1");
 }
 
 #[test]

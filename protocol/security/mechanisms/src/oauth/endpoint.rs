@@ -74,7 +74,7 @@ impl Endpoint {
             // In Java 0 means no timeout.
             let bounded = |time: Duration| if time.is_zero() { Duration::from_secs(60) } else { time };
             (client.connect_timeout, client.timeout) = (bounded(connect_timeout), bounded(timeout));
-            client.body_size_max = BODY_SIZE_MAX;
+            (client.body_size_max, client.accepts_unclean_close) = (BODY_SIZE_MAX, true);
         } else if !url.starts_with("file:") {
             return Err(format!("{key} must start with http://, https:// or file:"));
         }
