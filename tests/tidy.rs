@@ -546,7 +546,7 @@ fn file_access_stays_in_the_io_layer_and_storage_jobs() {
     for (name, text) in files(".rs") {
         let is_allowed = under(&name, IO_LAYER)
             || under(&name, &["storage/src/jobs", "protocol/codegen", "protocol/bodies"])
-            || name == "storage/src/jobs.rs";
+            || ["storage/src/jobs.rs", "shards/topology/src/sysfs.rs"].contains(&name.as_str());
         if is_allowed || is_test_module(&name) || !name.contains("src/") {
             continue;
         }
