@@ -400,7 +400,10 @@ impl TwoDisks {
         read(&mut connection, "a", self.healthy_end);
         connection.create_topic(new, 1, 1, &[]).expect("the topic is created");
         assert_eq!(produce_with_retries(&mut connection, new, 0), 0);
-        let dirs = connection.call(&DescribeLogDirsRequest { topics: None }, 4).expect("a response").results;
+        let dirs = connection
+            .call(&DescribeLogDirsRequest { topics: None, ..Default::default() }, 4)
+            .expect("a response")
+            .results;
         assert_eq!(dirs.iter().map(|dir| dir.error_code).collect::<Vec<_>>(), [KAFKA_STORAGE_ERROR, 0]);
         self.node.wait_until("the metrics say so", |_| {
             Scrape::of(self.admin).sum("kafka_log_logmanager_offlinelogdirectorycount", &[]) == 1.0

@@ -218,7 +218,13 @@ impl Admin {
                 let name = Cow::Owned(cx.model.topics[*topic].name.clone());
                 let topics = vec![AlterReplicaLogDirTopic { name, partitions: vec![*partition] }];
                 let dirs = vec![AlterReplicaLogDir { path: Cow::Owned(std::mem::take(dir)), topics }];
-                self.looks.send(cx, MOVE_VERSION, &AlterReplicaLogDirsRequest { dirs }, 0, Some(Tag::Move));
+                self.looks.send(
+                    cx,
+                    MOVE_VERSION,
+                    &AlterReplicaLogDirsRequest { dirs, ..Default::default() },
+                    0,
+                    Some(Tag::Move),
+                );
                 self.task = None;
             }
             _ => {}

@@ -382,7 +382,7 @@ fn alter_dirs(cluster: &mut Cluster, pending: &Dirs) -> Result<BTreeSet<Replica>
         };
         let dirs =
             dirs.into_iter().map(|(path, of)| AlterReplicaLogDir { path: path.into(), topics: topics(of) });
-        let request = AlterReplicaLogDirsRequest { dirs: dirs.collect() };
+        let request = AlterReplicaLogDirsRequest { dirs: dirs.collect(), ..Default::default() };
         let rows: Vec<(Replica, i16)> =
             cluster.call("alterReplicaLogDirs", Route::Broker(id), |connection| {
                 let response = connection.call_highest(&request)?;

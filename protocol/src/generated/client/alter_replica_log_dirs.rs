@@ -4,13 +4,17 @@
 
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
-use crate::wire::{DecodeError, EncodeError, Reader, own, put_array, put_i16, put_i32, put_string};
+use crate::wire::{
+    DecodeError, EncodeError, Reader, Tags, own, put_array, put_i16, put_i32, put_string, put_string_opt,
+};
 use std::borrow::Cow;
 
 /// `AlterReplicaLogDirsRequest`, API key 34, versions 1 to 2, flexible from 2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct AlterReplicaLogDirsRequest<'a> {
     pub dirs: Vec<AlterReplicaLogDir<'a>>,
+    /// In version 2 only.
+    pub delete_stray: Option<Cow<'a, str>>,
 }
 impl<'a> AlterReplicaLogDirsRequest<'a> {
     /// Decodes version `v`.
@@ -23,7 +27,13 @@ impl<'a> AlterReplicaLogDirsRequest<'a> {
         let mut x = Self::default();
         x.dirs = r.array(flex, 3, |r| AlterReplicaLogDir::decode(r, v))?;
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.delete_stray = r.string_opt(true)?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -34,8 +44,14 @@ impl<'a> AlterReplicaLogDirsRequest<'a> {
         }
         let flex = v == 2;
         put_array(out, &self.dirs, flex, |out, x| x.encode(out, v))?;
+        if v < 2 && self.delete_stray.is_some() {
+            return Err(EncodeError::Unsupported("delete_stray"));
+        }
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.delete_stray.is_some() {
+                tags.put(out, 10000, |out| put_string_opt(out, self.delete_stray.as_deref(), true))?;
+            }
         }
         Ok(())
     }
@@ -43,6 +59,7 @@ impl<'a> AlterReplicaLogDirsRequest<'a> {
     pub fn into_owned(self) -> AlterReplicaLogDirsRequest<'static> {
         AlterReplicaLogDirsRequest {
             dirs: self.dirs.into_iter().map(AlterReplicaLogDir::into_owned).collect(),
+            delete_stray: self.delete_stray.map(own),
         }
     }
 }
@@ -137,10 +154,17 @@ impl<'a> Request<'a> for AlterReplicaLogDirsRequest<'a> {
     type Response<'r> = AlterReplicaLogDirsResponse<'r>;
 }
 /// `AlterReplicaLogDirsResponse`, API key 34, versions 1 to 2, flexible from 2.
-#[derive(Clone, Debug, PartialEq, Default)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct AlterReplicaLogDirsResponse<'a> {
     pub throttle_time_ms: i32,
     pub results: Vec<AlterReplicaLogDirTopicResult<'a>>,
+    /// In version 2 only.
+    pub stray_error_code: i16,
+}
+impl Default for AlterReplicaLogDirsResponse<'_> {
+    fn default() -> Self {
+        Self { throttle_time_ms: 0, results: Vec::new(), stray_error_code: -1 }
+    }
 }
 impl<'a> AlterReplicaLogDirsResponse<'a> {
     /// Decodes version `v`.
@@ -153,7 +177,13 @@ impl<'a> AlterReplicaLogDirsResponse<'a> {
         x.throttle_time_ms = r.i32()?;
         x.results = r.array(flex, 3, |r| AlterReplicaLogDirTopicResult::decode(r, v))?;
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.stray_error_code = r.i16()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -166,7 +196,13 @@ impl<'a> AlterReplicaLogDirsResponse<'a> {
         put_i32(out, self.throttle_time_ms);
         put_array(out, &self.results, flex, |out, x| x.encode(out, v))?;
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.stray_error_code != -1 {
+                tags.put(out, 10000, |out| {
+                    put_i16(out, self.stray_error_code);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -175,6 +211,7 @@ impl<'a> AlterReplicaLogDirsResponse<'a> {
         AlterReplicaLogDirsResponse {
             throttle_time_ms: self.throttle_time_ms,
             results: self.results.into_iter().map(AlterReplicaLogDirTopicResult::into_owned).collect(),
+            stray_error_code: self.stray_error_code,
         }
     }
 }

@@ -2,11 +2,12 @@
 //! From `schema/client/035-describe_log_dirs.txt` by `protocol-codegen`.
 //! Do not edit.
 
+use crate::Uuid;
 use crate::api::ApiKey;
 use crate::message::{Message, Request};
 use crate::wire::{
-    DecodeError, EncodeError, Reader, own, put_array, put_array_opt, put_bool, put_i16, put_i32, put_i64,
-    put_string,
+    DecodeError, EncodeError, Reader, Tags, own, put_array, put_array_opt, put_bool, put_i16, put_i32,
+    put_i64, put_string, put_uuid,
 };
 use std::borrow::Cow;
 
@@ -14,10 +15,14 @@ use std::borrow::Cow;
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeLogDirsRequest<'a> {
     pub topics: Option<Vec<DescribableLogDirTopic<'a>>>,
+    /// From version 2.
+    pub include_strays: bool,
+    /// From version 2.
+    pub include_stray_ends: bool,
 }
 impl Default for DescribeLogDirsRequest<'_> {
     fn default() -> Self {
-        Self { topics: Some(Vec::new()) }
+        Self { topics: Some(Vec::new()), include_strays: false, include_stray_ends: false }
     }
 }
 impl<'a> DescribeLogDirsRequest<'a> {
@@ -31,7 +36,14 @@ impl<'a> DescribeLogDirsRequest<'a> {
         let mut x = Self::default();
         x.topics = r.array_opt(flex, 3, |r| DescribableLogDirTopic::decode(r, v))?;
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.include_strays = r.bool()?,
+                    10001 => x.include_stray_ends = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -43,7 +55,19 @@ impl<'a> DescribeLogDirsRequest<'a> {
         let flex = v >= 2;
         put_array_opt(out, self.topics.as_deref(), flex, |out, x| x.encode(out, v))?;
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.include_strays {
+                tags.put(out, 10000, |out| {
+                    put_bool(out, self.include_strays);
+                    Ok(())
+                })?;
+            }
+            if self.include_stray_ends {
+                tags.put(out, 10001, |out| {
+                    put_bool(out, self.include_stray_ends);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -51,6 +75,8 @@ impl<'a> DescribeLogDirsRequest<'a> {
     pub fn into_owned(self) -> DescribeLogDirsRequest<'static> {
         DescribeLogDirsRequest {
             topics: self.topics.map(|x| x.into_iter().map(DescribableLogDirTopic::into_owned).collect()),
+            include_strays: self.include_strays,
+            include_stray_ends: self.include_stray_ends,
         }
     }
 }
@@ -171,6 +197,8 @@ pub struct DescribeLogDirsResult<'a> {
     pub usable_bytes: i64,
     /// In version 5 only.
     pub is_cordoned: bool,
+    /// From version 2.
+    pub strays: Option<Vec<DescribeLogDirsStray<'a>>>,
 }
 impl Default for DescribeLogDirsResult<'_> {
     fn default() -> Self {
@@ -181,6 +209,7 @@ impl Default for DescribeLogDirsResult<'_> {
             total_bytes: -1,
             usable_bytes: -1,
             is_cordoned: false,
+            strays: None,
         }
     }
 }
@@ -202,7 +231,13 @@ impl<'a> DescribeLogDirsResult<'a> {
             x.is_cordoned = r.bool()?;
         }
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.strays = r.array_opt(true, 38, |r| DescribeLogDirsStray::decode(r, v))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -222,7 +257,12 @@ impl<'a> DescribeLogDirsResult<'a> {
             put_bool(out, self.is_cordoned);
         }
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.strays.is_some() {
+                tags.put(out, 10000, |out| {
+                    put_array_opt(out, self.strays.as_deref(), true, |out, x| x.encode(out, v))
+                })?;
+            }
         }
         Ok(())
     }
@@ -235,6 +275,7 @@ impl<'a> DescribeLogDirsResult<'a> {
             total_bytes: self.total_bytes,
             usable_bytes: self.usable_bytes,
             is_cordoned: self.is_cordoned,
+            strays: self.strays.map(|x| x.into_iter().map(DescribeLogDirsStray::into_owned).collect()),
         }
     }
 }
@@ -304,6 +345,55 @@ impl DescribeLogDirsPartition {
             out.push(0);
         }
         Ok(())
+    }
+}
+/// Part of `DescribeLogDirsResponse`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DescribeLogDirsStray<'a> {
+    pub name: Cow<'a, str>,
+    pub topic_id: Uuid,
+    pub size: i64,
+    pub end_offset: i64,
+    pub leader_epoch: i32,
+}
+impl Default for DescribeLogDirsStray<'_> {
+    fn default() -> Self {
+        Self { name: Cow::Borrowed(""), topic_id: Uuid::ZERO, size: 0, end_offset: -1, leader_epoch: -1 }
+    }
+}
+impl<'a> DescribeLogDirsStray<'a> {
+    /// Decodes version `_v`.
+    pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
+        let flex = true;
+        let mut x = Self::default();
+        x.name = r.string(flex)?;
+        x.topic_id = r.uuid()?;
+        x.size = r.i64()?;
+        x.end_offset = r.i64()?;
+        x.leader_epoch = r.i32()?;
+        r.tags(|_, _| Ok(false))?;
+        Ok(x)
+    }
+    /// Appends the encoding of version `_v`.
+    pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
+        let flex = true;
+        put_string(out, &self.name, flex)?;
+        put_uuid(out, self.topic_id);
+        put_i64(out, self.size);
+        put_i64(out, self.end_offset);
+        put_i32(out, self.leader_epoch);
+        out.push(0);
+        Ok(())
+    }
+    /// Copies all borrowed data.
+    pub fn into_owned(self) -> DescribeLogDirsStray<'static> {
+        DescribeLogDirsStray {
+            name: own(self.name),
+            topic_id: self.topic_id,
+            size: self.size,
+            end_offset: self.end_offset,
+            leader_epoch: self.leader_epoch,
+        }
     }
 }
 impl<'a> Message<'a> for DescribeLogDirsResponse<'a> {

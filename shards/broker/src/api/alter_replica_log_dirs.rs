@@ -4,10 +4,14 @@
 //! restart; DescribeLogDirs shows when it is complete. For a replica that does not exist here yet, the broker
 //! remembers the preferred log dir.
 //!
+//! With Corelog's tag `DeleteStray`, the request deletes that stray directory instead. The client has decided
+//! that its records may go.
+//!
 //! Versions: 2 flexible.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -18,11 +22,14 @@ use protocol::client::alter_replica_log_dirs::{
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::{ErrorCode, PartitionIndex, Uuid};
+use storage::jobs::strays;
 use storage::names::{DirKind, DirName};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
 use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::job::JobQueue;
+use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::node::Node;
@@ -33,6 +40,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = AlterReplicaLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
+    if let Some(path) = &request.delete_stray {
+        return delete_stray(cx, path).unwrap_or_else(|error| cx.respond(stray_response(error)));
+    }
     // If a partition is repeated, its last entry wins.
     let mut wanted: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
     for dir in &request.dirs {
@@ -87,6 +97,41 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     }
     cx.wait_for(gather)
+}
+
+/// `path` is a log dir as DescribeLogDirs names it, a slash, and the stray's name.
+fn delete_stray(cx: &mut Cx<'_>, path: &str) -> Result<Outcome, ErrorCode> {
+    if !cx.client.allows_cluster(cx.node, AclOperation::Alter) {
+        return Err(ErrorCode::ClusterAuthorizationFailed);
+    }
+    let (dir, name) = path.rsplit_once('/').ok_or(ErrorCode::InvalidRequest)?;
+    if !strays::is_stray(name) {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    let found = (0..).zip(&cx.node.identity.dirs).find(|(_, it)| log_dir_name(&it.path) == dir);
+    let (dir_index, dir) =
+        found.map(|(index, it)| (index, it.path.clone())).ok_or(ErrorCode::LogDirNotFound)?;
+    if cx.node.dirs.is_failed(dir_index) {
+        return Err(ErrorCode::KafkaStorageError);
+    }
+    cx.effects.log(
+        Level::Info,
+        "deleting a stray directory on request",
+        vec![("directory", path.to_owned())],
+    );
+    let name = name.to_owned();
+    Ok(cx.respond_from_dir_job(JobQueue::Long, Some(dir_index), move |disk, out, version| {
+        let error = match strays::delete(disk, &dir, &name) {
+            Ok(()) => ErrorCode::None,
+            Err(error) if error.kind() == ErrorKind::NotFound => ErrorCode::ReplicaNotAvailable,
+            Err(_) => ErrorCode::KafkaStorageError,
+        };
+        stray_response(error).encode(out, version)
+    }))
+}
+
+fn stray_response(error: ErrorCode) -> AlterReplicaLogDirsResponse<'static> {
+    AlterReplicaLogDirsResponse { stray_error_code: error.code(), ..Default::default() }
 }
 
 /// Returns the index of the log dir at `path`, if the partition may move there.

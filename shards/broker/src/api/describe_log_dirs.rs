@@ -9,6 +9,8 @@
 //! their replicas were emptied (`replicas/log_sizes.rs`). That response waits for no disk, since it shares a
 //! connection with replica fetches, and so lacks the space of the log dirs.
 //!
+//! With Corelog's tag `IncludeStrays`, the response lists each log dir's strays instead of its partitions.
+//!
 //! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
 use std::borrow::Cow;
@@ -18,13 +20,14 @@ use std::path::PathBuf;
 use bytes::BytesMut;
 use protocol::client::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
-    DescribeLogDirsTopic,
+    DescribeLogDirsStray, DescribeLogDirsTopic,
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
 use storage::Disk;
 use storage::jobs::dir::probe_sync;
+use storage::jobs::strays::{self, Stray};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
@@ -47,6 +50,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     if !is_from_node && !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         return cx.respond(DescribeLogDirsResponse { error_code, ..Default::default() });
+    }
+    if request.include_strays && cx.client.allows_cluster(cx.node, AclOperation::Describe) {
+        return list_strays(cx, request.include_stray_ends);
     }
     // The set removes duplicate partitions.
     let wanted = request.topics.as_ref().map(|topics| {
@@ -108,6 +114,28 @@ fn probe(cx: &mut Cx<'_>) -> Outcome {
             dir.is_online = probe_sync(disk, &dir.path, core).is_ok();
         }
         DescribeLogDirsResponse { results: results(disk, &dirs, &mut []), ..Default::default() }
+            .encode(out, version)
+    })
+}
+
+fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
+    let (dirs, throttle_time_ms) = (dirs(cx), cx.client.throttle_ms());
+    cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
+        let results = dirs.iter().map(|dir| {
+            let Some(found) = dir.is_online.then(|| strays::list(disk, &dir.path).ok()).flatten() else {
+                return offline(dir);
+            };
+            let describe = |Stray { name, topic_id, size_bytes }| {
+                let end = with_ends.then(|| strays::end(disk, &dir.path.join(&name)).ok()).flatten();
+                let (end_offset, leader_epoch) = end.map_or((-1, -1), |(end, epoch)| (end.0, epoch.0));
+                let (topic_id, size) =
+                    (topic_id.unwrap_or(Uuid::ZERO), size_bytes.try_into().unwrap_or(i64::MAX));
+                DescribeLogDirsStray { name: name.into(), topic_id, size, end_offset, leader_epoch }
+            };
+            let strays = Some(found.into_iter().map(describe).collect());
+            DescribeLogDirsResult { error_code: 0, strays, ..offline(dir) }
+        });
+        DescribeLogDirsResponse { throttle_time_ms, results: results.collect(), ..Default::default() }
             .encode(out, version)
     })
 }

@@ -224,8 +224,18 @@ impl Cx<'_> {
         queue: JobQueue,
         write: impl FnOnce(&dyn Disk, &mut Vec<u8>, i16) -> Result<(), EncodeError> + Send + 'static,
     ) -> Outcome {
+        self.respond_from_dir_job(queue, None, write)
+    }
+
+    /// Like `respond_from_job`, for a job on the files of one log dir.
+    pub fn respond_from_dir_job(
+        &mut self,
+        queue: JobQueue,
+        dir: Option<u16>,
+        write: impl FnOnce(&dyn Disk, &mut Vec<u8>, i16) -> Result<(), EncodeError> + Send + 'static,
+    ) -> Outcome {
         let (request, version) = (self.request, self.head.version);
-        self.effects.job(queue, move |disk| {
+        self.effects.dir_job(queue, dir, move |disk| {
             let mut body = Vec::new();
             let written = write(disk, &mut body, version);
             JobResult::ResponseBody(request, written.map(|()| body.into()))

@@ -52,7 +52,7 @@ impl LogSizes {
             });
             let topics: Vec<_> = topics.collect();
             if !topics.is_empty() {
-                let request = DescribeLogDirsRequest { topics: Some(topics) };
+                let request = DescribeLogDirsRequest { topics: Some(topics), ..Default::default() };
                 let token = peers::send(
                     turn.node,
                     Issuer::Replicas,

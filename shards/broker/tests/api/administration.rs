@@ -53,7 +53,7 @@ fn describe_log_dirs_covers_all_shards() {
     rig.request(7, &CreateTopicsRequest { topics, timeout_ms: 1000, validate_only: false });
     rig.pass(1000);
     rig.produce("t", 2, 1_700_000_000_000);
-    let all = rig.request(5, &DescribeLogDirsRequest { topics: None });
+    let all = rig.request(5, &DescribeLogDirsRequest { topics: None, ..Default::default() });
     let dirs = shown(&all);
     assert_eq!(
         dirs.iter().map(|(dir, code, _)| (&**dir, *code)).collect::<Vec<_>>(),
@@ -70,10 +70,11 @@ fn describe_log_dirs_covers_all_shards() {
             partitions: partitions.to_vec(),
         };
         let topics = Some(vec![wanted("t", &[2, 2, 9]), wanted("missing", &[0])]);
-        let some = rig.request(version, &DescribeLogDirsRequest { topics });
+        let some = rig.request(version, &DescribeLogDirsRequest { topics, ..Default::default() });
         let rows: Vec<String> = shown(&some).into_iter().flat_map(|(.., rows)| rows).collect();
         assert_eq!(rows, ["t-2:73"]);
-        let none = rig.request(version, &DescribeLogDirsRequest { topics: Some(Vec::new()) });
+        let none =
+            rig.request(version, &DescribeLogDirsRequest { topics: Some(Vec::new()), ..Default::default() });
         assert!(shown(&none).iter().all(|(.., rows)| rows.is_empty()) && none.results.len() == 2);
     }
 }
@@ -90,7 +91,7 @@ fn describe_log_dirs_returns_only_an_error_for_a_failed_dir() {
     let response =
         rig.request(9, &ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, ..Default::default() });
     assert_eq!(response.responses[0].partition_responses[0].error_code, 56);
-    let response = rig.request(4, &DescribeLogDirsRequest { topics: None });
+    let response = rig.request(4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
     assert_eq!(shown(&response), [("/d0".to_owned(), 56, Vec::new())]);
     assert_eq!((response.results[0].total_bytes, response.results[0].usable_bytes), (-1, -1));
 }

@@ -216,7 +216,10 @@ fn a_recovery_sync_that_hits_a_full_disk_is_not_retried() {
 fn a_future_replica_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
     let to = |dir: &'static str| {
         let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
-        AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: dir.into(), topics }] }
+        AlterReplicaLogDirsRequest {
+            dirs: vec![AlterReplicaLogDir { path: dir.into(), topics }],
+            ..Default::default()
+        }
     };
     let topic =
         CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };

@@ -73,7 +73,10 @@ fn all_to(dir: &str, topics: &[(&'static str, i32)]) -> AlterReplicaLogDirsReque
         partitions: (0..*count).collect(),
     });
     let topics = topics.collect();
-    AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: dir.to_owned().into(), topics }] }
+    AlterReplicaLogDirsRequest {
+        dirs: vec![AlterReplicaLogDir { path: dir.to_owned().into(), topics }],
+        ..Default::default()
+    }
 }
 
 fn alter(rig: &mut Rig, dir: &str, topic: &'static str) -> i16 {
@@ -90,7 +93,7 @@ fn set(rig: &mut Rig, key: &'static str, value: &'static str) -> i16 {
 
 /// The log dirs that hold `t-0`. A `+` marks a future replica.
 fn places(rig: &mut Rig) -> Vec<String> {
-    let response = rig.request(4, &DescribeLogDirsRequest { topics: None });
+    let response = rig.request(4, &DescribeLogDirsRequest { topics: None, ..Default::default() });
     let dirs = response.results.iter().flat_map(|dir| {
         let partitions = dir.topics.iter().filter(|topic| topic.name == "t").flat_map(|t| &t.partitions);
         partitions.map(|row| format!("{}{}", dir.log_dir, if row.is_future_key { "+" } else { "" }))
@@ -432,7 +435,7 @@ fn a_cordoned_log_dir_gets_no_new_replica() {
     assert_eq!(alter(&mut rig, "/d1", "t"), 39);
     let cordon = |rig: &mut Rig, dirs| set(rig, "cordoned.log.dirs", dirs);
     assert_eq!(cordon(&mut rig, "*"), 0);
-    let dirs = rig.request(5, &DescribeLogDirsRequest { topics: None });
+    let dirs = rig.request(5, &DescribeLogDirsRequest { topics: None, ..Default::default() });
     assert!(dirs.results.iter().all(|dir| dir.is_cordoned));
     assert_eq!(create(&mut rig, "u"), 38);
     assert_eq!(cordon(&mut rig, ""), 0);

@@ -38,6 +38,7 @@ mod share_state;
 mod shortages;
 mod shutdown;
 mod startup;
+mod strays;
 mod stuck_shards;
 mod tail;
 mod telemetry;

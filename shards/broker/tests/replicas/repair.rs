@@ -134,7 +134,13 @@ fn a_hole_is_repaired_while_its_log_moves_to_another_log_dir() {
         pair.pass(head_start_ms);
         let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
         let path = pair.two.shape.log_dirs()[1].display().to_string().into();
-        pair.two.send(2, &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }] });
+        pair.two.send(
+            2,
+            &AlterReplicaLogDirsRequest {
+                dirs: vec![AlterReplicaLogDir { path, topics }],
+                ..Default::default()
+            },
+        );
         // The move's jobs overtake those of the repair.
         for _ in 0..40 {
             match is_leader_reachable {

@@ -149,7 +149,10 @@ fn a_log_is_truncated_while_it_moves_to_another_log_dir() {
     let topics = vec![AlterReplicaLogDirTopic { name: "t".into(), partitions: vec![0] }];
     let path = pair.two.shape.log_dirs()[1].display().to_string().into();
     pair.two.hold().jobs = true;
-    pair.two.send(2, &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }] });
+    pair.two.send(
+        2,
+        &AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path, topics }], ..Default::default() },
+    );
     pair.pass(100);
     pair.two.run_jobs();
     pair.two.shape.dirs.reverse();

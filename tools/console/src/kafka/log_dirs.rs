@@ -46,7 +46,7 @@ impl LogDirs {
             let partitions = topic.partitions.iter().map(|partition| partition.index).collect();
             vec![DescribableLogDirTopic { topic: topic.name.as_str().into(), partitions }]
         });
-        let request = DescribeLogDirsRequest { topics };
+        let request = DescribeLogDirsRequest { topics, ..Default::default() };
         let responses = brokers.all(|connection| {
             let response = connection.call_highest(&request)?;
             cluster::checked(response.error_code, None)?;

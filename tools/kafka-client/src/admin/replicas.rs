@@ -92,7 +92,8 @@ pub fn describe_log_dirs(
     id: i32,
 ) -> Result<DescribeLogDirsResponse<'static>, Exception> {
     cluster.call("describeLogDirs", Route::Broker(id), |connection| {
-        let response = connection.call_highest(&DescribeLogDirsRequest { topics: None })?;
+        let response =
+            connection.call_highest(&DescribeLogDirsRequest { topics: None, ..Default::default() })?;
         checked(response.error_code, None).map(|()| response.into_owned())
     })
 }

@@ -122,7 +122,7 @@ pub(super) fn replica_dirs(
         let topics = topics
             .into_iter()
             .map(|(topic, partitions)| DescribableLogDirTopic { topic: topic.into(), partitions });
-        let request = DescribeLogDirsRequest { topics: Some(topics.collect()) };
+        let request = DescribeLogDirsRequest { topics: Some(topics.collect()), ..Default::default() };
         let response = cluster.call("describeReplicaLogDirs", Route::Live(id), |connection| {
             let response = connection.call_highest(&request)?;
             checked(response.error_code, None).map(|()| response.into_owned())

@@ -1,5 +1,5 @@
 //! Stray directories: found at the start, and not assigned to this broker by the metadata. They are renamed,
-//! never deleted.
+//! and deleted only on request (`api/alter_replica_log_dirs.rs`).
 
 use std::sync::Arc;
 

@@ -329,7 +329,8 @@ fn move_to_other_log_dir(nodes: &Nodes, id: i32, topic: &str) {
     let topics = vec![AlterReplicaLogDirTopic { name: topic.into(), partitions: vec![0] }];
     let dirs = vec![AlterReplicaLogDir { path: target.display().to_string().into(), topics }];
     let mut broker = nodes.client(id);
-    let response = broker.0.call(&AlterReplicaLogDirsRequest { dirs }, 2).expect("a response");
+    let response =
+        broker.0.call(&AlterReplicaLogDirsRequest { dirs, ..Default::default() }, 2).expect("a response");
     assert_eq!(response.results[0].partitions[0].error_code, 0);
     wait_until(&format!("{replica} has moved on broker {id}"), || target.join(&replica).exists());
 }

@@ -160,14 +160,14 @@ impl Client {
         let (name, partition) = self.any_partition();
         let topics = vec![AlterReplicaLogDirTopic { name: name.into(), partitions: vec![partition] }];
         let dirs = vec![AlterReplicaLogDir { path: pick(&mut self.rng, &["/d0", "/d1"]).into(), topics }];
-        self.send_to_any_broker(2, &AlterReplicaLogDirsRequest { dirs }).await;
+        self.send_to_any_broker(2, &AlterReplicaLogDirsRequest { dirs, ..Default::default() }).await;
     }
 
     /// Moves a broker's replica of partition 0 to the log dir of that index.
     pub async fn move_to(mut self, broker: i32, topic: &'static str, dir: u16) {
         let topics = vec![AlterReplicaLogDirTopic { name: topic.into(), partitions: vec![0] }];
         let dirs = vec![AlterReplicaLogDir { path: format!("/d{dir}").into(), topics }];
-        self.request(broker, 2, &AlterReplicaLogDirsRequest { dirs }, |_, _| ()).await;
+        self.request(broker, 2, &AlterReplicaLogDirsRequest { dirs, ..Default::default() }, |_, _| ()).await;
     }
 
     /// Retries until a broker has responded.

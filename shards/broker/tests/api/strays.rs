@@ -1,0 +1,73 @@
+//! Listing and deleting stray directories, with Corelog's tags of DescribeLogDirs and AlterReplicaLogDirs.
+
+use protocol::ErrorCode;
+use protocol::client::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
+use protocol::client::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsStray};
+use sim::rig::Rig;
+use sim::rig::records::uuid;
+use storage::Disk;
+
+const STRAY: &str = "t-7.00000000000000000000000000000001-stray";
+const SEGMENT: &str = "00000000000000000000.log";
+
+/// The stray is a copy of `t-0`, which has three records.
+fn with_stray() -> Rig {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("t", 1, 1);
+    (0..3).for_each(|_| rig.produce("t", 0, 1_700_000_000_000));
+    rig.disk().create_dir(&rig.path(STRAY)).unwrap();
+    for file in [SEGMENT, "partition.metadata"] {
+        rig.write(&format!("{STRAY}/{file}"), &rig.read(&format!("t-0/{file}")).unwrap());
+    }
+    rig
+}
+
+fn strays(rig: &mut Rig) -> Vec<DescribeLogDirsStray<'static>> {
+    let request = DescribeLogDirsRequest { topics: None, include_strays: true, include_stray_ends: true };
+    rig.request(5, &request).results.remove(0).strays.unwrap()
+}
+
+fn delete(rig: &mut Rig, path: String) -> i16 {
+    let request = AlterReplicaLogDirsRequest { dirs: Vec::new(), delete_stray: Some(path.into()) };
+    rig.request(2, &request).stray_error_code
+}
+
+#[test]
+fn describe_log_dirs_lists_strays_only_on_request() {
+    let mut rig = with_stray();
+    assert_eq!(rig.request(5, &DescribeLogDirsRequest::default()).results[0].strays, None);
+    let [stray] = &strays(&mut rig)[..] else { panic!("there is one") };
+    assert_eq!((&*stray.name, stray.topic_id, stray.end_offset), (STRAY, uuid(1), 3));
+    assert!(stray.leader_epoch >= 0 && stray.size > 3 * 61, "{stray:?}");
+}
+
+#[test]
+fn the_end_of_a_stray_ignores_a_stale_index_and_is_unknown_after_corruption() {
+    let mut rig = with_stray();
+    for position in [5, 1 << 20] {
+        let entry = [1_i32.to_be_bytes(), i32::to_be_bytes(position)].concat();
+        rig.write(&format!("{STRAY}/00000000000000000000.index"), &entry);
+        assert_eq!(strays(&mut rig)[0].end_offset, 3);
+    }
+    let batches = rig.read(&format!("{STRAY}/{SEGMENT}")).unwrap();
+    rig.write(&format!("{STRAY}/{SEGMENT}"), &[&batches[..], &[0xff; 100], &batches[..]].concat());
+    assert_eq!(strays(&mut rig)[0].end_offset, -1);
+}
+
+#[test]
+fn alter_replica_log_dirs_deletes_a_stray_and_nothing_else() {
+    let mut rig = with_stray();
+    let dir = rig.request(5, &DescribeLogDirsRequest::default()).results[0].log_dir.to_string();
+    let mut before = rig.names("");
+    for (path, error) in [
+        (format!("{dir}/t-0"), ErrorCode::InvalidRequest),
+        (STRAY.to_owned(), ErrorCode::InvalidRequest),
+        (format!("{dir}/t-0/../{STRAY}"), ErrorCode::LogDirNotFound),
+        (format!("{dir}/{STRAY}"), ErrorCode::None),
+        (format!("{dir}/{STRAY}"), ErrorCode::ReplicaNotAvailable),
+    ] {
+        assert_eq!(delete(&mut rig, path.clone()), error.code(), "{path}");
+    }
+    before.retain(|name| name != STRAY);
+    assert_eq!(rig.names(""), before);
+}
