@@ -1,4 +1,4 @@
-//! Hosts a broker's services: ordinary Kafka clients, each on a background thread of its own.
+//! Hosts a broker's services: blocking work, most of it as Kafka clients, each on a background thread.
 //!
 //! A service works in rounds. The host runs them from the moment the broker is ready until shutdown begins.
 //!
@@ -12,6 +12,7 @@ pub mod cruise_control;
 pub mod inter_broker;
 mod retry;
 mod singleton;
+pub mod strays;
 
 use crate::admin::view::Facts;
 use crate::log;
@@ -30,7 +31,7 @@ pub trait Service: Send {
     /// The value of `service` in log messages and metrics.
     fn name(&self) -> &'static str;
 
-    /// False for a service that only waits for a dynamic config to enable it. Its start is not logged.
+    /// False for a service that no setting has asked for. Its start is not logged.
     fn is_enabled_at_start(&self) -> bool {
         true
     }
@@ -76,6 +77,7 @@ pub fn enabled(settings: &Settings) -> Vec<Box<dyn Service>> {
     }
     if settings.config.node.is_broker {
         services.push(Box::new(balancer::Balancer::new(settings)));
+        services.push(Box::new(strays::Counter::new(settings)));
     }
     services
 }

@@ -2,11 +2,15 @@
 
 use crate::admin::metric::{Metric, gauge, meter};
 use crate::services::balancer::report::{self, State};
-use crate::services::health;
+use crate::services::{health, strays};
 
 pub static ROWS: &[Metric] = super::table! {
     /// 1 if the last round of a service, such as Cruise Control's reporter, succeeded; otherwise 0.
     gauge("corelog.server:type=Service,name=Up,service=*", |_, out| health().into_iter().for_each(|(name, is_up)| out(&[name], is_up.into())));
+    /// Stray partition directories in the log directory. `corelog cluster strays` lists and deletes them.
+    gauge("corelog.log:type=LogManager,name=StrayDirectories,logDirectory=*", |_, out| strays::totals().iter().for_each(|(dir, it)| out(&[dir], it.count.into())));
+    /// The size of those directories.
+    gauge("corelog.log:type=LogManager,name=StrayBytes,logDirectory=*", |_, out| strays::totals().iter().for_each(|(dir, it)| out(&[dir], it.size_bytes.into())));
     /// 1 for the state of the automatic balancer on this node, and 0 for the others.
     gauge("corelog.server:type=Balancer,name=State,state=*", |_, out| {
         let current = report::current().state;
