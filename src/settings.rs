@@ -103,7 +103,7 @@ pub fn is_secret(key: &str) -> bool {
             .any(|end| key.ends_with(end))
 }
 
-pub const OWN_KEYS: [OwnKey; 49] = [
+pub const OWN_KEYS: [OwnKey; 52] = [
     OwnKey {
         name: RUNTIME,
         doc: ["`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"],
@@ -316,7 +316,22 @@ pub const OWN_KEYS: [OwnKey; 49] = [
     },
     OwnKey {
         name: balancer::REPLACE_AFTER,
-        doc: ["`-1` (never)", "How long a broker is down before its replicas are rebuilt on others"],
+        doc: [
+            "`-1` (never)",
+            "How long a broker is down, or a log dir has failed, before its replicas are rebuilt on others",
+        ],
+    },
+    OwnKey {
+        name: balancer::LOAD,
+        doc: ["`false`", "Whether the balancer levels disk usage and traffic, and not only counts"],
+    },
+    OwnKey {
+        name: balancer::MARGIN,
+        doc: ["`20`", "How far above the mean a broker's load must be before replicas move for it"],
+    },
+    OwnKey {
+        name: balancer::WINDOW,
+        doc: ["`600000`", "Traffic counts once it has lasted for four fifths of this time"],
     },
     OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
     OwnKey {

@@ -13,9 +13,13 @@ pub const THROTTLE: &str = "corelog.balancer.throttle.bytes.per.second";
 pub const MOVES: &str = "corelog.balancer.moves.per.broker.max";
 pub const DISK: &str = "corelog.balancer.disk.percent.max";
 pub const REPLACE_AFTER: &str = "corelog.balancer.replace.dead.broker.after.ms";
-const KEYS: [&str; 6] = [ENABLE, INTERVAL, THROTTLE, MOVES, DISK, REPLACE_AFTER];
+pub const LOAD: &str = "corelog.balancer.load.enable";
+pub const MARGIN: &str = "corelog.balancer.load.margin.percent";
+pub const WINDOW: &str = "corelog.balancer.load.window.ms";
+const KEYS: [&str; 9] = [ENABLE, INTERVAL, THROTTLE, MOVES, DISK, REPLACE_AFTER, LOAD, MARGIN, WINDOW];
 
 const INTERVAL_MS_DEFAULT: u64 = 30_000;
+const WINDOW_MS_DEFAULT: u64 = 600_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
@@ -55,6 +59,10 @@ impl Config {
             // -1 is the same as no value.
             number.map(|number| u64::try_from(number?).ok())
         };
+        let flag = |key: &str| {
+            own(props, key, "Must be true or false", |text| text.to_ascii_lowercase().parse::<bool>().ok())
+                .map(|flag| flag.unwrap_or(false))
+        };
         let mut driver = Settings::default();
         if let Some(rate) = number(THROTTLE, 1024..=i64::MAX)? {
             driver.throttle_bytes_per_second = rate;
@@ -66,11 +74,15 @@ impl Config {
             driver.set_disk_limit(percent as u8);
         }
         driver.goals.replace_fenced_after_ms = number(REPLACE_AFTER, -1..=i64::MAX)?;
+        driver.goals.replace_offline_after_ms = driver.goals.replace_fenced_after_ms;
+        let (levels_load, window_ms) = (flag(LOAD)?, number(WINDOW, 1000..=86_400_000)?);
+        let margin = number(MARGIN, 1..=1000)?.map(|percent| percent as u16);
+        driver.goals.load_margin_percent =
+            margin.or(driver.goals.load_margin_percent).filter(|_| levels_load);
+        driver.traffic_window_ms = levels_load.then(|| window_ms.unwrap_or(WINDOW_MS_DEFAULT));
         let interval =
             Duration::from_millis(number(INTERVAL, 100..=86_400_000)?.unwrap_or(INTERVAL_MS_DEFAULT));
-        let is_enabled =
-            own(props, ENABLE, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
-        Ok(Self { is_enabled: is_enabled.unwrap_or(false), interval, driver })
+        Ok(Self { is_enabled: flag(ENABLE)?, interval, driver })
     }
 }
 
@@ -95,6 +107,17 @@ mod tests {
     }
 
     #[test]
+    fn load_is_levelled_and_failed_disks_are_replaced_only_on_request() {
+        let read = |entries: &[(&str, &str)]| {
+            let Settings { goals, traffic_window_ms, .. } = Config::read(&props(entries)).unwrap().driver;
+            (goals.load_margin_percent, traffic_window_ms, goals.replace_offline_after_ms)
+        };
+        assert_eq!(read(&[(ENABLE, "true"), (MARGIN, "30")]), (None, None, None));
+        assert_eq!(read(&[(LOAD, "true"), (REPLACE_AFTER, "9")]), (Some(20), Some(600_000), Some(9)));
+        assert_eq!(read(&[(LOAD, "true"), (MARGIN, "30"), (WINDOW, "5000")]), (Some(30), Some(5000), None));
+    }
+
+    #[test]
     fn an_invalid_dynamic_value_matters_only_to_an_enabled_balancer() {
         for key in KEYS.into_iter().filter(|key| *key != ENABLE) {
             let read = |enable| Config::read_dynamic(&props(&[(ENABLE, enable), (key, "x")]));
@@ -107,7 +130,7 @@ mod tests {
 
     #[test]
     fn an_invalid_value_is_rejected_with_its_key() {
-        for (key, value) in KEYS.into_iter().zip(["yes", "0", "50M", "0", "101", "-2"]) {
+        for (key, value) in KEYS.into_iter().zip(["yes", "0", "50M", "0", "101", "-2", "on", "0", "999"]) {
             assert!(Config::read(&props(&[(key, value)])).unwrap_err().message.contains(key), "{key}");
         }
     }

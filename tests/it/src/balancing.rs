@@ -22,13 +22,17 @@ pub struct Tool {
 }
 
 impl Tool {
-    /// The disk of the test's machine may be nearly full, so by default there is no disk limit.
+    /// The disk of the test's machine may be nearly full, so by default there is no disk limit. A balance
+    /// measures traffic only with `--measure`.
     pub fn start(cluster: &Cluster, words: &str) -> Self {
         let mut paths = (0..1000).map(|number| cluster[1].folder().join(&format!("tool-{number}.log")));
         let output = paths.find(|path| !path.exists()).expect("a free name");
         let file = File::create(&output).expect("a writable folder");
         let limit = if words.contains("--disk-limit") { "" } else { "--disk-limit 100" };
-        let line = format!("cluster {words} {limit} --bootstrap-server {}", cluster.brokers()[0]);
+        let measures =
+            !words.starts_with("balance") || words.contains("--measure") || words.contains("--no-load");
+        let measure = if measures { "" } else { "--measure 0" };
+        let line = format!("cluster {words} {limit} {measure} --bootstrap-server {}", cluster.brokers()[0]);
         let mut command = Command::new(binary());
         command.args(line.split_whitespace()).stdout(file.try_clone().expect("a descriptor")).stderr(file);
         Self { process: Process::start(&mut command), output }

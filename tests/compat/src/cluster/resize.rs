@@ -1,4 +1,5 @@
-//! Three brokers grow to four with `cluster balance`, and shrink to three with `cluster decommission`.
+//! Three brokers grow to four with `cluster balance --no-load`, and shrink to three with `cluster
+//! decommission`.
 //!
 //! The partitions grow meanwhile, so both the copies and the least possible are counted at the sizes before
 //! each command.
@@ -34,12 +35,13 @@ pub fn steps(deployment: &mut Deployment, _: bool) {
 /// The first run shows that the throttle holds, and the second that the record can be read back.
 fn grow(cluster: &Cluster) {
     let before = sizes(cluster, &[1]);
-    let first = Tool::start(cluster, &format!("balance --execute {CRAWL} --timeout 10000")).finish(2);
+    let first =
+        Tool::start(cluster, &format!("balance --execute --no-load {CRAWL} --timeout 10000")).finish(2);
     let ballast = partitions(cluster[1].address(), BALLAST).expect("the broker responds");
     assert_eq!(ballast.iter().filter(|now| now.replicas.len() == 4).count(), 3, "{ballast:?}");
-    let second = Tool::start(cluster, "balance --execute").finish(0);
+    let second = Tool::start(cluster, "balance --execute --no-load").finish(0);
     check(cluster, copied(&(first + &second), &before), least_to_grow(&before));
-    assert!(Tool::start(cluster, "balance").finish(0).contains("Moves planned: 0."));
+    assert!(Tool::start(cluster, "balance --no-load").finish(0).contains("Moves planned: 0."));
 }
 
 fn check(cluster: &Cluster, copied: i64, least: i64) {
@@ -76,7 +78,9 @@ fn sizes(cluster: &Cluster, brokers: &[i32]) -> Sizes {
         let mut connection =
             it::cluster::eventually("the broker responds", || cluster.connect(cluster[*id].address()));
         connection.set_timeout(std::time::Duration::from_secs(30)).expect("the socket is open");
-        let response = connection.call_highest(&DescribeLogDirsRequest { topics: None }).expect("a response");
+        let response = connection
+            .call_highest(&DescribeLogDirsRequest { topics: None, ..Default::default() })
+            .expect("a response");
         for topic in response.results.iter().flat_map(|dir| &dir.topics) {
             let logs = topic.partitions.iter().map(|log| (log.partition_index, log.partition_size));
             sizes.entry(topic.name.to_string()).or_default().extend(logs);

@@ -211,7 +211,9 @@ export interface BalancerMove {
   from: number[];
   /** Equal to `from` if only a log directory changes. */
   to: number[];
-  reason: "decommission" | "dead_broker" | "full_disk" | "racks" | "replicas" | "leaders";
+  reason:
+    | "decommission" | "dead_broker" | "failed_disk" | "full_disk" | "racks" | "replicas" | "leaders"
+    | "bytes" | "traffic" | "log_dirs" | "leader_traffic";
   /** Such as `relieve a full disk of broker 2`. */
   reasonText: string;
 }

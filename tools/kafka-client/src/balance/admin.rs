@@ -1,7 +1,7 @@
 //! The requests that the driver sends, and their implementation by the admin client.
 
 use crate::admin::configs::{Op, Resource};
-use crate::admin::offsets::PartitionName;
+use crate::admin::offsets::{self, PartitionName};
 use crate::admin::topics::Reassignment;
 use crate::admin::{entry_result, quorum, replicas};
 use crate::cluster::{Cluster, Route, Topic, checked};
@@ -12,8 +12,10 @@ use protocol::client::alter_replica_log_dirs::{
 };
 use protocol::client::describe_cluster::DescribeClusterRequest;
 use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
+use protocol::client::metadata::MetadataRequest;
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
-use std::collections::BTreeMap;
+use protocol::enums::{AclOperation, IsolationLevel};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A config's name, the operation and its value.
@@ -27,8 +29,17 @@ pub struct Registration {
     pub is_fenced: bool,
 }
 
-/// One request per method. A request that fails may have taken effect. Reads may lag behind the controller,
-/// but those that any broker can serve should stay with one broker.
+/// What a run needs and ACLs deny.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Denials {
+    /// Operations on the cluster.
+    pub cluster: Vec<&'static str>,
+    /// The topics whose throttles cannot be set.
+    pub topics: BTreeSet<String>,
+}
+
+/// One request per method, two for `denials`. A request that fails may have taken effect. Reads may lag
+/// behind the controller, but those that any broker can serve should stay with one broker.
 pub trait Admin {
     /// DescribeCluster, with the fenced brokers.
     fn brokers(&mut self) -> Result<Vec<Registration>, Exception>;
@@ -40,6 +51,14 @@ pub trait Admin {
     fn topic_names(&mut self) -> Result<Vec<String>, Exception>;
     fn list_reassignments(&mut self) -> Result<BTreeMap<PartitionName, Reassignment>, Exception>;
     fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception>;
+    /// ListOffsets to the leader of these partitions, each with a timestamp. Omits those that have an error.
+    fn list_offsets(
+        &mut self,
+        leader: i32,
+        partitions: &[(PartitionName, i64)],
+    ) -> Result<BTreeMap<PartitionName, i64>, Exception>;
+    /// DescribeCluster and Metadata, with the authorized operations (KIP-430).
+    fn denials(&mut self) -> Result<Denials, Exception>;
     /// DescribeConfigs. A hidden value is `None`.
     fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception>;
     /// IncrementalAlterConfigs.
@@ -68,6 +87,21 @@ pub fn is_transient(error: &Exception) -> bool {
 /// A broker that has died is not fenced at once, and must not hold a step up until the lease expires.
 const LOG_DIRS_TIMEOUT: Duration = Duration::from_secs(8);
 const PREFERRED: i8 = 0;
+
+impl Denials {
+    /// Why no run can start.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let operations = self.cluster.join(", ");
+        (!operations.is_empty())
+            .then(|| format!("nothing can move: you are not authorized for {operations} on the cluster"))
+    }
+}
+
+/// A broker that does not report the operations denies none.
+fn allows(operations: i32, operation: AclOperation) -> bool {
+    operations == i32::MIN || operations & (1 << operation.code()) != 0
+}
 
 impl Admin for Cluster {
     fn brokers(&mut self) -> Result<Vec<Registration>, Exception> {
@@ -108,6 +142,48 @@ impl Admin for Cluster {
         self.with_timeout(timeout, |cluster| replicas::describe_log_dirs(cluster, broker))
     }
 
+    fn list_offsets(
+        &mut self,
+        leader: i32,
+        partitions: &[(PartitionName, i64)],
+    ) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+        let rows = self.with_timeout(self.timeout().min(LOG_DIRS_TIMEOUT), |cluster| {
+            cluster.call("listOffsets", Route::Live(leader), |connection| {
+                offsets::list(connection, partitions, IsolationLevel::ReadUncommitted)
+            })
+        })?;
+        let found = rows.into_iter().filter(|(_, code, offset)| *code == 0 && *offset >= 0);
+        Ok(found.map(|(name, _, offset)| (name, offset)).collect())
+    }
+
+    fn denials(&mut self) -> Result<Denials, Exception> {
+        use AclOperation::{Alter, AlterConfigs, DescribeConfigs};
+        let operations = self.call("describeCluster", Route::Any, |connection| {
+            let request =
+                DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+            let response = connection.call_highest(&request)?;
+            checked(response.error_code, None).map(|()| response.cluster_authorized_operations)
+        })?;
+        let needed = [(Alter, "Alter"), (AlterConfigs, "AlterConfigs"), (DescribeConfigs, "DescribeConfigs")];
+        let cluster = needed.into_iter().filter(|(it, _)| !allows(operations, *it)).map(|(_, name)| name);
+        let request = MetadataRequest {
+            topics: None,
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: true,
+            ..Default::default()
+        };
+        let topics = self.call("listTopics", Route::Any, |connection| {
+            let response = connection.call_highest(&request)?;
+            let denied = response.topics.iter().filter(|topic| {
+                ![AlterConfigs, DescribeConfigs]
+                    .into_iter()
+                    .all(|it| allows(topic.topic_authorized_operations, it))
+            });
+            Ok(denied.filter_map(|topic| topic.name.as_deref().map(str::to_owned)).collect())
+        })?;
+        Ok(Denials { cluster: cluster.collect(), topics })
+    }
+
     fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception> {
         let entries = self.describe_configs(resource, name, false)?;
         Ok(entries.into_iter().map(|entry| (entry.name, entry.value)).collect())
@@ -133,8 +209,10 @@ impl Admin for Cluster {
 
     fn move_to_dir(&mut self, broker: i32, name: &PartitionName, path: &str) -> Result<(), Exception> {
         let topics = vec![AlterReplicaLogDirTopic { name: name.0.as_str().into(), partitions: vec![name.1] }];
-        let request =
-            AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: path.into(), topics }] };
+        let request = AlterReplicaLogDirsRequest {
+            dirs: vec![AlterReplicaLogDir { path: path.into(), topics }],
+            ..Default::default()
+        };
         self.call("alterReplicaLogDirs", Route::Live(broker), |connection| {
             let response = connection.call_highest(&request)?;
             let result = response.results.first().and_then(|topic| topic.partitions.first());

@@ -4,17 +4,22 @@
 //! Without a cordon, their replicas are moved as they appear. Only a running broker can be uncordoned, so the
 //! cordon stays recorded after the decommission, and is lifted when a broker with that id is up again.
 //!
+//! A decommission of a healthy broker starts only if it can end. One of a dead broker, or of one with a
+//! failed log dir, is a repair: it moves what it can.
+//!
 //! A tool that may have to undo its own decommissions names itself as their owner. The name is written with
 //! the mark, so a run that continues a decommission does not become its owner, and it lasts as long as the
 //! cordon.
 
 use super::admin::{Admin, is_transient};
 use super::driver::Task;
+use super::moves::added;
 use super::record::{self, Entry, Record};
 use super::snapshot::Snapshot;
 use super::status::{Event, State};
 use crate::admin::configs::{Op, Resource};
 use crate::failure::Exception;
+use planner::{Move, Reason};
 use std::collections::BTreeSet;
 
 pub(super) const CORDON: &str = "cordoned.log.dirs";
@@ -37,6 +42,18 @@ pub(super) struct Brokers {
     seen_marked: BTreeSet<i32>,
     cordon_tried: BTreeSet<i32>,
     has_checked_voters: bool,
+}
+
+impl Action {
+    pub(super) fn broker(self) -> i32 {
+        let (Self::Mark(id)
+        | Self::Cordon(id)
+        | Self::Unregister(id)
+        | Self::Forget(id)
+        | Self::Unmark(id)
+        | Self::Readmit(id)) = self;
+        id
+    }
 }
 
 impl Brokers {
@@ -127,6 +144,25 @@ impl Brokers {
             },
         }
     }
+}
+
+/// The brokers to decommission that have lost replicas, and the healthy ones.
+pub(super) fn by_health(task: &Task, snapshot: &Snapshot) -> (Vec<i32>, Vec<i32>) {
+    task.leaving().iter().partition(|id| snapshot.is_fenced(**id) || snapshot.has_failed_dir(**id))
+}
+
+pub(super) fn are_empty(brokers: &[i32], snapshot: &Snapshot) -> bool {
+    brokers.iter().all(|id| snapshot.replica_count(*id) == 0)
+}
+
+/// Whether a move in flight fills a leaving broker, or only evens out while this task has replicas to move.
+pub(super) fn is_hindered_by(planned: &Move, task: &Task, snapshot: &Snapshot) -> bool {
+    let is_leaving = |id: &i32| snapshot.record.leaving.contains(id);
+    let helps = planned.from.iter().any(|id| is_leaving(id) && !planned.to.contains(id));
+    let adding_count = |id: &i32| snapshot.reassignments.values().filter(|it| it.adding.contains(id)).count();
+    let has_replicas = |id: &i32| is_leaving(id) && snapshot.replica_count(*id) > adding_count(id);
+    added(planned).any(|id| is_leaving(&id))
+        || planned.reason >= Reason::Racks && !helps && task.leaving().iter().any(has_replicas)
 }
 
 /// Whether a reassignment in flight names a broker to decommission.

@@ -1,24 +1,26 @@
 //! The driver's step: read the cluster, decide what is due, take the lease, and send it.
 
-use super::admin::Admin;
+use super::admin::{Admin, Denials};
 use super::decommission::{self, Action};
-use super::deletions::Deletions;
-use super::lease::{Claim, Lease};
+use super::history::History;
+use super::lease::{Claim, Lease, Priority};
 use super::min_isr::MinIsrCheck;
 use super::moves::{self, Phase};
 use super::progress::Progress;
-use super::queue::Queue;
+use super::queue::{self, Queue};
 use super::record::{Record, RecordedMove};
 use super::snapshot::Snapshot;
 use super::status::{Event, Stall, State, Status};
 use super::throttle;
 use crate::admin::offsets::PartitionName;
 use crate::failure::Exception;
-use planner::{Goals, Move, Plan, Scope};
-use std::collections::BTreeMap;
+use planner::{Goals, Move, Plan, Reason, Scope};
 use std::mem::take;
 
 const SUPERSEDED: &str = "another run has cancelled this one or taken it over";
+const DENIALS_AGE_MS_MAX: u64 = 30_000;
+/// How often the throttled replicas are read, with one request for each topic that moves.
+const THROTTLES_CHECK_MS: u64 = 2_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Task {
@@ -43,6 +45,8 @@ pub struct Settings {
     pub cancel_after_ms: u64,
     /// Recorded with each decommission that this driver begins. It has no dot and no slash.
     pub owner: Option<String>,
+    /// Steps measure traffic over this time. Without it, that of [`Driver::measure`] stays as it is.
+    pub traffic_window_ms: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -51,8 +55,7 @@ pub struct Driver {
     pub settings: Settings,
     task: Task,
     lease: Lease,
-    outages: Outages,
-    deletions: Deletions,
+    history: History,
     /// Kept when a step fails, for the next status.
     events: Vec<Event>,
     run: Run,
@@ -67,11 +70,12 @@ struct Run {
     min_isr: MinIsrCheck,
     /// When a move was last in flight or something was last sent.
     active_ms: Option<u64>,
+    /// Whether a broker was down or had a failed log dir when the run began.
+    began_degraded: Option<bool>,
+    denials: Denials,
+    denials_read_ms: Option<u64>,
+    throttles_read_ms: u64,
 }
-
-/// When each broker that is down was first seen so.
-#[derive(Debug, Default)]
-struct Outages(BTreeMap<i32, u64>);
 
 /// What one step sends.
 #[derive(Default, PartialEq)]
@@ -79,6 +83,7 @@ struct Work {
     brokers: Vec<Action>,
     cancel: Vec<(RecordedMove, String)>,
     ended: Vec<(RecordedMove, Phase)>,
+    rethrottle: Vec<[RecordedMove; 2]>,
     start: Vec<Move>,
     elect: Vec<PartitionName>,
 }
@@ -92,18 +97,15 @@ impl Default for Settings {
             stall_after_ms: 60_000,
             cancel_after_ms: 300_000,
             owner: None,
+            traffic_window_ms: None,
         }
     }
 }
 
-impl Outages {
-    fn update(&mut self, snapshot: &Snapshot, now_ms: u64) {
-        let since_ms = |id| (id, self.0.get(&id).copied().unwrap_or(now_ms));
-        self.0 = snapshot.down_brokers().into_iter().map(since_ms).collect();
-    }
-
-    fn down_ms(&self, broker: i32, now_ms: u64) -> u64 {
-        self.0.get(&broker).map_or(0, |since_ms| now_ms.saturating_sub(*since_ms))
+impl Task {
+    /// The brokers to decommission.
+    pub(super) fn leaving(&self) -> &[i32] {
+        if let Self::Decommission(brokers) = self { brokers } else { &[] }
     }
 }
 
@@ -122,33 +124,41 @@ impl Driver {
     /// at once from a crashed one of the same name.
     #[must_use]
     pub fn new(name: &str, task: Task, settings: Settings) -> Self {
-        let (lease, run) = (Lease::new(name), Run::default());
-        let (outages, deletions) = (Outages::default(), Deletions::default());
-        Self { settings, task, lease, outages, deletions, events: Vec::new(), run }
+        let priority = match task {
+            Task::Balance => Priority::Low,
+            Task::Decommission(_) => Priority::Urgent,
+            Task::Cancel(_) => Priority::Forced,
+        };
+        let (lease, history) = (Lease::new(name, priority), History::default());
+        Self { settings, task, lease, history, events: Vec::new(), run: Run::default() }
+    }
+
+    /// Takes a sample of the traffic. A rate is known after [`super::INTERVALS_COUNT`] intervals between
+    /// samples. Returns whether any partition has grown since the last sample.
+    pub fn measure(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot, now_ms: u64) -> bool {
+        self.history.traffic.sample(admin, snapshot, now_ms)
     }
 
     /// The moves that a run would start from this state.
     #[must_use]
-    pub fn plan(&self, snapshot: &Snapshot) -> Plan {
-        planner::plan(&snapshot.describe_for_driver(|_| 0), &self.goals(snapshot))
+    pub fn plan(&self, snapshot: &Snapshot, denials: &Denials) -> Plan {
+        planner::plan(&self.history.describe(snapshot, denials, 0), &self.goals(snapshot))
     }
 
     /// Call this about once a second until the state is final, also after an error that `is_transient`.
     /// `now_ms` is of any monotonic clock.
     pub fn step(&mut self, admin: &mut dyn Admin, now_ms: u64) -> Result<Status, Exception> {
         let record = Record::read(admin)?;
-        let is_forced = matches!(self.task, Task::Cancel(_));
-        let (state, problems) = match self.lease.check(admin, &record, is_forced, now_ms)? {
+        let (state, problems) = match self.lease.check(admin, &record, now_ms)? {
             Claim::Free | Claim::Held => self.advance(admin, record, now_ms)?,
             Claim::Pending => (self.run.progress.state(), self.run.queue.problems()),
-            Claim::Taken(other) => {
-                (State::Waiting(format!("the run of {other} to end, or its lease to expire")), Vec::new())
-            }
+            Claim::Taken(holder) => self.wait_behind(admin, record, &holder, now_ms)?,
             Claim::Lost => (State::Incomplete, vec![SUPERSEDED.to_owned()]),
         };
         let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
         if state.is_final() {
             self.run = Run::default();
+            self.history.on_run_ended(now_ms);
         }
         Ok(Status { state, problems, events: take(&mut self.events), ..counts })
     }
@@ -163,7 +173,7 @@ impl Driver {
         goals.leaving.extend(&snapshot.record.leaving);
         if let Task::Decommission(brokers) = &self.task {
             goals.leaving.extend(brokers);
-            goals.scope = Scope::Evacuate;
+            (goals.scope, goals.replace_offline_after_ms) = (Scope::Evacuate, None);
         }
         goals.leaving.sort_unstable();
         goals.leaving.dedup();
@@ -176,20 +186,31 @@ impl Driver {
         record: Record,
         now_ms: u64,
     ) -> Result<(State, Vec<String>), Exception> {
-        let snapshot = Snapshot::read_after(admin, record)?;
-        if self.run.brokers.detect_cancellation(&self.task, &snapshot) {
-            self.lease.release(admin)?;
+        let Some(snapshot) = self.observe(admin, record, now_ms)? else {
             return Ok((State::Incomplete, vec![SUPERSEDED.to_owned()]));
+        };
+        let (mut work, hands_back) = (Work::default(), self.hands_back(&snapshot));
+        if hands_back {
+            self.run.progress.hand_over();
+            work.brokers = self.run.brokers.due(&self.task, &snapshot);
+        } else {
+            work = self.review_moves(&snapshot, now_ms);
+            self.review_throttles(admin, &snapshot, &mut work, now_ms)?;
+            self.schedule(&snapshot, &mut work, now_ms);
         }
-        self.outages.update(&snapshot, now_ms);
-        self.events.extend(self.run.brokers.maybe_warn_of_voters(admin, &self.task)?);
-
-        let mut work = self.review_moves(&snapshot, now_ms);
-        self.schedule(&snapshot, &mut work, now_ms);
-        let has_work = work != Work::default() || throttle::is_rate_outdated(&snapshot, &self.settings);
+        let has_work =
+            work != Work::default() || !hands_back && throttle::is_rate_outdated(&snapshot, &self.settings);
         if !has_work && self.run.progress.is_idle() && !self.lease.must_evict() {
             self.lease.release(admin)?;
-            return Ok(self.conclude(&snapshot, now_ms));
+            return Ok(if hands_back {
+                self.conclude_emptied(&snapshot)
+            } else {
+                self.conclude(&snapshot, now_ms)
+            });
+        }
+        if let Some(problem) = self.run.denials.problem().filter(|_| !self.lease.is_held()) {
+            self.run.denials_read_ms = None;
+            return Err(Exception::kafka("ClusterAuthorization", problem));
         }
         self.run.active_ms = Some(now_ms);
         if !self.lease.is_held() {
@@ -201,6 +222,108 @@ impl Driver {
             self.lease.heartbeat(admin, now_ms)?;
         }
         Ok((self.run.progress.state(), self.run.queue.problems()))
+    }
+
+    /// A decommission does not just wait for the lease. It marks its brokers, which every holder then
+    /// empties, and asks for the lease. When nothing is left to do, it ends without it.
+    fn wait_behind(
+        &mut self,
+        admin: &mut dyn Admin,
+        record: Record,
+        holder: &str,
+        now_ms: u64,
+    ) -> Result<(State, Vec<String>), Exception> {
+        self.run.progress.hand_over();
+        let waiting =
+            (State::Waiting(format!("the run of {holder} to end, or its lease to expire")), Vec::new());
+        if self.task.leaving().is_empty() {
+            return Ok(waiting);
+        }
+        let Some(snapshot) = self.observe(admin, record, now_ms)? else {
+            return Ok((State::Incomplete, vec![SUPERSEDED.to_owned()]));
+        };
+        let mut work = Work::default();
+        self.schedule(&snapshot, &mut work, now_ms);
+        let is_blocked = self.is_blocked(&snapshot);
+        let is_emptied = decommission::are_empty(self.task.leaving(), &snapshot)
+            && self.run.brokers.due(&self.task, &snapshot).is_empty();
+        if is_blocked || is_emptied {
+            self.lease.release(admin)?;
+            // What a crashed holder has left is cleaned up first.
+            return Ok(match self.lease.has_live_rival() {
+                false => waiting,
+                true if is_blocked => self.conclude(&snapshot, now_ms),
+                true => self.conclude_emptied(&snapshot),
+            });
+        }
+        if let Some(problem) = self.run.denials.problem() {
+            return Err(Exception::kafka("ClusterAuthorization", problem));
+        }
+        for action in work.brokers.into_iter().filter(|action| matches!(action, Action::Mark(_))) {
+            self.run.brokers.apply(admin, action, &snapshot.record, self.settings.owner.as_deref())?;
+        }
+        self.lease.request(admin, holder, now_ms)?;
+        Ok(waiting)
+    }
+
+    /// Reads the cluster. `None` if another run has cancelled this one.
+    fn observe(
+        &mut self,
+        admin: &mut dyn Admin,
+        record: Record,
+        now_ms: u64,
+    ) -> Result<Option<Snapshot>, Exception> {
+        let snapshot = Snapshot::read_after(admin, record)?;
+        if self.run.brokers.detect_cancellation(&self.task, &snapshot) {
+            self.lease.release(admin)?;
+            return Ok(None);
+        }
+        self.history.update(&snapshot, now_ms);
+        self.run.began_degraded.get_or_insert(self.history.is_degraded());
+        self.events.extend(self.run.brokers.maybe_warn_of_voters(admin, &self.task)?);
+        if matches!(self.task, Task::Cancel(_)) {
+            return Ok(Some(snapshot));
+        }
+        if self.run.denials_read_ms.is_none_or(|ms| now_ms.saturating_sub(ms) >= DENIALS_AGE_MS_MAX) {
+            (self.run.denials, self.run.denials_read_ms) = (admin.denials()?, Some(now_ms));
+        }
+        if self.settings.traffic_window_ms.is_some_and(|ms| self.history.traffic.is_due(ms, now_ms)) {
+            self.measure(admin, &snapshot, now_ms);
+        }
+        Ok(Some(snapshot))
+    }
+
+    /// Whether a decommission has emptied its brokers, and the moves in flight are left to the driver that it
+    /// has interrupted.
+    fn hands_back(&self, snapshot: &Snapshot) -> bool {
+        let (brokers, moves) = (self.task.leaving(), &snapshot.record.moves);
+        let is_own = |it: &RecordedMove| matches!(it.planned.reason, Reason::Decommission(id) if brokers.contains(&id));
+        self.lease.has_live_rival()
+            && !brokers.is_empty()
+            && !moves.is_empty()
+            && snapshot.hidden_topics.is_empty()
+            && !moves.iter().any(is_own)
+            && decommission::are_empty(brokers, snapshot)
+    }
+
+    /// Adds the moves in flight whose throttled replicas another tool has removed.
+    fn review_throttles(
+        &mut self,
+        admin: &mut dyn Admin,
+        snapshot: &Snapshot,
+        work: &mut Work,
+        now_ms: u64,
+    ) -> Result<(), Exception> {
+        if self.lease.is_held() && now_ms.saturating_sub(self.run.throttles_read_ms) >= THROTTLES_CHECK_MS {
+            let in_flight = snapshot.visible_moves().filter(|&recorded| {
+                moves::phase(recorded, snapshot) == Phase::InFlight
+                    && !self.run.denials.topics.contains(&recorded.planned.topic)
+                    && work.cancel.iter().all(|(cancelled, _)| cancelled != recorded)
+            });
+            work.rethrottle = throttle::find_unthrottled(admin, &Vec::from_iter(in_flight))?;
+            self.run.throttles_read_ms = now_ms;
+        }
+        Ok(())
     }
 
     /// Finds the recorded moves that have ended or must be cancelled, and measures the others.
@@ -229,12 +352,19 @@ impl Driver {
                 }
                 _ if phase == Phase::Ending => continue,
                 _ if is_cancelling => "on request".to_owned(),
+                _ if decommission::is_hindered_by(&recorded.planned, &self.task, snapshot)
+                    && !self.is_blocked(snapshot) =>
+                {
+                    "a decommission takes precedence".to_owned()
+                }
                 Some(Stall::TargetDown(id))
-                    if self.outages.down_ms(id, now_ms) < self.settings.cancel_after_ms =>
+                    if self.history.down_ms(id, now_ms) < self.settings.cancel_after_ms =>
                 {
                     continue;
                 }
-                Some(cause @ (Stall::TargetDown(_) | Stall::TargetFull(_))) => cause.to_string(),
+                Some(cause @ (Stall::TargetDown(_) | Stall::TargetFull(_) | Stall::TargetDirFailed(_))) => {
+                    cause.to_string()
+                }
                 _ => continue,
             };
             if !self.run.queue.is_backing_off(&recorded.name(), now_ms) {
@@ -248,7 +378,7 @@ impl Driver {
     /// Only its broker shows a move between log dirs, so the move may be in flight while the broker is down.
     fn awaits_log_dirs(&self, planned: &Move, snapshot: &Snapshot, now_ms: u64) -> bool {
         let is_awaited =
-            |id| !snapshot.is_up(id) && self.outages.down_ms(id, now_ms) < self.settings.cancel_after_ms;
+            |id| !snapshot.is_up(id) && self.history.down_ms(id, now_ms) < self.settings.cancel_after_ms;
         !matches!(self.task, Task::Cancel(_))
             && planned.dirs.iter().any(|(id, _)| planned.from.contains(id) && is_awaited(*id))
     }
@@ -260,11 +390,23 @@ impl Driver {
             return;
         }
         let goals = self.goals(snapshot);
+        let (damaged, healthy) = decommission::by_health(&self.task, snapshot);
+        let is_hidden = !snapshot.hidden_topics.is_empty();
         let plan = |goals: &Goals| {
-            let cluster = snapshot.describe_for_driver(|id| self.outages.down_ms(id, now_ms));
-            planner::plan(&self.deletions.anticipate(cluster, goals.disk_percent_max, now_ms), goals)
+            let cluster = self.history.describe(snapshot, &self.run.denials, now_ms);
+            let cluster = self.history.deletions.anticipate(cluster, goals.disk_percent_max, now_ms);
+            let whole = planner::plan(&cluster, goals);
+            if damaged.is_empty() || !(is_hidden || queue::cannot_empty(&whole.problems, &healthy)) {
+                return whole;
+            }
+            let mut repair = goals.clone();
+            repair.leaving.retain(|id| !healthy.contains(id));
+            Plan { problems: whole.problems, ..planner::plan(&cluster, &repair) }
         };
         self.run.queue.refresh(snapshot, goals, now_ms, plan);
+        if is_hidden || self.run.queue.cannot_empty(&healthy) {
+            work.brokers.retain(|action| !healthy.contains(&action.broker()));
+        }
         if self.is_blocked(snapshot) || self.unresponsive_broker(snapshot, now_ms).is_some() {
             work.brokers.clear();
         } else if work.brokers.is_empty() {
@@ -275,16 +417,22 @@ impl Driver {
         }
     }
 
-    /// Whether a decommission cannot succeed, so that it starts nothing.
+    /// Whether a decommission cannot succeed and has nothing to repair, so that it starts nothing.
     fn is_blocked(&self, snapshot: &Snapshot) -> bool {
-        matches!(&self.task, Task::Decommission(brokers)
-            if !snapshot.hidden_topics.is_empty() || self.run.queue.cannot_empty(brokers))
+        let (brokers, queue) = (self.task.leaving(), &self.run.queue);
+        let is_repaired = |id: &i32| {
+            snapshot.record.leaving.contains(id)
+                || queue.pending().iter().any(|planned| planned.from.contains(id) && !planned.to.contains(id))
+        };
+        !brokers.is_empty()
+            && (!snapshot.hidden_topics.is_empty() || queue.cannot_empty(brokers))
+            && !decommission::by_health(&self.task, snapshot).0.iter().any(is_repaired)
     }
 
     /// A broker that has just stopped responding, and will be either fenced or back soon.
     fn unresponsive_broker(&self, snapshot: &Snapshot, now_ms: u64) -> Option<i32> {
-        let mut unfenced = self.outages.0.keys().copied().filter(|id| !snapshot.is_fenced(*id));
-        unfenced.find(|id| self.outages.down_ms(*id, now_ms) < self.settings.stall_after_ms)
+        let mut unfenced = self.history.down_brokers().filter(|id| !snapshot.is_fenced(*id));
+        unfenced.find(|id| self.history.down_ms(*id, now_ms) < self.settings.stall_after_ms)
     }
 
     fn send(
@@ -306,6 +454,10 @@ impl Driver {
         moves::clean_up(admin, &work.ended)?;
         work.ended.into_iter().for_each(|(recorded, phase)| self.on_ended(recorded, phase, now_ms));
         throttle::update_rates(admin, snapshot, &work.start, &self.settings)?;
+        self.events.extend(throttle::removed_rate(snapshot));
+        for unthrottled in work.rethrottle {
+            self.events.push(throttle::restore(admin, unthrottled)?);
+        }
         if let Some(notice) = throttle::kept_rate(snapshot).filter(|_| !work.start.is_empty())
             && self.run.progress.is_at_start()
         {
@@ -342,17 +494,22 @@ impl Driver {
             self.events.push(Event::Started(planned.clone()));
             if !moves::copies(&planned) {
                 self.run.progress.on_ended(&name, true);
+                self.history.on_moved(name, now_ms);
                 self.events.push(Event::Completed(planned));
             }
         }
         Ok(())
     }
 
-    fn on_ended(&mut self, recorded: RecordedMove, phase: Phase, now_ms: u64) {
+    fn on_ended(&mut self, mut recorded: RecordedMove, phase: Phase, now_ms: u64) {
         let name = recorded.name();
+        recorded.planned.reason = self.run.progress.reason(&name).unwrap_or(recorded.planned.reason);
         self.run.progress.on_ended(&name, phase == Phase::Completed);
         let why = match phase {
-            Phase::Completed => return self.events.push(Event::Completed(recorded.planned)),
+            Phase::Completed => {
+                self.history.on_moved(name, now_ms);
+                return self.events.push(Event::Completed(recorded.planned));
+            }
             Phase::TopicDeleted => "its topic was deleted",
             // The cause has been reported.
             _ if self.run.queue.has_failed(&name) => return,
@@ -384,6 +541,11 @@ impl Driver {
         (state, problems)
     }
 
+    fn conclude_emptied(&self, snapshot: &Snapshot) -> (State, Vec<String>) {
+        let mut problems = Vec::from_iter(snapshot.hidden_topics_problem());
+        (decommission::state(self.task.leaving(), snapshot, &mut problems), problems)
+    }
+
     /// An obstacle that is likely to pass.
     fn awaited(&self, snapshot: &Snapshot, now_ms: u64) -> Option<String> {
         let queue = &self.run.queue;
@@ -392,17 +554,18 @@ impl Driver {
         if let Some(id) = self.unresponsive_broker(snapshot, now_ms) {
             Some(format!("broker {id}, which does not respond"))
         } else if self.is_blocked(snapshot) {
-            let down =
-                self.outages.0.keys().find(|id| {
-                    was_active && self.outages.down_ms(**id, now_ms) < self.settings.cancel_after_ms
-                });
+            let down = self
+                .history
+                .down_brokers()
+                .find(|id| was_active && self.history.down_ms(*id, now_ms) < self.settings.cancel_after_ms);
             down.map(|id| format!("broker {id}, which is down"))
         } else if !queue.pending().is_empty() {
             Some("the next attempt at a move".to_owned())
         } else if queue.awaits_reassignment() || decommission::awaits_reassignment(&self.task, snapshot) {
             Some("a reassignment of another tool".to_owned())
         } else {
-            (self.task == Task::Balance && was_active && queue.is_postponed())
+            let may_recover = self.run.began_degraded == Some(false) || !self.history.is_degraded();
+            (self.task == Task::Balance && was_active && may_recover && queue.is_postponed())
                 .then(|| "all replicas to be in sync".to_owned())
         }
     }

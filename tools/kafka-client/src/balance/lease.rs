@@ -4,6 +4,9 @@
 //! drivers that each write a claim and read it back, at least one sees the other's. A heartbeat follows each
 //! round of writes: a broker that shows it shows those writes too. Expiry compares no clocks: a driver evicts
 //! another whose heartbeat it has seen unchanged for `EXPIRY_MS`.
+//!
+//! A decommission claims the lease even while a balance holds it, and the balance then releases it. A holder
+//! of 0.2.0 ignores that claim.
 
 use super::admin::{Admin, Change};
 use super::record::{self, Entry, Record};
@@ -16,10 +19,25 @@ const RENEWAL_MS: u64 = 5_000;
 const CLAIM: u64 = 0;
 /// A claim skips the beats that a crashed driver of the same name may have written and a stale read lacks.
 const CLAIM_GAP: u64 = 1_000_000;
+/// Begins the name of a decommission's driver. It sorts first, so that its claim wins, also against 0.2.0.
+const URGENT: &str = "0-decommission-";
+/// Until then, a heartbeat that seems new may be an old one that a lagging broker shows late.
+const CATCH_UP_MS: u64 = 3_000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) enum Priority {
+    /// Releases the lease for an urgent claim.
+    #[default]
+    Low,
+    Urgent,
+    /// Every other driver counts as expired.
+    Forced,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Lease {
     name: String,
+    priority: Priority,
     role: Role,
     /// Reads are stale until they show this beat.
     beat: u64,
@@ -30,6 +48,9 @@ pub(super) struct Lease {
     others: BTreeMap<String, (BTreeSet<u64>, u64)>,
     /// Deletes the entries of the expired drivers.
     evictions: Vec<Change>,
+    first_check_ms: Option<u64>,
+    /// Another driver has renewed or released its claim, and none has expired since.
+    has_live_rival: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -50,8 +71,28 @@ pub(super) enum Claim {
 }
 
 impl Lease {
-    pub(super) fn new(name: &str) -> Self {
-        Self { name: name.replace(|c: char| !c.is_ascii_alphanumeric(), "-"), ..Self::default() }
+    pub(super) fn new(name: &str, priority: Priority) -> Self {
+        let prefix = if priority == Priority::Urgent { URGENT } else { "" };
+        let name = prefix.to_owned() + &name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        Self { name, priority, ..Self::default() }
+    }
+
+    pub(super) fn has_live_rival(&self) -> bool {
+        self.has_live_rival
+    }
+
+    /// Asks a holder of lower priority to release the lease.
+    pub(super) fn request(
+        &mut self,
+        admin: &mut dyn Admin,
+        holder: &str,
+        now_ms: u64,
+    ) -> Result<(), Exception> {
+        match self.role {
+            _ if holder.starts_with(URGENT) || *self.name > *holder => Ok(()),
+            Role::Observer => self.claim(admin, now_ms),
+            _ => self.maybe_renew(admin, now_ms),
+        }
     }
 
     pub(super) fn is_held(&self) -> bool {
@@ -65,20 +106,22 @@ impl Lease {
         !self.is_held() && (has_predecessor || !self.evictions.is_empty())
     }
 
-    /// With `is_forced`, every other driver counts as expired.
     pub(super) fn check(
         &mut self,
         admin: &mut dyn Admin,
         record: &Record,
-        is_forced: bool,
         now_ms: u64,
     ) -> Result<Claim, Exception> {
+        let is_forced = self.priority == Priority::Forced;
         let rival = self.watch_others(record, if is_forced { 0 } else { EXPIRY_MS }, now_ms);
         let own = record.drivers.get(&self.name).cloned().unwrap_or_default();
         self.stored.extend(&own);
         let (is_claimed, is_current) = (own.contains(&CLAIM), own.contains(&self.beat));
         match (self.role, rival) {
             (Role::Holder, _) if !is_claimed => self.release(admin).map(|()| Claim::Lost),
+            (Role::Holder, Some(rival)) if self.yields_to(&rival, record) => {
+                self.release(admin).map(|()| Claim::Taken(rival))
+            }
             (Role::Holder, _) if is_current => Ok(Claim::Held),
             (Role::Holder, _) => self.heartbeat(admin, now_ms).map(|()| Claim::Pending),
             (Role::Observer, None) => Ok(Claim::Free),
@@ -133,12 +176,22 @@ impl Lease {
         Ok(())
     }
 
+    fn yields_to(&self, rival: &str, record: &Record) -> bool {
+        self.priority == Priority::Low && rival.starts_with(URGENT) && record.drivers[rival].contains(&CLAIM)
+    }
+
     fn entry(&self, beat: u64) -> Entry {
         Entry::Driver(self.name.clone(), beat)
     }
 
     /// Returns the lowest name of the other drivers that have not expired.
     fn watch_others(&mut self, record: &Record, expiry_ms: u64, now_ms: u64) -> Option<String> {
+        let is_caught_up = now_ms.saturating_sub(*self.first_check_ms.get_or_insert(now_ms)) >= CATCH_UP_MS;
+        let is_alive = |(name, (beats, _)): (&String, &(BTreeSet<u64>, u64))| {
+            record.drivers.get(name).is_none_or(|now| is_caught_up && now != beats)
+        };
+        self.has_live_rival =
+            self.evictions.is_empty() && (self.has_live_rival || self.others.iter().any(is_alive));
         self.others.retain(|name, (beats, _)| record.drivers.get(name) == Some(beats));
         self.evictions.clear();
         let mut rival = None;

@@ -7,13 +7,15 @@
 //! - A move, a throttle or a cordon is in the cluster's [`Record`] before it is made, and until it is gone.
 //!   So a driver may stop after any request, and any other continues its work.
 //! - A reassignment, throttle or cordon that is not in the record is never changed.
-//! - Only the driver that holds the lease writes. A driver with nothing to do takes no lease.
+//! - Only the driver that holds the lease writes, except that any may mark a broker as leaving. A driver with
+//!   nothing to do takes no lease.
 //! - A broker is unregistered only if it is fenced, no partition names it, and ACLs hide no topic.
 
 mod admin;
 mod decommission;
 mod deletions;
 mod driver;
+mod history;
 mod lease;
 mod min_isr;
 mod moves;
@@ -26,14 +28,17 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod throttle;
+mod traffic;
 
-pub use admin::{Admin, Change, Registration, is_transient};
+pub use admin::{Admin, Change, Denials, Registration, is_transient};
 pub use driver::{Driver, Settings, Task};
 pub use min_isr::MinIsrCheck;
 pub use record::{Record, RecordedMove};
 pub use replication_factor::with_replication_factor;
 pub use snapshot::{Snapshot, hidden_topics};
 pub use status::{Event, MoveStatus, Stall, State, Status};
+pub use traffic::INTERVALS_COUNT;
 
 pub(crate) use moves::reorder;
 pub(crate) use record::DOT;
+pub(crate) use throttle::RATES;

@@ -6,7 +6,7 @@ use super::record::RecordedMove;
 use super::snapshot::{Log, Snapshot};
 use super::status::{Event, MoveStatus, Stall, State, Status};
 use crate::admin::offsets::PartitionName;
-use planner::Move;
+use planner::{Move, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
@@ -41,6 +41,16 @@ impl Progress {
     pub(super) fn retain_recorded(&mut self, snapshot: &Snapshot) {
         let recorded: BTreeSet<PartitionName> = snapshot.visible_moves().map(RecordedMove::name).collect();
         self.in_flight.retain(|name, _| recorded.contains(name));
+    }
+
+    /// The moves in flight are another driver's now.
+    pub(super) fn hand_over(&mut self) {
+        self.in_flight.clear();
+    }
+
+    /// The record has only some of the reasons.
+    pub(super) fn reason(&self, name: &PartitionName) -> Option<Reason> {
+        self.in_flight.get(name).map(|tracked| tracked.status.planned.reason)
     }
 
     pub(super) fn on_started(&mut self, planned: &Move, now_ms: u64) {
@@ -80,12 +90,14 @@ impl Progress {
         let is_long_ago = |ms| now_ms.saturating_sub(ms) >= settings.stall_after_ms;
         let pace = if is_long_ago(tracked.grown_ms) { Stall::NothingCopied } else { Stall::TooSlow };
         let stall = obstacle.or_else(|| {
-            is_long_ago(tracked.advanced_ms).then(|| lagging_replica(planned, snapshot).unwrap_or(pace))
+            let cause = || failed_target(planned, snapshot).or_else(|| lagging_replica(planned, snapshot));
+            is_long_ago(tracked.advanced_ms).then(|| cause().unwrap_or(pace))
         });
+        let planned = Move { reason: tracked.status.planned.reason, ..planned.clone() };
         if stall != tracked.status.stall {
             events.extend(stall.map(|cause| Event::Stalled(planned.clone(), cause)));
         }
-        tracked.status = MoveStatus { planned: planned.clone(), copied_bytes, remaining_bytes, stall };
+        tracked.status = MoveStatus { planned, copied_bytes, remaining_bytes, stall };
         stall
     }
 
@@ -162,6 +174,12 @@ fn obstacle(planned: &Move, snapshot: &Snapshot, disk_percent_max: u8) -> Option
     (targets.iter().copied().find(|id| !snapshot.is_up(*id)).map(Stall::TargetDown))
         .or_else(|| targets.iter().copied().find(is_full).map(Stall::TargetFull))
         .or(is_offline.then_some(Stall::NoLeader))
+}
+
+/// A copy that has only just begun is missing too, so this is no obstacle at once.
+fn failed_target(planned: &Move, snapshot: &Snapshot) -> Option<Stall> {
+    let is_lost = |id: &i32| snapshot.has_failed_dir(*id) && copy_on(*id, &name(planned), snapshot).is_none();
+    added(planned).find(is_lost).map(Stall::TargetDirFailed)
 }
 
 fn lagging_replica(planned: &Move, snapshot: &Snapshot) -> Option<Stall> {

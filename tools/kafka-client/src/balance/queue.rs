@@ -27,6 +27,8 @@ pub(super) struct Queue {
     given_up: Vec<PartitionName>,
     basis: Option<Basis>,
     planned_ms: u64,
+    /// The plan's later stages level load.
+    levels_later: bool,
     failures: BTreeMap<PartitionName, Failure>,
     election_counts: BTreeMap<PartitionName, u32>,
 }
@@ -66,7 +68,10 @@ impl Queue {
         let is_used_up = self.pending.is_empty() && snapshot.visible_moves().next().is_none();
         let is_old = now_ms.saturating_sub(self.planned_ms) >= PLAN_AGE_MS_MAX;
         if is_used_up || is_old || self.basis.as_ref() != Some(&basis) {
-            let Plan { moves, problems, .. } = plan(&basis.goals);
+            // Or the run would end half way, as soon as the margin is kept.
+            let is_levelling = self.levels_later || self.pending.iter().any(|it| it.reason.is_load());
+            let Plan { moves, later, problems, .. } = plan(&Goals { is_levelling, ..basis.goals.clone() });
+            self.levels_later = later.iter().any(|planned| planned.reason.is_load());
             (self.pending, self.problems, self.given_up) = (moves, problems, Vec::new());
             (self.basis, self.planned_ms) = (Some(basis), now_ms);
         }
@@ -167,10 +172,7 @@ impl Queue {
     }
 
     pub(super) fn cannot_empty(&self, brokers: &[i32]) -> bool {
-        self.problems.iter().any(|problem| {
-            matches!(problem, Problem::Unreachable { goal: Reason::Decommission(id), obstacle, .. }
-                if brokers.contains(id) && *obstacle != Obstacle::Reassigning)
-        })
+        cannot_empty(&self.problems, brokers)
     }
 
     pub(super) fn awaits_reassignment(&self) -> bool {
@@ -182,6 +184,13 @@ impl Queue {
     pub(super) fn is_postponed(&self) -> bool {
         self.problems.iter().any(|problem| matches!(problem, Problem::Postponed { .. }))
     }
+}
+
+pub(super) fn cannot_empty(problems: &[Problem], brokers: &[i32]) -> bool {
+    problems.iter().any(|problem| {
+        matches!(problem, Problem::Unreachable { goal: Reason::Decommission(id), obstacle, .. }
+            if brokers.contains(id) && *obstacle != Obstacle::Reassigning)
+    })
 }
 
 fn is_active(broker: i32, snapshot: &Snapshot) -> bool {

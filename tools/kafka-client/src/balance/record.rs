@@ -9,7 +9,9 @@
 //! move/TOPIC/TOPIC_ID/PARTITION/FROM/TO/BYTES/REASON/LEADER_THROTTLES/FOLLOWER_THROTTLES/DIRS
 //! ```
 //!
-//! Invariant: a key that does not encode back to itself is ignored, so every entry can be deleted.
+//! Invariants:
+//! - a key that does not encode back to itself is ignored, so every entry can be deleted;
+//! - a move is stored with a reason that 0.2.0 knows. Its drivers would otherwise unthrottle the move.
 
 use super::admin::{Admin, Change};
 use super::moves;
@@ -35,14 +37,14 @@ pub struct Record {
     /// The drivers that hold or claim the lease, with their heartbeats.
     pub drivers: BTreeMap<String, BTreeSet<u64>>,
     /// The brokers that a driver has cordoned.
-    pub(super) cordoned: BTreeSet<i32>,
+    pub(crate) cordoned: BTreeSet<i32>,
     /// The brokers whose decommission has finished, until their ids are in use again.
     pub(super) removed: BTreeSet<i32>,
     /// The names under which decommissions were begun, until their brokers are readmitted.
     pub(super) owners: BTreeSet<(i32, String)>,
     /// For each of `RATES`, the value that a driver has set, and the value now.
-    pub(super) own_rates: [Option<u64>; 3],
-    pub(super) rates: [Option<Option<u64>>; 3],
+    pub(crate) own_rates: [Option<u64>; 3],
+    pub(crate) rates: [Option<Option<u64>>; 3],
     /// The keys of each drained broker's record.
     pub(super) drains: BTreeMap<i32, Vec<String>>,
 }
@@ -157,11 +159,12 @@ fn encode_move(RecordedMove { planned, topic_id, throttled }: &RecordedMove) -> 
     let ids = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join("-");
     let dirs = planned.dirs.iter().map(|(id, path)| format!("{id}:{}", URL_SAFE_NO_PAD.encode(path)));
     let reason = match planned.reason {
-        Reason::Decommission(id) | Reason::DeadBroker(id) | Reason::FullDisk(id) => {
-            format!("{}:{id}", planned.reason.name())
-        }
-        reason => reason.name().to_owned(),
+        Reason::FailedDisk(id) => Reason::DeadBroker(id),
+        reason if reason.is_load() => Reason::Replicas,
+        reason => reason,
     };
+    let reason =
+        reason.broker().map_or_else(|| reason.name().to_owned(), |id| format!("{}:{id}", reason.name()));
     [
         planned.topic.replace('.', DOT),
         topic_id.clone(),
@@ -196,11 +199,8 @@ fn decode_move(fields: [&str; 10]) -> Option<RecordedMove> {
 }
 
 fn decode_reason(text: &str) -> Option<Reason> {
-    use Reason::{DeadBroker, Decommission, FullDisk, Leaders, Racks, Replicas};
     let (name, id) = text.split_once(':').unwrap_or((text, "0"));
-    let id = id.parse().ok()?;
-    let reasons = [Decommission(id), DeadBroker(id), FullDisk(id), Racks, Replicas, Leaders];
-    reasons.into_iter().find(|reason| reason.name() == name)
+    Reason::from_name(name, id.parse().ok()?)
 }
 
 #[cfg(test)]
@@ -215,6 +215,21 @@ mod tests {
         assert_eq!(recorded.throttled, [vec![1, 2], vec![]]);
         assert_eq!(recorded.planned.dirs, [(14, "/a b".to_owned())]);
         assert_eq!((recorded.planned.to, recorded.planned.reason), (vec![1, 14], Reason::FullDisk(2)));
+    }
+
+    #[test]
+    fn a_move_is_stored_with_a_reason_of_0_2_0() {
+        let key = |reason| format!("corelog.moves.move/t/id/7/1-2/1-4/900/{reason}/1-2/4/");
+        let Some(Entry::Move(mut recorded)) = Entry::decode(&key("racks")) else { panic!("it is a move") };
+        for (reason, stored) in [
+            (Reason::FailedDisk(2), "dead_broker:2"),
+            (Reason::Bytes, "replicas"),
+            (Reason::Traffic, "replicas"),
+            (Reason::LogDirs, "replicas"),
+        ] {
+            recorded.planned.reason = reason;
+            assert_eq!(Entry::Move(recorded.clone()).encode(), key(stored));
+        }
     }
 
     #[test]

@@ -28,6 +28,7 @@ pub struct Snapshot {
 #[derive(Debug, Default)]
 struct Disks {
     dirs: Vec<LogDir>,
+    has_failed_dir: bool,
     /// By topic, then by partition and whether it is a future replica.
     logs: BTreeMap<String, BTreeMap<(i32, bool), Log>>,
 }
@@ -78,7 +79,8 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// The planner's input. `down_ms` says for how long a broker has been down.
+    /// The planner's input. `down_ms` says for how long a broker has been down, or has had a failed log
+    /// dir.
     #[must_use]
     pub fn describe(&self, down_ms: impl Fn(i32) -> u64) -> planner::Cluster {
         let ids: BTreeSet<i32> = self.brokers.keys().copied().chain(self.down_brokers()).collect();
@@ -101,6 +103,8 @@ impl Snapshot {
         let mut cluster = self.describe(down_ms);
         for broker in cluster.brokers.iter_mut().filter(|broker| self.has_stale_cordon(broker.id)) {
             broker.dirs.iter_mut().for_each(|dir| dir.cordoned = false);
+            // Only a running broker can be uncordoned.
+            broker.cordoned &= !self.is_up(broker.id);
         }
         cluster
     }
@@ -181,6 +185,11 @@ impl Snapshot {
         self.brokers.keys().copied().chain(self.replicas()).filter(|id| !self.is_up(*id)).collect()
     }
 
+    /// Whether it runs with some of its log dirs.
+    pub(super) fn has_failed_dir(&self, broker: i32) -> bool {
+        self.disks.get(&broker).is_some_and(|disks| disks.has_failed_dir)
+    }
+
     pub(super) fn dirs(&self, broker: i32) -> &[LogDir] {
         self.disks.get(&broker).map_or(&[], |disks| &disks.dirs)
     }
@@ -207,12 +216,18 @@ impl Snapshot {
             BrokerState::Active
         };
         let dirs = self.dirs(id).to_vec();
+        let cordoned = match self.is_up(id) {
+            true => dirs.iter().all(|dir| dir.cordoned),
+            false => self.brokers.contains_key(&id) && self.record.cordoned.contains(&id),
+        };
         planner::Broker {
             id,
             rack: self.brokers.get(&id).and_then(|broker| broker.rack.clone()),
             state,
             dirs,
-            ..planner::Broker::default()
+            failed_dir_for_ms: self.has_failed_dir(id).then_some(down_ms),
+            cordoned,
+            unregistered: !self.brokers.contains_key(&id),
         }
     }
 
@@ -226,7 +241,10 @@ impl Snapshot {
             planner::Replica {
                 broker,
                 in_sync: now.isr.contains(&broker),
-                offline: false,
+                // Metadata also lists a replica as offline that the watchdog has only suspended.
+                offline: self.has_failed_dir(broker)
+                    && log.is_none()
+                    && (now.leader < 0 || !now.isr.contains(&broker)),
                 size_bytes: log.map_or(0, |log| log.size_bytes),
                 dir: log.map(|log| log.dir),
                 future: future.map(|Log { dir, size_bytes }| FutureReplica { dir, size_bytes }),
@@ -241,7 +259,8 @@ impl Snapshot {
 impl Disks {
     fn of(response: &DescribeLogDirsResponse<'_>) -> Self {
         let bytes = |value: i64| u64::try_from(value).unwrap_or(0);
-        let mut disks = Self::default();
+        let has_failed_dir = response.results.iter().any(|result| result.error_code != 0);
+        let mut disks = Self { has_failed_dir, ..Self::default() };
         for (dir, result) in response.results.iter().filter(|result| result.error_code == 0).enumerate() {
             disks.dirs.push(LogDir {
                 path: result.log_dir.to_string(),

@@ -48,6 +48,7 @@ pub struct MoveStatus {
 pub enum Stall {
     TargetDown(i32),
     TargetFull(i32),
+    TargetDirFailed(i32),
     NoLeader,
     /// The new replicas are in sync, and the controller waits for this old one.
     OutOfSync(i32),
@@ -80,6 +81,7 @@ impl fmt::Display for Stall {
         match self {
             Self::TargetDown(broker) => write!(f, "target broker {broker} is down"),
             Self::TargetFull(broker) => write!(f, "the disk of target broker {broker} is above the limit"),
+            Self::TargetDirFailed(broker) => write!(f, "a log dir of target broker {broker} has failed"),
             Self::NoLeader => f.write_str("the partition has no leader to copy from"),
             Self::OutOfSync(broker) => write!(f, "the replica on broker {broker} is out of sync"),
             Self::TooSlow => f.write_str("the partition grows as fast as it is copied; raise the throttle"),

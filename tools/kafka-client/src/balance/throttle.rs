@@ -3,9 +3,11 @@
 //! The rates are cluster-wide defaults. So a broker's own rate takes precedence, a rate changes atomically
 //! with its entry in the record, and it can be removed while brokers are down.
 //!
-//! Invariant: a rate or a throttled replica that the driver did not set, or a rate changed since, is kept.
+//! Invariants:
+//! - a rate or a throttled replica that the driver did not set, or a rate changed since, is kept;
+//! - one that a move in flight needs is set again if another tool removes it.
 
-use super::admin::{Admin, Change};
+use super::admin::{Admin, Change, is_transient};
 use super::driver::Settings;
 use super::moves::added;
 use super::record::{self, Entry, RecordedMove};
@@ -14,10 +16,10 @@ use super::status::Event;
 use crate::admin::configs::{Op, Resource};
 use crate::failure::Exception;
 use planner::Move;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The record refers to these by index.
-pub(super) const RATES: [&str; 3] = [
+pub(crate) const RATES: [&str; 3] = [
     "leader.replication.throttled.rate",
     "follower.replication.throttled.rate",
     "replica.alter.log.dirs.io.max.bytes.per.second",
@@ -64,6 +66,57 @@ pub(super) fn remove(admin: &mut dyn Admin, topic: &str, moves: &[&RecordedMove]
     })
 }
 
+/// The moves that lack a throttled replica, each as it is recorded and as it has to be. The two differ if the
+/// move has relied on entries that were not the driver's.
+pub(super) fn find_unthrottled(
+    admin: &mut dyn Admin,
+    in_flight: &[&RecordedMove],
+) -> Result<Vec<[RecordedMove; 2]>, Exception> {
+    let (mut lists, mut found) = (BTreeMap::new(), Vec::new());
+    for &recorded in in_flight.iter().filter(|recorded| added(&recorded.planned).next().is_some()) {
+        let topic = &recorded.planned.topic;
+        if !lists.contains_key(topic) {
+            match Lists::read(admin, topic) {
+                Err(error) if is_transient(&error) => return Err(error),
+                result => lists.insert(topic, result.ok()),
+            };
+        }
+        let Some(missing) = lists[topic].as_ref().map(|it| it.missing(&recorded.planned)) else { continue };
+        if missing.iter().any(|brokers| !brokers.is_empty()) {
+            let mut wanted = recorded.clone();
+            for (own, mut brokers) in wanted.throttled.iter_mut().zip(missing) {
+                brokers.retain(|id| !own.contains(id));
+                own.extend(brokers);
+            }
+            found.push([recorded.clone(), wanted]);
+        }
+    }
+    Ok(found)
+}
+
+pub(super) fn restore(
+    admin: &mut dyn Admin,
+    [recorded, wanted]: [RecordedMove; 2],
+) -> Result<Event, Exception> {
+    if wanted != recorded {
+        record::write(admin, [Entry::Move(recorded).delete(), Entry::Move(wanted.clone()).set()])?;
+    }
+    let Move { topic, partition, .. } = &wanted.planned;
+    // One of the lists may have become `*`, which takes no further entry.
+    let throttled = Lists::read(admin, topic)?.missing(&wanted.planned);
+    add(admin, topic, &[&RecordedMove { throttled, ..wanted.clone() }])?;
+    Ok(Event::Notice(format!(
+        "Another tool has removed the throttle of {topic}-{partition}; setting it again"
+    )))
+}
+
+/// A notice if a rate of the driver is gone.
+pub(super) fn removed_rate(Snapshot { record, .. }: &Snapshot) -> Option<Event> {
+    let is_removed = |index: &usize| record.own_rates[*index].is_some() && record.rates[*index].is_none();
+    let index = (0..RATES.len()).find(is_removed).filter(|_| !record.moves.is_empty())?;
+    Some(Event::Notice(format!("Another tool has removed {}; setting it again", RATES[index])))
+}
+
 pub(super) fn is_rate_outdated(snapshot: &Snapshot, settings: &Settings) -> bool {
     !rate_changes(snapshot, &[], settings).is_empty()
 }
@@ -99,6 +152,8 @@ fn rate_changes(Snapshot { record, .. }: &Snapshot, starting: &[Move], settings:
         let is_foreign = now.is_some_and(|now| own.is_none() || now.is_some_and(|now| Some(now) != own));
         let wanted = (is_needed && !is_foreign).then_some(settings.throttle_bytes_per_second);
         if wanted == own {
+            let removed = wanted.filter(|_| now.is_none());
+            changes.extend(removed.map(|rate| (key.to_owned(), Op::Set, Some(rate.to_string()))));
             continue;
         }
         changes.extend(own.map(|rate| Entry::Rate(index, rate).delete()));

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use kafka_client::admin::configs::Resource;
 use kafka_client::admin::offsets::PartitionName;
 use kafka_client::admin::topics::Reassignment;
-use kafka_client::balance::{Admin, Change, Registration};
+use kafka_client::balance::{Admin, Change, Denials, Registration};
 use kafka_client::cluster::{Partition, Topic};
 use kafka_client::failure::Exception;
 use protocol::ApiKey;
@@ -184,9 +184,26 @@ impl Admin for Tool {
     }
 
     fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception> {
-        self.call(Some(broker), 5, &DescribeLogDirsRequest { topics: None }, |response| {
-            check(response.error_code).map(|()| response.into_owned())
-        })
+        self.call(
+            Some(broker),
+            5,
+            &DescribeLogDirsRequest { topics: None, ..Default::default() },
+            |response| check(response.error_code).map(|()| response.into_owned()),
+        )
+    }
+
+    /// These runs measure no traffic.
+    fn list_offsets(
+        &mut self,
+        _: i32,
+        _: &[(PartitionName, i64)],
+    ) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+        Ok(BTreeMap::new())
+    }
+
+    /// These runs have no ACLs.
+    fn denials(&mut self) -> Result<Denials, Exception> {
+        Ok(Denials::default())
     }
 
     fn configs(
@@ -249,8 +266,10 @@ impl Admin for Tool {
 
     fn move_to_dir(&mut self, broker: i32, name: &PartitionName, path: &str) -> Result<(), Exception> {
         let topics = vec![AlterReplicaLogDirTopic { name: name.0.as_str().into(), partitions: vec![name.1] }];
-        let request =
-            AlterReplicaLogDirsRequest { dirs: vec![AlterReplicaLogDir { path: path.into(), topics }] };
+        let request = AlterReplicaLogDirsRequest {
+            dirs: vec![AlterReplicaLogDir { path: path.into(), topics }],
+            ..Default::default()
+        };
         self.call(Some(broker), 2, &request, |response| check(response.results[0].partitions[0].error_code))
     }
 

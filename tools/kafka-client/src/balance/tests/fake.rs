@@ -1,9 +1,9 @@
 //! A cluster in memory. Its brokers see the controller's changes only after the next tick.
 
 use crate::admin::configs::{Op, Resource};
-use crate::admin::offsets::PartitionName;
+use crate::admin::offsets::{LATEST, PartitionName};
 use crate::admin::topics::Reassignment;
-use crate::balance::admin::{Admin, Change, Configs, Registration};
+use crate::balance::admin::{Admin, Change, Configs, Denials, Registration};
 use crate::balance::decommission::CORDON;
 use crate::balance::throttle::{LISTS, RATES};
 use crate::cluster::{Partition, Topic};
@@ -40,6 +40,10 @@ pub struct Fake {
     /// The replicas in `/spare`, and whether each is a future replica.
     pub spare: BTreeMap<(i32, PartitionName), bool>,
     pub hidden: BTreeSet<String>,
+    pub denials: Denials,
+    /// The records that each partition of `a.b` gets per tick, and has got. Retention keeps the last 1000.
+    pub records_per_tick: Vec<i64>,
+    ends: BTreeMap<i32, i64>,
     pub lacks_cordons: bool,
     /// The request with this number takes effect and times out.
     pub fail_at: Option<usize>,
@@ -111,6 +115,9 @@ impl Fake {
 
     pub fn tick(&mut self) {
         self.now_ms += 1000;
+        for (index, count) in (0..).zip(&self.records_per_tick) {
+            *self.ends.entry(index).or_default() += count;
+        }
         let is_up = |id: &i32| self.image.brokers.get(id).is_some_and(|broker| !broker.is_fenced);
         for topic in self.image.topics.values_mut() {
             for now in &mut topic.partitions {
@@ -126,7 +133,16 @@ impl Fake {
                 }
                 let is_added =
                     |id: &i32| self.moving.get(&name).is_some_and(|(moved, _)| moved.adding.contains(id));
-                now.isr = now.replicas.iter().copied().filter(|id| is_up(id) && !is_added(id)).collect();
+                let is_lost = |id: &i32| {
+                    self.offline_dirs.contains(&(*id, "/spare"))
+                        && self.spare.contains_key(&(*id, name.clone()))
+                };
+                now.isr = now
+                    .replicas
+                    .iter()
+                    .copied()
+                    .filter(|id| is_up(id) && !is_added(id) && !is_lost(id))
+                    .collect();
                 if !now.isr.contains(&now.leader) {
                     now.leader = now.isr.first().copied().unwrap_or(-1);
                 }
@@ -199,13 +215,16 @@ impl Fake {
             DescribeLogDirsTopic { name: topic.name.clone().into(), partitions }
         });
         let is_full = path != "/spare" && self.full_brokers.contains(&broker);
+        // All brokers have the same space.
+        let total_bytes = if self.spare_brokers.contains(&broker) { 500 * MIB } else { 1000 * MIB };
         DescribeLogDirsResult {
             error_code: 0,
             log_dir: path.into(),
             topics: topics.filter(|topic| !topic.partitions.is_empty()).collect(),
-            total_bytes: 1000 * MIB,
-            usable_bytes: if is_full { 100 * MIB } else { 900 * MIB },
+            total_bytes,
+            usable_bytes: total_bytes / 10 * if is_full { 1 } else { 9 },
             is_cordoned: self.is_cordoned(broker),
+            strays: None,
         }
     }
 }
@@ -248,6 +267,24 @@ impl Admin for Fake {
                 ..Default::default()
             }
         })
+    }
+
+    fn list_offsets(
+        &mut self,
+        _: i32,
+        partitions: &[(PartitionName, i64)],
+    ) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+        self.respond(|fake| {
+            let offset = |(name, timestamp): &(PartitionName, i64)| {
+                let start = fake.ends.get(&name.1).filter(|_| name.0 == "a.b").copied().unwrap_or(0);
+                (name.clone(), if *timestamp == LATEST { start + 1000 } else { start })
+            };
+            partitions.iter().map(offset).collect()
+        })
+    }
+
+    fn denials(&mut self) -> Result<Denials, Exception> {
+        self.respond(|fake| fake.denials.clone())
     }
 
     fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception> {

@@ -1,6 +1,9 @@
 //! The driver against a fake cluster: crashes after every request, rivals, and clusters in trouble.
 
 mod fake;
+mod load;
+mod precedence;
+mod repair;
 
 use super::throttle::{LISTS, RATES};
 use super::*;
@@ -165,6 +168,29 @@ fn a_rate_that_the_operator_changes_in_mid_move_is_kept() {
     assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["7", "9", ""]);
     finish(&mut fake, &mut driver);
     assert_eq!(keys(&fake), [RATES[0]]);
+}
+
+#[test]
+fn a_throttle_that_another_tool_removes_is_set_again() {
+    for relies_on_wildcard in [false, true] {
+        let mut fake = Fake::new(3);
+        fake.copied_per_tick = 0;
+        if relies_on_wildcard {
+            LISTS.into_iter().for_each(|key| fake.set(Resource::Topic, "a.b", key, "*"));
+        }
+        let mut driver = in_mid_move(&mut fake, Task::Balance);
+        fake.image.configs.retain(|(.., key), _| !key.contains("throttled"));
+        let status = until(&mut fake, &mut driver, |status| reports(status, "removed the throttle of a.b-"));
+        assert!(reports(&status, "has removed leader.replication.throttled.rate"));
+        assert_eq!(RATES.map(|key| fake.get(Resource::Broker, "", key)), ["31457280", "31457280", ""]);
+        for (_, index) in fake.moving.keys() {
+            let [leaders, followers] = LISTS.map(|key| fake.get(Resource::Topic, "a.b", key));
+            assert!(leaders.contains(&format!("{index}:")) && followers.contains(&format!("{index}:4")));
+        }
+        fake.copied_per_tick = MIB;
+        finish(&mut fake, &mut driver);
+        assert_even_and_clean(&fake);
+    }
 }
 
 #[test]
@@ -530,7 +556,7 @@ fn a_leaving_or_cordoned_broker_is_no_target_for_other_tools() {
 }
 
 #[test]
-fn a_broker_gets_no_replicas_while_all_its_log_dirs_are_offline() {
+fn a_broker_is_not_filled_while_a_log_dir_is_offline() {
     let mut fake = Fake::new(3);
     fake.spare_brokers.insert(4);
     fake.offline_dirs.extend([(4, "/data"), (4, "/spare")]);
@@ -538,6 +564,9 @@ fn a_broker_gets_no_replicas_while_all_its_log_dirs_are_offline() {
     assert_eq!(fake.load(4), (0, 0));
     assert!(reports(&status, "broker 4 is down"), "{status:?}");
     fake.offline_dirs.remove(&(4, "/data"));
+    run(&mut fake, Task::Balance);
+    assert_eq!(fake.load(4), (0, 0));
+    fake.offline_dirs.clear();
     run(&mut fake, Task::Balance);
     assert_even_and_clean(&fake);
 }

@@ -7,10 +7,11 @@ use super::{MILLISECONDS, tool, within};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Streams, Tool};
-use kafka_client::balance::{Driver, MinIsrCheck, Settings, Snapshot, Task};
+use kafka_client::balance::{Admin, Driver, INTERVALS_COUNT, MinIsrCheck, Settings, Snapshot, Task};
 use kafka_client::calendar;
+use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const THROTTLE: Opt = Opt::number(
     &["throttle"],
@@ -38,10 +39,14 @@ const CANCEL_AFTER: Opt = Opt::number(
 );
 const TIMEOUT: Opt =
     Opt::number(&["timeout"], "Long", "ms", "Stop waiting after this time. By default there is no limit.");
+const ALLOW_RACK_LOSS: Opt =
+    Opt::flag(&["allow-rack-loss"], "Empty a running broker even if its partitions are then in fewer racks.");
+
+const MEASURE_MS_DEFAULT: u64 = 10_000;
 
 pub static BALANCE: Tool = tool(
     "cluster balance",
-    "Even out replicas and leaders, relieve full disks and repair rack placement.\n\
+    "Repair failed disks, full disks and rack placement, even out replicas and leaders, and level load.\n\
      Prints the plan, and changes nothing without --execute. After Ctrl-C or a crash, run it again to continue. \
      The exit code is 1 if a goal cannot be reached, 2 after --timeout and 130 after Ctrl-C.",
     &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --execute"],
@@ -53,6 +58,20 @@ pub static BALANCE: Tool = tool(
             &["cancel"],
             "Cancel the moves in flight and remove their throttles. Moves of other tools go on.",
         ),
+        Opt::number(
+            &["load-margin"],
+            "Integer",
+            "percent",
+            "Move for load only if a broker is this far above the mean. Defaults to 20.",
+        ),
+        Opt::number(
+            &["measure"],
+            "Long",
+            "ms",
+            "Measure traffic for this long before planning; 0 levels only disk usage. Defaults to 10000.",
+        ),
+        Opt::flag(&["no-load"], "Even out only the counts of replicas and leaders."),
+        ALLOW_RACK_LOSS,
         THROTTLE,
         MOVES,
         DISK_LIMIT,
@@ -80,6 +99,7 @@ pub static DECOMMISSION: Tool = tool(
             "For scripts: if this run begins the decommission, record it in the cluster-wide config \
              corelog.moves.owner/ID/NAME, which lasts until the broker is in use again.",
         ),
+        ALLOW_RACK_LOSS,
         THROTTLE,
         MOVES,
         DISK_LIMIT,
@@ -92,6 +112,7 @@ pub static DECOMMISSION: Tool = tool(
 fn run_balance(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server"])?;
     options.exclude("cancel", &["execute"])?;
+    options.exclude("no-load", &["load-margin", "measure"])?;
     match (options.has("cancel"), options.has("execute")) {
         (true, _) => execute(Task::Cancel(Vec::new()), options, streams),
         (_, true) => execute(Task::Balance, options, streams),
@@ -116,11 +137,12 @@ fn run_decommission(options: &Options, streams: &mut Streams<'_>) -> Outcome {
 }
 
 fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let driver = driver(&task, options)?;
+    let (mut driver, window) = (driver(&task, options)?, window(&task, options)?);
     let mut cluster = options.cluster()?;
-    let snapshot = Snapshot::read(&mut cluster)?;
+    let snapshot = measure(&mut driver, &mut cluster, window, streams)?;
     check_brokers(&task, &snapshot)?;
-    let plan = driver.plan(&snapshot);
+    let denials = cluster.denials()?;
+    let plan = driver.plan(&snapshot, &denials);
     output::moves(&plan, streams)?;
     output::load(&plan, &snapshot, streams)?;
     let mut min_isr = MinIsrCheck::default();
@@ -131,7 +153,8 @@ fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
             _ => {}
         }
     }
-    let problems = output::problems_of(&plan, &snapshot);
+    let mut problems = output::problems_of(&plan, &snapshot);
+    problems.extend(denials.problem().filter(|_| task != Task::Balance || !plan.moves.is_empty()));
     output::problems(&problems, streams);
     if task == Task::Balance && !(plan.moves.is_empty() && snapshot.record.moves.is_empty()) {
         writeln!(streams.out, "Nothing was changed. Add --execute to carry this out.")?;
@@ -140,7 +163,7 @@ fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
 }
 
 fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let driver = driver(&task, options)?;
+    let (mut driver, window) = (driver(&task, options)?, window(&task, options)?);
     let timeout = within(options, "timeout", MILLISECONDS, 0..=LONG_MAX)?.map(Duration::from_millis);
     // The bootstrap server may be the broker that is stopped, so all brokers serve as such.
     let mut cluster = options.cluster()?;
@@ -148,16 +171,51 @@ fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
         cluster.nodes()?.iter().map(|node| format!("{}:{}", node.host, node.port)).collect();
     let mut cluster = cluster.fork(&servers);
     let mut printer = output::Printer::default();
-    let snapshot = Snapshot::read(&mut cluster)?;
+    let snapshot = measure(&mut driver, &mut cluster, window, streams)?;
     check_brokers(&task, &snapshot)?;
     if !matches!(task, Task::Cancel(_)) {
-        let plan = driver.plan(&snapshot);
+        let plan = driver.plan(&snapshot, &cluster.denials()?);
         output::load(&plan, &snapshot, streams)?;
         printer.problems(&output::problems_of(&plan, &snapshot), streams);
     }
     let awaits_stop = !options.has_if_known("no-wait");
     let success = output::success(&task, &snapshot);
     run::Run { cluster, driver, success, printer, timeout, awaits_stop }.finish(streams)
+}
+
+/// For how long traffic is measured.
+fn window(task: &Task, options: &Options) -> Result<Duration, EarlyExit> {
+    if *task != Task::Balance || options.has("no-load") {
+        return Ok(Duration::ZERO);
+    }
+    let ms = within(options, "measure", MILLISECONDS, 0..=86_400_000)?;
+    Ok(Duration::from_millis(ms.unwrap_or(MEASURE_MS_DEFAULT)))
+}
+
+/// Returns the last snapshot. An idle cluster is measured for one interval only.
+fn measure(
+    driver: &mut Driver,
+    cluster: &mut Cluster,
+    window: Duration,
+    streams: &mut Streams<'_>,
+) -> Result<Snapshot, Exception> {
+    let (start, mut snapshot) = (Instant::now(), Snapshot::read(cluster)?);
+    if window.is_zero() {
+        return Ok(snapshot);
+    }
+    driver.measure(cluster, &snapshot, 0);
+    for interval in 0..INTERVALS_COUNT {
+        std::thread::sleep(window / INTERVALS_COUNT as u32);
+        let now_ms = start.elapsed().as_millis() as u64;
+        snapshot = Snapshot::read(cluster)?;
+        let has_grown = driver.measure(cluster, &snapshot, now_ms);
+        match (interval, has_grown) {
+            (0, false) => break,
+            (0, true) => streams.note(&format!("Measuring traffic for {} s.\n", window.as_secs_f64())),
+            _ => {}
+        }
+    }
+    Ok(snapshot)
 }
 
 fn check_brokers(task: &Task, snapshot: &Snapshot) -> Result<(), Exception> {
@@ -182,6 +240,13 @@ fn driver(task: &Task, options: &Options) -> Result<Driver, EarlyExit> {
     }
     if let Some(percent) = within(options, "disk-limit", "a percentage", 10..=100)? {
         settings.set_disk_limit(percent as u8);
+    }
+    settings.goals.allow_rack_loss = options.has("allow-rack-loss");
+    if options.has_if_known("no-load") {
+        settings.goals.load_margin_percent = None;
+    } else if options.has_if_known("load-margin") {
+        let percent = within(options, "load-margin", "a percentage", 1..=1000)?;
+        settings.goals.load_margin_percent = percent.map(|percent| percent as u16);
     }
     if options.has_if_known("owner") {
         let is_name =

@@ -23,7 +23,8 @@ impl Printer {
         for event in &status.events {
             let line = format!("{}.\n", event.to_string().trim_end_matches('.'));
             match event {
-                Event::Completed(_) | Event::Started(Move { reason: Reason::Leaders, .. }) => {}
+                Event::Completed(_)
+                | Event::Started(Move { reason: Reason::Leaders | Reason::LeaderTraffic, .. }) => {}
                 Event::Started(_) | Event::Unregistered(_) => write!(streams.out, "{line}")?,
                 Event::Stalled(..) | Event::Abandoned(..) | Event::Notice(_) => streams.note(&line),
             }
