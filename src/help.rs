@@ -150,8 +150,9 @@ Usage: corelog cluster COMMAND [OPTIONS]
 Commands:
   start            Run a cluster on this machine, for experiments and tests
   status           Show brokers, quorum, disks, moves and problems
-  balance          Even out replicas and leaders, as after adding a broker
+  balance          Even out replicas, leaders and load, as after adding a broker
   decommission     Move every replica off a broker, and unregister it
+  strays           List and delete stray partition directories
   drain            Move all leadership off a broker
   restore          Give a drained broker its leadership back
   fill             Plan a new broker's share of every topic

@@ -25,6 +25,7 @@ pub mod providers;
 pub mod share_consumer;
 pub mod signals;
 pub mod sockets;
+pub mod strays;
 #[doc(hidden)]
 pub mod stub;
 pub mod warning;

@@ -1,5 +1,6 @@
 //! The health of a cluster as a client sees it, for `cluster status`, the console and rolling restarts.
 
+pub mod balancing;
 pub mod brokers;
 pub mod partitions;
 pub mod problems;

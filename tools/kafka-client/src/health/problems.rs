@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of each problem and its page of the manual.
-const MANUAL: [(&str, &str); 9] = [
+const MANUAL: [(&str, &str); 12] = [
     ("quorum_no_leader", "recovery.md#a-majority-of-controllers-is-lost"),
     ("offline_partitions", "recovery.md#a-partition-has-no-leader"),
     ("under_min_isr", "cluster.md#failover"),
@@ -18,6 +18,9 @@ const MANUAL: [(&str, &str); 9] = [
     ("broker_unreachable", "recovery.md#the-node-runs-but-something-is-wrong"),
     ("under_replicated", "cluster.md#failover"),
     ("quorum_voter_behind", "cluster.md#failover"),
+    ("balance_interrupted", "balancing.md#interrupt-continue-or-cancel"),
+    ("decommission_unfinished", "balancing.md#decommission-a-broker"),
+    ("stale_cordon", "balancing.md#decommission-a-broker"),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

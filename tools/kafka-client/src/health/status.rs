@@ -3,6 +3,7 @@
 //! Invariant: its duration is a small multiple of the client's timeout, however many nodes are down. Brokers
 //! are queried in parallel, and no request is forwarded to a controller once DescribeQuorum has failed.
 
+use super::balancing::Balancing;
 use super::brokers::{self, Broker, LogDir, Registry, State};
 use super::partitions::{Degraded, sample};
 use super::problems::{self, Problem};
@@ -12,6 +13,7 @@ use crate::admin::replicas::describe_log_dirs;
 use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
+use crate::strays::{self, Stray};
 use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +27,10 @@ pub struct Status {
     pub topic_count: usize,
     pub partition_count: usize,
     pub moves: BTreeMap<PartitionName, Move>,
+    /// `None` if the user may not read the record.
+    pub balancing: Option<Balancing>,
+    /// Of the brokers that report strays.
+    pub strays: BTreeMap<i32, Vec<Stray>>,
     /// The critical ones first.
     pub problems: Vec<Problem>,
     /// The checks that could not run, each with the reason.
@@ -42,11 +48,17 @@ pub struct Move {
     largest_replica_bytes: i64,
 }
 
-type Described = Result<DescribeLogDirsResponse<'static>, Exception>;
+type Described = Result<(DescribeLogDirsResponse<'static>, Listed), Exception>;
+type Listed = Result<Option<Vec<Stray>>, Exception>;
 
 impl Status {
     /// Fails if no broker returns the metadata.
     pub fn load(cluster: &mut Cluster) -> Result<Self, Exception> {
+        // This may wait for seconds, so the rest is read afterwards.
+        let balancing = match Balancing::load(cluster) {
+            Err(exception) if exception.is("Timeout") => return Err(exception),
+            result => result,
+        };
         let registry = Registry::load(cluster)?;
         let pending = request_log_dirs(cluster, &registry)?;
         let quorum = quorum::load(cluster);
@@ -73,11 +85,18 @@ impl Status {
         {
             status.add_unknown("The quorum", exception);
         }
+        match balancing {
+            Err(exception) if exception.is("ClusterAuthorization") => {}
+            Err(exception) => status.add_unknown("Balancing", &exception),
+            Ok(balancing) => status.balancing = Some(balancing),
+        }
+        let mut problems = problems::find(&status.brokers, &quorum, &degraded);
+        problems.extend(status.balancing.iter().flat_map(|it| it.problems(&status.brokers)));
         Ok(Self {
             cluster_id: registry.cluster_id,
             topic_count: topics.len(),
             partition_count: topics.iter().map(|topic| topic.partitions.len()).sum(),
-            problems: problems::find(&status.brokers, &quorum, &degraded),
+            problems,
             samples: [&degraded.offline, &degraded.under_min_isr, &degraded.under_replicated].map(sample),
             ..status
         })
@@ -86,6 +105,7 @@ impl Status {
     #[must_use]
     pub fn to_json(&self) -> Value {
         let [offline, under_min_isr, under_replicated] = &self.samples;
+        let strays = |(id, found): (&i32, &Vec<Stray>)| json!({"broker": id, "count": found.len(), "sizeBytes": strays::size_bytes(found)});
         json!({
             "clusterId": self.cluster_id,
             "problems": self.problems.iter().map(Problem::to_json).collect::<Value>(),
@@ -98,6 +118,8 @@ impl Status {
             "underMinIsr": under_min_isr,
             "underReplicated": under_replicated,
             "moves": self.moves.iter().map(|(name, moving)| moving.to_json(name)).collect::<Value>(),
+            "balancing": self.balancing.as_ref().map(Balancing::to_json),
+            "strays": self.strays.iter().map(strays).collect::<Value>(),
         })
     }
 
@@ -111,8 +133,8 @@ impl Status {
 
     fn add_log_dirs(&mut self, id: i32, described: Described) {
         let broker = self.brokers.entry(id).or_default();
-        let dirs = match described {
-            Ok(response) => response.results,
+        let (dirs, listed) = match described {
+            Ok((response, listed)) => (response.results, listed),
             Err(exception) if exception.is("Timeout") => {
                 broker.state = State::Unreachable("It does not respond.".to_owned());
                 return;
@@ -120,6 +142,10 @@ impl Status {
             Err(exception) => return self.add_unknown("Disks", &exception),
         };
         broker.dirs = Some(dirs.iter().map(LogDir::new).collect());
+        match listed {
+            Ok(found) => self.strays.extend(found.map(|found| (id, found))),
+            Err(exception) => self.add_unknown("Strays", &exception),
+        }
         for topic in dirs.iter().flat_map(|dir| &dir.topics) {
             for replica in topic.partitions.iter().filter(|replica| !replica.is_future_key) {
                 if let Some(moving) = self.moves.get_mut(&(topic.name.to_string(), replica.partition_index)) {
@@ -167,7 +193,9 @@ fn request_log_dirs(
     let threads = registry.brokers.iter().filter(|(_, broker)| !broker.is_fenced).map(|(&id, broker)| {
         let mut client = cluster.fork(&[]);
         client.set_address(id, brokers::address(broker));
-        let thread = std::thread::Builder::new().spawn(move || describe_log_dirs(&mut client, id));
+        let describe =
+            move || Ok((describe_log_dirs(&mut client, id)?, strays::list(&mut client, id, false)));
+        let thread = std::thread::Builder::new().spawn(describe);
         Ok((id, thread.map_err(|error| Exception::terse(format!("Cannot start a thread: {error}")))?))
     });
     threads.collect()

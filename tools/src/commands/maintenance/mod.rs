@@ -6,6 +6,7 @@ mod downgrade;
 mod drain;
 mod fill;
 mod status;
+mod strays;
 
 use crate::cli::options::{Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
@@ -19,6 +20,7 @@ pub static TOOLS: &[&Tool] = &[
     &status::TOOL,
     &balance::BALANCE,
     &balance::DECOMMISSION,
+    &strays::TOOL,
     &drain::DRAIN,
     &drain::RESTORE,
     &fill::TOOL,

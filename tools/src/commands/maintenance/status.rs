@@ -5,15 +5,17 @@ use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome, numbers, table};
 use crate::{Streams, Tool};
 use kafka_client::failure::Exception;
+use kafka_client::health::balancing::{Balancing, Run};
 use kafka_client::health::brokers::{Broker, LogDir, address};
 use kafka_client::health::problems::Severity;
 use kafka_client::health::quorum::Quorum;
 use kafka_client::health::status::Status;
+use kafka_client::strays;
 use std::time::Duration;
 
 pub static TOOL: Tool = tool(
     "cluster status",
-    "Show the brokers, the quorum, disks, moves in flight and problems.\n\
+    "Show the brokers, the quorum, disks, moves, throttles, cordons, strays and problems.\n\
      The exit code is 0 if the cluster is healthy, 1 if that is unknown, 2 after a warning, and 3 after a \
      critical problem.",
     &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --json"],
@@ -59,6 +61,14 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         streams,
     )?;
     print_moves(&status, streams)?;
+    let notes = notes(&status);
+    if !notes.is_empty() {
+        writeln!(
+            streams.out,
+            "\n{}",
+            notes.iter().map(|note| printable(note)).collect::<Vec<_>>().join("\n")
+        )?;
+    }
     print_problems(&status, streams)?;
     Ok(code)
 }
@@ -128,6 +138,35 @@ fn print_moves(status: &Status, streams: &mut Streams<'_>) -> std::io::Result<()
         writeln!(streams.out, "  --json lists the others")?;
     }
     Ok(())
+}
+
+/// What is in effect or left over, without being a problem in itself.
+fn notes(status: &Status) -> Vec<String> {
+    let unknown = || vec!["Balancing: not shown without DescribeConfigs on the cluster".to_owned()];
+    let mut notes = status.balancing.as_ref().map_or_else(unknown, balancing_notes);
+    for (id, broker) in &status.brokers {
+        let cordoned = broker.dirs.iter().flatten().filter(|dir| dir.is_cordoned);
+        notes.extend(cordoned.map(|dir| format!("Cordon: {} on broker {id}", dir.path)));
+    }
+    for (id, found) in status.strays.iter().filter(|(_, found)| !found.is_empty()) {
+        let (count, size) = (found.len(), numbers::size(strays::size_bytes(found)));
+        notes.push(format!("Strays: {count} on broker {id}, {size}. `corelog cluster strays` lists them"));
+    }
+    notes
+}
+
+fn balancing_notes(balancing: &Balancing) -> Vec<String> {
+    let (run, record, mut notes) = (balancing.run(), &balancing.record, Vec::new());
+    if run != Run::None {
+        let by: String = record.drivers.keys().map(|name| format!(", by {name}")).collect();
+        notes.push(format!("Balancing: {}{by}, {} moves recorded", run.name(), record.moves.len()));
+    }
+    notes.extend(balancing.rates().map(|(key, rate)| format!("Throttle: {key}={rate}")));
+    notes.extend(
+        balancing.throttled_topics().iter().map(|topic| format!("Throttle: replicas of topic {topic}")),
+    );
+    notes.extend(record.leaving.iter().map(|id| format!("Decommission: broker {id}")));
+    notes
 }
 
 fn print_problems(status: &Status, streams: &mut Streams<'_>) -> std::io::Result<()> {

@@ -7,6 +7,7 @@ use it::balancing::{BALLAST, CRAWL, Tool, add_ballast, await_even, await_no_thro
 use it::cluster::{BOTH, BROKER, Cluster, Voters, corelog, wait_until};
 use it::load::Load;
 use it::node::{CLUSTER_ID, Node};
+use it::scrape::Scrape;
 use it::tmpfs::Tmpfs;
 
 /// Three loaded nodes and a new broker, with a balance in mid-move.
@@ -31,6 +32,10 @@ fn override_rates(cluster: &Cluster, option: &str, value: &str) {
     }
 }
 
+fn status(cluster: &Cluster) -> String {
+    cluster.tool("cluster status", "").unwrap_or_else(|printed| printed)
+}
+
 fn check(cluster: &Cluster, load: Load) {
     await_even(cluster);
     await_no_throttle(cluster);
@@ -41,7 +46,9 @@ fn check(cluster: &Cluster, load: Load) {
 #[test]
 fn a_balance_continues_after_the_tool_is_killed() {
     let (cluster, load, mut tool) = growing("tool-killed", "");
+    assert!(status(&cluster).contains("Balancing: active"));
     tool.process.kill().unwrap();
+    wait_until("the crash shows", || status(&cluster).contains("Balancing: interrupted, by "));
     let next = Tool::start(&cluster, "balance --execute");
     next.wait_for("its lease to expire");
     next.wait_for("Moves completed");
@@ -84,6 +91,11 @@ fn an_interrupted_balance_continues_until_another_command_cancels_it() {
     let (cluster, load, tool) = growing("interrupted", "");
     tool.interrupt();
     assert!(tool.finish(130).contains("Run this again to continue"));
+    let printed = status(&cluster);
+    for text in ["was interrupted", "leader.replication.throttled.rate=10000", "replicas of topic ballast.v1"]
+    {
+        assert!(printed.contains(text), "{printed}");
+    }
     let next = Tool::start(&cluster, &format!("balance --execute {CRAWL}"));
     next.wait_for(" in flight, ");
     let printed = Tool::start(&cluster, "balance --cancel --disk-limit 10").finish(0);
@@ -139,6 +151,11 @@ fn a_reused_broker_id_is_filled_once_its_cordon_is_lifted() {
     cluster.create("t", 2, 1);
     let tool = Tool::start(&cluster, "decommission --broker 2");
     tool.wait_for("can be stopped now");
+    let printed = status(&cluster);
+    assert!(
+        printed.contains("decommission of broker 2 is unfinished") && printed.contains("Cordon: "),
+        "{printed}"
+    );
     assert!(cluster[2].stop().success());
     tool.finish(0);
     cluster.start([2]);
@@ -146,6 +163,92 @@ fn a_reused_broker_id_is_filled_once_its_cordon_is_lifted() {
     wait_until("the broker is rejected", || fill().is_err_and(|why| why.contains("an earlier decommission")));
     assert!(Tool::start(&cluster, "decommission --cancel --broker 2").finish(0).contains("is lifted"));
     wait_until("a replica is planned", || fill().is_ok_and(|plan| plan.contains("[2]")));
+}
+
+#[test]
+fn strays_are_shown_and_deleted_unless_they_may_be_the_only_copy() {
+    let mut cluster = Cluster::format("strays", &[BOTH, BROKER, BROKER], Voters::Static, &[ONE_SHARD]);
+    crate::set(&cluster[3], &[&format!("corelog.admin.listener={}", cluster[3].external())]);
+    cluster.start(1..=3);
+    let write = |cluster: &Cluster, topic: &str| {
+        let options = format!("--topic {topic} --num-records 20 --record-size 1000 --throughput -1");
+        cluster.tool("producer-perf-test", &options).unwrap();
+    };
+    for (topic, replicas) in [("copied", "1:3"), ("deleted", "3:1"), ("ahead", "3:2")] {
+        cluster.tool("topics", &format!("--create --topic {topic} --replica-assignment {replicas}")).unwrap();
+        cluster.wait_for(topic, "it is in sync", |now| now.isr.len() == 2);
+        write(&cluster, topic);
+    }
+    // Broker 2 misses records of `ahead`, and then writes as many others at their offsets.
+    assert!(cluster[2].stop().success());
+    write(&cluster, "ahead");
+    assert!(cluster[3].stop().success());
+    cluster.start([2]);
+    cluster.tool("leader-election", "--election-type unclean --topic ahead --partition 0").unwrap();
+    write(&cluster, "ahead");
+    cluster.tool("topics", "--delete --topic deleted").unwrap();
+    Tool::start(&cluster, "decommission --broker 3").finish(0);
+    cluster.start([3]);
+
+    let metric = |name| Scrape::of(cluster[3].external()).sum(&format!("corelog_log_logmanager_{name}"), &[]);
+    wait_until("the strays are counted", || {
+        metric("straydirectories") == 3.0 && metric("straybytes") > 80_000.0
+    });
+    assert!(status(&cluster).contains("Strays: 3 on broker 3"));
+    let strays = |options: &str| cluster.tool("cluster strays", options);
+    let left = || {
+        let names = cluster[3]
+            .data()
+            .read_dir()
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let mut names: Vec<String> = names.filter(|name| name.contains("-0.")).collect();
+        names.sort();
+        names
+    };
+    let (all, printed) = (left(), strays("").unwrap());
+    for state in ["fully replicated elsewhere", "unknown topic id", "beyond the leader's"] {
+        assert!(printed.contains(state), "{printed}");
+    }
+    assert!(
+        strays(&format!("--execute --name {},copied-0", all[0])).unwrap_err().contains("Nothing was deleted")
+    );
+    assert_eq!(left(), all);
+    strays("--execute").unwrap();
+    assert_eq!(left(), [&*all[0], &*all[2]]);
+    strays(&format!("--execute --name {}", all[2])).unwrap();
+    assert_eq!(left(), [&*all[0]]);
+}
+
+#[test]
+fn a_plan_reports_the_permissions_that_its_run_would_lack() {
+    let settings = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+        ONE_SHARD,
+    ];
+    let cluster = Cluster::up("permissions", &[BOTH, BROKER], &settings);
+    cluster.create("t", 2, 1);
+    for (resource, denied, text) in [
+        ("--topic t", "AlterConfigs", "not authorized to describe and alter the topic's configs"),
+        ("--cluster", "Alter", "not authorized for Alter on the cluster"),
+    ] {
+        for acl in [
+            "--allow-principal User:* --operation All",
+            &format!("--deny-principal User:* --operation {denied}"),
+        ] {
+            cluster.tool("acls", &format!("--add --force {acl} {resource}")).unwrap();
+        }
+        wait_until(text, || {
+            cluster
+                .tool("cluster decommission", "--broker 2 --dry-run --disk-limit 100")
+                .is_err_and(|it| it.contains(text))
+        });
+    }
+    let path = cluster[1].data().join(format!("t-9.{:032x}-stray", 1));
+    std::fs::create_dir(&path).unwrap();
+    let options = format!("--execute --name {}", path.file_name().unwrap().display());
+    assert!(cluster.tool("cluster strays", &options).unwrap_err().contains("Cannot delete") && path.exists());
 }
 
 /// Formats the node again, with two small log dirs and a metadata version without cordons.
@@ -175,7 +278,9 @@ fn full_log_dirs_are_relieved_and_avoided_at_a_feature_level_without_cordons() {
     let before = count(&cluster[2]);
     fill(&cluster, 2, 12);
     assert!(
-        Tool::start(&cluster, "balance --execute --disk-limit 80").finish(0).contains("to another log dir")
+        Tool::start(&cluster, "balance --execute --no-load --disk-limit 80")
+            .finish(0)
+            .contains("to another log dir")
     );
     assert_eq!(count(&cluster[2]), before - 1);
 

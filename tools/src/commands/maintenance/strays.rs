@@ -1,0 +1,143 @@
+//! `corelog cluster strays`: lists stray directories, and deletes those that are redundant or named.
+
+use super::tool;
+use crate::cli::numbers::size;
+use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
+use crate::cli::{EarlyExit, Outcome, table};
+use crate::{Streams, Tool};
+use kafka_client::balance::Admin;
+use kafka_client::cluster::Cluster;
+use kafka_client::failure::Exception;
+use kafka_client::strays::{self, Stray, Verdict};
+
+pub static TOOL: Tool = tool(
+    "cluster strays",
+    "List the partition directories that brokers have set aside as strays.\n\
+     With --execute it deletes those whose partition is fully replicated elsewhere. Any other may be the only copy \
+     of its records, and is deleted only by --name. The exit code is 1 if a request failed.",
+    &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --execute"],
+    &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        Opt::number(&["broker"], "Integer", "id", "Only the strays of this broker."),
+        Opt::flag(&["execute"], "Delete strays. That cannot be undone."),
+        Opt::text(
+            &["name"],
+            "directories",
+            "Only these strays, by their listed names with commas. --execute deletes them whatever they hold.",
+        ),
+    ],
+    run,
+);
+
+fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    options.require(&["bootstrap-server"])?;
+    let names: Vec<&str> =
+        options.values("name").iter().flat_map(|list| list.split(',')).map(str::trim).collect();
+    let mut cluster = options.cluster()?;
+    let (mut found, mut has_failed) = find(&mut cluster, options.number("broker")?, streams)?;
+    if let Some(name) = names.iter().find(|name| found.iter().all(|stray| stray.name != **name)) {
+        return Err(Exception::terse(format!("No stray is named {name:?}. Nothing was deleted.")).into());
+    }
+    found.retain(|stray| names.is_empty() || names.contains(&stray.name.as_str()));
+    if found.is_empty() {
+        writeln!(streams.out, "No stray was found.")?;
+        return Ok(has_failed.into());
+    }
+    let (mut rows, mut chosen, mut kept) = (Vec::new(), Vec::new(), Vec::new());
+    let mut topics = cluster.topics(None)?;
+    for stray in &found {
+        // Deletions take time, so each is judged by the ISR of that moment.
+        if let Some(topic) =
+            topics.iter_mut().find(|it| it.id == stray.topic_id).filter(|_| options.has("execute"))
+        {
+            let current = cluster.topics(Some(&[&topic.name]))?.pop().filter(|it| it.id == topic.id);
+            topic.partitions = current.map(|it| it.partitions).unwrap_or_default();
+        }
+        let verdict = stray.judge(&mut cluster, &topics);
+        has_failed |= verdict == Verdict::LeaderUnavailable;
+        let mut is_chosen = verdict == Verdict::Redundant || !names.is_empty();
+        if is_chosen
+            && options.has("execute")
+            && let Err(error) = stray.delete(&mut cluster)
+        {
+            let (path, why) = (stray.path(), error.message());
+            streams.note(&format!(
+                "Cannot delete {} on broker {}: {why}\n",
+                path.escape_debug(),
+                stray.broker
+            ));
+            (is_chosen, has_failed) = (false, true);
+        }
+        rows.push(row(stray, verdict, is_chosen, options.has("execute")));
+        if is_chosen { &mut chosen } else { &mut kept }.push(stray);
+    }
+    table::print(&["BROKER", "LOG-DIR", "NAME", "SIZE", "END-OFFSET", "ACTION", "STATE"], &rows, streams)?;
+    let total = |all: &[&Stray]| format!("{} ({})", all.len(), size(strays::size_bytes(all.iter().copied())));
+    if options.has("execute") {
+        writeln!(streams.out, "\nStrays deleted: {}. Kept: {}.", total(&chosen), total(&kept))?;
+    } else {
+        let (chosen, kept) = (total(&chosen), total(&kept));
+        writeln!(
+            streams.out,
+            "\nNothing was changed. Strays that --execute deletes: {chosen}. It keeps: {kept}."
+        )?;
+    }
+    if !kept.is_empty() && names.is_empty() {
+        writeln!(
+            streams.out,
+            "A kept stray may be the only copy of its records. To delete one, add --name NAME."
+        )?;
+    }
+    Ok(has_failed.into())
+}
+
+/// The strays, and whether a running broker has failed to list its own.
+fn find(
+    cluster: &mut Cluster,
+    only: Option<i32>,
+    streams: &mut Streams<'_>,
+) -> Result<(Vec<Stray>, bool), EarlyExit> {
+    let mut brokers = cluster.brokers()?;
+    brokers.sort_by_key(|broker| broker.id);
+    brokers.retain(|broker| only.is_none_or(|id| id == broker.id));
+    if let Some(id) = only.filter(|_| brokers.iter().all(|broker| broker.is_fenced)) {
+        return Err(Exception::terse(format!("No broker {id} is running in this cluster.")).into());
+    }
+    let (mut found, mut has_failed) = (Vec::new(), false);
+    for broker in brokers {
+        let why = match (!broker.is_fenced).then(|| strays::list(cluster, broker.id, true)) {
+            Some(Ok(Some(listed))) => {
+                found.extend(listed);
+                continue;
+            }
+            Some(Ok(None)) => {
+                "it runs Apache Kafka or Corelog 0.2.0. Look for *-stray in its log dirs.".to_owned()
+            }
+            Some(Err(error)) => {
+                has_failed = true;
+                error.message().to_owned()
+            }
+            None => "it is down.".to_owned(),
+        };
+        streams.note(&format!("The strays of broker {} are unknown: {why}\n", broker.id));
+    }
+    Ok((found, has_failed))
+}
+
+fn row(stray: &Stray, verdict: Verdict, is_chosen: bool, executes: bool) -> Vec<String> {
+    let action = match (is_chosen, executes) {
+        (true, true) => "deleted",
+        (true, false) => "delete",
+        (false, _) => "keep",
+    };
+    vec![
+        stray.broker.to_string(),
+        stray.log_dir.escape_debug().to_string(),
+        stray.name.escape_debug().to_string(),
+        size(stray.size_bytes),
+        stray.end.map_or_else(|| "-".to_owned(), |end| end.offset.to_string()),
+        action.to_owned(),
+        verdict.to_string(),
+    ]
+}
