@@ -36,7 +36,7 @@ long_parts() {
     cluster:upgrade packages:{pgo,pgo-script,debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
-    cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed} \
+    cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
     soak:{cluster,healthy} \
     it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \

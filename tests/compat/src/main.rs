@@ -125,6 +125,8 @@ fn main() -> ExitCode {
         ["programs", only @ ..] => programs::run(only, is_full),
         ["cluster", "failover"] => cluster::failover::run(),
         ["cluster", "on-off"] => cluster::on_off::run(),
+        ["cluster", "skew"] => cluster::skew::run(host::Broker::Corelog),
+        ["cluster", "skew-kafka"] => cluster::skew::run(host::Broker::KAFKA),
         ["cluster", "upgrade"] => cluster::soak::upgrade::run(),
         ["cluster", only @ ..] => cluster::run(only, is_full),
         ["soak"] => cluster::soak::run(),

@@ -14,6 +14,7 @@ pub mod on_off;
 mod repair;
 mod resize;
 mod security;
+pub mod skew;
 pub mod soak;
 
 use crate::host::Broker::{self, Corelog, Earlier, Kafka};
