@@ -95,6 +95,11 @@ fn two_numa_nodes_are_tuned_as_status_says_and_trimmed_under_load() {
     assert!(status.get("tuning").ends_with("rejected settings: none"));
     let arguments = status.get("kernel arguments not in effect");
     check_kernel(&status);
+    let report = operator.run(&format!("doctor {GUEST}")).1;
+    for check in ["cpu-layout: shards on 2-7,9-15", "interrupts: none", "queues of eth0", "queues of nvme0n1"]
+    {
+        assert!(report.contains(&format!("ok       {check}")), "{check}");
+    }
 
     let address = SocketAddr::new(GUEST.parse().unwrap(), 9092);
     connect(address).create_topic("orders", PARTITIONS, 1, &[]).unwrap();
