@@ -22,7 +22,8 @@ impl Single {
     fn new() -> Single {
         let (operator, [port, client]) = (Operator::new(), free_ports());
         let mut machine = Machine::new(&format!(
-            "-netdev user,id=n,restrict=on,hostfwd=tcp:127.0.0.1:{port}-:9406,hostfwd=tcp:127.0.0.1:{client}-:9092 \
+            "-netdev user,id=n,restrict=on,ipv6-net=fd00::/64,\
+             hostfwd=tcp:127.0.0.1:{port}-:9406,hostfwd=tcp:127.0.0.1:{client}-:9092 \
              -device virtio-net-pci,netdev=n,romfile="
         ));
         machine.attach("data", VIRTIO);
@@ -32,7 +33,7 @@ impl Single {
             "mmd -i boot@@1M ::tls; mcopy -i boot@@1M pem ::tls/Broker.pem; mcopy -i boot@@1M pem ::other.pem",
         );
         let config = format!(
-            "appliance.network.address=10.0.2.15/24\nappliance.network.ipv6.address=fec0::15/64\n\
+            "appliance.network.address=10.0.2.15/24\nappliance.network.ipv6.address=fd00::15/64\n\
              listeners={LISTENERS}\n\
              advertised.listeners=PLAINTEXT://127.0.0.1:{client},SSL://broker:9094\n\
              listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT\n\
@@ -107,7 +108,7 @@ fn node_refuses_what_is_not_its_own_and_changes_broker_keys_without_a_reboot() {
     ledger.check(*broker, true);
 
     // The gateway has these addresses.
-    for (own, taken) in [("10.0.2.15/", "10.0.2.2/"), ("fec0::15/", "fec0::2/")] {
+    for (own, taken) in [("10.0.2.15/", "10.0.2.2/"), ("fd00::15/", "fd00::2/")] {
         let cause = format!("the address {} on eth0 is in use by", taken.trim_end_matches('/'));
         operator.fail(&single.apply(&config.replace(own, taken)), &cause);
         let is_used = |address| boot.console().contains(&format!("appliance: address {address}"));
