@@ -69,7 +69,8 @@ pub fn is_for_java_ports(name: &str, value: &str) -> bool {
     // `kafka-run-class.sh` takes these three from the start of `EXTRA_ARGS`.
     let is_known = |word| options::is_read(word) || ["-name", "kafkaServer", "-loggc"].contains(&word);
     match name {
-        "JMX_PORT" | "KAFKA_JMX_OPTS" => true,
+        "JMX_PORT" => true,
+        "KAFKA_JMX_OPTS" => value.split_whitespace().all(|word| word.starts_with("-D") || is_known(word)),
         "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => value.split_whitespace().all(is_known),
         _ => false,
     }
@@ -85,7 +86,7 @@ fn purpose(name: &str, value: &str) -> Option<Purpose> {
         _ => match name.strip_prefix("KAFKA_")? {
             "HOME" | "VERSION" => return None,
             "OPTS" if are_all_read(value) => return None,
-            "OPTS" => Purpose::JavaOptions,
+            "OPTS" | "JMX_OPTS" => Purpose::JavaOptions,
             "HEAP_OPTS" | "JVM_PERFORMANCE_OPTS" | "GC_LOG_OPTS" | "DEBUG" => Purpose::JvmTuning,
             rest if rest.starts_with("JMX_") => Purpose::Jmx,
             rest if rest.contains("LOG4J") => Purpose::Logging,
@@ -115,6 +116,7 @@ mod tests {
         for (name, value, expected) in [
             ("JMX_PORT", "9999", None),
             ("KAFKA_JMX_OPTS", "-Dx", None),
+            ("KAFKA_JMX_OPTS", "-javaagent:x", Some(Purpose::JavaOptions)),
             ("KAFKA_JMX_PORT", "9999", Some(Purpose::Jmx)),
             ("EXTRA_ARGS", "-name kafkaServer -javaagent:/jolokia.jar", None),
             ("KAFKA_OPTS", "-javaagent:/jmx_prometheus_javaagent.jar=7071:/rules.yml", None),

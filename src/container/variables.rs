@@ -112,7 +112,9 @@ fn replacement(name: &str) -> Option<(Level, &'static str)> {
     const JMX: &str = "set KAFKA_JMX_PORT, KAFKA_JMX_HOSTNAME and KAFKA_JMX_OPTS";
     const LOGGING: &str = "set CORELOG_LOG and CORELOG_LOG_FORMAT; the log goes to standard error";
     Some(match name {
-        "KAFKA_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => (Level::Warn, environment::JAVA_OPTIONS_HINT),
+        "KAFKA_OPTS" | "KAFKA_JMX_OPTS" | "EXTRA_ARGS" | "JAVA_TOOL_OPTIONS" => {
+            (Level::Warn, environment::JAVA_OPTIONS_HINT)
+        }
         "KAFKA_HEAP_OPTS" => {
             (Level::Info, "there is no heap; KAFKA_QUEUED_MAX_REQUEST_BYTES bounds the buffers")
         }
