@@ -82,6 +82,9 @@ impl Server {
             (Ok(()), Routes::Exporter(_)) if path == "/-/healthy" => {
                 text(StatusCode::OK, "Exporter is healthy.")
             }
+            (Ok(()), Routes::Exporter(_)) if path.starts_with("/console") || path.starts_with("/jolokia") => {
+                text(StatusCode::NOT_FOUND, "there are /metrics, /live and /ready")
+            }
             // Before version 1, the exporter served its metrics on every path.
             (Ok(()), Routes::Exporter(exporter)) => self.export(endpoint, exporter, is_shared).await,
         }
