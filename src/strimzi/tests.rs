@@ -135,6 +135,24 @@ fn a_plugin_stops_the_pod_and_names_its_field() {
 }
 
 #[test]
+fn jmx_options_and_metrics_config_open_their_ports() {
+    let mut variables = vec![("STRIMZI_JMX_ENABLED", "true"), ("KAFKA_JMX_EXPORTER_ENABLED", "true")];
+    let report = |variables: &[_]| {
+        let pod = Fixture::new("java-ports", variables);
+        pod.write("metrics-config.json", "{}");
+        crate::admin::java::report(&pod.load("").unwrap())
+    };
+    let open = report(&variables);
+    assert!(
+        open.contains("JMX port 0.0.0.0:9999: opens, read-only, without authentication or TLS"),
+        "{open}"
+    );
+    assert!(open.contains("agent 0.0.0.0:9404: is served by corelog.metrics.listener"), "{open}");
+    variables.extend([("STRIMZI_JMX_USERNAME", "a"), ("STRIMZI_JMX_PASSWORD", "b")]);
+    assert!(report(&variables).contains("9999: opens, read-only, with authentication"));
+}
+
+#[test]
 fn jvm_fields_are_reported_without_their_values() {
     let options = "-Doauth.client.id=a -Dvault.token=secret -javaagent:/secret.jar";
     let pod = Fixture::new("jvm", &[("STRIMZI_JMX_ENABLED", "true"), ("KAFKA_OPTS", options)]);

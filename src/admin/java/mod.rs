@@ -12,6 +12,8 @@ pub mod options;
 pub mod passwords;
 pub mod sockets;
 mod stores;
+#[cfg(test)]
+mod tests;
 
 use crate::admin::access::Users;
 use crate::admin::exporter::{self, Exporter};

@@ -7,10 +7,14 @@
 //! between two calls.
 
 pub mod call;
+#[cfg(test)]
+mod checks;
 mod query;
 pub mod reader;
 mod reply;
 mod service;
+#[cfg(test)]
+mod tests;
 pub mod writer;
 
 pub use service::{Beans, Service};
