@@ -14,7 +14,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="strimzi prometheus quotas suites kafka-tests appliance bench memory year soak migrate"
+LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate"
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
@@ -51,10 +51,10 @@ long_parts() {
     container:all \
     strimzi:{pod,cluster,switch} \
     browser:{all,scale} \
-    prometheus:all quotas:all \
+    prometheus:all jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
-    fuzz:{differential,jaas,sasl,jks,subject,path,rules}
+    fuzz:{differential,jaas,sasl,jks,subject,path,rules,rmi}
 }
 
 # lane PART: parts of one lane never run side by side. They share files or ports, or each fills the CPUs.
@@ -307,6 +307,7 @@ long_part() {
     browser:all) browser_tests;;
     browser:scale) browser tests/console/scale.js;;
     prometheus:*) need prometheus; compat dashboards;;
+    jmx:clients) compat jmx;;
     packages:debian)
       need debootstrap eatmydata dpkg-shlibdeps ip systemd-analyze man groff zsh fish
       [ "$(id -u)" = 0 ] || skip needs root

@@ -6,6 +6,7 @@
 //!   compat rejections idempotent producers while a broker lacks disk space or descriptors; needs root
 //!   compat consoles the calls of two user interfaces, each response compared with Apache Kafka 4.4.0's
 //!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
+//!   compat jmx      JmxTool, JMXFetch, the standalone JMX exporter and the JDK's client on the JMX port
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
 //!   compat bench    `corelog bench` on Apache Kafka; with `--full` against Kafka's producer perf tool
 //!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
@@ -58,6 +59,7 @@ mod dashboards;
 mod detached;
 mod exchange;
 mod host;
+mod jmx;
 mod kafka_tests;
 mod mechanisms;
 mod migrate;
@@ -97,6 +99,7 @@ fn main() -> ExitCode {
         ["rejections", only @ ..] => rejections::run(only),
         ["consoles", only @ ..] => consoles::run(only),
         ["dashboards"] => dashboards::run(),
+        ["jmx"] => jmx::run(),
         ["quotas", only @ ..] => quotas::run(only),
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
@@ -134,7 +137,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|rejections|consoles|dashboards|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|rejections|consoles|dashboards|jmx|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }
