@@ -143,12 +143,17 @@ pub fn run(options: &Options) -> u8 {
 
 fn examine(options: &Options, report: &mut Report) -> Result<Cluster, Exception> {
     let load = |file: &String| kafka_client::cluster::load(Some(file));
-    let props = options.command_config.as_ref().map(load).transpose()?.unwrap_or_default();
+    let mut props = options.command_config.as_ref().map(load).transpose()?.unwrap_or_default();
     let controller_props = options.controller_config.as_ref().map(load).transpose()?;
+    kafka_client::providers::resolve(&mut props).map_err(|error| Exception::terse(error.message))?;
+    // A JMX port may have TLS although the listener has none, whose client would drop the stores and warn.
+    let with_stores = props.clone();
+    let has_tls = props.get("security.protocol").is_some_and(|it| it.to_uppercase().contains("SSL"));
+    props.retain(|key, _| has_tls || options.sources.is_empty() || !key.starts_with("ssl."));
     let mut cluster = client(&options.bootstrap_server, props, CALL_TIMEOUT)?;
     let survey = Survey::take(&mut cluster, controller_props.as_ref(), report)?;
     judge(&survey, report);
-    let readings = options.sources.iter().map(|source| (source.to_string(), source.read(cluster.config())));
+    let readings = options.sources.iter().map(|source| (source.to_string(), source.read(&with_stores)));
     protocols::judge(&survey, readings.collect(), report);
     Ok(cluster)
 }

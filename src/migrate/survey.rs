@@ -366,8 +366,11 @@ fn controller_props(of_brokers: &Props, protocol: Option<String>, is_known: bool
     let mut props = of_brokers.clone();
     // Kafka maps a controller listener to PLAINTEXT if the map does not have it.
     let protocol = protocol.or(is_known.then(|| "PLAINTEXT".to_owned()));
-    props
-        .extend(protocol.filter(|it| !it.starts_with("SASL")).map(|it| ("security.protocol".to_owned(), it)));
+    if let Some(protocol) = protocol.filter(|it| !it.starts_with("SASL")) {
+        // The client would warn of the settings that this protocol does not use.
+        props.retain(|key, _| !key.starts_with("sasl.") && (protocol == "SSL" || !key.starts_with("ssl.")));
+        props.insert("security.protocol".to_owned(), protocol);
+    }
     props
 }
 

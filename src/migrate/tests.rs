@@ -16,7 +16,6 @@ use protocol::client::describe_configs::{
 };
 use protocol::{ApiKey, Uuid};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 const KAFKA_3_9: i16 = 21;
 const KAFKA_4_4: i16 = 33;
@@ -346,8 +345,8 @@ fn samples_follow_the_records_and_an_estimate_leaves_out_the_overhead() {
     let points: Vec<_> =
         workload::points(&growths, 4).iter().map(|(it, offset)| (it.partition.1, *offset)).collect();
     assert_eq!(points, [(0, 60), (0, 160), (0, 260), (1, 50)]);
-    let polls = [(0, 7), (1, 7), (2, 8), (3, 8), (50, 30), (51, 31)]
-        .map(|(ms, end)| (Duration::from_millis(ms), end));
+    let polls = [(7, 0), (7, 0), (8, 170), (30, 23 * 170), (31, 24 * 170)];
+    assert_eq!(workload::batches_per_offset(&[(0, 0), (100, 10_961)]), Some(0.01));
     let batches = workload::batches_per_offset(&polls).unwrap();
     assert_eq!(workload::estimate(&growths, batches).unwrap().size_bytes, 100.0);
 }

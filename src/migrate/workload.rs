@@ -7,11 +7,13 @@ use super::describe;
 use super::report::Report;
 use super::survey::{TOPICS_PER_REQUEST, partitions};
 use crate::output;
+use client::Connection;
 use kafka_client::admin::offsets::{LATEST, PartitionName};
 use kafka_client::admin::replicas::describe_log_dirs;
 use kafka_client::cluster::{Cluster, Route, Topic};
 use kafka_client::consumer::Fetched;
 use kafka_client::failure::Exception;
+use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::client::metadata::MetadataRequest;
@@ -28,7 +30,7 @@ const POINT_RECORDS_MAX: usize = 200;
 /// The last version that names topics.
 const FETCH_VERSION_MAX: i16 = 12;
 const POLL_POINTS: usize = 8;
-const POLL_PAUSE: Duration = Duration::from_micros(300);
+const POLL_PAUSE: Duration = Duration::from_millis(1);
 const POLL_TIME_MAX: Duration = Duration::from_secs(2);
 /// With this replica id, ListOffsets returns the log end offset, which advances by one batch at a time.
 const DEBUGGING_CONSUMER: i32 = -2;
@@ -335,27 +337,16 @@ fn fetch(cluster: &mut Cluster, growth: &Growth, offset: i64) -> Result<Vec<u8>,
     })
 }
 
-/// Estimates the batches per offset from the steps of some log end offsets. With small batches, their header
+/// Estimates the batches per offset from the steps by which some logs grow. With small batches, their header
 /// is a large part of a log.
 fn count_batches(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> f64 {
     let mut shares = Vec::new();
     for (growth, _) in points(growths, POLL_POINTS) {
-        let wanted = ListOffsetsPartition {
-            partition_index: growth.partition.1,
-            timestamp: LATEST,
-            ..Default::default()
-        };
-        let topics =
-            vec![ListOffsetsTopic { name: growth.partition.0.as_str().into(), partitions: vec![wanted] }];
-        let request = ListOffsetsRequest { replica_id: DEBUGGING_CONSUMER, topics, ..Default::default() };
         let (began, mut ends) = (Instant::now(), Vec::new());
         while began.elapsed() < time {
-            let end = cluster.call("listOffsets", Route::Live(growth.leader), |connection| {
-                let response = connection.call_highest(&request)?;
-                Ok(response.topics.first().and_then(|topic| topic.partitions.first()).map(|it| it.offset))
-            });
-            let Ok(Some(end @ 0..)) = end else { break };
-            ends.push((began.elapsed(), end));
+            let poll = |connection: &mut Connection| poll_end(connection, &growth.partition);
+            let Ok(end) = cluster.call("listOffsets", Route::Live(growth.leader), poll) else { break };
+            ends.extend(end);
             std::thread::sleep(POLL_PAUSE);
         }
         shares.extend(batches_per_offset(&ends));
@@ -363,13 +354,45 @@ fn count_batches(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> f
     shares.iter().sum::<f64>() / shares.len().max(1) as f64
 }
 
-/// `ends` has the time and result of each poll. A late poll is left out, since it may span several batches.
-pub fn batches_per_offset(ends: &[(Duration, i64)]) -> Option<f64> {
-    let mut steps: Vec<_> = ends.windows(2).map(|it| (it[1].0 - it[0].0, it[1].1 - it[0].1)).collect();
-    steps.sort_unstable();
-    let usual = steps.get(steps.len() / 2)?.0;
-    steps.retain(|(time, step)| *time <= 2 * usual && *step > 0);
-    (!steps.is_empty()).then(|| steps.len() as f64 / steps.iter().map(|(_, step)| *step as f64).sum::<f64>())
+/// A log's end offset and its size; `None` if a batch arrived between the requests for them.
+fn poll_end(
+    connection: &mut Connection,
+    (topic, index): &PartitionName,
+) -> Result<Option<(i64, i64)>, client::Error> {
+    let wanted = ListOffsetsPartition { partition_index: *index, timestamp: LATEST, ..Default::default() };
+    let topics = vec![ListOffsetsTopic { name: topic.as_str().into(), partitions: vec![wanted] }];
+    let request = ListOffsetsRequest { replica_id: DEBUGGING_CONSUMER, topics, ..Default::default() };
+    let read_end = |connection: &mut Connection| {
+        let response = connection.call_highest(&request)?;
+        let end = response.topics.iter().flat_map(|it| &it.partitions).map(|it| it.offset).next();
+        end.filter(|end| *end >= 0).ok_or(client::Error::Missing("offset"))
+    };
+    let end = read_end(connection)?;
+    let mut sizes = DescribeLogDirsRequest::default();
+    sizes
+        .topics
+        .replace(vec![DescribableLogDirTopic { topic: topic.as_str().into(), partitions: vec![*index] }]);
+    let response = connection.call_highest(&sizes)?;
+    let replicas = response.results.iter().flat_map(|it| &it.topics).flat_map(|it| &it.partitions);
+    let size = replicas.filter(|it| !it.is_future_key).map(|it| it.partition_size).next();
+    let size = size.ok_or(client::Error::Missing("partition"))?;
+    Ok((read_end(connection)? == end).then_some((end, size)))
+}
+
+/// `ends` has the end offset and size at each poll. A step has at least one batch, and may hide more. But a
+/// step of one record shows a record's size, and so how much of the other steps is batch headers.
+pub fn batches_per_offset(ends: &[(i64, i64)]) -> Option<f64> {
+    let steps = ends.windows(2).map(|it| (it[1].0 as f64 - it[0].0 as f64, it[1].1 as f64 - it[0].1 as f64));
+    let steps: Vec<(f64, f64)> = steps.filter(|(offsets, bytes)| *offsets > 0.0 && *bytes > 0.0).collect();
+    let (offsets, bytes) = steps.iter().copied().reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1))?;
+    let least = steps.len() as f64 / offsets;
+    let singles: Vec<f64> = steps.iter().filter(|step| step.0 == 1.0).map(|step| step.1).collect();
+    if singles.is_empty() {
+        return Some(least);
+    }
+    let header = BATCH_OVERHEAD as f64;
+    let record = singles.iter().sum::<f64>() / singles.len() as f64 - header;
+    Some(((bytes / offsets - record) / header).min(1.0).max(least))
 }
 
 pub fn estimate(growths: &[Growth], batches_per_offset: f64) -> Option<Records> {
