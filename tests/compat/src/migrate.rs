@@ -8,7 +8,6 @@ use crate::report::Report;
 use client::{Connection, ProduceOptions};
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, corelog, poll};
 use it::folder::Folder;
-use it::load::Load;
 use it::node::{CLUSTER_ID, Node, free_ports};
 use it::probe;
 use it::process::Process;
@@ -146,8 +145,8 @@ fn with_problems(kafka: &Kafka, shared: &Folder, report: &mut Report) {
     let broker = &cluster[2];
     let client = format!(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={LOGIN} username=checker password={SECRET};\n\
-         ssl.truststore.location={}\nssl.truststore.password={SECRET}\n",
-        shared.join("jmx.p12").display()
+         ssl.truststore.location={}\nssl.truststore.type=PEM\n",
+        shared.join("jmx.pem").display()
     );
     let client = broker.folder().file("client.properties", &client);
     let checker = format!("--bootstrap-server {} --command-config {}", broker.external(), client.display());
@@ -219,6 +218,8 @@ fn monitoring_options(release: &str, shared: &Folder, jmx: u16, jolokia: u16) ->
             "-genkeypair -keyalg EC -dname CN=jmx -ext san=ip:127.0.0.1 -storepass {SECRET} -keystore"
         );
         run_to_end(Command::new("keytool").args(line.split(' ')).arg(&store))?;
+        let line = format!("-exportcert -rfc -file jmx.pem -storepass {SECRET} -keystore jmx.p12");
+        run_to_end(Command::new("keytool").args(line.split(' ')).current_dir(shared.path()))?;
         let line = "-q -B dependency:copy -Dartifact=org.jolokia:jolokia-jvm:1.7.2 -DoutputDirectory=.";
         run_to_end(Command::new("mvn").args(line.split(' ')).current_dir(shared.path()))?;
     }
@@ -265,16 +266,16 @@ fn plant(kafka: &Kafka, cluster: &mut Cluster, options: &[String]) -> Outcome {
     cluster.tool("topics", "--create --topic tight --config min.insync.replicas=2")?;
     cluster.create("load", 3, 1);
     if kafka.release.starts_with('3') {
-        cluster.tool("topics", "--create --topic tiny --config segment.bytes=1024")?;
         cluster.create("ahead", 1, 1);
         use_kafka_3(&cluster[2]).map_err(|error| error.to_string())?;
     }
     Ok(String::new())
 }
 
-/// Produces a record that is stamped two hours ahead, and sends a Produce v2.
+/// Creates a topic with small segments, produces a record that is stamped ahead, and sends a Produce v2.
 fn use_kafka_3(node: &Node) -> Result<(), client::Error> {
     let mut connection = Connection::connect(node.address(), "migrate", WAIT_MAX)?;
+    connection.create_topic("tiny", 1, 1, &[("segment.bytes", "1024")])?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(now + 7_200_000), None, Some(b"early"), []);
@@ -318,7 +319,7 @@ fn watch(broker: &Node, users: &[String; 2]) -> Outcome {
     })
 }
 
-/// Follows docs/migrate.md on three nodes, while idempotent producers write.
+/// Follows docs/migrate.md on three nodes, while Kafka's own producer writes.
 fn take_over(kafka: &Kafka) -> Outcome {
     let settings = [("min.insync.replicas", "2")];
     let mut cluster =
@@ -327,7 +328,23 @@ fn take_over(kafka: &Kafka) -> Outcome {
         kafka.start(&mut cluster[id], "controller.quorum.election.timeout.ms=1000\n", &[])?;
     }
     cluster.ids().try_for_each(|id| wait_until_it_serves(&cluster[id]))?;
-    let load = Load::paced(&cluster, 3, Duration::from_millis(200));
+    cluster.create("t", 3, 3);
+    let folder = cluster[1].folder();
+    let config = folder.file("producer.properties", "enable.idempotence=true\nretries=2147483647\n");
+    let events = folder.join("events");
+    let servers: Vec<String> = cluster.brokers().iter().map(ToString::to_string).collect();
+    let mut producer = kafka_tool(kafka.version);
+    producer.args(["verifiable-producer", "--topic", "t", "--throughput", "20", "--bootstrap-server"]);
+    producer.arg(servers.join(",")).arg("--producer.config").arg(config).stderr(Stdio::null());
+    let producer =
+        Process::start(producer.stdout(std::fs::File::create(&events).map_err(|it| it.to_string())?));
+    let read_events = || std::fs::read_to_string(&events).unwrap_or_default();
+    let progresses = || {
+        let count = || read_events().matches("producer_send_success").count();
+        let before = count();
+        poll(WAIT_MAX, || (count() > before + 20).then_some(())).ok_or("the producer is stuck")
+    };
+    progresses()?;
     let passes = |cluster: &Cluster| {
         let line = format!("--bootstrap-server {}", cluster.brokers()[0]);
         let is_whole = || check(&line).ok().filter(|text| !text.contains("Partitions"));
@@ -343,9 +360,22 @@ fn take_over(kafka: &Kafka) -> Outcome {
         }
         cluster.start([id]);
         passes(&cluster)?;
-        load.wait_for_progress();
+        progresses()?;
     }
-    load.check_records(&cluster);
+    drop(producer);
+    let events = read_events();
+    if let Some(error) = events.lines().find(|line| line.contains("producer_send_error")) {
+        return Err(error.to_owned());
+    }
+    let stored = cluster.tool("console-consumer", "--topic t --from-beginning --timeout-ms 10000");
+    let stored = stored.unwrap_or_else(|text| text);
+    let values =
+        events.lines().filter_map(|line| Some(line.split_once("\"value\":\"")?.1.split_once('"')?.0));
+    let values: Vec<&str> = values.collect();
+    let lost = values.iter().find(|value| stored.lines().filter(|line| line == *value).count() != 1);
+    if values.is_empty() || lost.is_some() {
+        return Err(format!("the acknowledged record {lost:?} is not stored once"));
+    }
     Ok(first.lines().last().unwrap_or_default().to_owned())
 }
 
