@@ -331,7 +331,7 @@ pub const OWN_KEYS: [OwnKey; 52] = [
     },
     OwnKey {
         name: balancer::WINDOW,
-        doc: ["`600000`", "Traffic counts once it has lasted for four fifths of this time"],
+        doc: ["`600000`", "The time over which traffic is averaged; bursts within it do not count"],
     },
     OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
     OwnKey {

@@ -3,7 +3,8 @@
 //! The growth of a log is exact until retention or compaction shrinks it, or another broker leads. The growth
 //! of the end offset survives all that, and is then multiplied by the size of recent records.
 //!
-//! Invariant: a rate counts only if the partition has reached it in all but one of the last intervals.
+//! A partition's rate is the mean of its last intervals, in which the errors of sampling cancel. It leaves
+//! out bursts: intervals with over twice the rate that the partition has reached in all but one.
 
 use super::admin::Admin;
 use super::snapshot::Snapshot;
@@ -86,17 +87,24 @@ impl Meter {
     fn add(&mut self, now: Sample) -> bool {
         let Some(last) = self.last.replace(now).filter(|last| last.at_ms < now.at_ms) else { return false };
         let bytes = self.written_bytes(last, now);
+        let is_settled = self.rates.len() == INTERVALS_COUNT;
         self.rates.push_front((bytes * 1000.0 / (now.at_ms - last.at_ms) as f64) as u64);
         self.rates.truncate(INTERVALS_COUNT);
-        let mut rates = Vec::from(self.rates.clone());
-        rates.sort_unstable_by(|a, b| b.cmp(a));
-        let lasting = rates.get(INTERVALS_COUNT - 2).copied();
+        let lasting = self.lasting_rate();
         let is_close =
             |(old, new): (u64, u64)| old.abs_diff(new) <= old.saturating_mul(TOLERANCE_PERCENT) / 100;
-        if !self.bytes_per_second.zip(lasting).is_some_and(is_close) {
+        if !(is_settled && self.bytes_per_second.zip(lasting).is_some_and(is_close)) {
             self.bytes_per_second = lasting;
         }
         now.end > last.end
+    }
+
+    fn lasting_rate(&self) -> Option<u64> {
+        let mut rates = Vec::from(self.rates.clone());
+        rates.sort_unstable_by(|a, b| b.cmp(a));
+        let burst = rates.get(INTERVALS_COUNT - 2)?.saturating_mul(2);
+        rates.retain(|rate| *rate <= burst);
+        Some(rates.iter().copied().fold(0, u64::saturating_add) / rates.len() as u64)
     }
 
     fn written_bytes(&mut self, last: Sample, now: Sample) -> f64 {
@@ -138,15 +146,16 @@ mod tests {
     fn only_traffic_that_lasts_has_a_rate() {
         assert_eq!(growing(&[0, 10, 20, 30]), None);
         assert_eq!(growing(&[0, 10, 20, 30, 40, 50]), Some(1000));
-        assert_eq!(growing(&[0, 10, 10, 20, 30, 40]), Some(1000), "one pause");
+        assert_eq!(growing(&[0, 10, 10, 20, 30, 40]), Some(800), "one pause");
         assert_eq!(growing(&[0, 10, 900, 1800, 2700, 2710]), Some(1000), "a burst");
         assert_eq!(growing(&[0, 10, 20, 30, 40, 40, 40]), Some(0), "the end");
     }
 
     #[test]
     fn a_rate_ignores_noise_and_follows_a_change() {
-        assert_eq!(growing(&[0, 10, 20, 30, 40, 51, 62, 73, 84, 95]), Some(1000));
-        assert_eq!(growing(&[0, 10, 20, 30, 40, 60, 80, 100, 120]), Some(2000));
+        assert_eq!(growing(&[0, 10, 20, 30, 40, 50, 61, 72, 83, 94, 105]), Some(1000));
+        assert_eq!(growing(&[0, 7, 20, 27, 40, 50]), Some(1000), "samples that are taken early or late");
+        assert_eq!(growing(&[0, 10, 20, 30, 40, 70, 100, 130, 160]), Some(2600));
     }
 
     #[test]
@@ -159,7 +168,7 @@ mod tests {
         let sizes = [500, 1500, 600, 700, 600, 600];
         assert_eq!(
             rate(&Vec::from_iter((0..).zip(sizes).map(|(n, it)| (1, 0, 9000 + n * 10, it)))),
-            Some(900)
+            Some(940)
         );
     }
 
