@@ -32,7 +32,7 @@ has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
 long_parts() {
   printf '%s\n' \
     sim:{node,groups,transactions,crashes,directories,cluster,failover,on-off,share,tiered,days,balance,bugs} \
-    appliance:{qemu,network,management,disks,board,sickness,tuning,rolling} \
+    appliance:{qemu,network,management,changes,disks,board,sickness,tuning,rolling} \
     cluster:upgrade packages:{pgo,pgo-script,debian,cargo-install,targets} \
     kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
