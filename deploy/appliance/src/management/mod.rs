@@ -298,6 +298,8 @@ fn limit_trial(node: &Node, failure: &str, is_on_trial: impl Fn() -> bool) {
         // No operator can reach the node, and the other host must not be disturbed.
         if let Some(conflict) = network::conflict() {
             say!("error: {conflict}; rolling the config back");
+            // The saved log takes a trial's cause every two seconds, until a reboot is requested.
+            sleep(TICK * 6);
             return power::request_reboot();
         }
         let timeout = lock(&node.facts).settings.timeout;
