@@ -208,11 +208,13 @@ impl Scenario {
 
     /// Runs one driver to its end. Returns `None` if the tool is killed first.
     fn drive(&mut self, task: &Task) -> Option<State> {
-        let settings = Settings {
+        let mut settings = Settings {
             throttle_bytes_per_second: RATE,
             cancel_after_ms: CANCEL_AFTER_MS,
             ..Settings::default()
         };
+        // Hosts differ in their number of log dirs, and with load their counts would follow that.
+        settings.goals.load_margin_percent = None;
         let mut driver = Driver::new(&format!("tool-{}", self.process), task.clone(), settings);
         let deadline_ms = self.now_ms() + RUN_MS_MAX;
         loop {
