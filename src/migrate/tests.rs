@@ -345,8 +345,9 @@ fn samples_follow_the_records_and_an_estimate_leaves_out_the_overhead() {
     let points: Vec<_> =
         workload::points(&growths, 4).iter().map(|(it, offset)| (it.partition.1, *offset)).collect();
     assert_eq!(points, [(0, 60), (0, 160), (0, 260), (1, 50)]);
-    let polls = [(7, 0), (7, 0), (8, 170), (30, 23 * 170), (31, 24 * 170)];
-    assert_eq!(workload::batches_per_offset(&[(0, 0), (100, 10_961)]), Some(0.01));
-    let batches = workload::batches_per_offset(&polls).unwrap();
-    assert_eq!(workload::estimate(&growths, batches).unwrap().size_bytes, 100.0);
+    let size = |steps: &[(f64, f64)]| {
+        workload::estimate(&growths, &[("t".to_owned(), steps.to_vec())].into()).unwrap().size_bytes
+    };
+    assert_eq!(size(&[(1.0, 170.0), (22.0, 22.0 * 170.0)]), 100.0);
+    assert_eq!(size(&[(61.0, 61.0 * 170.0)]), 160.0);
 }

@@ -71,6 +71,9 @@ pub struct Records {
     pub is_estimate: bool,
 }
 
+/// By topic: the offsets and bytes by which a log has grown from one poll to the next.
+pub type Steps = BTreeMap<String, Vec<(f64, f64)>>;
+
 struct Snapshot {
     at: Instant,
     ends: BTreeMap<PartitionName, i64>,
@@ -120,12 +123,11 @@ fn watch(cluster: &mut Cluster, period: Duration) -> Result<Traffic, Exception> 
     let first = Snapshot::take(cluster, &topics)?;
     let wait_until =
         |share: f64| std::thread::sleep(period.mul_f64(share).saturating_sub(first.at.elapsed()));
-    let mut batches_per_offset = 0.0;
+    let mut steps = Steps::new();
     if !may_read {
         wait_until(0.4);
         let growths = Snapshot::take(cluster, &topics)?.since(&first, &topics);
-        batches_per_offset =
-            count_batches(cluster, &growths, POLL_TIME_MAX.min(period / 2 / POLL_POINTS as u32));
+        steps = poll_steps(cluster, &growths, POLL_TIME_MAX.min(period / 2 / POLL_POINTS as u32));
     }
     wait_until(1.0);
     let last = Snapshot::take(cluster, &topics)?;
@@ -134,7 +136,7 @@ fn watch(cluster: &mut Cluster, period: Duration) -> Result<Traffic, Exception> 
         return Err(Exception::terse("no record was produced to the topics that this user can see"));
     }
     let records = may_read.then(|| sample(cluster, &growths)).flatten();
-    let records = records.or_else(|| estimate(&growths, batches_per_offset));
+    let records = records.or_else(|| estimate(&growths, &steps));
     let active: BTreeSet<&str> = growths.iter().map(|it| it.partition.0.as_str()).collect();
     Ok(Traffic {
         topics: active.len(),
@@ -337,21 +339,22 @@ fn fetch(cluster: &mut Cluster, growth: &Growth, offset: i64) -> Result<Vec<u8>,
     })
 }
 
-/// Estimates the batches per offset from the steps by which some logs grow. With small batches, their header
-/// is a large part of a log.
-fn count_batches(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> f64 {
-    let mut shares = Vec::new();
+/// Polls the ends of some logs. With small batches, their header is a large part of a log.
+fn poll_steps(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> Steps {
+    let mut steps = Steps::new();
     for (growth, _) in points(growths, POLL_POINTS) {
         let (began, mut ends) = (Instant::now(), Vec::new());
         while began.elapsed() < time {
             let poll = |connection: &mut Connection| poll_end(connection, &growth.partition);
             let Ok(end) = cluster.call("listOffsets", Route::Live(growth.leader), poll) else { break };
-            ends.extend(end);
+            ends.extend(end.map(|(offset, size)| (offset as f64, size as f64)));
             std::thread::sleep(POLL_PAUSE);
         }
-        shares.extend(batches_per_offset(&ends));
+        let found = ends.windows(2).map(|it| (it[1].0 - it[0].0, it[1].1 - it[0].1));
+        let found = found.filter(|(offsets, bytes)| *offsets > 0.0 && *bytes > 0.0);
+        steps.entry(growth.partition.0.clone()).or_default().extend(found);
     }
-    shares.iter().sum::<f64>() / shares.len().max(1) as f64
+    steps
 }
 
 /// A log's end offset and its size; `None` if a batch arrived between the requests for them.
@@ -379,26 +382,33 @@ fn poll_end(
     Ok((read_end(connection)? == end).then_some((end, size)))
 }
 
-/// `ends` has the end offset and size at each poll. A step has at least one batch, and may hide more. But a
-/// step of one record shows a record's size, and so how much of the other steps is batch headers.
-pub fn batches_per_offset(ends: &[(i64, i64)]) -> Option<f64> {
-    let steps = ends.windows(2).map(|it| (it[1].0 as f64 - it[0].0 as f64, it[1].1 as f64 - it[0].1 as f64));
-    let steps: Vec<(f64, f64)> = steps.filter(|(offsets, bytes)| *offsets > 0.0 && *bytes > 0.0).collect();
-    let (offsets, bytes) = steps.iter().copied().reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1))?;
-    let least = steps.len() as f64 / offsets;
-    let singles: Vec<f64> = steps.iter().filter(|step| step.0 == 1.0).map(|step| step.1).collect();
-    if singles.is_empty() {
+/// The bytes per offset that are batch headers, in a topic that has grown by `mean` bytes per offset. A step
+/// has at least one batch, and may hide more. But a step of one record shows the size of a record.
+fn header_bytes(mean: f64, steps: &[(f64, f64)]) -> Option<f64> {
+    let header = BATCH_OVERHEAD as f64;
+    let offsets = steps.iter().map(|step| step.0).reduce(|sum, it| sum + it)?;
+    let singles: Vec<f64> = steps.iter().filter(|step| step.0 == 1.0).map(|step| step.1 - header).collect();
+    let least = header * steps.len() as f64 / offsets;
+    // In a topic of large batches, a single record says little about the others.
+    if singles.is_empty() || least < header / 50.0 {
         return Some(least);
     }
-    let header = BATCH_OVERHEAD as f64;
-    let record = singles.iter().sum::<f64>() / singles.len() as f64 - header;
-    Some(((bytes / offsets - record) / header).min(1.0).max(least))
+    Some((mean - singles.iter().sum::<f64>() / singles.len() as f64).clamp(0.0, header))
 }
 
-pub fn estimate(growths: &[Growth], batches_per_offset: f64) -> Option<Records> {
-    let sized = growths.iter().filter_map(|it| Some((it.bytes? as f64, it.count())));
-    let (bytes, count) = sized.reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1))?;
-    let record = bytes / count - BATCH_OVERHEAD as f64 * batches_per_offset;
+pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
+    let sum = |topic: Option<&str>| {
+        let growths = growths.iter().filter(|it| topic.is_none_or(|topic| it.partition.0 == topic));
+        let sized = growths.filter_map(|it| Some((it.bytes? as f64, it.count())));
+        sized.reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1))
+    };
+    let polled = steps.iter().filter_map(|(topic, steps)| {
+        let (bytes, count) = sum(Some(topic))?;
+        Some((count * header_bytes(bytes / count, steps)?, count))
+    });
+    let headers = polled.reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1)).map_or(0.0, |sum| sum.0 / sum.1);
+    let (bytes, count) = sum(None)?;
+    let record = bytes / count - headers;
     // A record has seven fields beside its data. Two are lengths, which take a second byte from 64 on.
     let size_bytes = record - if record < 71.0 { 7.0 } else { 9.0 };
     Some(Records { size_bytes, is_estimate: true, ..Records::default() })
