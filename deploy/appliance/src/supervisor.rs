@@ -147,6 +147,7 @@ pub fn run(
         }
     }
     if let Some(mut broker) = running {
+        log::previous::freeze_cause();
         say!("stopping the broker");
         if !broker.stop(if boot.is_trial { TRIAL_STOP_TIMEOUT } else { STOP_TIMEOUT }) {
             broker.wait(SCAN_INTERVAL);

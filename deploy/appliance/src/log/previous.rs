@@ -10,7 +10,7 @@ use super::panic;
 use crate::console::say;
 use crate::os::{Context, names, read};
 use crate::store::Store;
-use crate::{job, power, status};
+use crate::{job, status};
 use fleet::server::lock;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
@@ -34,6 +34,8 @@ struct State {
     panic: Vec<String>,
     /// For the first rollback of this boot.
     cause: Option<String>,
+    /// Why a trial of this boot has failed, from before the shutdown stopped the broker.
+    final_cause: Option<String>,
     /// Set if this boot ends at once, to be repeated with other kernel arguments.
     handed_over: Option<Vec<String>>,
     writing_since: Option<Instant>,
@@ -59,7 +61,7 @@ pub struct Loaded(Result<Area, String>);
 struct Writer {
     area: Area,
     store: Arc<Store>,
-    /// As it was before the shutdown began.
+    /// Set during a trial.
     cause: Option<String>,
 }
 
@@ -106,6 +108,12 @@ pub fn take_cause() -> Option<String> {
 /// Passes these rollbacks, and the log that explains them, on to the next boot.
 pub fn hand_over(rollbacks: Vec<String>) {
     lock(&STATE).handed_over = Some(rollbacks);
+}
+
+/// Call it before a shutdown stops the broker, since that is not why a trial has failed.
+pub fn freeze_cause() {
+    let cause = status::cause_of_failure();
+    lock(&STATE).final_cause = Some(cause);
 }
 
 /// Saves the log for the last time.
@@ -160,10 +168,11 @@ fn explain(previous: Option<&Saved>, panic: Option<String>) -> Option<String> {
 
 fn keep_saving() {
     let (mut budget, mut next) = (Budget { writes: BURST, refilled: Instant::now() }, 0);
+    let mut has_changed = false;
     loop {
         let mut writer = lock(&WRITER);
         let Some(open) = writer.as_mut() else { return };
-        let has_changed = open.update_cause();
+        has_changed |= open.update_cause();
         let log = super::lock();
         let (worst, end) = (log.since(next).map(|(_, record)| record.priority & 7).min(), log.end());
         drop(log);
@@ -171,7 +180,7 @@ fn keep_saving() {
         let is_due = has_changed || worst.is_some() || write_error().is_some();
         if is_due && budget.spend(Instant::now(), is_urgent) {
             open.save(false);
-            next = end;
+            (next, has_changed) = (end, false);
         }
         drop(writer);
         std::thread::sleep(INTERVAL);
@@ -203,11 +212,8 @@ impl Writer {
     /// Returns whether it has changed.
     fn update_cause(&mut self) -> bool {
         let is_on_trial = self.store.is_on_trial() || self.store.state().is_fetched_on_trial;
-        // A shutdown stops the broker, which is not why the trial has failed.
-        if is_on_trial && self.cause.is_some() && power::requested().is_some() {
-            return false;
-        }
-        let cause = is_on_trial.then(|| super::redact(&status::cause_of_failure()));
+        let frozen = lock(&STATE).final_cause.clone();
+        let cause = is_on_trial.then(|| super::redact(&frozen.unwrap_or_else(status::cause_of_failure)));
         std::mem::replace(&mut self.cause, cause) != self.cause
     }
 
@@ -240,10 +246,11 @@ impl Writer {
 
 impl Budget {
     fn spend(&mut self, now: Instant, is_urgent: bool) -> bool {
-        if now - self.refilled >= REFILL_INTERVAL {
-            (self.writes, self.refilled) = (BURST.min(self.writes + 1), now);
+        let earned = ((now - self.refilled).as_secs() / REFILL_INTERVAL.as_secs()).min(BURST.into()) as u32;
+        if earned > 0 {
+            (self.writes, self.refilled) = (BURST.min(self.writes + earned), now);
         }
-        let may_write = self.writes > if is_urgent { 0 } else { BURST / 2 };
+        let may_write = earned > 0 || self.writes > if is_urgent { 0 } else { BURST / 2 };
         self.writes -= u32::from(may_write);
         may_write
     }
@@ -327,5 +334,14 @@ mod tests {
         let ticks = |hour: u32| (hour * 1800..(hour + 1) * 1800).map(move |tick| start + INTERVAL * tick);
         let mut count = |hour, is_urgent| ticks(hour).filter(|now| budget.spend(*now, is_urgent)).count();
         assert_eq!([count(0, false), count(1, false), count(2, true), count(3, true)], [59, 30, 60, 30]);
+    }
+
+    #[test]
+    fn flood_of_warnings_delays_later_lines_by_two_minutes_and_quiet_hours_restore_the_burst() {
+        let start = Instant::now();
+        let mut budget = Budget { writes: 0, refilled: start };
+        assert_eq!([INTERVAL, REFILL_INTERVAL].map(|wait| budget.spend(start + wait, false)), [false, true]);
+        let later = start + Duration::from_secs(86_400);
+        assert_eq!((0..100).filter(|_| budget.spend(later, true)).count(), BURST as usize);
     }
 }
