@@ -1,14 +1,16 @@
 //! Chooses the config of a boot from the config file and, if that names one, the config server.
 //!
 //! Invariants:
-//! - a key of the config file overrides the server's, so the server cannot replace the keys that are trusted;
+//! - a key of the config file overrides the server's;
+//! - operators and update keys can run any program, so only a machine's first fetched config can name them,
+//!   and only if the config file does not;
 //! - the server cannot make the machine run a program or write a path of its choice (`tuning::fetched`);
 //! - the broker never starts on the config file alone if that names a server;
 //! - a fetched config is used only if it is valid and the server can be reached under it;
 //! - the last good config is replaced only after the broker has become ready under a new one, and an operator
 //!   has reached a management port that it changes.
 
-use super::settings::{TRUST, URL, URL_TRUST};
+use super::settings::{PUBLIC_KEYS, TRUST, URL, URL_TRUST};
 use crate::config::{Config, FILE};
 use crate::console::say;
 use crate::os::Context;
@@ -123,6 +125,11 @@ fn try_out(
         if port.is_some() && !config.management.is_port_open() {
             return Err(format!("without {TRUST} it closes the management port"));
         }
+        if let Some(key) = good.and_then(|good| changed_authority(good, &config)) {
+            return Err(format!(
+                "it changes {key}, which could run a program; set it in the boot disk's file"
+            ));
+        }
         if good.is_some_and(|good| !uplink.has_failed_to_boot(good)) && uplink.has_failed_to_boot(&config) {
             return Err("the machine does not boot with its appliance.kernel.arguments".into());
         }
@@ -138,6 +145,14 @@ fn try_out(
     say!("using the fetched config {}", fleet::id_of(&text));
     let changes_port = port.is_some_and(|port| !port.has_same_port(&config.management));
     Ok(Choice { config, origin: Origin::Fetched { text, changes_port } })
+}
+
+/// The key by which `new` trusts other operators or other updates than `good`.
+fn changed_authority(good: &Config, new: &Config) -> Option<&'static str> {
+    let (good, new) = (&good.management, &new.management);
+    (good.trust != new.trust)
+        .then_some(TRUST)
+        .or((good.public_keys != new.public_keys).then_some(PUBLIC_KEYS))
 }
 
 /// The fetched entries that the config file does not override.

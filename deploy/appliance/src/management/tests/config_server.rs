@@ -5,6 +5,7 @@ mod https;
 
 use super::*;
 use crate::config::Config;
+use crate::management::settings::{PUBLIC_KEYS, TRUST};
 use crate::management::source::{Origin, Uplink, choose, urls};
 use crate::management::{child, maybe_repeat_boot};
 
@@ -127,7 +128,6 @@ fn fetched_config_cannot_close_the_management_port_and_needs_a_request_to_change
     for (served, expected) in [
         (keys.config("a=1"), Some(false)),
         (keys.config("appliance.management.listener=:1"), Some(true)),
-        (Keys::new().config(""), Some(true)),
         ("a=1".into(), None),
     ] {
         let disk = Disk::new(LOCAL);
@@ -137,6 +137,32 @@ fn fetched_config_cannot_close_the_management_port_and_needs_a_request_to_change
             Origin::Fetched { changes_port, .. } => assert_eq!(Some(changes_port), expected),
             _ => assert_eq!(None, expected),
         }
+    }
+}
+
+#[test]
+fn only_the_first_fetched_config_can_name_operators_and_update_keys() {
+    let (own, other) = (Keys::new(), Keys::new());
+    let signer = |keys: &Keys| format!("{PUBLIC_KEYS}={}", SigningKey::load(keys.0.path()).unwrap().public());
+    let unsigned = own.config("").replace(&signer(&own), "");
+    for (local, kept, served, rejected) in [
+        (String::new(), None, own.config(""), None),
+        (String::new(), Some(own.config("")), own.config("a=1"), None),
+        (own.config(""), Some("a=1".into()), other.config(""), None),
+        (String::new(), Some("a=1".into()), other.config(""), Some(TRUST)),
+        (String::new(), Some(own.config("")), other.config(""), Some(TRUST)),
+        (unsigned.clone(), Some("a=1".into()), signer(&other), Some(PUBLIC_KEYS)),
+        (unsigned.clone(), Some(signer(&own)), signer(&other), Some(PUBLIC_KEYS)),
+        (unsigned.clone(), Some(signer(&own)), "a=1".into(), Some(PUBLIC_KEYS)),
+    ] {
+        let local = format!("{LOCAL}\n{local}");
+        let disk = Disk::new(&local);
+        kept.iter().for_each(|text: &String| disk.boot().keep_fetched_config(text.as_bytes()).unwrap());
+        let store = disk.boot();
+        let choice = choose(&store, local.as_bytes(), &mut Model(Some(&served), false)).unwrap().unwrap();
+        let reported = store.rollbacks().concat();
+        assert_eq!(matches!(choice.origin, Origin::Fallback), rejected.is_some(), "{reported}");
+        assert!(rejected.is_none_or(|key| reported.contains(&format!("it changes {key}"))), "{reported}");
     }
 }
 
