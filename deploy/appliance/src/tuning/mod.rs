@@ -68,15 +68,13 @@ pub fn start(config: &Config) {
     let mut wake_latency = None;
     if !settings.is_off {
         os::confine_all_threads(&Split::of(&sysfs::processors(root), &settings.options).system);
-        wake_latency = std::fs::File::options().write(true).open("/dev/cpu_dma_latency").ok();
-        wake_latency.iter().for_each(|mut file| drop(file.write_all(&WAKE_LATENCY_MICROS_MAX.to_ne_bytes())));
+        wake_latency = limit_wake_latency(root, &settings);
         trim::start(&settings);
     }
     let cards = Cards::new(Box::new(os::ioctl::ethtool));
     let mut tuner = Tuner { root: root.into(), settings, cards, rejected_once: None };
     let (done, first_pass) = mpsc::channel();
     spawn(move || {
-        // The limit holds while the file is open.
         let _wake_latency = wake_latency;
         let (mut seen, mut polls) = (None, 0u8);
         loop {
@@ -93,6 +91,13 @@ pub fn start(config: &Config) {
         }
     });
     let _ = first_pass.recv_timeout(FIRST_PASS_TIMEOUT);
+}
+
+/// The limit holds while the file is open.
+fn limit_wake_latency(root: &Path, settings: &Settings) -> Option<std::fs::File> {
+    let mut file = std::fs::File::options().write(true).open(root.join("dev/cpu_dma_latency")).ok()?;
+    let micros = settings.wake_latency_micros.unwrap_or(WAKE_LATENCY_MICROS_MAX);
+    file.write_all(&micros.to_ne_bytes()).ok().map(|()| file)
 }
 
 /// Lines for `corelog appliance status`.

@@ -12,6 +12,7 @@ pub struct Settings {
     pub rings: [Option<u32>; 2],
     /// Microseconds for receiving and for sending.
     pub coalescing: [Option<u32>; 2],
+    pub wake_latency_micros: Option<i32>,
     pub trim_interval_seconds: Option<u32>,
     pub trim_bytes_per_second: Option<u64>,
     /// In the order of the config file.
@@ -54,6 +55,9 @@ impl Settings {
             "tuning.ring.tx" => self.rings[1] = number()?,
             "tuning.coalescing.rx.usecs" => self.coalescing[0] = number()?,
             "tuning.coalescing.tx.usecs" => self.coalescing[1] = number()?,
+            "tuning.wake.latency.usecs" => {
+                self.wake_latency_micros = number()?.map(|micros| micros.try_into().unwrap_or(i32::MAX));
+            }
             "tuning.trim.interval.seconds" => self.trim_interval_seconds = number()?,
             "tuning.trim.bytes.per.second" => {
                 let rate = value.parse().ok().filter(|rate| *rate >= 1 << 20);

@@ -239,6 +239,20 @@ fn misspelt_setting_is_rejected_unless_its_device_may_yet_appear() {
 }
 
 #[test]
+fn wake_latency_can_be_overridden() {
+    let folder = Folder::new("appliance");
+    fs::create_dir(folder.join("dev")).unwrap();
+    let key = "appliance.tuning.wake.latency.usecs";
+    for (text, micros) in
+        [(String::new(), 10), (format!("{key}=0"), 0), (format!("{key}=4000000000"), i32::MAX)]
+    {
+        let path = folder.file("dev/cpu_dma_latency", "");
+        super::limit_wake_latency(folder.path(), &Config::parse(text.as_bytes()).unwrap().tuning).unwrap();
+        assert_eq!(fs::read(path).unwrap(), micros.to_ne_bytes());
+    }
+}
+
+#[test]
 fn fetched_config_sets_nothing_that_runs_a_program_or_writes_a_path() {
     let check = |line: &str| fetched::check(properties::parse(line.as_bytes()).unwrap().iter());
     for line in [
