@@ -304,6 +304,35 @@ fn quorum_has_no_network_work_and_every_cpu_has_a_transmit_queue() {
 }
 
 #[test]
+fn masks_name_exactly_the_planned_cpus_of_tiny_huge_and_partly_offline_machines() {
+    let cpus_of = |mask: &str| -> Vec<usize> {
+        let words = mask.rsplit(',').map(|word| u32::from_str_radix(word, 16).unwrap());
+        let bits = words.flat_map(|word| (0..32).map(move |bit| word >> bit & 1 == 1));
+        bits.enumerate().filter_map(|(cpu, is_set)| is_set.then_some(cpu)).collect()
+    };
+    for shape in [[1, 1, 1, 1], [1, 1, 2, 1], [2, 1, 33, 1], [4, 1, 65, 4]] {
+        // The card's NUMA node is unknown, or has no CPU.
+        for (node, offline) in [(None, usize::MAX), (Some(9), 1)] {
+            let mut machine = server(shape, ByNode);
+            machine.cores.retain(|core| core.cpus[0] != offline);
+            let machine = machine.with_card(node, 4);
+            let (plan, online) = (Plan::of(&machine, &Options::default()), machine.cpus());
+            let writes = plan.writes();
+            for (file, cpus) in [
+                ("smp_affinity", &plan.cpus.interrupts),
+                ("cpumask", &plan.cpus.system),
+                ("rps_cpus", &plan.rps),
+            ] {
+                let write = writes.iter().find(|write| write.path.ends_with(file)).unwrap();
+                assert_eq!(&cpus_of(&write.value), cpus, "{shape:?} {file}");
+                assert!(cpus.iter().all(|cpu| online.contains(cpu)), "{shape:?} {file}");
+            }
+            assert!(plan.interrupts.values().all(|cpus| cpus.len() == 1 && online.contains(&cpus[0])));
+        }
+    }
+}
+
+#[test]
 fn queue_of_an_interrupt_is_found_in_its_name() {
     for (name, queue) in [
         ("i40e-eth0-TxRx-13", Some(13)),
