@@ -12,7 +12,7 @@ use crate::output;
 use fleet::client::{Client, LogPosition};
 use fleet::keys::{self, SigningKey};
 use fleet::message::{CONFIG_SIZE_MAX, Command, Status};
-use fleet::rolling::{Change, Rollout, previous_release};
+use fleet::rolling::{Change, Rollout, previous_releases};
 use fleet::update::Update;
 use kafka_client::calendar;
 use kafka_client::cluster::{self, Cluster};
@@ -78,9 +78,7 @@ fn perform(options: &Options) -> Result<u8, String> {
         }
         Action::Rollback => {
             let (dir, allows_downgrade) = (dir?, options.allows_downgrade);
-            let client = Client::new(&dir)?;
-            let ids: Vec<String> =
-                nodes.clone().map(|node| previous_release(&client, node)).collect::<Result<_, _>>()?;
+            let ids = previous_releases(&Client::new(&dir)?, &nodes.clone().collect::<Vec<_>>())?;
             let steps = nodes.zip(&ids).map(|(node, id)| (node, Change::Rollback { id, allows_downgrade }));
             roll(&dir, options, &steps.collect::<Vec<_>>())
         }

@@ -20,7 +20,7 @@ pub enum Change<'a> {
         id: &'a str,
         allows_downgrade: bool,
     },
-    /// `id` is from [`previous_release`].
+    /// `id` is from [`previous_releases`].
     Rollback {
         id: &'a str,
         allows_downgrade: bool,
@@ -53,17 +53,32 @@ pub(crate) enum Progress {
     Failed(String),
 }
 
-/// The id of the release to which `node` is to return: the running one, if it has returned already.
-pub fn previous_release(client: &Client, node: &str) -> Result<String, String> {
-    let id = client.status(node).and_then(|status| match status {
-        Status { is_rolled_back: true, .. } => Ok(status.update_id),
-        _ if status.broker.is_empty() => {
-            Err(format!("{} cannot roll back; use `update --allow-downgrade`", status.version))
+/// The id of the release to which each node is to return. That is its running one if it has returned already,
+/// or if another node returns to it: an update may have stopped halfway, and 0.2.0 does not record a return.
+pub fn previous_releases(client: &Client, nodes: &[&str]) -> Result<Vec<String>, String> {
+    fn target(status: &Status) -> Option<&String> {
+        let id = if status.is_rolled_back { &status.update_id } else { &status.previous_id };
+        Some(id).filter(|id| !id.is_empty())
+    }
+    let fail = |node: &str, cause: &str| format!("{node}: {cause}\nNo node was changed.");
+    let statuses = nodes.iter().map(|node| client.status(node).map_err(|cause| fail(node, &cause)));
+    let statuses: Vec<Status> = statuses.collect::<Result<_, _>>()?;
+    let choose = |(node, status): (&&str, &Status)| {
+        let Status { version, update_id, .. } = status;
+        match (statuses.iter().find(|other| target(other) == Some(update_id)), target(status)) {
+            (Some(other), Some(id)) if *id == other.update_id && id != update_id => Err(fail(
+                node,
+                "it would swap releases with another node; list only the nodes of one release",
+            )),
+            (Some(_), _) => Ok(update_id.clone()),
+            (None, Some(id)) => Ok(id.clone()),
+            (None, None) if status.broker.is_empty() => {
+                Err(fail(node, &format!("{version} cannot roll back; use `update --allow-downgrade`")))
+            }
+            (None, None) => Err(fail(node, "its other slot has no previous release")),
         }
-        _ if status.previous_id.is_empty() => Err("its other slot has no previous release".into()),
-        _ => Ok(status.previous_id),
-    });
-    id.map_err(|cause| format!("{node}: {cause}\nNo node was changed."))
+    };
+    nodes.iter().zip(&statuses).map(choose).collect()
 }
 
 impl Rollout<'_> {

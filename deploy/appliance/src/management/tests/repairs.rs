@@ -4,7 +4,7 @@ use super::port::{CLUSTER, Fleet, boot};
 use super::*;
 use crate::identity::Identity;
 use fleet::message::{Command, Request, Status};
-use fleet::rolling::{Change, Rollout, previous_release};
+use fleet::rolling::{Change, Rollout, previous_releases};
 use std::time::Duration;
 
 impl Fleet {
@@ -30,8 +30,7 @@ impl Fleet {
     }
 
     fn roll_back(&self, allows_downgrade: bool) -> Result<String, String> {
-        let ids = self.nodes.iter().map(|(node, _)| previous_release(&self.client, node));
-        let ids: Vec<String> = ids.collect::<Result<_, _>>()?;
+        let ids = previous_releases(&self.client, &self.nodes.each_ref().map(|(node, _)| node.as_str()))?;
         self.roll(120, |index| Change::Rollback { id: &ids[index], allows_downgrade })
     }
 
@@ -148,6 +147,32 @@ fn rollback_returns_once_and_keeps_the_rules_on_downgrades_and_signatures() {
     fleet.roll_back(true).unwrap();
     assert_fails(fleet.update("broken", 9, false), "fell back");
     assert_eq!(fleet.all(|status| status.version), "v6 v6 v6");
+}
+
+#[test]
+fn rollback_of_an_update_that_stopped_halfway_leaves_the_other_nodes_alone() {
+    let fleet = Fleet::new("");
+    let update_one = |index: usize, version: &str, release: u32| {
+        let file = &file(&fleet.keys.sign(&update(version, release)));
+        let id = &Update::read(file).unwrap().manifest.id;
+        let steps = fleet.steps(|_| Change::Update { file, id, allows_downgrade: true });
+        fleet.rollout(true).run(&steps[index..=index])
+    };
+    let versions = || fleet.all(|status| status.version);
+    fleet.update("v6", 6, false).unwrap();
+    update_one(0, "v7", 7).unwrap();
+    fleet.roll_back(true).unwrap();
+    assert_eq!((versions(), fleet.boots()), ("v6 v6 v6".into(), "311".into()));
+
+    // The second node has no previous release, like one that has returned to 0.2.0.
+    update_one(0, "v7", 7).unwrap();
+    assert_fails(update_one(1, "broken", 7), "fell back");
+    fleet.roll_back(true).unwrap();
+    assert_eq!(versions(), "v6 v6 v6");
+
+    update_one(1, "v5", 5).unwrap();
+    let nodes = [1, 2].map(|index| fleet.nodes[index].0.as_str());
+    assert_fails(previous_releases(&fleet.client, &nodes), "would swap releases");
 }
 
 #[test]
