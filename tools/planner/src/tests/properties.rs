@@ -2,11 +2,11 @@
 
 use protocol::Rng;
 
-use super::clusters::{brokers, counts_only, for_seeds, partitions, topics, troubled};
+use super::clusters::{brokers, counts_only, for_seeds, partitions, partitions_mut, topics, troubled};
 use super::optimum::least_bytes;
 use super::rules::{assert_within_one, balance, carry_out, find, ids, rack_squares, racks_count};
 use crate::{
-    BrokerId, BrokerState, Cluster, FutureReplica, Goals, Move, Problem, Reason, Replica, Scope, plan,
+    BrokerId, BrokerState, Cluster, FutureReplica, Goals, Move, Plan, Problem, Reason, Replica, Scope, plan,
 };
 
 #[test]
@@ -158,6 +158,32 @@ fn replanning_in_mid_move_copies_no_more_than_the_first_plan() {
             bytes_left -= in_flight.iter().map(|planned| planned.bytes).sum::<u64>();
             moves_left = moves_left.checked_sub(in_flight.len()).expect("the moves end");
         }
+    });
+}
+
+#[test]
+fn extreme_loads_are_planned_without_a_panic_and_in_any_order_alike() {
+    assert_eq!(plan(&Cluster::default(), &Goals::default()), Plan::default());
+    for_seeds(30, |rng| {
+        let (mut cluster, mut goals) = troubled(rng);
+        goals.load_margin_percent = Some([0, 20, u16::MAX][rng.below(3) as usize]);
+        cluster.topics.truncate(2);
+        cluster.brokers.truncate(rng.below(12) as usize);
+        let extreme = |rng: &mut Rng| [0, 0, 1, 1 << 40, u64::MAX][rng.below(5) as usize];
+        for dir in cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs) {
+            dir.total_bytes = extreme(rng);
+            dir.usable_bytes = dir.total_bytes;
+        }
+        for partition in partitions_mut(&mut cluster) {
+            let size_bytes = extreme(rng);
+            partition.replicas.iter_mut().for_each(|replica| replica.size_bytes = size_bytes);
+            partition.bytes_per_second = Some(extreme(rng));
+        }
+        let first = plan(&cluster, &goals);
+        cluster.brokers.reverse();
+        cluster.topics.reverse();
+        cluster.topics.iter_mut().for_each(|topic| topic.partitions.reverse());
+        assert_eq!(plan(&cluster, &goals), first);
     });
 }
 
