@@ -186,6 +186,7 @@ where
         configured: Mutex::new(None),
         listeners: Mutex::new(Vec::new()),
         rejected_connections: RejectedConnections::default(),
+        blocked: Mutex::default(),
     });
     // Spinning only helps a shard that has its own CPU.
     let has_spare_cpu = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);

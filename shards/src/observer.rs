@@ -91,6 +91,14 @@ impl Observer {
         requests.into_iter().map(|(CoreId(core), request)| (usize::from(core), request)).collect()
     }
 
+    /// For each listener, the nanoseconds for which a limit has kept it from accepting.
+    #[must_use]
+    pub fn blocked_ns(&self) -> Vec<u64> {
+        let all = self.controls.blocked.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let now = crate::clock::mono();
+        all.iter().map(|time| time.until(now).as_nanos() as u64).collect()
+    }
+
     /// Counts of rejected and evicted connections, by reason.
     #[must_use]
     pub fn rejected_connections(&self) -> [(&'static str, u64); 4] {

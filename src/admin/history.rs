@@ -45,7 +45,7 @@ impl History {
         if self.views.back().is_some_and(|last| view.at.duration_since(last.at) < SPACING) {
             return;
         }
-        (view.partitions, view.clients, view.quotas, view.lag) = Default::default();
+        (view.partitions, view.clients, view.software, view.quotas, view.lag) = Default::default();
         if self.views.len() == VIEWS_MAX {
             self.views.pop_front();
         }
@@ -121,6 +121,8 @@ mod tests {
         let image = Arc::new(Image::empty());
         let report = CoreReport {
             share_loads: Default::default(),
+            commit_times_us: Default::default(),
+            fetches_by_leader: Vec::new(),
             authentications: Vec::new(),
             apis: Vec::new(),
             syncs: Histogram::default(),
@@ -162,6 +164,8 @@ mod tests {
                 authorization_rates: [0.0; 2],
                 share_write_rate: 0.0,
                 raft_rates: Default::default(),
+                listener_rates: Vec::new(),
+                fetch_rates: Vec::new(),
             }],
             apis: Default::default(),
             topics: Default::default(),
@@ -172,6 +176,8 @@ mod tests {
             offsets_count: 0,
             lag: Arc::default(),
             clients: Vec::new(),
+            software: Default::default(),
+            blocked_ns: Vec::new(),
             quotas: Vec::new(),
             image,
             process: Process::read(),

@@ -21,6 +21,8 @@ pub struct Metric {
     pub names: &'static [&'static str],
     /// An extra Prometheus label that is not a wildcard of the bean.
     pub label: Option<(&'static str, &'static str)>,
+    /// Only JMX and Jolokia have it.
+    pub is_bean_only: bool,
     fill: Fill,
 }
 
@@ -88,7 +90,17 @@ const PLAIN: Parts =
 
 impl Metric {
     const fn new(bean: &'static str, attribute: &'static str, kind: Kind, fill: Fill) -> Self {
-        Self { bean, attribute, kind, help: "", parts: PLAIN, names: &[], label: None, fill }
+        Self {
+            bean,
+            attribute,
+            kind,
+            help: "",
+            parts: PLAIN,
+            names: &[],
+            label: None,
+            is_bean_only: false,
+            fill,
+        }
     }
 
     /// Emits every value. Only controllers emit controller metrics, or sums over a cluster would grow with
@@ -118,6 +130,18 @@ impl Metric {
     /// Needs the group counts.
     pub const fn of_groups(mut self) -> Self {
         self.parts.groups = true;
+        self
+    }
+
+    /// Needs the reports of connections.
+    pub const fn of_clients(mut self) -> Self {
+        self.parts.clients = true;
+        self
+    }
+
+    /// Leaves the metric out of `/metrics`, which has the same value under another name.
+    pub const fn bean_only(mut self) -> Self {
+        self.is_bean_only = true;
         self
     }
 

@@ -30,7 +30,7 @@ pub struct Family {
 /// Renders the body of `/metrics`.
 pub fn text(view: &View, history: &History) -> String {
     let mut families = Families::default();
-    TABLE.iter().for_each(|metric| write(metric, view, history, &mut families));
+    TABLE.iter().filter(|it| !it.is_bean_only).for_each(|metric| write(metric, view, history, &mut families));
     clients::write(&view.clients, &mut families);
     families.text()
 }

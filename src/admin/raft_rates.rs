@@ -10,10 +10,13 @@ pub struct RaftRates {
     pub fetched_records: f64,
     /// The mean; 0 without a commit.
     pub commit_latency_ms: f64,
+    pub commit_latency_ms_max: f64,
 }
 
 impl RaftRates {
     pub fn between(before: Option<&CoreReport>, now: &CoreReport, time: Duration) -> Self {
+        let commit_times = |report: &CoreReport| report.commit_times_us.clone();
+        let recent = now.commit_times_us.since(&before.map(commit_times).unwrap_or_default());
         let [before, now] = [before, Some(now)]
             .map(|report| report.and_then(|it| Some(it.quorum.as_ref()?.counts)).unwrap_or_default());
         let increase = |count: fn(RaftCounts) -> u64| count(now).saturating_sub(count(before)) as f64;
@@ -22,6 +25,7 @@ impl RaftRates {
             appended_records: increase(|it| it.appended_records) / seconds,
             fetched_records: increase(|it| it.fetched_records) / seconds,
             commit_latency_ms: increase(|it| it.commit_time_us) / 1e3 / increase(|it| it.commits).max(1.0),
+            commit_latency_ms_max: recent.quantile(1.0) / 1e3,
         }
     }
 }

@@ -35,6 +35,7 @@ fn row(metric: &Metric) -> String {
     let quoted = |name: &String| format!("`{name}`");
     let (names, kind) = match metric.bean {
         JOLOKIA_ONLY => ("none".to_owned(), "text"),
+        _ if metric.is_bean_only => ("none".to_owned(), "MBean only"),
         _ => {
             let label = metric.label.map(|(name, value)| format!("{{{name}=\"{value}\"}}"));
             let names = names::of(metric).into_iter().map(|name| name + label.as_deref().unwrap_or(""));

@@ -6,6 +6,7 @@
 //! Each row's doc comment is its `# HELP` text and its description in `docs/reference/metrics.md`. Where rows
 //! share a Prometheus name, the first row's text must fit them all.
 
+mod dashboards;
 mod latency;
 mod remote_store;
 mod services;
@@ -43,7 +44,7 @@ macro_rules! table {
 use table;
 
 pub static TABLE: LazyLock<Vec<Metric>> =
-    LazyLock::new(|| [ROWS, latency::ROWS, remote_store::ROWS, services::ROWS].concat());
+    LazyLock::new(|| [ROWS, dashboards::ROWS, latency::ROWS, remote_store::ROWS, services::ROWS].concat());
 
 static ROWS: &[Metric] = table! {
     // Produce and fetch traffic, in total and by topic.
@@ -124,8 +125,8 @@ static ROWS: &[Metric] = table! {
     gauge("kafka.network:type=RequestChannel,name=RequestQueueSize", |v, out| one(out, sum(v, |core| core.loop_.channel_backlog)));
     /// Always 0: responses wait only on their connections.
     gauge("kafka.network:type=RequestChannel,name=ResponseQueueSize", |_, out| one(out, 0_u64));
-    /// Produce, Fetch and ShareFetch requests that await their response, and partitions of Fetch and
-    /// ListOffsets that wait for remote storage.
+    /// Produce, Fetch, ShareFetch and DeleteRecords requests that await their response, and partitions of
+    /// Fetch and ListOffsets that wait for remote storage.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=PurgatorySize,delayedOperation=*", delayed);
     /// Equals the purgatory size.
     gauge("kafka.server:type=DelayedOperationPurgatory,name=NumDelayedOperations,delayedOperation=*", delayed);

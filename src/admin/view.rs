@@ -9,6 +9,7 @@ use crate::admin::raft_rates::RaftRates;
 use crate::log;
 use crate::settings::{Settings, wall_clock};
 use metadata::image::Image;
+use protocol::BrokerId;
 use shards::metrics::{ApiCounts, TopicCounts};
 use shards::report::{
     ClientReport, CoreReport, GroupCount, PartitionReport, QuotaReport, Report, ReportRequest,
@@ -23,6 +24,12 @@ use tokio::task::JoinSet;
 /// The timeout of a query to an event loop. A healthy loop responds quickly, and a hung loop must not block
 /// the health check that detects it.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Each slice of a core's connections costs it a pass over all of them, so more than these are not counted by
+/// their software.
+const COUNTED_CONNECTIONS_MAX: u64 = 10_000;
+/// Bounds the series of connections by software, whose names clients choose.
+const SOFTWARE_COUNT_MAX: usize = 2_000;
 
 /// Properties that are constant while the node runs.
 pub struct Facts {
@@ -118,6 +125,11 @@ pub struct Core {
     /// Share-partition state writes per second, over the same interval.
     pub share_write_rate: f64,
     pub raft_rates: RaftRates,
+    /// For each listener, per second: connections opened and closed, bytes received and sent, and
+    /// authentications that succeeded and failed.
+    pub listener_rates: Vec<[f64; 6]>,
+    /// Replica fetches per second, by leader.
+    pub fetch_rates: Vec<(BrokerId, f64)>,
 }
 
 pub struct View {
@@ -144,10 +156,14 @@ pub struct View {
     pub lag: Arc<Lags>,
     /// Client telemetry (KIP-714).
     pub clients: Vec<ClientReport>,
+    /// Connections by the name and version of the client's software, the listener and the core.
+    pub software: BTreeMap<[String; 4], u64>,
     pub quotas: Vec<QuotaReport>,
     pub image: Arc<Image>,
     /// Listener names, by index.
     pub listeners: Vec<String>,
+    /// For how long each listener has been at a limit.
+    pub blocked_ns: Vec<u64>,
     /// For each listener with TLS: its name, its failed handshakes, and the days until its certificate and
     /// its first CRL expire.
     pub tls: Vec<(String, u64, [Option<f64>; 2])>,
@@ -194,7 +210,23 @@ impl View {
             let rebalance_rates =
                 [0, 1, 2].map(|kind| rate(&|report| report.shard.map_or(0, |it| it.rebalances[kind])));
             let share_write_rate = rate(&|report| report.shard.map_or(0, |shard| shard.share_writes.count));
+            let earlier = before.map(|view| &view.cores[number]);
+            let per_second =
+                |count: u64, had: u64| count.saturating_sub(had) as f64 / time.as_secs_f64().max(1e-3);
+            let listener_rates = (0..seen.traffic.len()).map(|at| {
+                let had = earlier.map_or([0; 6], |core| listener_counts(&core.traffic, &core.report, at));
+                let counts = listener_counts(&seen.traffic, &report, at);
+                std::array::from_fn(|index| per_second(counts[index], had[index]))
+            });
+            let fetch_rates = report.fetches_by_leader.iter().map(|(leader, count)| {
+                // The count starts again when a leader has had no partition to follow.
+                let mut had = earlier.iter().flat_map(|core| &core.report.fetches_by_leader);
+                let had = had.find(|(other, had)| other == leader && had <= count);
+                (*leader, per_second(*count, had.map_or(0, |(_, count)| *count)))
+            });
             cores.push(Core {
+                listener_rates: listener_rates.collect(),
+                fetch_rates: fetch_rates.collect(),
                 raft_rates: RaftRates::between(before.map(|view| &view.cores[number].report), &report, time),
                 report: *report,
                 traffic: seen.traffic,
@@ -214,6 +246,7 @@ impl View {
         let mut view = View {
             facts: Arc::clone(facts),
             listeners: observer.listeners(),
+            blocked_ns: observer.blocked_ns(),
             remote_store: observer.remote_store(),
             tls: observer
                 .tls()
@@ -233,6 +266,7 @@ impl View {
             offsets_count: 0,
             lag: Arc::default(),
             clients: Vec::new(),
+            software: BTreeMap::new(),
             quotas: Vec::new(),
             image,
             process,
@@ -264,6 +298,10 @@ impl View {
         }
         if parts.clients {
             view.walk(observer, shards.map(|core| (core, ReportRequest::Clients(None))).collect()).await?;
+            let counted = (0..view.cores.len())
+                .filter(|core| view.cores[*core].loop_.connections <= COUNTED_CONNECTIONS_MAX);
+            view.walk(observer, counted.map(|core| (core, ReportRequest::Connections(None))).collect())
+                .await?;
         }
         Ok(view)
     }
@@ -284,7 +322,7 @@ impl View {
                 !is_free
             });
             for (core, seen) in query_all(observer, round.into_iter()).await? {
-                if let Some(next) = self.add(seen.report) {
+                if let Some(next) = self.add(core, seen.report) {
                     open.push((core, next));
                 }
             }
@@ -293,11 +331,26 @@ impl View {
     }
 
     /// Merges one slice of a report, and returns the query for the next slice.
-    fn add(&mut self, report: Report) -> Option<ReportRequest> {
+    fn add(&mut self, core: usize, report: Report) -> Option<ReportRequest> {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
             Report::Positions { .. } | Report::Brokers(_) => None,
-            Report::SlowRequests(_) | Report::Connections { .. } => None,
+            Report::SlowRequests(_) => None,
+            Report::Connections { rows, next } => {
+                let known = |text: String| if text.is_empty() { "unknown".to_owned() } else { text };
+                for row in rows {
+                    let key = [
+                        known(row.software_name),
+                        known(row.software_version),
+                        row.listener,
+                        core.to_string(),
+                    ];
+                    if self.software.len() < SOFTWARE_COUNT_MAX || self.software.contains_key(&key) {
+                        *self.software.entry(key).or_default() += 1;
+                    }
+                }
+                next.is_some().then_some(ReportRequest::Connections(next))
+            }
             Report::Topics { rows, next } => {
                 for (name, counts) in rows {
                     self.all_topics.add(&counts);
@@ -347,6 +400,15 @@ impl View {
     pub fn shards(&self) -> &[Core] {
         &self.cores[..self.cores.len() - 1]
     }
+}
+
+/// The counters behind [`Core::listener_rates`].
+fn listener_counts(traffic: &[Traffic], report: &CoreReport, listener: usize) -> [u64; 6] {
+    let [opened, closed, received, sent] =
+        traffic.get(listener).map_or([0; 4], |it| [it.opened, it.closed, it.received, it.sent]);
+    let [succeeded, failed] =
+        report.authentications.get(listener).map_or([0; 2], |it| [it.authenticated, it.failed]);
+    [opened, closed, received, sent, succeeded, failed]
 }
 
 /// Queries several loops concurrently. The results are ordered by loop.

@@ -66,6 +66,8 @@ pub struct Metrics {
     pub share: ShareCounts,
     /// How long share-partitions took to load, in milliseconds.
     pub share_loads: Histogram,
+    /// From the quorum leader's append to the commit.
+    pub commit_times_us: Histogram,
     /// By `CoordinatorKind`.
     pub loads: [LoadTimes; 3],
     /// WriteShareGroupState latency per partition, from its arrival at the coordinator to its response.

@@ -151,6 +151,10 @@ pub struct CoreReport {
     pub syncs: Histogram,
     /// See [`Metrics`].
     pub share_loads: Histogram,
+    /// From the quorum leader's append to the commit.
+    pub commit_times_us: Histogram,
+    /// The replica fetchers' requests to each leader that this shard follows.
+    pub fetches_by_leader: Vec<(BrokerId, u64)>,
     /// See [`Metrics`].
     pub fetches_expired: u64,
     /// See [`Metrics`].
@@ -239,6 +243,8 @@ pub struct ShardReport {
     pub throttled_bytes: [u64; 3],
     /// `transaction.max.timeout.ms`
     pub transaction_timeout_ms_max: u64,
+    /// Followed partitions with a lasting fetch error.
+    pub failed_partitions: u64,
 }
 
 /// A shard's log cleaner metrics.
@@ -316,6 +322,9 @@ pub struct RaftCounts {
     /// Batches that were appended as the leader and then committed, and the sum of the times in between.
     pub commits: u64,
     pub commit_time_us: u64,
+    /// The times for which no leader was known, and the start of the current one.
+    pub elections: LoadTimes,
+    pub leaderless_since: Option<Mono>,
     pub requests: u64,
     pub responses: u64,
     /// Both sizes exclude headers.
@@ -429,6 +438,8 @@ impl CoreReport {
             apis: node.metrics.apis().map(|(key, api)| (key, node.metrics.whole(key, api))).collect(),
             syncs: syncs.clone(),
             share_loads: node.metrics.share_loads.clone(),
+            commit_times_us: node.metrics.commit_times_us.clone(),
+            fetches_by_leader: Vec::new(),
             fetches_expired: *fetches_expired,
             produces_expired: *produces_expired,
             replication: node.metrics.replication,

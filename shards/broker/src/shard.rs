@@ -486,6 +486,9 @@ impl Machine for Shard {
         if let (Report::Partitions(rows), Some(tiered)) = (&mut report, &self.tiered) {
             tiered.report(node, partitions, rows);
         }
+        if let Report::Core(report) = &mut report {
+            self.replicas.report(report);
+        }
         Some(report)
     }
 

@@ -85,6 +85,21 @@ pub struct Controls {
     /// The listener names, by id.
     pub listeners: Mutex<Vec<String>>,
     pub rejected_connections: RejectedConnections,
+    /// By listener id.
+    pub blocked: Mutex<Vec<BlockedTime>>,
+}
+
+/// The time for which a listener was not polled because of a limit.
+#[derive(Clone, Copy, Default)]
+pub struct BlockedTime {
+    earlier: Duration,
+    since: Option<Mono>,
+}
+
+impl BlockedTime {
+    pub fn until(self, now: Mono) -> Duration {
+        self.earlier + self.since.map_or(Duration::ZERO, |since| now.since(since))
+    }
 }
 
 /// Connections rejected or closed because of a limit.
@@ -259,13 +274,22 @@ impl Acceptor {
         let listening = self.listeners.iter().filter(|(_, listener)| may_accept(listener.when_ready));
         let ids: Vec<ListenerId> = listening.map(|(id, _)| id).collect();
         for id in ids {
-            match self.quotas_of(id).gate(id, now) {
+            let gate = self.quotas_of(id).gate(id, now);
+            self.record_blocked(id, gate != Gate::Open, now);
+            match gate {
                 Gate::Open => open.push(id),
                 Gate::Full => is_full = true,
                 Gate::Until(time) => next = next.min(time),
             }
         }
         (open, next, is_full)
+    }
+
+    fn record_blocked(&self, id: ListenerId, is_blocked: bool, now: Mono) {
+        let mut all = self.controls.blocked.lock().unwrap_or_else(PoisonError::into_inner);
+        all.resize(self.listeners.len(), BlockedTime::default());
+        let time = &mut all[usize::from(id.0)];
+        *time = BlockedTime { earlier: time.until(now), since: is_blocked.then_some(now) };
     }
 
     fn accept_from(&mut self, id: ListenerId, reserve: &mut Option<std::fs::File>) -> io::Result<()> {

@@ -16,7 +16,7 @@ pub enum Class {
 }
 
 /// A class, the `type` of a bean, and the names of its gauges or attributes.
-const LISTED: [(Class, &str, &str); 33] = [
+const LISTED: [(Class, &str, &str); 34] = [
     (Class::Byte, "KafkaServer", "BrokerState"),
     (Class::Short, "MetadataLoader", "FinalizedLevel"),
     (Class::Short, "node-metrics", "maximum-supported-level minimum-supported-level"),
@@ -70,6 +70,7 @@ const LISTED: [(Class, &str, &str); 33] = [
          number-unknown-voter-connections uncommitted-voter-change",
     ),
     (Class::Int, "socket-server-metrics", "connections"),
+    (Class::Long, "Acceptor", "Count"),
     (Class::Long, "app-info", "StartTimeMs start-time-ms"),
     (
         Class::Long,

@@ -36,7 +36,9 @@ impl Reporter {
 
     /// The lag costs requests to other brokers, so it is measured only once the allow list has it.
     pub fn parts(&self) -> Parts {
-        Parts { lag: self.allowed.iter().any(|metric| metric.parts.lag), clients: false, ..Parts::ALL }
+        let Parts { lag, clients, .. } =
+            self.allowed.iter().fold(Parts::default(), |all, it| all.and(it.parts));
+        Parts { lag, clients, ..Parts::ALL }
     }
 
     /// Renders the body of `/metrics`.
@@ -126,7 +128,7 @@ fn select(allowlist: Option<&Allowlist>) -> Vec<&'static Metric> {
             || allowlist.is_some_and(|list| list.allows(name.trim_end_matches("_total")))
     };
     let names_of = |metric: &Metric| name_of(metric).map_or_else(|| names::of(metric), |name| vec![name]);
-    TABLE.iter().filter(|metric| names_of(metric).iter().any(is_allowed)).collect()
+    TABLE.iter().filter(|metric| !metric.is_bean_only && names_of(metric).iter().any(is_allowed)).collect()
 }
 
 /// The reporter's name for one of Kafka's metrics, without the suffix of its type.

@@ -174,17 +174,23 @@ pub fn states(view: &View, out: &mut Out<'_>, kind: &str, states: &[&str]) {
     states.iter().for_each(|state| out(&[state], groups(view, kind, state).into()));
 }
 
+/// Kafka has the histograms of every API from the start, and JMX clients seldom list the beans again. These
+/// are the ones that dashboards query.
+const COMMON_APIS: &str = "ApiVersions Fetch FindCoordinator Heartbeat JoinGroup LeaveGroup ListOffsets \
+    Metadata OffsetCommit OffsetFetch Produce SyncGroup ConsumerGroupHeartbeat InitProducerId EndTxn";
+
 /// Visits each API's counters. As in Kafka, a Fetch also counts as FetchConsumer or FetchFollower.
 fn apis(view: &View, mut see: impl FnMut(&str, &ApiCounts)) {
-    for (name, api) in &view.apis {
+    let unused = ApiCounts::default();
+    let mut all: BTreeMap<&str, &ApiCounts> = COMMON_APIS.split(' ').map(|name| (name, &unused)).collect();
+    all.extend(view.apis.iter().map(|(name, api)| (*name, api)));
+    for (name, api) in all {
         see(name, api);
-        if *name == "Fetch" {
+        if name == "Fetch" {
             let mut followers = ApiCounts::default();
             view.cores.iter().for_each(|core| followers.add(&core.report.follower_fetches));
             see("FetchConsumer", &api.without(&followers));
-            if followers.sizes.count() > 0 {
-                see("FetchFollower", &followers);
-            }
+            see("FetchFollower", &followers);
         }
     }
 }
@@ -212,7 +218,7 @@ pub fn times(view: &View, out: &mut Out<'_>, of: fn(&ApiCounts) -> Histogram, un
 
 /// Pending requests, the equivalent of Kafka's purgatories.
 pub fn delayed(view: &View, out: &mut Out<'_>) {
-    for name in ["Fetch", "Produce", "ShareFetch"] {
+    for name in ["DeleteRecords", "Fetch", "Produce", "ShareFetch"] {
         out(&[name], view.apis.get(name).map_or(0, ApiCounts::pending).into());
     }
     out(&["RemoteFetch"], of_shards(view, |shard| shard.remote_reads.pending_fetches).into());

@@ -133,6 +133,33 @@ fn the_queries_of_well_known_dashboards_find_their_series() {
     }
 }
 
+#[test]
+fn request_histograms_exist_from_the_start_and_connections_count_by_software() {
+    let (node, admin) = Node::with_admin("from-start", &[]);
+    let mut connection = connect(&node);
+    connection.versions().expect("a response");
+    let scrape = Scrape::of(admin);
+    for request in ["Produce", "FetchConsumer", "FetchFollower", "OffsetCommit"] {
+        let count = scrape.value("kafka_network_requestmetrics_totaltimems_count", &[("request", request)]);
+        assert_eq!(count, 0.0, "{request}");
+    }
+    let software = [("clientSoftwareName", "corelog"), ("listener", "PLAINTEXT")];
+    assert!(scrape.sum("kafka_server_socket_server_metrics_connections_software", &software) >= 1.0);
+    assert!(scrape.sum("kafka_server_socket_server_metrics_connection_creation_rate", &[]) > 0.0);
+    assert!(scrape.value("kafka_server_raftmetrics_commit_latency_max_total", &[]) > 0.0);
+    const BLOCKED: &str = "kafka_network_acceptor_acceptorblockedpercent_count_total";
+    assert_eq!(scrape.sum(BLOCKED, &[]), 0.0);
+}
+
+#[test]
+fn acceptor_counts_the_time_at_its_connection_limit() {
+    let (mut node, admin) = Node::with_admin("blocked", &[("listener.name.plaintext.max.connections", "2")]);
+    let _waiting = [(); 4].map(|()| std::net::TcpStream::connect(node.address()).expect("the node listens"));
+    node.wait_until("the listener is blocked", |_| {
+        Scrape::of(admin).sum("kafka_network_acceptor_acceptorblockedpercent_count_total", &[]) > 0.0
+    });
+}
+
 /// Series missing from the recording. Kafka has them only with tiered storage, after a failure or after a
 /// ShareFetch, or Strimzi's rules omit or rename them.
 const BESIDE: [&str; 14] = [

@@ -415,6 +415,11 @@ impl Quorum {
     fn on_leader_changed(&mut self, now: Now, at: LeaderAndEpoch, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.leaders_seen += u64::from(at.leader.is_some());
+        if at.leader.is_none() {
+            self.counts.leaderless_since.get_or_insert(now.mono);
+        } else if let Some(since) = self.counts.leaderless_since.take() {
+            self.counts.elections.record(now.mono.since(since).as_millis() as u64);
+        }
         if !running.raft.voters().is_only(self.identity.raft.key()) {
             let leader = at.leader.map_or_else(|| "none".to_owned(), |id| id.to_string());
             let what = vec![("leader", leader), ("epoch", at.epoch.to_string())];

@@ -85,7 +85,9 @@ impl Quorum {
             bytes += batch.bytes.len() as u64;
             if let Some(at) = batch.proposed_at {
                 self.counts.commits += 1;
-                self.counts.commit_time_us += now.mono.since(at).as_micros() as u64;
+                let time_us = now.mono.since(at).as_micros() as u64;
+                self.counts.commit_time_us += time_us;
+                self.node.metrics.commit_times_us.record(time_us);
             }
             if let Err(why) = recovery::apply(&mut running.replay, &batch.bytes, &mut running.last_timestamp)
             {

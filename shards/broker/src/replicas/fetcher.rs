@@ -280,6 +280,12 @@ impl Fetcher {
         None
     }
 
+    /// The partitions that back off from a lasting error of their own.
+    pub fn failed_count(&self) -> usize {
+        let states = self.backing_off.iter().filter_map(|(_, key)| self.partitions.get(key));
+        states.filter(|state| state.backoff.failures >= Backoff::LASTING_COUNT).count()
+    }
+
     /// `body` is `None` if the request failed.
     pub fn on_response(&mut self, turn: &mut Turn<'_>, body: Option<&Bytes>) {
         let result = match self.in_flight.take() {

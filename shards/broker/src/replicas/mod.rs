@@ -24,6 +24,7 @@ use protocol::{BrokerId, Map, Mono};
 
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::peer::PeerError;
+use crate::report::CoreReport;
 use crate::turn::Turn;
 
 use alter::AlterPartitionSender;
@@ -46,6 +47,13 @@ impl Replicas {
     #[must_use]
     pub fn deadline(&self) -> Mono {
         self.deadline.unwrap_or(Mono::NEVER)
+    }
+
+    pub fn report(&self, report: &mut CoreReport) {
+        report.fetches_by_leader = self.sources.iter().map(|(id, it)| (*id, it.responses_count)).collect();
+        if let Some(shard) = &mut report.shard {
+            shard.failed_partitions = self.sources.values().map(Source::failed_count).sum::<usize>() as u64;
+        }
     }
 
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, result: &Result<Bytes, PeerError>) {

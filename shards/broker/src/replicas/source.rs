@@ -25,6 +25,7 @@ pub(super) struct Source {
     bulk: Fetcher,
     catch_up: Fetcher,
     bulk_failed_until: Mono,
+    pub responses_count: u64,
 }
 
 impl Source {
@@ -34,6 +35,7 @@ impl Source {
             bulk: Fetcher::new(leader, Purpose::Bulk),
             catch_up: Fetcher::new(leader, Purpose::CatchUp(Pace::default())),
             bulk_failed_until: Mono(0),
+            responses_count: 0,
         }
     }
 
@@ -43,7 +45,12 @@ impl Source {
     }
 
     pub fn awaiting(&mut self, token: Token) -> Option<&mut Fetcher> {
-        [&mut self.tail, &mut self.bulk, &mut self.catch_up].into_iter().find(|fetcher| fetcher.awaits(token))
+        let mut fetchers = [&mut self.tail, &mut self.bulk, &mut self.catch_up].into_iter();
+        fetchers.find(|fetcher| fetcher.awaits(token)).inspect(|_| self.responses_count += 1)
+    }
+
+    pub fn failed_count(&self) -> usize {
+        self.tail.failed_count() + self.bulk.failed_count() + self.catch_up.failed_count()
     }
 
     pub fn is_over(&self) -> bool {
@@ -52,7 +59,7 @@ impl Source {
 
     /// See [`Fetcher::maybe_send`].
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
-        let Self { tail, bulk, catch_up, bulk_failed_until } = self;
+        let Self { tail, bulk, catch_up, bulk_failed_until, .. } = self;
         if bulk.evacuate_if_disconnected() {
             *bulk_failed_until = turn.now.mono.after_ms(BULK_BACKOFF_MS);
         }

@@ -26,6 +26,12 @@ fn replica_metrics_count_each_partition_once() {
         eventually("the leader alone counts", || (values(&admins, name) == [2, 0]).then_some(()));
     }
     assert_eq!(values(&admins, "kafka_controller_kafkacontroller_globalpartitioncount"), [1]);
+    eventually("the follower fetches", || {
+        let name = "kafka_server_replicafetchermanager_minfetchrate";
+        let rate = |admin| Scrape::of(admin).value(name, &[("clientId", "Replica")]);
+        (rate(admins[0]) == 0.0 && rate(admins[1]) > 0.0).then_some(())
+    });
+    assert_eq!(values(&admins, "kafka_server_replicafetchermanager_failedpartitionscount"), [0, 0]);
 
     cluster[2].stop();
     cluster[1].tool("topics --create --topic u --replica-assignment 1");
