@@ -1,4 +1,5 @@
-//! Groups the series of a scrape by name, as the exporter's release does, and writes Prometheus's text format.
+//! Groups the series of a scrape by name, as the exporter's release does, and writes Prometheus's text
+//! format.
 //!
 //! Invariants:
 //! - a name has one `# TYPE` line, its series are contiguous, and no two of them have equal labels;

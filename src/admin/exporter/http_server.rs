@@ -112,7 +112,8 @@ impl Hash {
                 Secret::new(digest::digest(algorithm, &[salt, b":", password].concat()).as_ref())
                     == self.bytes
             }
-            // HMAC pads its key with zeros, so such a password would pass, and be remembered as the right one.
+            // HMAC pads its key with zeros, so such a password would pass, and be remembered as the right
+            // one.
             Algorithm::Pbkdf2(..) if password.ends_with(&[0]) => false,
             Algorithm::Pbkdf2(algorithm, iterations) => {
                 pbkdf2::verify(algorithm, iterations, salt, password, self.bytes.expose()).is_ok()

@@ -6,7 +6,7 @@ use super::config::{Config, Release};
 use super::template::Template;
 use super::yaml::{Node, Remark};
 use crate::admin::prometheus::label;
-use fancy_regex::{Regex, RegexBuilder};
+use fancy_regex::{CompileError, Regex, RegexBuilder};
 use metadata::config::java::parse_double;
 use security::pattern::from_java;
 use std::collections::BTreeMap;
@@ -282,7 +282,10 @@ fn compile(pattern: &str) -> Result<Regex, String> {
     builder.build().map_err(|error| match error {
         // The position is that in the translated pattern.
         fancy_regex::Error::ParseError(_, why) => format!("{malformed}: {why}"),
-        error => format!("the pattern cannot be compiled: {error}"),
+        fancy_regex::Error::CompileError(why) if !matches!(*why, CompileError::InnerError(_)) => {
+            format!("the pattern is not supported: {why}")
+        }
+        _ => "the pattern has an invalid character class, or is too large".to_owned(),
     })
 }
 

@@ -76,7 +76,28 @@ fn error(rules: &str) -> String {
 
 #[test]
 fn file_without_rules_gives_the_default_format() {
-    check(JAR, "blacklistObjectNames: ['*:topic=b,*']", expect![""]);
+    check(
+        JAR,
+        "blacklistObjectNames: ['*:topic=b,*']",
+        expect![[r##"
+        # TYPE java_lang_Memory_HeapMemoryUsage_committed untyped
+        java_lang_Memory_HeapMemoryUsage_committed 5.0
+        # TYPE java_lang_Memory_HeapMemoryUsage_init untyped
+        java_lang_Memory_HeapMemoryUsage_init 0.0
+        # TYPE java_lang_Memory_HeapMemoryUsage_max untyped
+        java_lang_Memory_HeapMemoryUsage_max -1.0
+        # TYPE java_lang_Memory_HeapMemoryUsage_used untyped
+        java_lang_Memory_HeapMemoryUsage_used 5.0
+        # TYPE kafka_log_LogManager_Value untyped
+        kafka_log_LogManager_Value{logDirectory="\"/a,b\""} 0.0
+        # TYPE kafka_server_KafkaServer_Value untyped
+        kafka_server_KafkaServer_Value{name="BrokerState"} 3.0
+        # TYPE kafka_server_Topics_Count untyped
+        kafka_server_Topics_Count{name="BytesInPerSec",topic="a"} 10.0
+        # TYPE kafka_server_Topics_OneMinuteRate untyped
+        kafka_server_Topics_OneMinuteRate{name="BytesInPerSec",topic="a"} 2.0E7
+    "##]],
+    );
 }
 
 #[test]
@@ -104,16 +125,58 @@ rules:
 - {pattern: '(?<!name=BrokerState)><>RateUnit', name: ""}
 - pattern: .*
 "#;
-    check(JAR, rules, expect![""]);
+    check(
+        JAR,
+        rules,
+        expect![[r##"
+        # TYPE cached untyped
+        cached{value="<cache>"} 3.0
+        # TYPE kafka_server_bytesin_topics0_total counter
+        kafka_server_bytesin_topics0_total{fixed="$1",topic="a"} 10.0
+        kafka_server_bytesin_topics0_total{fixed="$1",topic="b"} 20.0
+        # TYPE rate gauge
+        rate{fixed="$1"} 20000.0
+        # TYPE state untyped
+        state{state="leader"} 1.0
+    "##]],
+    );
 }
 
 #[test]
 fn total_suffix_and_equal_labels_follow_the_release_of_the_jar() {
     let rules =
         "rules: [{pattern: <>Count, name: count, type: COUNTER}, {pattern: State, name: state_total}]";
-    check("/opt/1.2/jmx_prometheus_javaagent-0.14.0.jar", rules, expect![""]);
-    check("jmx_prometheus_javaagent_java6-0.17.2.jar", rules, expect![""]);
-    check("jmx_exporter.jar", rules, expect![""]);
+    check(
+        "/opt/1.2/jmx_prometheus_javaagent-0.14.0.jar",
+        rules,
+        expect![[r#"
+        # TYPE count counter
+        count 10.0
+        # TYPE state_total untyped
+        state_total 3.0
+    "#]],
+    );
+    check(
+        "jmx_prometheus_javaagent_java6-0.17.2.jar",
+        rules,
+        expect![[r#"
+        # TYPE count_total counter
+        count_total 10.0
+        # TYPE state_total untyped
+        state_total 3.0
+    "#]],
+    );
+    check(
+        "jmx_exporter.jar",
+        rules,
+        expect![[r##"
+        # TYPE count_total counter
+        count_total{_objectname="kafka.server<type=Topics, name=BytesInPerSec, topic=a><>Count"} 10.0
+        count_total{_objectname="kafka.server<type=Topics, name=BytesInPerSec, topic=b><>Count"} 20.0
+        # TYPE state untyped
+        state 3.0
+    "##]],
+    );
 }
 
 #[test]
@@ -121,7 +184,18 @@ fn customizers_add_labels_and_metrics() {
     let rules = r#"{"includeObjectNames": ["*:topic=a,*"], "inferCounterTypeFromName": true, "metricCustomizers": [
         {"mbeanFilter": {"domain": "kafka.server", "properties": {"type": "Topics"}},
          "attributesAsLabels": ["RateUnit"], "extraMetrics": [{"name": "up_total", "value": true}]}]}"#;
-    check(JAR, rules, expect![""]);
+    check(
+        JAR,
+        rules,
+        expect![[r##"
+        # TYPE kafka_server_Topics_Count untyped
+        kafka_server_Topics_Count{RateUnit="SECONDS",name="BytesInPerSec",topic="a"} 10.0
+        # TYPE kafka_server_Topics_OneMinuteRate untyped
+        kafka_server_Topics_OneMinuteRate{RateUnit="SECONDS",name="BytesInPerSec",topic="a"} 2.0E7
+        # TYPE kafka_server_Topics_up_total counter
+        kafka_server_Topics_up_total{RateUnit="SECONDS",name="BytesInPerSec",topic="a"} 1.0
+    "##]],
+    );
 }
 
 #[test]
@@ -145,7 +219,18 @@ fn shared_port_keeps_its_series_and_gains_the_others() {
     );
     let own = "# HELP bytes Ours.\n# TYPE bytes summary\nbytes{topic=\"a\",user=\"\",quantile=\"0.50\"} 7\n\
                bytes_count{topic=\"a\"} 8\n# HELP z Ours.\n# TYPE z gauge\nz 1\n";
-    expect![""].assert_eq(&series(&scrape(&load(&file.0, JAR).unwrap(), 3, Some(own))));
+    expect![[r##"
+        # TYPE bytes summary
+        bytes{topic="a",user="",quantile="0.50"} 7
+        bytes_count{topic="a"} 8
+        bytes{quantile="0.5",topic="b"} 2.0E7
+        bytes_count{topic="b"} 20.0
+        # TYPE z gauge
+        z 1
+        # TYPE state untyped
+        state 3.0
+    "##]]
+    .assert_eq(&series(&scrape(&load(&file.0, JAR).unwrap(), 3, Some(own))));
 }
 
 #[test]
@@ -196,7 +281,28 @@ fn invalid_file_is_named_with_its_line() {
         "httpServer:\n  authentication:\n    basic:\n      username: a\n      password: ${CORELOG_UNSET}\n",
         "httpServer:\n  ssl:\n    mutualTls: true\n",
     ];
-    expect![""].assert_eq(&errors.map(|rules| error(rules) + "\n").concat());
+    expect![[r#"
+        F:3: invalid YAML: while parsing a block mapping, did not find expected key
+        F:3: the pattern is not a valid regular expression: Opening parenthesis without closing parenthesis
+        F:3: the pattern has an invalid character class, or is too large
+        F:3: a rule with `name` needs `pattern`
+        F:2: a rule with `labels` needs `name`
+        F:2: a rule must be a mapping of `key: value`
+        F:2: rules must be a list
+        F:3: lowercaseOutputName must be true or false
+        F:2: kafka.server is not an object name, such as kafka.server:type=Name,*
+        F:1: the file must be a mapping of `key: value`
+        F:3: a second YAML document
+        F:2: the pattern has an invalid character class, or is too large
+        F:1: the YAML is too large or too deeply nested
+        F:12: the YAML is too large or too deeply nested
+        F:3: authentication supports only basic
+        F:2: basic is missing
+        F:3: the algorithm is not supported
+        F:5: the variable in password has no value
+        F:3: ssl supports only keyStore, trustStore, certificate, mutualTLS, protocols, ciphers
+    "#]]
+    .assert_eq(&errors.map(|rules| error(rules) + "\n").concat());
 }
 
 #[test]
@@ -232,7 +338,14 @@ rules:
 - {pattern: name=BrokerState><>Value, name: a_$1, lables: {}}",
     );
     let notes = load(&file.0, JAR).unwrap().notes().join("\n").replace(&file.0, "F");
-    expect![""].assert_eq(&notes);
+    expect![[r#"
+        F:1: jmxUrl has no effect: the rules apply to this node
+        F:8: the rule will match nothing: kafka.server<type=SessionExpireListener, name=(.+)><>Count
+        F:9: the rule will match nothing: java.nio.*
+        F:10: the rule will match nothing: kafka.utils<
+        F:11: $1 is no group of the pattern; the rule gives no series
+        F:11: unknown key lables in a rule"#]]
+    .assert_eq(&notes);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Finds the rules that can match no attribute of the table of metrics, without a running node.
 //!
-//! Topics, listeners and values are not known then. So each pattern's automaton runs over the fixed text of an
-//! attribute's name, and over every word in place of each unknown part. A pattern that looks around or refers
-//! back has no automaton, and is never reported.
+//! Topics, listeners and values are not known then. So each pattern's automaton runs over the fixed text of
+//! an attribute's name, and over every word in place of each unknown part. A pattern that looks around or
+//! refers back has no automaton, and is never reported.
 
 use super::config::Config;
 use super::rule::{CACHED_VALUE, Rule, snake_case};
