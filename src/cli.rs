@@ -144,12 +144,21 @@ const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
 /// The Kafka scripts that this binary replaces, besides the tools.
 pub const SCRIPTS: [&str; 3] = ["kafka-server-start.sh", "kafka-server-stop.sh", "kafka-storage.sh"];
 
+/// What a node adds to the command line of `kafka-server-start.sh`. Scripts search the process list for
+/// `kafka.Kafka`, and Kafka's stop script also for `java`.
+pub const PROCESS_WORDS: [&str; 2] = ["--without-java", "kafka.Kafka"];
+
 /// Parses the command line. `name` is `argv[0]`, which may include a path.
 pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, String> {
     let mut args = args.collect::<Vec<_>>().into_iter();
     let name = name.rsplit('/').next().unwrap_or_default();
     match name.strip_suffix(".sh").unwrap_or(name) {
-        "kafka-server-start" => return start(args, true),
+        "kafka-server-start" => {
+            if args.as_slice().first_chunk().is_some_and(|words| *words == PROCESS_WORDS) {
+                args.nth(PROCESS_WORDS.len() - 1);
+            }
+            return start(args, true);
+        }
         "kafka-server-stop" => return stop(args),
         "kafka-storage" => return storage(args),
         script if script.starts_with("kafka-") => {

@@ -64,6 +64,12 @@ fn main() -> ExitCode {
             return ExitCode::from(1);
         }
     };
+    if let Command::Start { file, options } = &command
+        && options.is_script
+    {
+        // The background process of `-daemon` inherits the command line.
+        start_script::maybe_rename_process(file);
+    }
     if matches!(
         command,
         Command::Develop(_) | Command::Start { .. } | Command::StartFromEnv(_) | Command::Strimzi(_)

@@ -3,12 +3,27 @@
 //!
 //! Invariant: every function is safe to call from any thread, with any argument.
 
-use std::ffi::CStr;
+use std::ffi::{CStr, CString, OsString};
 use std::fs::File;
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
+
+/// Replaces this process with the same program and other arguments. It uses the path that it was executed by,
+/// from which the kernel takes the process's name. Unlike `Command::exec`, a failure changes nothing.
+pub fn execute_again(args: &[OsString]) -> io::Error {
+    let args = match args.iter().map(|arg| CString::new(arg.as_bytes())).collect::<Result<Vec<_>, _>>() {
+        Ok(args) => args,
+        Err(error) => return error.into(),
+    };
+    let pointers: Vec<_> = args.iter().map(|arg| arg.as_ptr()).chain([std::ptr::null()]).collect();
+    // SAFETY: Linux gives every process `AT_EXECFN`, a string that lives as long as the process. `pointers`
+    // ends with null, and `args` outlives the call.
+    unsafe { libc::execv(libc::getauxval(libc::AT_EXECFN) as *const libc::c_char, pointers.as_ptr()) };
+    io::Error::last_os_error()
+}
 
 /// Makes the allocator return large freed blocks to the system at once. By default it keeps up to 32 MiB per
 /// thread, once a block of that size was freed.

@@ -1,8 +1,10 @@
-//! Emulates `kafka-server-start.sh`: `-daemon`, the files in `LOG_DIR`, and the log messages that start
-//! scripts and test containers wait for.
+//! Emulates `kafka-server-start.sh`: `-daemon`, the files in `LOG_DIR`, the words in the process list, and
+//! the log messages that start scripts and test containers wait for.
 
+use crate::cli::PROCESS_WORDS;
 use crate::settings::Settings;
 use crate::{log, os, output};
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
@@ -13,6 +15,34 @@ use std::process::{Command, Stdio};
 
 /// Above this size `server.log` becomes `server.log.1`, replacing the previous one.
 const SERVER_LOG_BYTES_MAX: u64 = 100 << 20;
+
+/// Re-executes this process with a command line that looks like Kafka's, unless it has one. A failure is not
+/// fatal.
+pub fn maybe_rename_process(file: &str) {
+    let args: Vec<OsString> = std::env::args_os().collect();
+    let renamed = like_kafkas(args.clone(), file);
+    if renamed != args {
+        let error = os::execute_again(&renamed);
+        output::print_error(&format!(
+            "corelog: scripts will not find kafka.Kafka in the process list: {error}"
+        ));
+    }
+}
+
+/// Adds [`PROCESS_WORDS`], and moves the config file to the end, where Kafka's stop script looks for it.
+fn like_kafkas(mut args: Vec<OsString>, file: &str) -> Vec<OsString> {
+    if args.get(1).is_some_and(|first| first == PROCESS_WORDS[0]) {
+        return args;
+    }
+    let takes_value =
+        |arg: &OsString| arg.to_str().is_some_and(|it| it.starts_with("--") && !it.contains('='));
+    let at = args.windows(2).position(|pair| pair[1].to_string_lossy() == file && !takes_value(&pair[0]));
+    if let Some(at) = at {
+        args[at + 1..].rotate_left(1);
+    }
+    args.splice(1..1, PROCESS_WORDS.map(OsString::from));
+    args
+}
 
 /// Runs the same command line in the background, without `-daemon`. Returns the exit code for the caller.
 pub fn detach(is_script: bool) -> u8 {
@@ -151,6 +181,27 @@ impl Write for ServerLog {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn renamed_command_line_ends_with_the_file_and_means_the_same() {
+        let words = |line: &str| line.split(' ').map(OsString::from).collect::<Vec<_>>();
+        let parse = |args: &[OsString]| {
+            crate::cli::parse("kafka-server-start.sh", args[1..].iter().map(|it| it.display().to_string()))
+        };
+        for (given, expected) in [
+            ("start a", "start --without-java kafka.Kafka a"),
+            ("start -daemon a --override b=c", "start --without-java kafka.Kafka -daemon --override b=c a"),
+            (
+                "start --override a a --log-level=warn",
+                "start --without-java kafka.Kafka --override a --log-level=warn a",
+            ),
+        ] {
+            let renamed = like_kafkas(words(given), "a");
+            assert_eq!(renamed, words(expected));
+            assert_eq!(like_kafkas(renamed.clone(), "a"), renamed);
+            assert_eq!(parse(&renamed).unwrap(), parse(&words(given)).unwrap());
+        }
+    }
 
     #[test]
     fn only_a_non_system_bin_directory_counts_as_a_kafka_installation() {

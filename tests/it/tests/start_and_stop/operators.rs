@@ -78,6 +78,23 @@ fn the_start_script_writes_server_log_and_the_lines_that_scripts_wait_for() {
     assert!(probe::serves(node.address()));
 }
 
+/// Kafka's stop script searches `ps ax` for ` kafka.Kafka ` and `java`, and reads the node id and the roles
+/// from the file in the last word.
+#[test]
+fn a_node_of_the_start_script_is_in_the_process_list_as_kafka_is() {
+    let node = Node::format("process-list", &[]);
+    let mut command = script(node.folder());
+    command.arg(node.properties()).args(["--override", "num.partitions=2"]);
+    let _process = Process::start(command.stdout(Stdio::null()).stderr(Stdio::null()));
+    wait_for(&node.folder().join("kafka/logs/server.log"), STARTED[1]);
+    let found = Daemon::of(node.properties());
+    let read = |file: &str| std::fs::read_to_string(format!("/proc/{}/{file}", found.0)).expect("it runs");
+    let line = read("cmdline").replace('\0', " ");
+    assert!(line.contains("java kafka.Kafka ") && line.contains("kafka-server-start.sh "), "{line}");
+    assert!(line.ends_with(&format!(" num.partitions=2 {} ", node.properties().display())), "{line}");
+    assert_eq!(read("comm"), "kafka-server-st\n");
+}
+
 #[test]
 fn a_daemon_logs_beside_bin_without_stale_lines_and_ignores_sighup() {
     let node = Node::format("daemon", &[]);
