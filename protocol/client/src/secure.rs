@@ -39,6 +39,17 @@ impl Security {
         Self { tls, login }
     }
 
+    /// The same TLS settings, without SASL.
+    #[must_use]
+    pub fn without_login(&self) -> Self {
+        Self { tls: self.tls.clone(), login: None }
+    }
+
+    #[must_use]
+    pub fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// Loads the stores and the JAAS file that the properties need. The error names the key and the cause.
     pub fn from_properties(props: &BTreeMap<String, String>) -> Result<Self, String> {
         let get = |key: &str| props.get(key).map(String::as_str);

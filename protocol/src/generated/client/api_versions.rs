@@ -21,6 +21,8 @@ pub struct ApiVersionsRequest<'a> {
     pub cluster_id: Option<Cow<'a, str>>,
     /// In version 5 only.
     pub node_id: i32,
+    /// From version 3.
+    pub wants_corelog_version: bool,
 }
 impl Default for ApiVersionsRequest<'_> {
     fn default() -> Self {
@@ -29,6 +31,7 @@ impl Default for ApiVersionsRequest<'_> {
             client_software_version: Cow::Borrowed(""),
             cluster_id: None,
             node_id: -1,
+            wants_corelog_version: false,
         }
     }
 }
@@ -54,7 +57,13 @@ impl<'a> ApiVersionsRequest<'a> {
             x.node_id = r.i32()?;
         }
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.wants_corelog_version = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -77,7 +86,13 @@ impl<'a> ApiVersionsRequest<'a> {
             put_i32(out, self.node_id);
         }
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.wants_corelog_version {
+                tags.put(out, 10000, |out| {
+                    put_bool(out, self.wants_corelog_version);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -88,6 +103,7 @@ impl<'a> ApiVersionsRequest<'a> {
             client_software_version: own(self.client_software_version),
             cluster_id: self.cluster_id.map(own),
             node_id: self.node_id,
+            wants_corelog_version: self.wants_corelog_version,
         }
     }
 }
@@ -124,6 +140,8 @@ pub struct ApiVersionsResponse<'a> {
     pub finalized_features: Vec<FinalizedFeatureKey<'a>>,
     /// From version 3.
     pub zk_migration_ready: bool,
+    /// From version 3.
+    pub corelog_version: Cow<'a, str>,
 }
 impl Default for ApiVersionsResponse<'_> {
     fn default() -> Self {
@@ -135,6 +153,7 @@ impl Default for ApiVersionsResponse<'_> {
             finalized_features_epoch: -1,
             finalized_features: Vec::new(),
             zk_migration_ready: false,
+            corelog_version: Cow::Borrowed(""),
         }
     }
 }
@@ -158,6 +177,7 @@ impl<'a> ApiVersionsResponse<'a> {
                     1 => x.finalized_features_epoch = r.i64()?,
                     2 => x.finalized_features = r.array(true, 6, |r| FinalizedFeatureKey::decode(r, v))?,
                     3 => x.zk_migration_ready = r.bool()?,
+                    10000 => x.corelog_version = r.string(true)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -200,6 +220,9 @@ impl<'a> ApiVersionsResponse<'a> {
                     Ok(())
                 })?;
             }
+            if !self.corelog_version.is_empty() {
+                tags.put(out, 10000, |out| put_string(out, &self.corelog_version, true))?;
+            }
         }
         Ok(())
     }
@@ -221,6 +244,7 @@ impl<'a> ApiVersionsResponse<'a> {
                 .map(FinalizedFeatureKey::into_owned)
                 .collect(),
             zk_migration_ready: self.zk_migration_ready,
+            corelog_version: own(self.corelog_version),
         }
     }
 }

@@ -5,7 +5,8 @@
 //! unknown version gets a version 0 response with UNSUPPORTED_VERSION and one API key.
 //!
 //! Versions: 3 flexible, client's name and version (KIP-511), features (KIP-584); 4 features from level 0 on;
-//! 5 cluster id and node id checked (KIP-1242). The response has header 0 in all of them.
+//! 5 cluster id and node id checked (KIP-1242). The response has header 0 in all of them. From 3 on, a
+//! tagged field of our own asks for Corelog's version; other clients get the response that Kafka sends.
 
 use std::borrow::Cow;
 
@@ -48,6 +49,9 @@ pub fn serve(cx: &mut NodeCx<'_>, body: &[u8]) -> Outcome {
     let mut response = ApiVersionsResponse { error_code: error as i16, ..Default::default() };
     if error == ErrorCode::None {
         response.api_keys = keys(node, kind);
+        if request.wants_corelog_version {
+            response.corelog_version = env!("CARGO_PKG_VERSION").into();
+        }
         response.supported_features = supported(node.identity.config.fixed.unstable_feature_versions_enable)
             .filter(|feature| head.version >= 4 || feature.min > 0)
             .map(|feature| SupportedFeatureKey {

@@ -39,8 +39,15 @@ fn cluster_status_reports_each_stage_of_an_outage_with_its_exit_code() {
     let row = format!("2 {} a?b up 2 2 0 B", cluster[2].address());
     eventually(&row, || Vec::from_iter(status(&cluster, "").1.split_whitespace()).join(" ").find(&row));
 
+    let (version, healthy) = (env!("CARGO_PKG_VERSION"), wait_for(&cluster, 0, &[]));
+    for node in [&healthy["brokers"][0], &healthy["brokers"][1], &healthy["quorum"]["replicas"][0]] {
+        assert_eq!((&node["software"], &node["corelogVersion"]), (&json!("corelog"), &json!(version)));
+    }
+    let text = Vec::from_iter(status(&cluster, "").1.split_whitespace()).join(" ");
+    assert!(text.contains(&format!("% Corelog {version} CONTROLLER SOFTWARE 1 Corelog {version}")), "{text}");
+
     cluster[3].signal("STOP");
-    wait_for(&cluster, 2, &["broker_unreachable"]);
+    assert_eq!(wait_for(&cluster, 2, &["broker_unreachable"])["brokers"][1]["software"], Value::Null);
     cluster[3].signal("CONT");
     assert!(cluster[3].stop().success());
     wait_for(&cluster, 2, &["broker_down", "under_replicated"]);

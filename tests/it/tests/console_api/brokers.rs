@@ -68,6 +68,10 @@ fn a_hung_or_dead_broker_is_reported_with_partial_results() {
         .unwrap();
     let api = Api::open(admin);
     api.until("overview", &[], |it| it["partitionCount"] == 3 && problems(it).is_empty());
+    api.until("overview", &[], |it| {
+        table(&it["brokers"], "corelogVersion") == [env!("CARGO_PKG_VERSION"); 3]
+    });
+    api.until("broker", &[("id", "2")], |it| it["software"] == "corelog");
     for partition in 0..2 {
         api.post("records/produce", json!({"topic": "single", "partition": partition})).unwrap();
     }

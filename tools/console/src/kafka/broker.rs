@@ -13,6 +13,7 @@ use kafka_client::admin::configs::Resource;
 use kafka_client::cluster::Partition;
 use kafka_client::health::brokers::{self, Broker, State};
 use kafka_client::health::problems::{self, Problem};
+use kafka_client::health::software;
 use serde_json::{Value, json};
 
 struct Replica<'a> {
@@ -46,6 +47,7 @@ pub fn get(call: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         assigned.map(|(topic, partition)| Replica::new(id, broker, topic, partition, &dirs)).collect();
     let count = |state| replicas.iter().filter(|replica| replica.state == state).count();
     let mut response = broker.to_json(id);
+    software::add_to_node(&mut response, &context.software(&connections, &[])?);
     response["logDirsError"] = dirs.brokers.get(&id).and_then(|dirs| dirs.as_ref().err()).map(warning).into();
     response["offlineCount"] = count(ReplicaState::Offline).into();
     response["outOfSyncCount"] = count(ReplicaState::OutOfSync).into();

@@ -9,7 +9,9 @@ use crate::access::Access;
 use crate::call::{Failure, Kind};
 use kafka_client::cluster::{Cluster, Partition, Topic};
 use kafka_client::health::brokers::Registry;
+use kafka_client::health::software::{ByNode, Queries, identify};
 use protocol::ErrorCode;
+use protocol::enums::AclOperation;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -21,6 +23,8 @@ pub struct State {
     registry: Cached<Registry>,
     topics: Cached<Topics>,
     log_dirs: Cached<LogDirs>,
+    broker_software: Cached<ByNode>,
+    controller_software: Cached<ByNode>,
     /// The cluster's partition count when all topics were last read.
     partition_count: AtomicUsize,
     pub(super) hanging: Cached<Hanging>,
@@ -144,6 +148,26 @@ impl<'a> Context<'a> {
 
     pub fn log_dirs(&self, brokers: &Brokers) -> Result<Arc<LogDirs>, Failure> {
         self.state.log_dirs.get(self.state.cache_time(), || Ok(LogDirs::load(brokers, None)))
+    }
+
+    /// What the brokers and these voters run. Voters are asked seldom, since their listener may reject the
+    /// user and log that.
+    pub fn software(&mut self, brokers: &Brokers, voters: &[(i32, String)]) -> Result<ByNode, Failure> {
+        let (state, registry) = (Arc::clone(&self.state), &brokers.registry);
+        let mut nodes = ByNode::new();
+        if !voters.is_empty() {
+            let ask = || Ok(Queries::default().and_voters(self.cluster(), registry, voters).wait());
+            nodes.clone_from(&*state.controller_software.get(Duration::from_secs(30), ask)?);
+        }
+        let of_brokers = state.broker_software.get(Duration::from_secs(5), || {
+            let may_describe = registry.allows(AclOperation::DescribeConfigs);
+            let ids = registry.brokers.keys().filter(|id| registry.is_unfenced(**id)).map(|id| (*id, *id));
+            let found =
+                brokers.each(&ids.collect(), |connection, id| identify(connection, *id, may_describe));
+            Ok(found.into_iter().filter_map(|(id, software)| Some((id, software.ok()?))).collect())
+        })?;
+        nodes.extend(ByNode::clone(&of_brokers));
+        Ok(nodes)
     }
 }
 

@@ -10,14 +10,15 @@ use kafka_client::cluster::{Cluster, Route};
 use kafka_client::health::brokers::{self, Broker, State};
 use kafka_client::health::partitions::{Degraded, sample};
 use kafka_client::health::problems::{self, Problem};
-use kafka_client::health::quorum;
+use kafka_client::health::{quorum, software};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let (connections, topics) = (context.brokers()?, context.topics()?);
     let mut warnings = Warnings::default();
-    let quorum = with_short_timeout(context.cluster(), quorum::load);
+    let mut voters = Vec::new();
+    let quorum = with_short_timeout(context.cluster(), |it| quorum::load_with_voters(it, &mut voters));
     let dirs = context.log_dirs(&connections)?;
     dirs.warn("Disk figures", &mut warnings);
     let mut degraded = Degraded::find(&topics.0);
@@ -31,7 +32,7 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
     let brokers = with_log_dirs(brokers::list(&connections.registry, &topics.0), &dirs);
     let problems = problems::find(&brokers, &quorum, &degraded);
     let quorum = warnings.ok("The quorum is unknown", quorum.map_err(Failure::from));
-    Ok(json!({
+    let mut overview = json!({
         "clusterId": connections.registry.cluster_id,
         "problems": problems.iter().map(Problem::to_json).collect::<Value>(),
         "brokers": brokers.iter().map(|(id, broker)| broker_json(*id, broker, &dirs)).collect::<Value>(),
@@ -42,7 +43,9 @@ pub fn get(_: &Call, context: &mut Context<'_>) -> Result<Value, Failure> {
         "underMinIsr": sample(&degraded.under_min_isr),
         "underReplicated": sample(&degraded.under_replicated),
         "warnings": warnings.to_json(),
-    }))
+    });
+    software::add_to_status(&mut overview, &context.software(&connections, &voters)?);
+    Ok(overview)
 }
 
 /// Adds the problems that the nodes' metrics show to a response of [`get`].

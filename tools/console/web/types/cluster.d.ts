@@ -71,7 +71,14 @@ export interface Problem {
   requests?: { node: number; cause: string } | null;
 }
 
-export interface Broker {
+export interface NodeSoftware {
+  /** `null` if the node could not be asked. `kafka_or_old_corelog`: telling them apart needs DescribeConfigs. */
+  software: "corelog" | "kafka" | "kafka_or_old_corelog" | null;
+  /** `null` also for Corelog 0.2.0 and older. */
+  corelogVersion: string | null;
+}
+
+export interface Broker extends NodeSoftware {
   id: number;
   /** `null` for a broker that only replica lists name. */
   host: string | null;
@@ -101,7 +108,7 @@ export interface Quorum {
   leaderId: number | null;
   leaderEpoch: number;
   highWatermark: Int64;
-  replicas: { id: number; role: "leader" | "follower" | "observer"; logEndOffset: Int64; lag: number; lastFetchMs: Millis | null; lastCaughtUpMs: Millis | null }[];
+  replicas: (NodeSoftware & { id: number; role: "leader" | "follower" | "observer"; logEndOffset: Int64; lag: number; lastFetchMs: Millis | null; lastCaughtUpMs: Millis | null })[];
 }
 
 export interface PartitionSample {

@@ -5,4 +5,5 @@ pub mod brokers;
 pub mod partitions;
 pub mod problems;
 pub mod quorum;
+pub mod software;
 pub mod status;

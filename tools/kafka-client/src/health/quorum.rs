@@ -13,7 +13,19 @@ const BEHIND_MS_MAX: i64 = 5_000;
 
 /// The broker forwards the request, so it times out while no controller leads.
 pub fn load(cluster: &mut Cluster) -> Result<Quorum, Exception> {
+    load_with_voters(cluster, &mut Vec::new())
+}
+
+/// Also lists each voter's first `host:port`, which controllers report from Kafka 3.9 on.
+pub fn load_with_voters(cluster: &mut Cluster, voters: &mut Vec<(i32, String)>) -> Result<Quorum, Exception> {
     let response = cluster.call("describeMetadataQuorum", Route::Any, describe)?;
+    for (id, listener) in response.nodes.iter().filter_map(|it| Some((it.node_id, it.listeners.first()?))) {
+        let (host, port) = (listener.host.trim_matches(['[', ']']), listener.port);
+        voters.push((
+            id,
+            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") },
+        ));
+    }
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     partition.ok_or_else(|| exception_of(&client::Error::Missing("partition")))
 }

@@ -8,6 +8,7 @@ use super::brokers::{self, Broker, LogDir, Registry, State};
 use super::partitions::{Degraded, sample};
 use super::problems::{self, Problem};
 use super::quorum::{self, Quorum};
+use super::software::{self, ByNode, Queries};
 use crate::admin::offsets::PartitionName;
 use crate::admin::replicas::describe_log_dirs;
 use crate::admin::topics::Reassignment;
@@ -24,6 +25,7 @@ pub struct Status {
     pub cluster_id: String,
     pub brokers: BTreeMap<i32, Broker>,
     pub quorum: Option<Quorum>,
+    pub software: ByNode,
     pub topic_count: usize,
     pub partition_count: usize,
     pub moves: BTreeMap<PartitionName, Move>,
@@ -61,7 +63,9 @@ impl Status {
         };
         let registry = Registry::load(cluster)?;
         let pending = request_log_dirs(cluster, &registry)?;
-        let quorum = quorum::load(cluster);
+        let (queries, mut voters) = (Queries::of_brokers(cluster, &registry), Vec::new());
+        let quorum = quorum::load_with_voters(cluster, &mut voters);
+        let queries = queries.and_voters(cluster, &registry, &voters);
         let mut status = Self { quorum: quorum.as_ref().ok().cloned(), ..Self::default() };
         // A reassignment that starts or ends meanwhile is in one of the two lists.
         let earlier = status.load_reassignments(cluster);
@@ -94,6 +98,7 @@ impl Status {
         problems.extend(status.balancing.iter().flat_map(|it| it.problems(&status.brokers)));
         Ok(Self {
             cluster_id: registry.cluster_id,
+            software: queries.wait(),
             topic_count: topics.len(),
             partition_count: topics.iter().map(|topic| topic.partitions.len()).sum(),
             problems,
@@ -106,7 +111,7 @@ impl Status {
     pub fn to_json(&self) -> Value {
         let [offline, under_min_isr, under_replicated] = &self.samples;
         let strays = |(id, found): (&i32, &Vec<Stray>)| json!({"broker": id, "count": found.len(), "sizeBytes": strays::size_bytes(found)});
-        json!({
+        let mut json = json!({
             "clusterId": self.cluster_id,
             "problems": self.problems.iter().map(Problem::to_json).collect::<Value>(),
             "unknown": self.unknown,
@@ -120,7 +125,9 @@ impl Status {
             "moves": self.moves.iter().map(|(name, moving)| moving.to_json(name)).collect::<Value>(),
             "balancing": self.balancing.as_ref().map(Balancing::to_json),
             "strays": self.strays.iter().map(strays).collect::<Value>(),
-        })
+        });
+        software::add_to_status(&mut json, &self.software);
+        json
     }
 
     fn load_reassignments(&mut self, cluster: &mut Cluster) -> BTreeMap<PartitionName, Reassignment> {

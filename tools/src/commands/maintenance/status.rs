@@ -54,12 +54,14 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     )?;
     writeln!(streams.out, "Topics:      {}", status.topic_count)?;
     writeln!(streams.out, "Partitions:  {}\n", status.partition_count)?;
-    let rows: Vec<_> = status.brokers.iter().map(|(id, broker)| broker_row(*id, broker)).collect();
+    let row = |(id, broker): (&i32, _)| [broker_row(*id, broker), vec![software(&status, *id)]].concat();
+    let rows: Vec<_> = status.brokers.iter().map(row).collect();
     table::print(
-        &["BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS", "SIZE", "DISK"],
+        &["BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS", "SIZE", "DISK", "SOFTWARE"],
         &rows,
         streams,
     )?;
+    print_controllers(&status, streams)?;
     print_moves(&status, streams)?;
     let notes = notes(&status);
     if !notes.is_empty() {
@@ -118,6 +120,23 @@ fn disk(dir: &LogDir) -> String {
         _ => "-".to_owned(),
     };
     usage + if dir.is_cordoned { " cordoned" } else { "" }
+}
+
+fn software(status: &Status, id: i32) -> String {
+    status.software.get(&id).map_or_else(|| "-".to_owned(), |software| printable(&software.to_string()))
+}
+
+/// Lists the voters, unless the table of brokers has them all.
+fn print_controllers(status: &Status, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    let mut ids: Vec<i32> =
+        status.quorum.iter().flat_map(|it| &it.current_voters).map(|it| it.replica_id).collect();
+    if ids.iter().all(|id| status.brokers.contains_key(id)) {
+        return Ok(());
+    }
+    ids.sort_unstable();
+    let rows: Vec<_> = ids.iter().map(|id| vec![id.to_string(), software(status, *id)]).collect();
+    writeln!(streams.out)?;
+    table::print(&["CONTROLLER", "SOFTWARE"], &rows, streams)
 }
 
 fn print_moves(status: &Status, streams: &mut Streams<'_>) -> std::io::Result<()> {

@@ -13,7 +13,7 @@ import { figuresOf, useNodes } from "../../lib/nodes.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet } from "../../lib/poll.js";
 import { div, h } from "../../lib/view.js";
-import { diskUsage, stateBadge } from "../overview/brokers.js";
+import { diskUsage, softwareName, stateBadge } from "../overview/brokers.js";
 import { problemNotice } from "../overview/overview.js";
 import { Plots } from "../overview/traffic.js";
 import { Reassignments } from "./reassignments.js";
@@ -31,7 +31,7 @@ export function Broker({ id, tab: requested }) {
     {
       title: `Broker ${id}`,
       parent: ["Brokers", href(["brokers"])],
-      beside: data && [stateBadge({ ...data, error: data.logDirsError }), data.host !== null && muted(`${data.host}:${data.port}`)],
+      beside: data && [stateBadge({ ...data, error: data.logDirsError }), data.host !== null && muted(`${data.host}:${data.port}`), data.software !== null && muted(softwareName(data))],
     },
     loaded(broker, (shown) => [
       shown.problems.map(problemNotice),

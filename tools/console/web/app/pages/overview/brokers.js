@@ -1,6 +1,6 @@
 // Brokers and their disks, with drain and restore.
 
-/** @import { Broker, LogDir, Maintenance } from "../../../types/cluster.js" */
+/** @import { Broker, LogDir, Maintenance, NodeSoftware } from "../../../types/cluster.js" */
 import { Dialog } from "../../components/dialog.js";
 import { changeButton } from "../../components/fields.js";
 import { card } from "../../components/layout.js";
@@ -34,6 +34,7 @@ export function Brokers({ brokers }) {
     dataTable({ rows: brokers }, { label: "Brokers", none: "No broker is registered.", key: (row) => row.id }, [
       { title: "Broker", cell: (row) => inline(brokerLink(row.id), row.id === session?.nodeId && muted("this node")) },
       { title: "State", cell: (row) => inline(stateBadge(row), maintenanceBadge(maintenanceOf(row))) },
+      { title: "Software", isMinor: true, cell: softwareName },
       { title: "Address", isMinor: true, cell: (row) => (row.host === null ? UNKNOWN : `${row.host}:${row.port}`) },
       brokers.some(({ rack }) => rack !== null) && { title: "Rack", cell: (row) => row.rack ?? UNKNOWN },
       { title: "Leaders", isNumber: true, cell: (row) => count(row.leaderCount) },
@@ -73,6 +74,12 @@ export function diskUsage({ error, totalBytes, usableBytes }) {
 /** @param {Broker} broker */
 export function stateBadge({ state, error }) {
   return span({ title: error?.kind === "denied" ? undefined : error?.message }, badge(sentence(state), state === "up" ? "good" : "critical"));
+}
+
+/** @param {NodeSoftware} node */
+export function softwareName({ software, corelogVersion }) {
+  if (!software) return UNKNOWN;
+  return { corelog: `Corelog ${corelogVersion ?? "0.2.0 or older"}`, kafka: "Kafka", kafka_or_old_corelog: "Kafka or old Corelog" }[software];
 }
 
 /** @param {Maintenance | undefined} maintenance */

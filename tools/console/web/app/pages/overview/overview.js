@@ -13,7 +13,7 @@ import { useGet, usePoll } from "../../lib/poll.js";
 import { a, div, h, strong } from "../../lib/view.js";
 import { manualLink } from "../manual.js";
 import { Moves } from "./balancer.js";
-import { Brokers, disks } from "./brokers.js";
+import { Brokers, disks, softwareName } from "./brokers.js";
 import { Traffic } from "./traffic.js";
 
 const INTERVAL_MS = 5000;
@@ -124,6 +124,7 @@ function quorum({ leaderEpoch, highWatermark, replicas }) {
     dataTable({ rows: replicas }, { label: "Quorum", none: "No replicas." }, [
       { title: "Node", cell: (row) => row.id },
       { title: "Role", cell: (row) => badge(sentence(row.role), row.role === "leader" ? "info" : "neutral") },
+      { title: "Software", isMinor: true, cell: softwareName },
       { title: "Log end offset", isMinor: true, isNumber: true, cell: (row) => count(row.logEndOffset) },
       { title: "Lag", isNumber: true, cell: (row) => count(row.lag) },
       {
