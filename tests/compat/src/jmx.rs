@@ -34,6 +34,10 @@ pub fn run() -> u32 {
     report.check("JMXFetch collects", || jmx_fetch(&node, open));
     report.check("the standalone exporter scrapes", || exporter(&node, open, web));
     drop(node);
+    // Without the jar, the check above has failed.
+    if let Ok(jar) = jar(1) {
+        crate::exporter_rules::check(&mut report, &jar);
+    }
 
     let data = here().join("../../protocol/security/tls/tests/data").display().to_string();
     let trust =

@@ -58,6 +58,7 @@ mod consoles;
 mod dashboards;
 mod detached;
 mod exchange;
+mod exporter_rules;
 mod host;
 mod jmx;
 mod kafka_tests;
