@@ -19,6 +19,9 @@ use protocol::{ErrorCode, Uuid};
 use std::fmt;
 use storage::names::DirName;
 
+/// The recovery of a quorum adds twice this to the leader epoch of every partition that it knows.
+const RECOVERY_EPOCHS_MIN: i32 = 50_000;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stray {
     pub broker: i32,
@@ -43,6 +46,7 @@ pub enum Verdict {
     Redundant,
     UnknownTopic,
     UnknownPartition,
+    AddedAfterRecovery,
     NotFullyReplicated,
     Unreadable,
     BeyondLeader,
@@ -110,6 +114,10 @@ impl Stray {
         let Some(now) = topic.partitions.iter().find(|now| Some(now.index) == index) else {
             return Verdict::UnknownPartition;
         };
+        // A partition that the quorum had lost has the same topic id and epochs when it is added again.
+        if topic.partitions[0].leader_epoch.saturating_sub(now.leader_epoch) >= RECOVERY_EPOCHS_MIN {
+            return Verdict::AddedAfterRecovery;
+        }
         if now.leader < 0 || now.replicas.iter().any(|id| !now.isr.contains(id)) {
             return Verdict::NotFullyReplicated;
         }
@@ -137,6 +145,7 @@ impl fmt::Display for Verdict {
             Self::Redundant => "fully replicated elsewhere",
             Self::UnknownTopic => "unknown topic id",
             Self::UnknownPartition => "unknown partition",
+            Self::AddedAfterRecovery => "partition was added after a lost quorum",
             Self::NotFullyReplicated => "partition is offline or under-replicated",
             Self::Unreadable => "end offset is unreadable",
             Self::BeyondLeader => "has offsets beyond the leader's",
@@ -184,12 +193,14 @@ mod tests {
             index: 3,
             error_code: 0,
             leader: 1,
-            leader_epoch: 2,
+            leader_epoch: 100_002,
             replicas: vec![1, 2],
             isr: vec![2, 1],
         };
+        let first = Partition { index: 0, replicas: vec![1], isr: vec![1], ..now };
         change(&mut stray, &mut now);
-        let topic = Topic { name: "t".into(), id, is_internal: false, error_code: 0, partitions: vec![now] };
+        let partitions = vec![first, now];
+        let topic = Topic { name: "t".into(), id, is_internal: false, error_code: 0, partitions };
         stray.judge_by(&[topic], |_, _, _| leader_has)
     }
 
@@ -200,9 +211,15 @@ mod tests {
         assert_eq!(verdict(|_, _| {}, None), Verdict::LeaderUnavailable);
         assert_eq!(verdict(|it, _| it.topic_id = Uuid([2; 16]), Some(true)), Verdict::UnknownTopic);
         assert_eq!(verdict(|it, _| it.end = None, Some(true)), Verdict::Unreadable);
-        assert_eq!(verdict(|_, now| now.index = 0, Some(true)), Verdict::UnknownPartition);
+        assert_eq!(verdict(|_, now| now.index = 2, Some(true)), Verdict::UnknownPartition);
         assert_eq!(verdict(|_, now| now.isr = vec![1], Some(true)), Verdict::NotFullyReplicated);
         assert_eq!(verdict(|_, now| now.leader = -1, Some(true)), Verdict::NotFullyReplicated);
+    }
+
+    #[test]
+    fn a_stray_is_kept_if_its_partition_was_added_again_after_a_lost_quorum() {
+        assert_eq!(verdict(|_, now| now.leader_epoch = 7, Some(true)), Verdict::AddedAfterRecovery);
+        assert_eq!(verdict(|_, now| now.leader_epoch = 100_000, Some(true)), Verdict::Redundant);
     }
 
     #[test]

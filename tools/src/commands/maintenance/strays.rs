@@ -51,7 +51,15 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         if let Some(topic) =
             topics.iter_mut().find(|it| it.id == stray.topic_id).filter(|_| options.has("execute"))
         {
-            let current = cluster.topics(Some(&[&topic.name]))?.pop().filter(|it| it.id == topic.id);
+            let current = match cluster.topics(Some(&[&topic.name])) {
+                Ok(mut current) => current.pop().filter(|it| it.id == topic.id),
+                // The table still has to show what was deleted.
+                Err(error) => {
+                    streams.note(&format!("The remaining strays are left alone: {}\n", error.message()));
+                    has_failed = true;
+                    break;
+                }
+            };
             topic.partitions = current.map(|it| it.partitions).unwrap_or_default();
         }
         let verdict = stray.judge(&mut cluster, &topics);
