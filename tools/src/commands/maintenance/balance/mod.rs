@@ -154,9 +154,10 @@ fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
         }
     }
     let mut problems = output::problems_of(&plan, &snapshot);
-    problems.extend(denials.problem().filter(|_| task != Task::Balance || !plan.moves.is_empty()));
+    let has_work = !plan.moves.is_empty() || plan.elections > 0 || !snapshot.record.moves.is_empty();
+    problems.extend(denials.problem().filter(|_| task != Task::Balance || has_work));
     output::problems(&problems, streams);
-    if task == Task::Balance && !(plan.moves.is_empty() && snapshot.record.moves.is_empty()) {
+    if task == Task::Balance && has_work {
         writeln!(streams.out, "Nothing was changed. Add --execute to carry this out.")?;
     }
     Ok(u8::from(!problems.is_empty()))
