@@ -234,7 +234,7 @@ fn call(method: &str, arguments: &[Value]) -> Result<Call, &'static str> {
 }
 
 fn text(value: &Value) -> Result<Rc<str>, &'static str> {
-    if let Value::Text(text) = value { Ok(Rc::clone(text)) } else { Err("a string is required") }
+    value.text().ok_or("a string is required")
 }
 
 fn descriptor(code: char) -> &'static str {

@@ -107,9 +107,9 @@ impl Operand {
         let constant = value.field("val");
         Some(Operand::Constant(match (value.class(), constant.field("value")) {
             ("javax.management.AttributeValueExp", _) => {
-                return value.field("attr").text().map(|name| Operand::Attribute(name.into()));
+                return value.field("attr").text().map(Operand::Attribute);
             }
-            ("javax.management.StringValueExp", _) => Scalar::Text(constant.text()?.into()),
+            ("javax.management.StringValueExp", _) => Scalar::Text(constant.text()?),
             ("javax.management.NumericValueExp", Value::Int(number)) => match constant.class() {
                 "java.lang.Long" => Scalar::Long(*number),
                 _ => Scalar::Double(*number as f64),

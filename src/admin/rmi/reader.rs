@@ -91,8 +91,9 @@ struct Class {
 const TOO_DEEP: Error = Error::Malformed("nested too deeply");
 
 impl Value {
-    pub fn text(&self) -> Option<&str> {
-        if let Value::Text(text) = self { Some(text) } else { None }
+    /// Shared, since a copy for each back reference would multiply the size of a call.
+    pub fn text(&self) -> Option<Rc<str>> {
+        if let Value::Text(text) = self { Some(Rc::clone(text)) } else { None }
     }
 
     /// The class of an object; empty for other values.
