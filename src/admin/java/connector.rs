@@ -61,6 +61,12 @@ fn connector(config: &Config, properties: &Props, registry: &str) -> Result<Conn
         registry_needs_tls: switch("registry.ssl", false)?,
         ..Connector::default()
     };
+    // The file could turn on what Kafka's scripts turn off.
+    if config.options.has_file && !(connector.needs_tls && switch("authenticate", true)?) {
+        return Err("@FILE and -XX:VMOptionsFile are not read, and may ask for a password or TLS; \
+                    put the file's options into the variable"
+            .into());
+    }
     if switch("authenticate", true)? {
         if get("login.config").is_some() {
             return Err(format!("{} names a JAAS login module, which needs a JVM", name("login.config")));

@@ -117,7 +117,7 @@ impl Arguments<'_> {
         if stores::switch(client_auth, self.get(client_auth)?, false)? {
             tls.set(CLIENT_AUTH, client_auth, Some("required"));
             // Jolokia's key store is its trust store too.
-            let cas = match (self.get("keystore")?, self.get("caCert")?) {
+            let cas = match (self.get("keystore")?, self.get("caCert")?.filter(|it| !it.trim().is_empty())) {
                 (Some(_), _) => "keystore",
                 (None, Some(_)) => "caCert",
                 (None, None) => return Err(format!("{client_auth} needs keystore or caCert")),

@@ -19,6 +19,8 @@ pub struct Options {
     pub agents: Vec<Agent>,
     /// `JAVA_HOME`, and the `JOLOKIA_*` variables that Jolokia 2 reads.
     pub variables: Props,
+    /// Whether the JVM would read further options from a file.
+    pub has_file: bool,
 }
 
 /// A `-javaagent:JAR=ARGUMENTS` option.
@@ -64,6 +66,7 @@ impl Options {
                 let (name, value) = property.split_once('=').unwrap_or((property, ""));
                 options.properties.insert(name.to_owned(), value.to_owned());
             }
+            options.has_file |= word.starts_with('@') || word.starts_with("-XX:VMOptionsFile=");
             options.agents.extend(Agent::parse(&word));
         }
         let is_read = |name: &str| name == "JAVA_HOME" || name.starts_with("JOLOKIA_");

@@ -66,6 +66,8 @@ fn jmx_port_has_the_defaults_of_kafkas_scripts_and_of_the_jdk() {
         ("KAFKA_OPTS=-Dcom.sun.management.config.file=DIR/management", "[::1]:7: opens"),
         ("JMX_PORT=1|KAFKA_OPTS=-Dcom.sun.management.config.file=DIR/absent", "closed: DIR/absent: No such"),
         ("JMX_PORT=65536", "JMX port: stays closed: com.sun.management.jmxremote.port is not"),
+        ("JMX_PORT=1|KAFKA_OPTS=@DIR/options", "closed: @FILE and -XX:VMOptionsFile are not read"),
+        ("JMX_PORT=1|EXTRA_ARGS=-XX:VMOptionsFile=DIR/options", "closed: @FILE and"),
         ("JMX_PORT=9404", "closed: corelog.admin.listener has this port"),
         ("JMX_PORT=9092", "closed: one of Kafka's listeners has this port"),
         ("JMX_PORT=1|KAFKA_JMX_OPTS=~ssl=false", "closed: com.sun.management.jmxremote.password.file is not"),
@@ -105,6 +107,7 @@ fn jolokia_options_are_honoured_or_keep_the_port_closed() {
         ("=protocol=https,keystore=DATA/server.p12,keystorePassword=secret", "opens, with TLS, without"),
         (&format!("={pem},useSslClientAuthentication=true,caCert=DATA/ca.crt"), "authentication and TLS"),
         (&format!("={pem},useSslClientAuthentication=true"), "needs keystore or caCert"),
+        (&format!("={pem},useSslClientAuthentication=true,caCert="), "needs keystore or caCert"),
     ] {
         files.check("", &format!("KAFKA_OPTS=-javaagent:/opt/jolokia-jvm.jar{arguments}"), expected);
     }
