@@ -305,6 +305,9 @@ impl Node {
             let log = File::options().create(true).append(true).open(folder.join(LOG))?;
             let mut command = Command::new(std::env::current_exe()?);
             command.arg("start").arg(folder.join(FILE));
+            command.args(
+                has_java_conflict(&settings).then(|| format!("--override={}=false", admin::java::ENABLE)),
+            );
             command.args(spec.overrides.iter().map(|(key, value)| format!("--override={key}={value}")));
             os::end_with_parent(&mut command);
             // A separate process group keeps Ctrl-C from reaching the node.
@@ -333,6 +336,22 @@ impl Node {
         ));
         false
     }
+}
+
+/// Whether a port of the Java options is one that a node of the cluster listens on, now or once it is added.
+/// All nodes inherit the options, so the first to start would take the port and stop that node's start.
+fn has_java_conflict(settings: &Settings) -> bool {
+    let (node, step) = (&settings.config.node, i64::from(PORTS_PER_NODE));
+    let is_of_node = |port: u16| {
+        node.listeners.iter().any(|own| {
+            // Only the first nodes have a controller's port, which follows the clients' port.
+            let offset = i64::from(port) - i64::from(own.port) + step * (i64::from(node.id) - 1);
+            !node.is_controller_listener(&own.name)
+                && (0..step * i64::from(NODES_MAX)).contains(&offset)
+                && offset % step <= i64::from(offset / step < i64::from(CONTROLLERS_MAX))
+        })
+    };
+    settings.java.port_numbers().into_iter().any(is_of_node)
 }
 
 fn client_address(settings: &Settings) -> Result<String, String> {
@@ -378,6 +397,18 @@ fn welcome(nodes: &[Node], client_file: Option<&Path>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn java_options_take_no_port_of_another_node() {
+        let conflicts = |port: u16| {
+            let mut settings = settings::tests::with("", &[]);
+            let variables = [("JMX_PORT".to_owned(), port.to_string())].into_iter().collect();
+            settings.java.options = admin::java::options::Options::read(&variables, false);
+            has_java_conflict(&settings)
+        };
+        assert_eq!([9102, 9113, 9402].map(conflicts), [true; 3]);
+        assert_eq!([9012, 9101, 9123, 9404, 9412].map(conflicts), [false; 5]);
+    }
 
     #[test]
     fn a_dir_with_a_comma_is_rejected_before_anything_is_created() {

@@ -148,6 +148,15 @@ impl Config {
         ports
     }
 
+    /// The numbers of the ports that may open.
+    pub fn port_numbers(&self) -> Vec<u16> {
+        let addresses = self.ports(&[]).into_iter().filter(Port::is_open).flat_map(|port| match port.state {
+            State::Jmx(connector) => [Some(port.address), connector.address],
+            _ => [Some(port.address), None],
+        });
+        addresses.flatten().filter_map(|address| address.rsplit(':').next()?.parse().ok()).collect()
+    }
+
     fn read_exporter(&self, agent: &Agent) -> (String, Result<Http, String>) {
         let Some((address, file)) = options::exporter_arguments(&agent.arguments) else {
             return (String::new(), Err("the agent's argument must be [HOST:]PORT:FILE".into()));
