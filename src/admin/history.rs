@@ -24,6 +24,7 @@ pub const QUANTILES: [(f64, &str, &str); 6] = [
 /// Kafka's histograms forget samples of about this age.
 const QUANTILE_WINDOW: Duration = Duration::from_secs(300);
 const SPACING: Duration = Duration::from_secs(60);
+const RATE_INTERVAL_MIN: Duration = Duration::from_secs(10);
 const VIEWS_MAX: usize = 16;
 
 #[derive(Default)]
@@ -58,8 +59,10 @@ impl History {
         self.views.iter().rev().find(is_old).or_else(|| self.views.front())
     }
 
+    /// The baseline of rates. It skips a view of a moment ago, since a scrape with the exporter's rules takes
+    /// two views.
     pub fn last(&self) -> Option<&View> {
-        self.views.back()
+        self.views.iter().rev().find(|view| view.at.elapsed() >= RATE_INTERVAL_MIN).or(self.views.front())
     }
 
     /// The metric's values `age` before `view`.
@@ -116,6 +119,18 @@ mod tests {
     use metadata::image::Image;
     use shards::report::CoreReport;
     use std::sync::Arc;
+
+    fn facts(started: Instant) -> Arc<Facts> {
+        Arc::new(Facts {
+            node_id: 1,
+            is_broker: true,
+            cluster: String::new(),
+            is_controller: true,
+            log_dirs: Vec::new(),
+            started,
+            started_ms: 0,
+        })
+    }
 
     fn view(facts: &Arc<Facts>, after: Duration, producers_dropped: u64) -> View {
         let image = Arc::new(Image::empty());
@@ -186,17 +201,17 @@ mod tests {
     }
 
     #[test]
+    fn rates_are_not_measured_against_a_view_of_a_moment_ago() {
+        let (mut history, minute) = (History::default(), Duration::from_secs(60));
+        let facts = facts(Instant::now() - minute);
+        history.keep(view(&facts, Duration::ZERO, 0));
+        history.keep(view(&facts, minute, 0));
+        assert_eq!((history.views.len(), history.last().map(|it| it.at)), (2, Some(facts.started)));
+    }
+
+    #[test]
     fn drop_rate_excludes_earlier_producer_evictions() {
-        let facts = Facts {
-            node_id: 1,
-            is_broker: true,
-            cluster: String::new(),
-            is_controller: true,
-            log_dirs: Vec::new(),
-            started: Instant::now(),
-            started_ms: 0,
-        };
-        let (facts, minute) = (Arc::new(facts), Duration::from_secs(60));
+        let (facts, minute) = (facts(Instant::now()), Duration::from_secs(60));
         let mut history = History::default();
         history.keep(view(&facts, minute, 1_000));
         let now = view(&facts, 2 * minute, 1_060);
