@@ -243,7 +243,7 @@ impl Server {
         let is_get = matches!(*request.method(), Method::GET | Method::HEAD);
         match path.trim_end_matches('/') {
             "/metrics" if is_get => match &endpoint.rules {
-                Some(rules) => self.export(endpoint, rules, true).await,
+                Some(rules) => self.export(endpoint, rules, true, request.headers()).await,
                 None => self.metrics(endpoint).await,
             },
             "/live" if is_get => match check_liveness(&self.observer).await {

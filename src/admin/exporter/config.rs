@@ -2,7 +2,7 @@
 //!
 //! A file that the exporter starts with is accepted. What has no effect here becomes a note.
 
-use super::rule::Rule;
+use super::rule::{Rule, WEIGHT_MAX};
 use super::yaml::{Node, Remark};
 use crate::admin::bean::Pattern;
 
@@ -87,8 +87,9 @@ impl Config {
                 return Err(list.remark(format!("more than {RULES_COUNT_MAX} rules")));
             }
             Some(list) => {
-                let rules = list.items("rules")?.iter().map(|rule| Rule::read(rule, release, &mut notes));
-                rules.collect::<Result<_, _>>()?
+                let mut budget = WEIGHT_MAX;
+                let read = |rule: &Node| Rule::read(rule, release, &mut budget, &mut notes);
+                list.items("rules")?.iter().map(read).collect::<Result<_, _>>()?
             }
         };
         let customizers = root.get("metricCustomizers").map(|list| list.items("metricCustomizers"));

@@ -33,6 +33,7 @@ use yaml::{Node, Remark};
 const FILE_SIZE_MAX: usize = 1 << 20;
 /// After this time a scrape returns the series that it has, with `jmx_scrape_error` 1.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
+const FAILED_SCRAPE: &str = "jmx_scrape_error 1\n";
 
 #[derive(Clone)]
 pub struct Exporter {
@@ -73,6 +74,16 @@ pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
     Ok(Exporter { file: file.to_owned(), server, first_config: config, rules: Arc::new(Mutex::new(rules)) })
 }
 
+/// How long a scrape may take. `client_timeout` is the header in which Prometheus says after how many seconds
+/// it gives up; a fifth of that is left for the response.
+pub fn scrape_timeout(client_timeout: Option<&str>) -> Duration {
+    let seconds = client_timeout.and_then(|it| it.parse::<f64>().ok()).filter(|it| *it > 0.0);
+    seconds
+        .and_then(|it| Duration::try_from_secs_f64(it * 0.8).ok())
+        .unwrap_or(Duration::MAX)
+        .min(SCRAPE_TIMEOUT)
+}
+
 impl Exporter {
     pub fn has_users(&self) -> bool {
         self.server.user.is_some()
@@ -98,12 +109,14 @@ impl Exporter {
         notes.iter().map(|note| located(&self.file, note)).collect()
     }
 
-    /// The body of a scrape. `own` is what the port serves without rules, and is kept whole.
-    pub async fn text(&self, snapshot: Arc<Snapshot>, own: Option<String>) -> String {
+    /// The body of a scrape. `own` is what the port serves without rules, and is kept whole. The rules stop
+    /// at `deadline`.
+    pub async fn text(&self, snapshot: Arc<Snapshot>, own: Option<String>, deadline: Instant) -> String {
         // The thread holds the lock, so scrapes that their clients have abandoned do not run side by side.
-        let mut rules = Arc::clone(&self.rules).lock_owned().await;
-        let text = tokio::task::spawn_blocking(move || rules.text(&snapshot.beans, own.as_deref()));
-        text.await.unwrap_or_else(|_| "jmx_scrape_error 1\n".to_owned())
+        let locked = tokio::time::timeout_at(deadline.into(), Arc::clone(&self.rules).lock_owned());
+        let Ok(mut rules) = locked.await else { return own.unwrap_or_default() + FAILED_SCRAPE };
+        let text = tokio::task::spawn_blocking(move || rules.text(&snapshot.beans, own.as_deref(), deadline));
+        text.await.unwrap_or_else(|_| FAILED_SCRAPE.to_owned())
     }
 }
 
@@ -114,11 +127,10 @@ impl std::fmt::Debug for Exporter {
 }
 
 impl Rules {
-    fn text(&mut self, beans: &[MBean], own: Option<&str>) -> String {
+    fn text(&mut self, beans: &[MBean], own: Option<&str>, deadline: Instant) -> String {
         let began = Instant::now();
         self.maybe_reload();
-        let Scrape { families, error, .. } =
-            Scrape::run(&self.config, &mut self.cache, beans, began + SCRAPE_TIMEOUT);
+        let Scrape { families, error, .. } = Scrape::run(&self.config, &mut self.cache, beans, deadline);
         match error.filter(|_| error != self.last_error) {
             Some(Error::Rule { line }) => log::warn(
                 "a rule of the JMX exporter has an invalid replacement or backtracks too much; omitting its series",

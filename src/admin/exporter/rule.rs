@@ -6,7 +6,7 @@ use super::config::{Config, Release};
 use super::template::Template;
 use super::yaml::{Node, Remark};
 use crate::admin::prometheus::label;
-use fancy_regex::{CompileError, Regex, RegexBuilder};
+use fancy_regex::{CompileError, Expr, Regex, RegexBuilder};
 use metadata::config::java::parse_double;
 use security::pattern::from_java;
 use std::collections::BTreeMap;
@@ -16,6 +16,12 @@ const KEYS: &str = "pattern name value valueFactor help labels cache type attrNa
 const TYPES: &str = "GAUGE COUNTER UNTYPED UNKNOWN SUMMARY HISTOGRAM INFO STATE_SET GAUGE_HISTOGRAM";
 /// Of a compiled pattern.
 const PATTERN_SIZE_MAX: usize = 1 << 20;
+/// Of all patterns of a file, by [`weight_of`].
+pub const WEIGHT_MAX: usize = 1 << 20;
+/// A Unicode class has hundreds of ranges.
+const UNICODE_CLASS_WEIGHT: usize = 1_000;
+/// Of a rule's name, labels, help and value together, which the cache keeps for each attribute.
+const REPLACEMENTS_SIZE_MAX: usize = 4 << 10;
 /// For one attribute. Only a pattern that looks around or refers back backtracks.
 const BACKTRACKS_COUNT_MAX: usize = 1_000_000;
 /// Stands for the value in the text that a rule with `cache: true` sees.
@@ -90,13 +96,20 @@ pub struct Series {
 }
 
 impl Rule {
-    pub fn read(node: &Node, release: Release, notes: &mut Vec<Remark>) -> Result<Self, Remark> {
+    /// `budget` is what the earlier rules have left of [`WEIGHT_MAX`].
+    pub fn read(
+        node: &Node,
+        release: Release,
+        budget: &mut usize,
+        notes: &mut Vec<Remark>,
+    ) -> Result<Self, Remark> {
         for (key, value) in node.unknown("a rule", KEYS)? {
             notes.push(value.remark(format!("unknown key {key:.80} in a rule")));
         }
         let pattern = node.text_of("pattern")?;
         let line_of = |key: &str| node.get(key).unwrap_or(node).line;
-        let regex = pattern.map(compile).transpose().map_err(|why| (line_of("pattern"), why))?;
+        let regex = pattern.map(|it| compile(it, budget)).transpose();
+        let regex = regex.map_err(|why| (line_of("pattern"), why))?;
         let needs = |key: &str, other: &str| match (node.get(key), node.get(other)) {
             (Some(_), None) => Err(node.remark(format!("a rule with `{key}` needs `{other}`"))),
             _ => Ok(()),
@@ -130,6 +143,11 @@ impl Rule {
             |key: &str| Ok::<_, Remark>(node.text_of(key)?.map(|it| template(it, line_of(key))));
         let (name, help) = (optional("name")?, optional("help")?);
         let value = if node.text_of("value")? == Some("") { None } else { optional("value")? };
+        let of_labels = labels.values().flat_map(|(name, value)| [name, value]);
+        let templates = of_labels.chain(&name).chain(&help).chain(&value);
+        if templates.map(Template::size).sum::<usize>() > REPLACEMENTS_SIZE_MAX {
+            return Err(node.remark("the rule's name, labels, help and value are too long"));
+        }
         let hides_value = node.flag("cache")?;
         Ok(Self {
             line: node.line,
@@ -274,9 +292,11 @@ fn safe_name(name: &str, is_lowercase: bool) -> String {
 }
 
 /// The greedy start is the exporter's, and decides what the groups capture.
-fn compile(pattern: &str) -> Result<Regex, String> {
+fn compile(pattern: &str, budget: &mut usize) -> Result<Regex, String> {
     let malformed = "the pattern is not a valid regular expression";
     let text = from_java(&format!("^.*(?:{pattern}).*$")).ok_or(malformed)?;
+    let weight = Expr::parse_tree(&text).map_or(0, |tree| weight_of(&tree.expr));
+    *budget = budget.checked_sub(weight).ok_or("the patterns up to this one are too large together")?;
     let mut builder = RegexBuilder::new(&text);
     builder.delegate_size_limit(PATTERN_SIZE_MAX).backtrack_limit(BACKTRACKS_COUNT_MAX);
     builder.build().map_err(|error| match error {
@@ -287,6 +307,20 @@ fn compile(pattern: &str) -> Result<Regex, String> {
         }
         _ => "the pattern has an invalid character class, or is too large".to_owned(),
     })
+}
+
+/// Roughly the number of states that compiling gives, which decides its time and memory.
+fn weight_of(expr: &Expr) -> usize {
+    let inner = expr.children_iter().map(weight_of).fold(0, usize::saturating_add);
+    match expr {
+        Expr::Repeat { lo, hi: usize::MAX, .. } => inner.saturating_mul((*lo).max(1)),
+        Expr::Repeat { hi, .. } => inner.saturating_mul((*hi).max(1)),
+        Expr::Delegate { inner: class, .. } => {
+            let unicode_count = class.matches(r"\p").count() + class.matches(r"\P").count();
+            class.len().min(32) + unicode_count * UNICODE_CLASS_WEIGHT
+        }
+        _ => inner.saturating_add(1),
+    }
 }
 
 /// Whether the pattern goes on after the colon that precedes the value, or may reach past it by other means.

@@ -3,7 +3,7 @@
 //! Finding the groups of a pattern is slow, so each attribute's result is cached. Only the rules that test or
 //! capture the value run again, which is why `cache: false` costs nothing here.
 //!
-//! Bounds: the cache holds the attributes of the last complete scrape and those seen since.
+//! Bounds: the cache holds the attributes of the last scrape, or of the last few if they have timed out.
 
 use super::config::{Attributes, Config};
 use super::families::Families;
@@ -11,10 +11,12 @@ use super::rule::{Outcome, Subject};
 use crate::admin::bean::Pattern;
 use crate::admin::mbeans::{Datum, MBean};
 use metadata::config::java::{double_text, parse_double};
-use std::collections::HashMap;
+use std::collections::{HashMap, hash_map};
 use std::time::Instant;
 
 const USAGE_DESCRIPTION: &str = "java.lang.management.MemoryUsage";
+/// While scrapes time out, the cache keeps what so many of them have seen.
+const PARTIAL_SCRAPES_COUNT_MAX: u64 = 10;
 
 #[derive(Default)]
 pub struct Cache {
@@ -67,11 +69,12 @@ impl<'a> Scrape<'a> {
                 scrape.add_bean(bean, domain, &keys);
             }
             if scrape.error == Some(Error::TimedOut) {
-                return scrape;
+                break;
             }
         }
         let current = scrape.cache.scrapes_count;
-        scrape.cache.entries.retain(|_, entry| entry.last_scrape == current);
+        let kept_count = if scrape.error == Some(Error::TimedOut) { PARTIAL_SCRAPES_COUNT_MAX } else { 1 };
+        scrape.cache.entries.retain(|_, entry| current - entry.last_scrape < kept_count);
         scrape
     }
 
@@ -96,10 +99,8 @@ impl<'a> Scrape<'a> {
         let name = format!("{domain}<{}>", pairs.join(", "));
         let mut add = |composite: &str, attribute: &str, description: &str, (value, number): (String, _)| {
             let (bean, value, labels) = (&*name, &*value, &*labels);
-            self.add(
-                &Subject { domain, keys, bean, composite, attribute, description, value, labels },
-                number,
-            );
+            let subject = Subject { domain, keys, bean, composite, attribute, description, value, labels };
+            self.error = self.add(&subject, number).err().or(self.error);
         };
         for (name, value, description) in customizer.iter().flat_map(|it| &it.extras) {
             let number = parse_double(value).or(value.parse::<bool>().ok().map(f64::from));
@@ -118,12 +119,11 @@ impl<'a> Scrape<'a> {
     }
 
     /// `number` is `None` for a text.
-    fn add(&mut self, subject: &Subject<'_>, number: Option<f64>) {
-        if Instant::now() > self.deadline {
-            self.error = Some(Error::TimedOut);
-            return;
+    fn add(&mut self, subject: &Subject<'_>, number: Option<f64>) -> Result<(), Error> {
+        let (config, rules, deadline) = (self.config, &self.config.rules, self.deadline);
+        if Instant::now() > deadline {
+            return Err(Error::TimedOut);
         }
-        let (config, rules) = (self.config, &self.config.rules);
         // A text seldom changes, so it is part of the key.
         let mut key = subject.name(false);
         for text in
@@ -132,27 +132,44 @@ impl<'a> Scrape<'a> {
             key.extend(["\0", text]);
         }
         let is_volatile = |index: &usize| rules[*index].tests_value && number.is_some();
-        let entry = self.cache.entries.entry(key).or_insert_with(|| {
-            let mut stable = (0..rules.len()).filter(|index| !is_volatile(index));
-            let (rule, outcome) = match stable.find_map(|at| Some((at, rules[at].apply(subject, config)?))) {
-                Some((at, (outcome, has_value))) => (at, (!has_value || number.is_none()).then_some(outcome)),
-                None => (rules.len(), None),
-            };
-            Entry { rule, outcome, last_scrape: 0 }
-        });
+        let first_match = |indexes: &mut dyn Iterator<Item = usize>| {
+            for at in indexes {
+                if Instant::now() > deadline {
+                    return Err(Error::TimedOut);
+                }
+                if let Some((outcome, has_value)) = rules[at].apply(subject, config) {
+                    return Ok(Some((at, outcome, has_value)));
+                }
+            }
+            Ok(None)
+        };
+        let entry = match self.cache.entries.entry(key) {
+            hash_map::Entry::Occupied(known) => known.into_mut(),
+            hash_map::Entry::Vacant(new) => {
+                let (rule, outcome) = match first_match(&mut (0..rules.len()).filter(|at| !is_volatile(at)))?
+                {
+                    Some((at, outcome, has_value)) => {
+                        (at, (!has_value || number.is_none()).then_some(outcome))
+                    }
+                    None => (rules.len(), None),
+                };
+                new.insert(Entry { rule, outcome, last_scrape: 0 })
+            }
+        };
         entry.last_scrape = self.cache.scrapes_count;
         let later = if entry.outcome.is_some() { rules.len() } else { entry.rule };
         let mut uncached = (0..entry.rule).filter(is_volatile).chain(later..rules.len());
-        let fresh = uncached.find_map(|at| rules[at].apply(subject, config)).map(|(outcome, _)| outcome);
+        let fresh = first_match(&mut uncached)?.map(|(_, outcome, _)| outcome);
         match fresh.as_ref().or(entry.outcome.as_ref()) {
             Some(Outcome::Series(series)) => {
                 if let Some(value) = series.value.or(number) {
                     self.families.add(series, subject, value * series.factor);
                 }
             }
-            Some(Outcome::Failed { line }) => self.error = Some(Error::Rule { line: *line }),
+            Some(Outcome::Failed { line }) => return Err(Error::Rule { line: *line }),
             Some(Outcome::Dropped) | None => {}
         }
+        Ok(())
     }
 }
 

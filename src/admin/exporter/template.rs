@@ -2,6 +2,9 @@
 
 use fancy_regex::Regex;
 
+/// What a group is taken to capture.
+const GROUP_SIZE: usize = 64;
+
 pub enum Template {
     /// Texts, each followed by a group or by nothing.
     Parts(Vec<(String, Option<usize>)>),
@@ -36,6 +39,12 @@ impl Template {
         }
         parts.push((literal, None));
         Ok(Self::Parts(parts))
+    }
+
+    /// An estimate of the expanded text's bytes.
+    pub fn size(&self) -> usize {
+        let Self::Parts(parts) = self else { return 0 };
+        parts.iter().map(|(literal, group)| literal.len() + group.map_or(0, |_| GROUP_SIZE)).sum()
     }
 
     pub fn expand<'a>(&self, mut group: impl FnMut(usize) -> &'a str) -> Option<String> {

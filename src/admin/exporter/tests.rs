@@ -52,7 +52,7 @@ fn beans(state: i8) -> Vec<MBean> {
 }
 
 fn scrape(exporter: &Exporter, state: i8, own: Option<&str>) -> String {
-    exporter.rules.try_lock().unwrap().text(&beans(state), own)
+    exporter.rules.try_lock().unwrap().text(&beans(state), own, Instant::now() + SCRAPE_TIMEOUT)
 }
 
 fn series(text: &str) -> String {
@@ -320,6 +320,50 @@ fn scrape_stops_at_its_deadline() {
     let mut cache = Cache::default();
     let error = Scrape::run(&config, &mut cache, &beans(3), Instant::now() - Duration::from_millis(1)).error;
     assert_eq!((error, cache.count()), (Some(Error::TimedOut), 0));
+}
+
+#[test]
+fn cache_forgets_old_attributes_while_scrapes_time_out() {
+    let config = Config::read(&yaml::parse("").unwrap(), Release::From1_0).unwrap();
+    let (mut cache, beans) = (Cache::default(), beans(3));
+    Scrape::run(&config, &mut cache, &beans, Instant::now() + SCRAPE_TIMEOUT);
+    let counts = [(); 10].map(|()| {
+        Scrape::run(&config, &mut cache, &beans, Instant::now() - Duration::from_millis(1));
+        cache.count()
+    });
+    assert!(counts[0] > 0 && counts[9] == 0, "{counts:?}");
+}
+
+#[test]
+fn shared_port_serves_its_own_series_in_time_while_the_rules_are_busy() {
+    let file = File::new("");
+    let exporter = load(&file.0, JAR).unwrap();
+    let _busy = exporter.rules.try_lock().unwrap();
+    let deadline = Instant::now() + scrape_timeout(Some("0.01"));
+    let text = exporter.text(Arc::new(Snapshot::new(beans(3))), Some("own 1\n".to_owned()), deadline);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    assert_eq!(runtime.block_on(text), "own 1\njmx_scrape_error 1\n");
+    let headers = ["10", "600", "0", "-1", "NaN", "inf", "1e300", "soon"];
+    assert_eq!(headers.map(|it| scrape_timeout(Some(it)).as_secs()), [8, 30, 30, 30, 30, 30, 30, 30]);
+}
+
+#[test]
+fn small_file_that_would_take_much_memory_is_rejected() {
+    let anchors: String = (0..30).map(|n| format!("&a{n} [")).collect();
+    let errors = [
+        format!("a: &a {}\nb: {anchors}{}{}", "x".repeat(1000), "*a,".repeat(100), "]".repeat(30)),
+        format!("rules:\n- pattern: '{}'", "(?=a{9999})".repeat(200)),
+        format!("rules:\n- {{pattern: a, name: {}}}", "$0".repeat(100)),
+    ];
+    expect![[r#"
+        F:2: the YAML is too large or too deeply nested
+        F:2: the patterns up to this one are too large together
+        F:2: the rule's name, labels, help and value are too long
+    "#]]
+    .assert_eq(&errors.map(|rules| error(&rules) + "\n").concat());
+    let (rule, mut budget) = (yaml::parse("pattern: a{200}").unwrap(), 400);
+    let mut read = || rule::Rule::read(&rule, Release::From1_0, &mut budget, &mut Vec::new()).is_ok();
+    assert_eq!([read(), read()], [true, false]);
 }
 
 #[test]

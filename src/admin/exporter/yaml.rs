@@ -2,7 +2,7 @@
 //!
 //! As in the exporter, the last of two equal keys wins, and aliases and merge keys are resolved.
 //!
-//! Bounds: the depth, and the size of the tree with its aliases expanded.
+//! Bounds: the depth, and the size of the tree with its aliases expanded, and that of the anchors' copies.
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use std::collections::HashMap;
@@ -33,6 +33,8 @@ struct Reader<'a> {
     /// Each anchored node with its size and height.
     anchors: HashMap<usize, (Node, usize, usize)>,
     size: usize,
+    /// Of all anchored nodes. One within another counts twice.
+    anchored_size: usize,
 }
 
 /// An empty file is an empty mapping.
@@ -54,7 +56,8 @@ pub fn parse(text: &str) -> Result<Node, Remark> {
             events.push((event, span.start.line()));
         }
     }
-    let mut reader = Reader { events: events.into_iter(), anchors: HashMap::new(), size: 0 };
+    let mut reader =
+        Reader { events: events.into_iter(), anchors: HashMap::new(), size: 0, anchored_size: 0 };
     let root = reader.node(0)?.unwrap_or(Node { line: 1, value: Value::Null });
     match reader.node(0)? {
         Some(second) if !second.is_null() => Err(second.remark("a second YAML document")),
@@ -90,6 +93,8 @@ impl Reader<'_> {
         };
         let node = Node { line, value };
         if anchor != 0 {
+            self.anchored_size += self.size - size_before;
+            self.grow(0, depth, line)?;
             self.anchors.insert(anchor, (node.clone(), self.size - size_before, node.height()));
         }
         Ok(Some(node))
@@ -116,7 +121,7 @@ impl Reader<'_> {
 
     fn grow(&mut self, size: usize, depth: usize, line: usize) -> Result<(), Remark> {
         self.size += size;
-        if self.size > TREE_SIZE_MAX || depth > DEPTH_MAX {
+        if self.size.max(self.anchored_size) > TREE_SIZE_MAX || depth > DEPTH_MAX {
             return Err((line, "the YAML is too large or too deeply nested".to_owned()));
         }
         Ok(())

@@ -3,7 +3,7 @@
 
 use super::{Endpoint, HttpResponse, Server, respond, text, unresponsive_error};
 use crate::admin::access::{Access, Denial};
-use crate::admin::exporter::Exporter;
+use crate::admin::exporter::{Exporter, scrape_timeout};
 use crate::admin::java::{Http, Routes};
 use crate::admin::mbeans::Snapshot;
 use crate::admin::view::{Parts, Unresponsive, View};
@@ -11,7 +11,7 @@ use crate::admin::{prometheus, rmi};
 use console::Peer;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, HeaderValue};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use hyper::{Method, Request, StatusCode};
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
@@ -86,7 +86,9 @@ impl Server {
                 text(StatusCode::NOT_FOUND, "there are /metrics, /live and /ready")
             }
             // Before version 1, the exporter served its metrics on every path.
-            (Ok(()), Routes::Exporter(exporter)) => self.export(endpoint, exporter, is_shared).await,
+            (Ok(()), Routes::Exporter(exporter)) => {
+                self.export(endpoint, exporter, is_shared, request.headers()).await
+            }
         }
     }
 
@@ -96,8 +98,12 @@ impl Server {
         endpoint: &Endpoint,
         exporter: &Exporter,
         adds_own: bool,
+        headers: &HeaderMap,
     ) -> HttpResponse {
         let (began_at, mut own) = (Instant::now(), None);
+        // Slow rules must not cost the client our own series.
+        let client_timeout = headers.get("x-prometheus-scrape-timeout-seconds").filter(|_| adds_own);
+        let deadline = began_at + scrape_timeout(client_timeout.and_then(|it| it.to_str().ok()));
         if adds_own {
             let response = self.metrics(endpoint).await;
             if response.status() != StatusCode::OK {
@@ -109,7 +115,8 @@ impl Server {
         let capacity = endpoint.capacity().await;
         match self.beans(began_at).await {
             Ok(beans) => {
-                respond(StatusCode::OK, prometheus::CONTENT_TYPE, exporter.text(beans, own).await, capacity)
+                let body = exporter.text(beans, own, deadline).await;
+                respond(StatusCode::OK, prometheus::CONTENT_TYPE, body, capacity)
             }
             Err(silent) => unresponsive_error(&silent),
         }
