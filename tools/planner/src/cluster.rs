@@ -1,5 +1,9 @@
 //! The planner's input: a description of the cluster, and the goals. Any values are accepted.
 
+use std::collections::BTreeSet;
+
+use crate::plan::Reason;
+
 /// As in the Admin API.
 pub type BrokerId = i32;
 
@@ -105,8 +109,9 @@ pub struct Goals {
     pub allow_rack_loss: bool,
     /// Levels load when a broker or log dir is this far above the mean. `None` evens out only counts.
     pub load_margin_percent: Option<u16>,
-    /// An earlier plan has begun to level load. This one finishes that, although the margin is kept by now.
-    pub is_levelling: bool,
+    /// The reasons of the moves that are left of an earlier plan. This one finishes levelling those kinds of
+    /// load, although the margin is kept by now.
+    pub unfinished: BTreeSet<Reason>,
     /// No move fills a disk past this, and a disk above it is relieved.
     pub disk_percent_max: u8,
     /// What a full disk is relieved to. Evening out fills no disk past this.
@@ -133,7 +138,7 @@ impl Default for Goals {
             replace_offline_after_ms: Some(0),
             allow_rack_loss: false,
             load_margin_percent: Some(20),
-            is_levelling: false,
+            unfinished: BTreeSet::new(),
             disk_percent_max: 80,
             disk_percent_target: 75,
             scope: Scope::All,

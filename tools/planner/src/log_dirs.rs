@@ -20,6 +20,7 @@ const FREE_BYTES_MIN: i128 = 64 << 20;
 
 pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) {
     let Some(margin_percent) = goals.load_margin_percent else { return };
+    let is_levelling = goals.unfinished.contains(&Reason::LogDirs);
     let mut replicas = vec![Vec::new(); model.nodes.len()];
     for (partition, placement) in model.placements.iter().enumerate() {
         for slot in &placement.slots {
@@ -46,11 +47,11 @@ pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) {
         let mut measure = Measure::new(Reason::LogDirs, sums, &capacities, margin_percent);
         shift(model, node, &mut measure, copies);
         let before = measure.peaks();
-        if !may_add_moves || !(goals.is_levelling || measure.is_above_margin(&before)) {
+        if !may_add_moves || !(is_levelling || measure.is_above_margin(&before)) {
             continue;
         }
         let moved = shift(model, node, &mut measure, others);
-        let is_kept = goals.is_levelling || measure.has_relieved(&before);
+        let is_kept = is_levelling || measure.has_relieved(&before);
         for (partition, previous) in moved {
             let placement = &mut model.placements[partition];
             if !is_kept {

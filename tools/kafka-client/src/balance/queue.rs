@@ -27,8 +27,8 @@ pub(super) struct Queue {
     given_up: Vec<PartitionName>,
     basis: Option<Basis>,
     planned_ms: u64,
-    /// The plan's later stages level load.
-    levels_later: bool,
+    /// Of the moves in the plan's later stages.
+    later_reasons: BTreeSet<Reason>,
     failures: BTreeMap<PartitionName, Failure>,
     election_counts: BTreeMap<PartitionName, u32>,
 }
@@ -69,9 +69,10 @@ impl Queue {
         let is_old = now_ms.saturating_sub(self.planned_ms) >= PLAN_AGE_MS_MAX;
         if is_used_up || is_old || self.basis.as_ref() != Some(&basis) {
             // Or the run would end half way, as soon as the margin is kept.
-            let is_levelling = self.levels_later || self.pending.iter().any(|it| it.reason.is_load());
-            let Plan { moves, later, problems, .. } = plan(&Goals { is_levelling, ..basis.goals.clone() });
-            self.levels_later = later.iter().any(|planned| planned.reason.is_load());
+            let mut unfinished = std::mem::take(&mut self.later_reasons);
+            unfinished.extend(self.pending.iter().map(|planned| planned.reason));
+            let Plan { moves, later, problems, .. } = plan(&Goals { unfinished, ..basis.goals.clone() });
+            self.later_reasons = later.iter().map(|planned| planned.reason).collect();
             (self.pending, self.problems, self.given_up) = (moves, problems, Vec::new());
             (self.basis, self.planned_ms) = (Some(basis), now_ms);
         }

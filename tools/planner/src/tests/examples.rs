@@ -290,7 +290,10 @@ fn hot_replica_is_swapped_for_a_cold_one_only_above_the_margin() {
     check(&sized(61 * MIB, 39 * MIB), &counts_only(), &[]);
     check(&sized(61 * MIB, 39 * MIB), &Goals { load_margin_percent: Some(25), ..Goals::default() }, &[]);
     check(&sized(59 * MIB, 41 * MIB), &Goals::default(), &[]);
-    check(&sized(59 * MIB, 41 * MIB), &Goals { is_levelling: true, ..Goals::default() }, &swap);
+    let after = |reason| Goals { unfinished: [reason].into(), ..Goals::default() };
+    check(&sized(59 * MIB, 41 * MIB), &after(Reason::Bytes), &swap);
+    check(&sized(59 * MIB, 41 * MIB), &after(Reason::LeaderTraffic), &[]);
+    check(&sized(59 * MIB, 41 * MIB), &after(Reason::LogDirs), &[]);
     check(&sized(9000, 1000), &Goals::default(), &[]);
 
     let mut pinned = sized(90 * MIB, 10 * MIB);

@@ -237,7 +237,7 @@ fn replanning_in_mid_run_moves_no_replica_back() {
             if moves.is_empty() {
                 break;
             }
-            goals.is_levelling = rest.iter().any(|it| it.reason.is_load());
+            goals.unfinished = rest.iter().map(|it| it.reason).collect();
             carry_out(&mut cluster, &goals, &moves);
             for planned in &moves {
                 let key = |id: &BrokerId| (planned.topic.clone(), planned.partition, *id);

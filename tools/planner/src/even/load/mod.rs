@@ -65,9 +65,11 @@ impl Spread<'_, '_> {
             return Vec::new();
         }
         // Leaders are levelled along with replicas, which costs no copy.
-        let mut reasons = levels.spread.model.placements.iter().filter_map(|placement| placement.reason);
-        let has_begun = reasons.any(|reason| matches!(reason, Reason::Bytes | Reason::Traffic));
-        levels.add_moves(goals.is_levelling || has_begun);
+        let reasons = levels.spread.model.placements.iter().filter_map(|placement| placement.reason);
+        let has_begun = reasons
+            .chain(goals.unfinished.iter().copied())
+            .any(|reason| matches!(reason, Reason::Bytes | Reason::Traffic) || kinds.contains(&reason));
+        levels.add_moves(has_begun);
         levels.warnings()
     }
 
