@@ -38,7 +38,10 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("metadata", &["protocol", "security", "raft"]),
     ("coordinator", &["protocol"]),
     ("broker", &["protocol", "security", "storage", "raft", "metadata", "coordinator"]),
-    ("shards", &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker", "topology"]),
+    (
+        "shards",
+        &["protocol", "security", "tls", "storage", "objects", "raft", "metadata", "broker", "topology"],
+    ),
     ("topology", &[]),
     ("kafka-client", &["protocol", "security", "tls", "client", "storage", "metadata", "planner"]),
     (

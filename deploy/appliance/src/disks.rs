@@ -215,7 +215,9 @@ pub fn to_repair<'a>(disk: &Disk, content: &'a Content, settings: &DiskSettings)
 
 /// The advice for a file system that is corrupt.
 pub fn remedies(uuid: &str) -> String {
-    format!("to repair it, or to erase it and lose its data, set appliance.disks.repair or appliance.disks.erase to {uuid}")
+    format!(
+        "to repair it, or to erase it and lose its data, set appliance.disks.repair or appliance.disks.erase to {uuid}"
+    )
 }
 
 /// A line for each id or UUID in the settings that matches no disk.

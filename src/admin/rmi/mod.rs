@@ -132,8 +132,11 @@ async fn serve(
     }
 }
 
+/// Returns a message and its size.
+type Parser<T> = fn(&[u8]) -> Result<(T, usize), Error>;
+
 impl Connection {
-    async fn read<T>(&mut self, parse: fn(&[u8]) -> Result<(T, usize), Error>) -> io::Result<T> {
+    async fn read<T>(&mut self, parse: Parser<T>) -> io::Result<T> {
         let mut parsed_size = 0;
         loop {
             // A client that pipelines calls must not keep the thread from probes and scrapes.
