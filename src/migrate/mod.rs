@@ -9,6 +9,7 @@
 
 mod cluster;
 mod configs;
+mod estimate;
 mod jmx;
 mod jolokia;
 mod protocols;

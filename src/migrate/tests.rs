@@ -337,17 +337,11 @@ fn a_zookeeper_broker_is_found_without_any_permission() {
 }
 
 #[test]
-fn samples_follow_the_records_and_an_estimate_leaves_out_the_overhead() {
+fn samples_follow_the_records() {
     let growth =
         |index, offsets, bytes| Growth { partition: ("t".to_owned(), index), leader: 1, offsets, bytes };
-    // Batches of one record of 100 bytes, and a partition from which retention has deleted.
     let growths = [growth(0, 10..310, Some(300 * 170)), growth(1, 0..100, None)];
     let points: Vec<_> =
         workload::points(&growths, 4).iter().map(|(it, offset)| (it.partition.1, *offset)).collect();
     assert_eq!(points, [(0, 60), (0, 160), (0, 260), (1, 50)]);
-    let size = |steps: &[(f64, f64)]| {
-        workload::estimate(&growths, &[("t".to_owned(), steps.to_vec())].into()).unwrap().size_bytes
-    };
-    assert_eq!(size(&[(1.0, 170.0), (22.0, 22.0 * 170.0)]), 100.0);
-    assert_eq!(size(&[(61.0, 61.0 * 170.0)]), 160.0);
 }

@@ -4,11 +4,12 @@
 //! read all topics. Otherwise it is the growth of the logs, less the overhead of batches and records.
 
 use super::describe;
+use super::estimate::{Steps, estimate};
 use super::report::Report;
 use super::survey::{TOPICS_PER_REQUEST, partitions};
 use crate::output;
 use client::Connection;
-use kafka_client::admin::offsets::{LATEST, PartitionName};
+use kafka_client::admin::offsets::{EARLIEST, LATEST, PartitionName};
 use kafka_client::admin::replicas::describe_log_dirs;
 use kafka_client::cluster::{Cluster, Route, Topic};
 use kafka_client::consumer::Fetched;
@@ -19,7 +20,7 @@ use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, L
 use protocol::client::metadata::MetadataRequest;
 use protocol::compress::Codec;
 use protocol::enums::AclOperation;
-use protocol::records::{BATCH_OVERHEAD, Batches};
+use protocol::records::Batches;
 use protocol::{ApiKey, Offset};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -46,7 +47,7 @@ pub struct Growth {
     pub partition: PartitionName,
     pub leader: i32,
     pub offsets: std::ops::Range<i64>,
-    /// `None` if the size is unknown, or retention or compaction has reduced it.
+    /// `None` if the size is unknown or has shrunk, or retention has deleted from the log.
     pub bytes: Option<i64>,
 }
 
@@ -54,6 +55,8 @@ pub struct Growth {
 pub struct Traffic {
     pub topics: usize,
     pub partitions: usize,
+    /// The partitions whose end offset was not reported, at the start or at the end.
+    pub missed_partitions: usize,
     pub offsets_per_second: f64,
     pub records: Records,
     /// How many groups read a record, and their mean number of members.
@@ -63,6 +66,8 @@ pub struct Traffic {
 #[derive(Debug, Default)]
 pub struct Records {
     pub size_bytes: f64,
+    /// Set if `size_bytes` is only an upper bound, and the size may be over 10 % lower.
+    pub size_bytes_min: Option<f64>,
     /// The share of the offsets that are transaction markers.
     pub marker_share: f64,
     pub is_keyed: bool,
@@ -71,11 +76,9 @@ pub struct Records {
     pub is_estimate: bool,
 }
 
-/// By topic: the offsets and bytes by which a log has grown from one poll to the next.
-pub type Steps = BTreeMap<String, Vec<(f64, f64)>>;
-
 struct Snapshot {
     at: Instant,
+    starts: BTreeMap<PartitionName, i64>,
     ends: BTreeMap<PartitionName, i64>,
     /// By broker and partition.
     sizes: BTreeMap<(i32, PartitionName), i64>,
@@ -105,8 +108,21 @@ pub fn write(cluster: &mut Cluster, file: &str, period: Duration, report: &mut R
         &format!("Run `corelog bench {file} --bootstrap-server HOST:PORT` on a test cluster."),
     );
     if traffic.records.is_estimate {
-        let message = "The records themselves: their size is estimated from the logs, so it includes keys and is after compression";
+        let message = "The records themselves: their size is estimated from the logs, so it includes keys and \
+                       transaction markers, is after compression, and is too low if logs were compacted meanwhile";
         report.unseen("workload", message, "To measure it, run as a user with Read on all topics.");
+    }
+    if let Some(min) = traffic.records.size_bytes_min {
+        let message = format!(
+            "The share of batch headers in the logs: the record size is between {min:.0} and {} bytes",
+            traffic.size()
+        );
+        report.unseen("workload", message, "Correct messageSize, or run as a user with Read on all topics.");
+    }
+    if traffic.missed_partitions > 0 {
+        let message =
+            format!("The traffic of partitions that reported no offset: {}", traffic.missed_partitions);
+        report.unseen("workload", message, "Run it again when all brokers are up.");
     }
     if traffic.groups.is_none() {
         let message =
@@ -138,23 +154,25 @@ fn watch(cluster: &mut Cluster, period: Duration) -> Result<Traffic, Exception> 
     let records = may_read.then(|| sample(cluster, &growths)).flatten();
     let records = records.or_else(|| estimate(&growths, &steps));
     let active: BTreeSet<&str> = growths.iter().map(|it| it.partition.0.as_str()).collect();
+    let is_missed = |name: &PartitionName| !first.ends.contains_key(name) || !last.ends.contains_key(name);
     Ok(Traffic {
+        missed_partitions: topics.iter().flat_map(partitions).filter(is_missed).count(),
         topics: active.len(),
         partitions: topics.iter().filter(|it| active.contains(&*it.name)).map(|it| it.partitions.len()).sum(),
         offsets_per_second: offsets_count(&growths) / (last.at - first.at).as_secs_f64(),
-        records: records.ok_or_else(|| Exception::terse("the record size needs Describe on the cluster"))?,
+        records: records.ok_or_else(|| {
+            Exception::terse(
+                "the record size needs Read on all topics, or Describe on the cluster and logs that grow",
+            )
+        })?,
         groups: count_consumers(cluster, &growths),
     })
 }
 
 impl Snapshot {
     fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Self, Exception> {
-        let (began, mut ends, mut sizes) = (Instant::now(), BTreeMap::new(), BTreeMap::new());
-        for topics in topics.chunks(TOPICS_PER_REQUEST) {
-            let wanted: Vec<_> = topics.iter().flat_map(partitions).map(|name| (name, LATEST)).collect();
-            let offsets = cluster.available_offsets(&wanted)?;
-            ends.extend(offsets.into_iter().filter_map(|(name, end)| Some((name, end.ok()?))));
-        }
+        let (began, mut sizes) = (Instant::now(), BTreeMap::new());
+        let ends = read_offsets(cluster, topics, LATEST)?;
         let at = began + began.elapsed() / 2;
         for node in cluster.nodes()? {
             let Ok(dirs) = describe_log_dirs(cluster, node.id) else { continue };
@@ -164,7 +182,7 @@ impl Snapshot {
                 }
             }
         }
-        Ok(Self { at, ends, sizes })
+        Ok(Self { at, starts: read_offsets(cluster, topics, EARLIEST)?, ends, sizes })
     }
 
     /// The partitions that have new records.
@@ -172,9 +190,11 @@ impl Snapshot {
         let all = topics.iter().flat_map(|topic| partitions(topic).zip(&topic.partitions));
         let growths = all.filter_map(|(partition, state)| {
             let offsets = *first.ends.get(&partition)?..*self.ends.get(&partition)?;
+            let is_whole = first.starts.get(&partition) == self.starts.get(&partition);
             let replica = (state.leader, partition);
             let sizes = self.sizes.get(&replica).zip(first.sizes.get(&replica));
-            let bytes = sizes.map(|(now, before)| now.saturating_sub(*before)).filter(|bytes| *bytes > 0);
+            let bytes =
+                sizes.map(|(now, before)| now.saturating_sub(*before)).filter(|bytes| is_whole && *bytes > 0);
             Some(Growth { partition: replica.1, leader: state.leader, offsets, bytes })
         });
         growths.filter(|it| it.offsets.start >= 0 && !it.offsets.is_empty()).collect()
@@ -182,7 +202,7 @@ impl Snapshot {
 }
 
 impl Growth {
-    fn count(&self) -> f64 {
+    pub fn count(&self) -> f64 {
         (self.offsets.end - self.offsets.start) as f64
     }
 }
@@ -227,10 +247,12 @@ clientConfig:
             self.topics,
             self.partitions,
             self.rate(),
-            if self.records.is_estimate {
-                "Estimated from the growth of the logs."
-            } else {
-                "Values and headers, before compression."
+            match (self.records.is_estimate, self.records.size_bytes_min) {
+                (_, Some(min)) =>
+                    format!("Estimated with an unknown share of batch headers: it may be as low as {min:.0}."),
+                (true, None) =>
+                    "Estimated from the growth of the logs: with keys, after compression.".to_owned(),
+                (false, None) => "Values and headers, before compression.".to_owned(),
             },
             self.size(),
             if self.records.is_keyed { "RANDOM_NANO" } else { "NO_KEY" },
@@ -240,6 +262,20 @@ clientConfig:
             clients((bytes_per_topic / PRODUCER_BYTES_PER_SECOND).ceil()),
         )
     }
+}
+
+fn read_offsets(
+    cluster: &mut Cluster,
+    topics: &[Topic],
+    time: i64,
+) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+    let mut found = BTreeMap::new();
+    for topics in topics.chunks(TOPICS_PER_REQUEST) {
+        let wanted: Vec<_> = topics.iter().flat_map(partitions).map(|name| (name, time)).collect();
+        let offsets = cluster.available_offsets(&wanted)?;
+        found.extend(offsets.into_iter().filter_map(|(name, offset)| Some((name, offset.ok()?))));
+    }
+    Ok(found)
 }
 
 /// Metadata tells this without the denials that an attempt would leave in the authorizer's log.
@@ -276,8 +312,16 @@ fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
     let (mut points_count, mut weight, mut size, mut keyed) = (0.0, 0.0, 0.0, 0.0);
     // By codec: the points, and the sum of their ratios.
     let mut codecs: BTreeMap<&'static str, (usize, f64)> = BTreeMap::new();
+    // A dead broker costs one timeout, not one for each point.
+    let mut silent = BTreeSet::new();
     for (growth, from) in points(growths, FETCH_POINTS) {
-        let Ok(bytes) = fetch(cluster, growth, from) else { continue };
+        if silent.contains(&growth.leader) {
+            continue;
+        }
+        let Ok(bytes) = fetch(cluster, growth, from) else {
+            silent.insert(growth.leader);
+            continue;
+        };
         let batch = Batches::new(&bytes).flatten().find(|batch| !batch.is_control());
         let stored =
             batch.map(|it| (it.codec(), it.payload().len() as f64 / f64::from(it.record_count().max(1))));
@@ -317,6 +361,7 @@ fn sample(cluster: &mut Cluster, growths: &[Growth]) -> Option<Records> {
         marker_share: 1.0 - weight / points_count,
         is_keyed: keyed > weight / 2.0,
         compression: (codec != "none").then_some((codec, ratios / count as f64)),
+        size_bytes_min: None,
         is_estimate: false,
     })
 }
@@ -341,17 +386,20 @@ fn fetch(cluster: &mut Cluster, growth: &Growth, offset: i64) -> Result<Vec<u8>,
 
 /// Polls the ends of some logs. With small batches, their header is a large part of a log.
 fn poll_steps(cluster: &mut Cluster, growths: &[Growth], time: Duration) -> Steps {
-    let mut steps = Steps::new();
+    let (mut steps, mut silent) = (Steps::new(), BTreeSet::new());
     for (growth, _) in points(growths, POLL_POINTS) {
         let (began, mut ends) = (Instant::now(), Vec::new());
-        while began.elapsed() < time {
+        while began.elapsed() < time && !silent.contains(&growth.leader) {
             let poll = |connection: &mut Connection| poll_end(connection, &growth.partition);
-            let Ok(end) = cluster.call("listOffsets", Route::Live(growth.leader), poll) else { break };
-            ends.extend(end.map(|(offset, size)| (offset as f64, size as f64)));
+            let Ok(end) = cluster.call("listOffsets", Route::Live(growth.leader), poll) else {
+                silent.insert(growth.leader);
+                break;
+            };
+            ends.extend(end);
             std::thread::sleep(POLL_PAUSE);
         }
         let found = ends.windows(2).map(|it| (it[1].0 - it[0].0, it[1].1 - it[0].1));
-        let found = found.filter(|(offsets, bytes)| *offsets > 0.0 && *bytes > 0.0);
+        let found = found.filter(|(offsets, bytes)| *offsets > 0 && *bytes > 0);
         steps.entry(growth.partition.0.clone()).or_default().extend(found);
     }
     steps
@@ -382,45 +430,18 @@ fn poll_end(
     Ok((read_end(connection)? == end).then_some((end, size)))
 }
 
-/// The bytes per offset that are batch headers, in a topic that has grown by `mean` bytes per offset. A step
-/// has at least one batch, and may hide more. But a step of one record shows the size of a record.
-fn header_bytes(mean: f64, steps: &[(f64, f64)]) -> Option<f64> {
-    let header = BATCH_OVERHEAD as f64;
-    let offsets = steps.iter().map(|step| step.0).reduce(|sum, it| sum + it)?;
-    let singles: Vec<f64> = steps.iter().filter(|step| step.0 == 1.0).map(|step| step.1 - header).collect();
-    let least = header * steps.len() as f64 / offsets;
-    // In a topic of large batches, a single record says little about the others.
-    if singles.is_empty() || least < header / 50.0 {
-        return Some(least);
-    }
-    Some((mean - singles.iter().sum::<f64>() / singles.len() as f64).clamp(0.0, header))
-}
-
-pub fn estimate(growths: &[Growth], steps: &Steps) -> Option<Records> {
-    let sum = |topic: Option<&str>| {
-        let growths = growths.iter().filter(|it| topic.is_none_or(|topic| it.partition.0 == topic));
-        let sized = growths.filter_map(|it| Some((it.bytes? as f64, it.count())));
-        sized.reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1))
-    };
-    let polled = steps.iter().filter_map(|(topic, steps)| {
-        let (bytes, count) = sum(Some(topic))?;
-        Some((count * header_bytes(bytes / count, steps)?, count))
-    });
-    let headers = polled.reduce(|sum, it| (sum.0 + it.0, sum.1 + it.1)).map_or(0.0, |sum| sum.0 / sum.1);
-    let (bytes, count) = sum(None)?;
-    let record = bytes / count - headers;
-    // A record has seven fields beside its data. Two are lengths, which take a second byte from 64 on.
-    let size_bytes = record - if record < 71.0 { 7.0 } else { 9.0 };
-    Some(Records { size_bytes, is_estimate: true, ..Records::default() })
-}
-
 /// How many groups read a record on average, and how many members such a group has.
 fn count_consumers(cluster: &mut Cluster, growths: &[Growth]) -> Option<(f64, f64)> {
     let counts: BTreeMap<&PartitionName, f64> =
         growths.iter().map(|it| (&it.partition, it.count())).collect();
     let (mut read, mut members) = (0.0, 0.0);
     for group in cluster.list_groups(&[], &["Stable"]).ok()?.iter().take(GROUPS_MAX) {
-        let Ok(group) = cluster.describe_group(&group.id) else { continue };
+        let group = match cluster.describe_group(&group.id) {
+            Ok(group) => group,
+            // Every group of that coordinator would take as long.
+            Err(exception) if exception.is("Timeout") => return None,
+            Err(_) => continue,
+        };
         let of_member =
             |assigned: &[PartitionName]| assigned.iter().filter_map(|it| counts.get(it)).sum::<f64>();
         let shares: Vec<f64> =
