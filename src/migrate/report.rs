@@ -112,6 +112,8 @@ impl Report {
         let brokers = survey.nodes.iter().filter(|(_, node)| node.is_broker).map(|(id, _)| *id).collect();
         let releases: BTreeSet<String> = survey.nodes.values().filter_map(|node| node.release()).collect();
         let level = if releases.is_empty() { String::new() } else { format!(", Kafka {}", list(&releases)) };
+        let ours = list(survey.nodes.iter().filter(|(_, node)| node.is_corelog).map(|(id, _)| id));
+        let level = if ours.is_empty() { level } else { format!("{level}, Corelog on nodes {ours}") };
         let line = format!(
             "Cluster {}{level}. Brokers: {}. Controllers: {}. Topics: {}.",
             survey.cluster_id,
@@ -125,6 +127,7 @@ impl Report {
                 "broker": node.is_broker,
                 "controller": survey.voters.contains(id),
                 "kafkaRelease": node.release(),
+                "corelog": node.is_corelog,
                 "configsSeen": node.configs.is_some(),
             })
         });

@@ -12,6 +12,7 @@ use kafka_client::cluster::{Cluster, Route, Topic, checked};
 use kafka_client::failure::Exception;
 use kafka_client::health::brokers::Registry;
 use kafka_client::health::quorum::voters_behind;
+use kafka_client::health::software::{Software, identify};
 use metadata::config::Props;
 use metadata::config::value::{parse_bootstrap_server, parse_voter};
 use metadata::features::{METADATA_VERSION, MetadataVersion};
@@ -58,6 +59,7 @@ pub struct Node {
     pub is_broker: bool,
     /// The highest `metadata.version` that its software supports.
     pub newest: Option<MetadataVersion>,
+    pub is_corelog: bool,
     pub has_zookeeper_apis: bool,
     /// A controller that still writes to ZooKeeper.
     pub is_migrating: bool,
@@ -78,7 +80,7 @@ pub struct TopicConfig {
 impl Node {
     /// Kafka does not tell its version, but each release supports another `metadata.version`.
     pub fn release(&self) -> Option<String> {
-        self.newest.map(upgrade::release)
+        self.newest.filter(|_| !self.is_corelog).map(upgrade::release)
     }
 
     pub fn uses_zookeeper(&self) -> bool {
@@ -356,7 +358,11 @@ fn read_versions(cluster: &mut Cluster, id: i32) -> Result<(Node, Vec<(String, i
             ..Node::default()
         };
         let finalized = response.finalized_features.iter();
-        Ok((node, finalized.map(|it| (it.name.to_string(), it.max_version_level)).collect()))
+        let levels: Vec<_> = finalized.map(|it| (it.name.to_string(), it.max_version_level)).collect();
+        // Corelog has the levels of Kafka 4.4.
+        let is_corelog = node.newest.is_some_and(|it| it >= upgrade::KAFKA_4)
+            && matches!(identify(connection, id, true), Ok(Software::Corelog(_)));
+        Ok((Node { is_corelog, ..node }, levels))
     })
 }
 

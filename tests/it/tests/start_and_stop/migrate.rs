@@ -43,6 +43,7 @@ fn migrate_check_names_each_permission_that_it_lacks_and_needs_no_other() {
         node.tool(&format!("acls --add --allow-principal User:checker {acl}"));
     }
     let report = eventually("no blocker", || corelog(&line).ok());
+    assert!(report.contains(", Corelog on nodes ") && !report.contains(", Kafka 4"), "{report}");
     assert!(report.contains("Topics: orders") && report.contains("Not checked:"), "{report}");
     assert!(
         !report.contains("hunter2")
