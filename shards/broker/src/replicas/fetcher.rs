@@ -42,6 +42,8 @@ const THROTTLED_MS_MAX: i64 = 1_000;
 pub(super) const HAND_OVER_WAIT_MS_MAX: i64 = 25;
 /// Limits it while a partition waits to come from the sibling. A produce may then wait this long.
 pub(super) const BRIEF_WAIT_MS_MAX: i64 = 2;
+/// For this long a response shows that the leader accepts the bulk fetcher's connection.
+const CONNECTED_MS: i64 = 1_000;
 
 pub(super) enum Purpose {
     Tail,
@@ -54,7 +56,7 @@ pub(super) enum Purpose {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sibling {
     Open,
-    /// Its fetch may wait on the leader for long.
+    /// Its fetch may wait on the leader for long, or it is not connected yet.
     Waiting,
     Absent,
 }
@@ -87,6 +89,7 @@ pub(super) struct Fetcher {
     may_wait: bool,
     /// The last fetch got no response.
     is_disconnected: bool,
+    connected_until: Mono,
     backoff: Backoff,
 }
 
@@ -137,6 +140,7 @@ impl Fetcher {
             in_flight: None,
             may_wait: false,
             is_disconnected: false,
+            connected_until: Mono(0),
             backoff: Backoff::default(),
         }
     }
@@ -193,8 +197,18 @@ impl Fetcher {
         true
     }
 
-    pub fn as_sibling(&self) -> Sibling {
+    /// Sends an empty fetch, unless the fetcher is known to be connected or is in use.
+    pub fn maybe_connect(&mut self, turn: &mut Turn<'_>) {
+        if self.is_over() && self.connected_until.max(self.backoff.until) <= turn.now.mono {
+            let request = self.session.closing_request(turn.node);
+            self.send(turn, &request, SentRequest::Fetch);
+        }
+    }
+
+    pub fn as_sibling(&self, now: Mono) -> Sibling {
+        let is_unused = matches!(self.purpose, Purpose::Bulk) && self.partitions.is_empty();
         match self.in_flight {
+            _ if is_unused && self.connected_until <= now => Sibling::Waiting,
             _ if self.backoff.failures > 0 && !self.is_over() => Sibling::Absent,
             Some(_) if self.may_wait => Sibling::Waiting,
             _ => Sibling::Open,
@@ -239,11 +253,11 @@ impl Fetcher {
         while self.backing_off.first().is_some_and(|(until, _)| *until <= now) {
             self.dirty.extend(self.backing_off.pop_first().map(|(_, key)| key));
         }
-        if sibling != Sibling::Waiting && self.has_misplaced() {
-            self.dirty.append(&mut self.misplaced);
+        if sibling != Sibling::Waiting {
+            self.dirty.extend(&self.misplaced);
         }
         while let Some(key) = self.dirty.pop_first() {
-            let position = self.next_position(turn, key).filter(|_| self.keeps(now, key, sibling));
+            let position = self.next_position(turn, key).filter(|_| self.keeps(turn, key, sibling));
             self.session.set(key, position);
         }
         if !self.writing.is_empty() && now < self.append_deadline {
@@ -295,6 +309,7 @@ impl Fetcher {
         };
         self.is_disconnected = body.is_none();
         let Err(error) = result else {
+            self.connected_until = turn.now.mono.after_ms(CONNECTED_MS);
             self.backoff = Backoff::default();
             return;
         };
@@ -310,12 +325,12 @@ impl Fetcher {
         let now = turn.now.mono;
         let was_paused = self.paused.remove(&key);
         self.writing.remove(&key);
-        self.misplaced.remove(&key);
+        let was_misplaced = self.misplaced.remove(&key);
         let state = self.partitions.get_mut(&key)?;
         let must_leave = match self.purpose {
-            Purpose::Tail | Purpose::Bulk => {
-                state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key)
-            }
+            Purpose::Tail => state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key),
+            // It goes by way of the tail fetcher, which then expects it back.
+            Purpose::Bulk => false,
             Purpose::CatchUp(_) => !turn.partitions.is_catching_up(now, key),
         };
         if must_leave {
@@ -343,7 +358,10 @@ impl Fetcher {
                 }
                 self.backing_off.insert((state.backoff.until, key))
             }
-            Readiness::Writing if !was_paused => self.writing.insert(key),
+            Readiness::Writing if !was_paused => {
+                self.misplaced.extend(was_misplaced.then_some(key));
+                self.writing.insert(key)
+            }
             Readiness::Writing | Readiness::Paused => self.paused.insert(key),
             Readiness::Throttled(wait_ms) => {
                 if state.backoff.until <= now {
@@ -356,8 +374,12 @@ impl Fetcher {
     }
 
     /// Whether a partition that is ready is fetched here, and not by the sibling.
-    fn keeps(&mut self, now: Mono, key: PartitionKey, sibling: Sibling) -> bool {
-        let is_heavy = self.partitions.get(&key).is_some_and(|state| state.weight.is_heavy(now));
+    fn keeps(&mut self, turn: &mut Turn<'_>, key: PartitionKey, sibling: Sibling) -> bool {
+        let now = turn.now.mono;
+        let is_heavy = self.partitions.get(&key).is_some_and(|state| {
+            state.weight.is_heavy(now)
+                && !(state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key))
+        });
         match sibling {
             _ if is_heavy == matches!(self.purpose, Purpose::Bulk) => {}
             Sibling::Absent => {}
@@ -453,8 +475,14 @@ impl Fetcher {
                 }
             }
         }
-        if let Purpose::CatchUp(pace) = &mut self.purpose {
-            pace.on_response(now, allowed_at);
+        match &mut self.purpose {
+            Purpose::CatchUp(pace) => pace.on_response(now, allowed_at),
+            // Partitions that have gone silent return too, so that an idle fetcher holds no session.
+            Purpose::Bulk if self.may_wait && response.responses.is_empty() => {
+                let light = self.partitions.iter().filter(|(_, state)| !state.weight.is_heavy(now));
+                self.dirty.extend(light.map(|(key, _)| key));
+            }
+            Purpose::Bulk | Purpose::Tail => {}
         }
         Ok(())
     }

@@ -80,10 +80,7 @@ impl Session {
         let gone =
             gone.map(|(topic_id, partitions)| ForgottenTopic { topic_id, partitions, ..Default::default() });
         Some(FetchRequest {
-            replica_state: ReplicaState {
-                replica_id: node.identity.id.0,
-                replica_epoch: node.broker_epoch.0,
-            },
+            replica_state: replica_state(node),
             max_wait_ms,
             min_bytes: fixed.replica_fetch_min_bytes,
             max_bytes: fixed.replica_fetch_response_max_bytes,
@@ -93,6 +90,16 @@ impl Session {
             forgotten_topics_data: gone.collect(),
             ..Default::default()
         })
+    }
+
+    /// A request for no partition, which ends the leader's session and does not wait.
+    pub fn closing_request(&self, node: &Node) -> FetchRequest<'static> {
+        FetchRequest {
+            replica_state: replica_state(node),
+            session_id: self.id,
+            session_epoch: -1,
+            ..Default::default()
+        }
     }
 
     /// `id` is the session id in the leader's response.
@@ -105,4 +112,8 @@ impl Session {
     pub fn reset(&mut self) {
         self.epoch = 0;
     }
+}
+
+fn replica_state(node: &Node) -> ReplicaState {
+    ReplicaState { replica_id: node.identity.id.0, replica_epoch: node.broker_epoch.0 }
 }

@@ -7,7 +7,8 @@
 //! - While any partition catches up, the tail fetcher's requests wait only briefly on the leader. The high
 //!   watermark may already wait for a partition that returns to it.
 //! - A partition whose weight has changed is fetched as before until its new fetcher is about to send.
-//! - Heavy partitions do not depend on a connection that the leader may refuse: they return if it fails.
+//! - Heavy partitions do not depend on a connection that the leader may refuse: they move once it has had a
+//!   response, and return if it fails.
 
 use protocol::{BrokerId, Mono};
 
@@ -60,19 +61,25 @@ impl Source {
     /// See [`Fetcher::maybe_send`].
     pub fn maybe_send(&mut self, turn: &mut Turn<'_>) -> Option<Mono> {
         let Self { tail, bulk, catch_up, bulk_failed_until, .. } = self;
+        let now = turn.now.mono;
+        // Light partitions alone would wait longer for `replica.fetch.min.bytes`.
+        let is_prompt = turn.node.identity.config.fixed.replica_fetch_min_bytes <= 1;
         if bulk.evacuate_if_disconnected() {
-            *bulk_failed_until = turn.now.mono.after_ms(BULK_BACKOFF_MS);
+            *bulk_failed_until = now.after_ms(BULK_BACKOFF_MS);
         }
         loop {
             let catch_up_at = catch_up.maybe_send(turn, i64::MAX, Sibling::Absent);
             catch_up.hand_over(tail);
-            let bulk_at = bulk.maybe_send(turn, wait_ms_max(tail, false), tail.as_sibling());
+            let bulk_at = bulk.maybe_send(turn, wait_ms_max(tail, false), tail.as_sibling(now));
             bulk.pass_on(tail);
             // A partition that is alone delays no other.
-            let may_split = *bulk_failed_until <= turn.now.mono && tail.len() + bulk.len() > 1;
-            let sibling = if may_split { bulk.as_sibling() } else { Sibling::Absent };
+            let may_split = is_prompt && *bulk_failed_until <= now && tail.len() + bulk.len() > 1;
+            let sibling = if may_split { bulk.as_sibling(now) } else { Sibling::Absent };
             let tail_at = tail.maybe_send(turn, wait_ms_max(bulk, !catch_up.is_over()), sibling);
-            if !(tail.hand_over(catch_up) | bulk.hand_over(catch_up) | tail.pass_on(bulk)) {
+            if may_split && tail.has_misplaced() {
+                bulk.maybe_connect(turn);
+            }
+            if !(tail.hand_over(catch_up) | tail.pass_on(bulk)) {
                 return [tail_at, bulk_at, catch_up_at].into_iter().flatten().min();
             }
         }

@@ -19,11 +19,20 @@ fn commit(pair: &mut Pair, partition: i32, size: usize, ms: u64) {
     assert_eq!(code(&mut pair.one, sent), Some(0));
 }
 
-/// Three partitions, of which the first is heavy.
-fn split() -> Pair {
-    let mut pair = Pair::of([Shape::with(&[]), Shape::with(&[])], 3);
+fn three_partitions(settings: &[(&'static str, &str)]) -> Pair {
+    let mut pair = Pair::of([Shape::with(settings), Shape::with(settings)], 3);
     pair.pass(100);
-    (0..4).for_each(|_| commit(&mut pair, 0, 8_000, 0));
+    pair
+}
+
+fn make_heavy(pair: &mut Pair) {
+    (0..5).for_each(|_| commit(pair, 0, 8_000, 0));
+}
+
+/// Partition 0 is heavy.
+fn split() -> Pair {
+    let mut pair = three_partitions(&[]);
+    make_heavy(&mut pair);
     pair
 }
 
@@ -61,7 +70,7 @@ fn a_partition_that_changes_its_fetcher_never_waits_for_an_idle_fetch() {
     pair.pass(1_000);
     pair.named.clear();
     pair.pass(2_000);
-    assert!(pair.named.len() <= 8, "idle fetches wait for their whole timeout again");
+    assert!(pair.named.len() <= 4, "one idle fetcher is left, and waits for its whole timeout");
 }
 
 #[test]
@@ -69,10 +78,29 @@ fn heavy_partitions_return_when_their_connection_fails_and_try_it_again_later() 
     let mut pair = split();
     pair.disconnect();
     pair.pass(1_000);
-    (0..4).for_each(|_| commit(&mut pair, 0, 8_000, 0));
+    make_heavy(&mut pair);
     assert!(shares_a_fetch(&mut pair, 0));
     pair.pass(300_000);
-    (0..4).for_each(|_| commit(&mut pair, 0, 8_000, 0));
+    make_heavy(&mut pair);
     assert!(!shares_a_fetch(&mut pair, 0));
     assert!(log(&pair.one) == log(&pair.two));
+}
+
+#[test]
+fn a_heavy_partition_does_not_wait_for_a_connection_that_the_leader_ignores() {
+    let mut pair = three_partitions(&[]);
+    pair.delays = |request| request.session_epoch == -1;
+    (0..20).for_each(|_| make_heavy(&mut pair));
+    pair.delays = |_| false;
+    pair.pass(30);
+    assert!(!shares_a_fetch(&mut pair, 0));
+}
+
+#[test]
+fn light_partitions_stay_with_those_that_fill_replica_fetch_min_bytes() {
+    let mut pair = three_partitions(&[("replica.fetch.min.bytes", "10000")]);
+    make_heavy(&mut pair);
+    let sent = produce(&mut pair.one, 1);
+    (0..2).for_each(|_| commit(&mut pair, 0, 8_000, 0));
+    assert_eq!(code(&mut pair.one, sent), Some(0));
 }
