@@ -239,8 +239,12 @@ pub fn authentications(
     of: fn(&shards::metrics::AuthenticationCounts) -> u64,
 ) {
     for (number, core) in view.cores.iter().enumerate() {
-        for (listener, counts) in view.listeners.iter().zip(&core.report.authentications) {
-            out(&[listener, &number.to_string()], of(counts).into());
+        // A series that began at 1 would hide the first failed login from an alert on its increase.
+        for (index, listener) in view.listeners.iter().enumerate() {
+            out(
+                &[listener, &number.to_string()],
+                core.report.authentications.get(index).map_or(0, of).into(),
+            );
         }
     }
 }
