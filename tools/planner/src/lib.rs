@@ -99,7 +99,7 @@ fn plan_stage(model: &mut Model, goals: &Goals) -> Findings {
         }
     }
     // The partitions that this stage repairs can take part in the next. Evening out without them would make
-    // moves that it then takes back.
+    // moves that it then has to undo.
     let is_repairing = model.placements.iter().any(|it| it.is_changed() && !it.is_healthy());
     let may_add_moves = is_all && !is_repairing;
 
