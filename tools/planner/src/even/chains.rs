@@ -53,7 +53,7 @@ impl Search {
     }
 
     pub fn even_out(&mut self, spread: &mut Spread, topic: Option<usize>) {
-        let mut sources: Vec<usize> = spread.sources(topic).collect();
+        let mut sources = spread.movable_sources(topic);
         self.excluded.clear();
         self.clear();
         while let Some(from) = spread.fullest(topic, &sources) {
@@ -82,15 +82,16 @@ impl Search {
 
     /// A chain from `source` to a member with at least two fewer, last step first.
     fn find(&mut self, spread: &Spread, goal: Option<usize>, source: usize) -> Option<Vec<Step>> {
-        let counts = spread.counts(goal);
+        let (counts, may_fit) = (spread.counts(goal), spread.may_fit());
         let mut queue = VecDeque::from([Visit { node: source, topic: goal, level: None, link: None }]);
         self.reached[source] = true;
         while let Some(visit) = queue.pop_front() {
             for partition in spread.held_by(visit.node, visit.topic) {
                 self.work_left = self.work_left.saturating_sub(1);
-                if self.excluded.contains(&partition) {
+                if !may_fit(&partition) || self.excluded.contains(&partition) {
                     continue;
                 }
+                spread.model.add_work(1);
                 let topic = spread.model.placements[partition].topic;
                 let own = spread.counts(Some(topic));
                 let level = visit.level.unwrap_or(own[visit.node]);

@@ -44,6 +44,8 @@ pub(crate) struct Spread<'m, 'a> {
     held: Vec<BTreeSet<usize>>,
     /// The members that may get new replicas.
     targets: Targets,
+    /// By partition, the free space without which it has no step. It is 0 if a step may need none.
+    needed_bytes: Vec<u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -58,6 +60,13 @@ type Cost = (i64, i64, i64);
 
 /// Keeps sums of prices within an `i64`.
 const PRICE_MAX: u64 = 1 << 48;
+
+impl Unit {
+    /// A leader needs no space, and neither does a replica that returns to where the stage found it.
+    fn needed_bytes(self, placement: &Placement) -> u64 {
+        if self == Self::Leaders || placement.is_changed() { 0 } else { placement.size_bytes }
+    }
+}
 
 impl<'m, 'a> Spread<'m, 'a> {
     pub fn new(model: &'m mut Model<'a>, unit: Unit) -> Self {
@@ -89,7 +98,9 @@ impl<'m, 'a> Spread<'m, 'a> {
             Unit::Leaders => false,
         };
         let targets = Targets::new(model, members.iter().copied().filter(is_target));
-        Self { model, unit, members, targets, held: held.into_iter().map(BTreeSet::from_iter).collect() }
+        let held = held.into_iter().map(BTreeSet::from_iter).collect();
+        let needed_bytes = model.placements.iter().map(|placement| unit.needed_bytes(placement)).collect();
+        Self { model, unit, members, held, targets, needed_bytes }
     }
 
     pub fn even_out(&mut self) {
@@ -172,11 +183,16 @@ impl<'m, 'a> Spread<'m, 'a> {
         self.members.iter().copied().filter(move |&node| least + 2 <= counts[node])
     }
 
+    /// Those of `sources` that have a unit for which there may be space.
+    fn movable_sources(&self, topic: Option<usize>) -> Vec<usize> {
+        self.sources(topic).filter(|&node| self.movable(node, topic).next().is_some()).collect()
+    }
+
     /// Offers each unit once, always the cheapest of the fullest member, to the emptiest member below
     /// `ceiling`. Returns whether any moved.
     fn sweep(&mut self, topic: Option<usize>, ceiling: u32) -> bool {
         let mut offers: Vec<Option<Vec<usize>>> = vec![None; self.held.len()];
-        let mut sources: Vec<usize> = self.sources(topic).collect();
+        let mut sources = self.movable_sources(topic);
         let mut moved = false;
         while let Some(from) = self.fullest(topic, &sources) {
             let offers = offers[from].get_or_insert_with(|| self.cheapest_last(from, topic));
@@ -201,7 +217,8 @@ impl<'m, 'a> Spread<'m, 'a> {
     }
 
     fn cheapest_last(&self, node: usize, topic: Option<usize>) -> Vec<usize> {
-        let mut partitions: Vec<usize> = self.held_by(node, topic).collect();
+        let mut partitions: Vec<usize> = self.movable(node, topic).collect();
+        self.model.add_work(partitions.len());
         partitions
             .sort_by_cached_key(|&partition| Reverse(self.weight(partition) - self.price(partition, node)));
         partitions
@@ -238,6 +255,16 @@ impl<'m, 'a> Spread<'m, 'a> {
 
     fn held_by(&self, node: usize, topic: Option<usize>) -> impl Iterator<Item = usize> {
         self.held[node].range(self.partitions(topic)).copied()
+    }
+
+    fn movable(&self, node: usize, topic: Option<usize>) -> impl Iterator<Item = usize> {
+        self.held_by(node, topic).filter(self.may_fit())
+    }
+
+    /// Whether a partition may have a step. When the disks are full few have, and this reads no placement.
+    fn may_fit(&self) -> impl Fn(&usize) -> bool {
+        let free_bytes = self.targets.free_bytes_max();
+        move |&partition| self.needed_bytes[partition] <= free_bytes
     }
 
     /// The steps to consider for a unit. `allows` has the last word.
@@ -324,6 +351,7 @@ impl<'m, 'a> Spread<'m, 'a> {
             return self.model.prefer(partition, slot.node);
         }
         let replaced = self.model.replace(partition, from, slot);
+        self.needed_bytes[partition] = self.unit.needed_bytes(&self.model.placements[partition]);
         self.targets.on_space_changed(self.model, from);
         self.targets.on_space_changed(self.model, slot.node);
         replaced

@@ -30,6 +30,12 @@ impl Targets {
         }
     }
 
+    /// The size of the largest replica that fits anywhere, or 0.
+    pub fn free_bytes_max(&self) -> u64 {
+        let most = self.racks.iter().filter_map(|nodes| Some(nodes.first()?.0.0)).max();
+        u64::try_from(most.unwrap_or(0).max(0)).unwrap_or(u64::MAX)
+    }
+
     /// The nodes with the space for a new replica, in the racks to which the replica of `from` may go.
     pub fn with_space(&self, model: &Model, partition: usize, from: usize) -> impl Iterator<Item = usize> {
         let size_bytes = i128::from(model.placements[partition].size_bytes);

@@ -250,6 +250,17 @@ fn replanning_in_mid_run_moves_no_replica_back() {
     });
 }
 
+#[test]
+fn replicas_that_fit_nowhere_are_not_offered() {
+    let rng = &mut Rng::new(1);
+    let mut cluster = skewed(rng, "abcabcabcabc", 9, &[18; 20], 3);
+    add_disks(rng, &mut cluster, 1, |_| vec![1 << 40]);
+    cluster.brokers.iter_mut().for_each(|broker| broker.dirs[0].usable_bytes = (1 << 40) / 100 * 22);
+    let (plan, work) = plan_with_work(&cluster, &Goals { load_margin_percent: None, ..Goals::default() });
+    assert_eq!((plan.moves.len(), plan.problems.len()), (0, 1), "{:?}", plan.problems);
+    assert!(work <= 3 * 18 * 20 * 3, "{work} steps");
+}
+
 /// A step takes about 0.1 µs in an optimised build, so the bound is below 5 s for the long run's 200,000
 /// replicas.
 #[test]
