@@ -14,9 +14,10 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate"
+LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
+SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
-NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off"
+NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off $SYSTEM_PARTS"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
@@ -54,6 +55,7 @@ long_parts() {
     prometheus:all jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
+    "$SYSTEM_PARTS" \
     fuzz:{differential,jaas,sasl,jks,subject,path,rules,rmi}
 }
 
@@ -234,6 +236,10 @@ long_part() {
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
+    system)
+      [ -n "${KAFKA_CHECKOUT:-}" ] || skip "needs a checkout of Kafka's 4.4 branch in KAFKA_CHECKOUT"
+      unshare --net --pid --mount --fork true 2> /dev/null || skip needs root and namespaces
+      need python3 java javac mvn ip iptables nc.openbsd ps; build || return;;
     *) need python3 java javac mvn; build || return;;
   esac
   case $1:$2 in
@@ -337,6 +343,12 @@ long_part() {
       need_mounts
       count SOAK_SECONDS 600 1500; compat soak;;
     quotas:*) compat quotas;;
+    system:*)
+      local options=(--part "$2")
+      [ "${NIGHTLY:-}" != 1 ] || options+=(--matrix)
+      [ -z "${SYSTEM_TESTS:-}" ] || echo "SYSTEM_TESTS=$SYSTEM_TESTS" >> "${COUNTS_FILE:-/dev/null}"
+      count SYSTEM_JOBS 1 1; count SYSTEM_SLOW 1 1
+      CORELOG_BIN=$BINARY tests/system/run "${options[@]}" --jobs "$SYSTEM_JOBS" --slow "$SYSTEM_SLOW" ${SYSTEM_TESTS:+"$SYSTEM_TESTS"};;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
     year:*)

@@ -21,6 +21,7 @@ debian_package() {
     busybox) echo busybox-static;;
     nc.openbsd) echo netcat-openbsd;;
     ip) echo iproute2;;
+    ps) echo procps;;
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
     qemu-system-x86_64) echo qemu-system-x86 ovmf;;
     depmod) echo kmod;;
