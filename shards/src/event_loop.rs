@@ -41,6 +41,7 @@ use crate::net::acceptor::Host;
 use crate::net::dialer::Dialer;
 use crate::net::sockets::Sockets;
 use crate::observer::Observation;
+use crate::spin::Spin;
 use crate::stats::{Snapshot, Stats};
 use crate::stopwatch::Stopwatch;
 
@@ -190,7 +191,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.sockets.timing.on_turn(began);
         self.sockets.turns.on_turn(began);
         self.machine.on_turn(self.now.mono);
-        self.spin.on_wake(self.now.mono);
+        self.spin.on_turn(self.now.mono);
         self.take_ready();
         if self.channels.take_light() {
             self.sockets.turns.on_guest();
@@ -417,6 +418,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 until = until.min(if flush_until > self.now.mono { flush_until } else { drain_until });
             }
         }
+        self.spin.on_idle(self.now.mono);
         if self.spin.should_spin() && !self.backend.has_unsubmitted() && self.spin_until_work(until) {
             return Wait::No;
         }
@@ -424,7 +426,6 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         if self.channels.has_work() || self.inbox.any() {
             return Wait::No;
         }
-        self.spin.on_sleep(self.now.mono);
         self.machine.on_turn(Mono::NEVER);
         self.stopwatch.sleeps_until = Some(until);
         Wait::Until(until)
@@ -453,7 +454,6 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             now = self.backend.mono();
         }
         self.busy.spun += now.since(began);
-        self.spin.found(is_found);
         is_found
     }
 
@@ -475,61 +475,5 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             direct_reads: self.files.direct_count(),
             jobs: self.jobs.count() as u64,
         });
-    }
-}
-
-/// Adaptive spinning: the loop polls before it sleeps as long as that has recently found work.
-struct Spin {
-    limit: Duration,
-    /// Grows when a spin finds work or a sleep was short, shrinks when a spin finds none; no spin at 0.
-    score: u8,
-    slept_at: Option<Mono>,
-}
-
-impl Spin {
-    fn new(limit: Duration) -> Self {
-        Self { limit, score: 0, slept_at: None }
-    }
-
-    fn should_spin(&self) -> bool {
-        self.score > 0 && !self.limit.is_zero()
-    }
-
-    fn on_sleep(&mut self, now: Mono) {
-        self.slept_at = Some(now);
-    }
-
-    fn on_wake(&mut self, now: Mono) {
-        if let Some(then) = self.slept_at.take()
-            && now.since(then) < self.limit
-        {
-            self.score = (self.score + 2).min(SPIN_SCORE_MAX);
-        }
-    }
-
-    fn found(&mut self, found: bool) {
-        self.score = if found { (self.score + 1).min(SPIN_SCORE_MAX) } else { self.score - 1 };
-    }
-}
-
-const SPIN_SCORE_MAX: u8 = 16;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn spinning_starts_after_short_sleeps_and_stops_without_work() {
-        let mut spin = Spin::new(Duration::from_micros(30));
-        assert!(!spin.should_spin());
-        spin.on_sleep(Mono(1_000_000));
-        spin.on_wake(Mono(1_010_000));
-        assert!(spin.should_spin());
-        spin.found(false);
-        spin.found(false);
-        assert!(!spin.should_spin());
-        spin.on_sleep(Mono(2_000_000));
-        spin.on_wake(Mono(9_000_000));
-        assert!(!spin.should_spin(), "a long sleep is no reason to spin");
     }
 }

@@ -26,6 +26,7 @@ mod perform;
 mod remote_store;
 mod reserve;
 mod setup;
+mod spin;
 mod spsc;
 mod stats;
 mod stopwatch;
