@@ -230,7 +230,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.send(began);
         self.sockets.loads.drain(..).for_each(|load| self.files.load(load));
         self.files.start_reads(&mut self.backend, &mut self.events);
-        if !self.sockets.turns.is_express()
+        // If nothing waits, this only renews the allowance for appends.
+        if !(self.sockets.turns.is_express() && self.files.has_work())
             && self.files.write_slices(self.sockets.turns.is_short(), &mut self.backend, &mut self.events)
         {
             self.end_lap(self.backend.mono(), Worker::Task(Task::Requests), false);
