@@ -126,7 +126,7 @@ impl Wait {
                 if fetch.missing == 0 {
                     fetch.answered_at = fetch.answered_at.min(now);
                 }
-                // `idle_partitions::park` shortens the wait of a follower that lacks the high watermark.
+                // `idle_partitions::park` may end the wait of a follower that lacks the high watermark.
                 let has_newer_hw = || fetch.entries.get(row as usize).is_some_and(FetchEntry::has_newer_hw);
                 (!fetch.awaits_disk() && (fetch.is_due(now) || (fetch.is_from_follower() && has_newer_hw())))
                     .then_some(Wake::Complete)

@@ -29,8 +29,8 @@ fn a_follower_has_the_leaders_bytes_and_serves_committed_records() {
     let waiting = pair.two.send(18, &FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..fetch(0) });
     write(&mut pair.one, "a b+c+d+e+f g h");
     assert!(is_replicated(&mut pair, 0, 0) && pair.two.take_response(waiting).is_some());
-    pair.pass(51);
-    assert_eq!(row(&mut pair.two, &fetch(0)).high_watermark, 9, "without waiting for the next fetch");
+    pair.pass(501);
+    assert_eq!(row(&mut pair.two, &fetch(0)).high_watermark, 9, "after replica.fetch.wait.max.ms");
     pair.agree_on("0@5 1@5 6@5 7@5 8@5");
     pair.pass(5_000);
     assert_eq!(pair.two.text("replication-offset-checkpoint"), "0\n1\nt 0 9\n");

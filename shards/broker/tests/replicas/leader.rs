@@ -88,7 +88,7 @@ fn a_rejected_or_diverging_fetch_acknowledges_nothing() {
 }
 
 #[test]
-fn a_pending_follower_fetch_wakes_on_records_and_optionally_on_the_high_watermark() {
+fn a_pending_follower_fetch_wakes_on_records_and_returns_the_high_watermark_at_its_timeout() {
     let mut rig = leader();
     // Skips the first second of leadership, in which a leader responds to follower fetches early.
     rig.pass(1_000);
@@ -104,12 +104,12 @@ fn a_pending_follower_fetch_wakes_on_records_and_optionally_on_the_high_watermar
     assert!(rig.take_response(sent).is_some());
     let both = [park(&mut rig, 1, 0), park(&mut rig, 1, i64::MAX)];
     reach(&mut rig, 3, 1);
-    rig.pass(49);
+    rig.pass(499);
     assert!(both.iter().all(|sent| rig.take_response(*sent).is_none()), "records may still come");
     rig.pass(2);
     assert_eq!(
         both.map(|sent| rig.take_response(sent).map(|it| it.responses[0].partitions[0].high_watermark)),
-        [Some(1), None]
+        [Some(1); 2]
     );
 }
 
@@ -134,7 +134,7 @@ fn a_new_high_watermark_completes_a_follower_fetch_immediately_only_with_a_repli
 #[test]
 fn a_new_high_watermark_reaches_a_follower_in_time_on_every_shard() {
     let selector = ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
-    for (settings, wait_ms) in [(&[][..], 51), (&[selector], 0)] {
+    for (settings, wait_ms) in [(&[][..], 501), (&[selector], 0)] {
         // The high watermark advances before the fetch arrives, or while it is pending.
         for (core, is_pending) in [(0, false), (0, true), (1, false), (1, true)] {
             let mut rig = broker_of(1, Shape { shards: 2, ..Shape::with(settings) }, &[1, 2, 3], 1);

@@ -39,10 +39,6 @@ const SWEEP_MS_MAX: i64 = 8_000;
 /// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;
 pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
-/// How long a follower's fetch with a new high watermark but no records stays pending. Responding at once
-/// would double the number of follower fetches under a steady producer.
-/// 500 ms saves 19 % of the CPU on 32 shards at a low rate, but a new leader would start further behind.
-const HW_LINGER_MS: i64 = 50;
 
 impl FollowerSession {
     fn schedule_sweep(&mut self, now: Mono, node: &Node) {
@@ -177,29 +173,20 @@ pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64, key: Parti
 }
 
 /// Ends the wait of a pending fetch.
-pub fn expedite(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
-    let now = cx.now.mono;
-    shorten(cx, fetch, now)
-}
-
-/// A follower's fetch without records stays pending, for at most [`HW_LINGER_MS`] if it has a newer high
-/// watermark.
-pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
-    // With a replica selector (KIP-392), consumers may read from the follower, so it needs the new high
-    // watermark at once.
-    let deadline = cx.now.mono.after_ms(if cx.node.selects_by_rack { 0 } else { HW_LINGER_MS });
-    if deadline < fetch.deadline && fetch.entries.iter().any(FetchEntry::has_newer_hw) {
-        return shorten(cx, fetch, deadline);
-    }
-    cx.wait(Wait::Fetch(fetch))
-}
-
-fn shorten(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, deadline: Mono) -> Outcome {
+pub fn expedite(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>) -> Outcome {
     if std::mem::take(&mut fetch.timed) {
         cx.node.timers.remove(fetch.deadline, &Timer::Request(cx.request));
     }
-    fetch.deadline = deadline;
+    fetch.deadline = cx.now.mono;
     proceed(cx, fetch)
+}
+
+/// A follower's fetch without records stays pending, as in Kafka, even if it has a newer high watermark: a
+/// response for that alone would double the fetches of a slow producer. With a replica selector (KIP-392),
+/// consumers may read from the follower, so it gets the high watermark at once.
+pub(super) fn park(cx: &mut Cx<'_>, fetch: Box<FetchWait>) -> Outcome {
+    let is_needed = cx.node.selects_by_rack && fetch.entries.iter().any(FetchEntry::has_newer_hw);
+    if is_needed && cx.now.mono < fetch.deadline { expedite(cx, fetch) } else { cx.wait(Wait::Fetch(fetch)) }
 }
 
 /// Whether the delta gives followers new partitions to fetch from broker `own`.
