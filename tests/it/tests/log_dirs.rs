@@ -218,6 +218,31 @@ fn log_dirs_can_be_added_removed_or_moved() {
 }
 
 #[test]
+fn a_combined_node_can_run_as_a_controller_and_keeps_its_partitions() {
+    let mut dirs = Dirs::new();
+    let combined = std::fs::read_to_string(dirs.node.properties()).expect("it is there");
+    let is_kept = |line: &&str| !line.starts_with("advertised.listeners=");
+    let kept = combined.lines().filter(is_kept).collect::<Vec<_>>().join("\n");
+    let listener = dirs.node.controller();
+    let controller = format!("{kept}\nprocess.roles=controller\nlisteners=CONTROLLER://{listener}\n");
+    std::fs::write(dirs.node.properties(), controller).expect("it can be written");
+    let partition_files = |dirs: &Dirs| {
+        let mut files = dirs.files();
+        files.retain(|path, _| path.iter().any(|name| name.as_encoded_bytes().starts_with(b"t-")));
+        files
+    };
+    let before = partition_files(&dirs);
+    assert!(!before.is_empty());
+    dirs.node.start();
+    dirs.node.wait_until("it is ready again", |node| node.times_logged("msg=ready") == 2);
+    assert!(dirs.node.stop().success());
+    assert_eq!(partition_files(&dirs), before);
+
+    std::fs::write(dirs.node.properties(), combined).expect("it can be written");
+    assert_eq!(dirs.ends(), WHOLE);
+}
+
+#[test]
 fn stray_partitions_with_a_known_topic_id_are_restored() {
     let mut dirs = Dirs::new();
     let stray = |partition: i32| format!("t-{partition}.{partition:032x}-stray");

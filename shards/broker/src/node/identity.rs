@@ -295,7 +295,8 @@ fn check(
             first: first.path.clone(),
         });
     }
-    Ok(partitions)
+    // A controller leaves alone the partitions that it had as a combined node.
+    Ok(if node.is_broker { partitions } else { FoundPartitions::default() })
 }
 
 /// Whether there is no other node from which a lost metadata log could be fetched.
