@@ -35,8 +35,10 @@ long_parts() {
     sim:{node,groups,transactions,crashes,directories,cluster,failover,on-off,share,tiered,days,balance,bugs} \
     appliance:{qemu,network,management,changes,disks,board,sickness,tuning,rolling} \
     cluster:upgrade packages:{pgo,pgo-script,debian,cargo-install,targets} \
-    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl,tiered} \
+    kafka-tests:{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl} \
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
+    kafka-tests:{own-cluster,tiered} kafka-tests:own-{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl-{1..3}} \
+    kafka-tests:own-{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
     soak:{cluster,healthy} \
@@ -66,6 +68,8 @@ lane() {
     sim) echo sim;;
     year:*) echo it;;
     strimzi:*) echo container;;
+    # This lane stays behind that of one node, and so does not repeat the tests whose cluster is one combined node.
+    kafka-tests:own-* | kafka-tests:tiered) echo kafka-clusters;;
     *) if has "$CPU_BOUND" "$1"; then echo cpu; else echo "${1%%:*}"; fi;;
   esac
 }
@@ -349,6 +353,8 @@ long_part() {
       [ -z "${SYSTEM_TESTS:-}" ] || echo "SYSTEM_TESTS=$SYSTEM_TESTS" >> "${COUNTS_FILE:-/dev/null}"
       count SYSTEM_JOBS 1 1; count SYSTEM_SLOW 1 1
       CORELOG_BIN=$BINARY tests/system/run "${options[@]}" --jobs "$SYSTEM_JOBS" --slow "$SYSTEM_SLOW" ${SYSTEM_TESTS:+"$SYSTEM_TESTS"};;
+    kafka-tests:own-sasl-ssl-*) compat kafka-tests own "@sasl-ssl:${2##*-}/3";;
+    kafka-tests:own-*) compat kafka-tests own "@${2#own-}";;
     kafka-tests:*) compat kafka-tests "@$2";;
     # A part as it will run in a year. Cargo and the compiler keep the real time, and elapsed time runs as usual.
     year:*)
