@@ -26,8 +26,10 @@
 //!                   of both
 //!   compat tiered   a tiered topic: `handover` from Kafka and back, `mixed` in a cluster of both,
 //!                   `moves` and `moves-mixed` under the balancer
-//!   compat kafka-tests Kafka's own integration tests; writes docs/compatibility.md. With `own`,
-//!                   `kafka-controllers` or `kafka-brokers` on clusters
+//!   compat kafka-tests Kafka's own integration tests. With `own`, `kafka-controllers` or
+//!                   `kafka-brokers` on clusters
+//!   compat pages    regenerates docs/compatibility.md and its appendices from `results/`
+//!   compat record   saves lines `WORD NAME [reason]` from stdin as results of the named suite
 //!   compat tools    Kafka's console tools, line by line what they print against Apache Kafka 4.4.0
 //!   compat transactions histories of transactions while the node is killed; `transactions kafka` tries it on
 //!                   Apache Kafka
@@ -64,12 +66,14 @@ mod jmx;
 mod kafka_tests;
 mod mechanisms;
 mod migrate;
+mod pages;
 mod peer;
 mod programs;
 mod proxy;
 mod quotas;
 mod rejections;
 mod report;
+mod results;
 mod rounds;
 mod secured;
 mod share_streams;
@@ -87,6 +91,11 @@ use std::process::ExitCode;
 /// The folder with scripts and clients.
 fn here() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Returns the number of failures.
+fn print_error(result: Result<(), String>) -> u32 {
+    u32::from(result.inspect_err(|error| eprintln!("compat: {error}")).is_err())
 }
 
 fn main() -> ExitCode {
@@ -124,6 +133,11 @@ fn main() -> ExitCode {
         ["books"] => books::run(true),
         ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
+        ["pages"] => print_error(results::publish(|| Ok(()))),
+        ["record", suite] => {
+            let lines = std::io::read_to_string(std::io::stdin()).map_err(|e| e.to_string());
+            print_error(lines.and_then(|lines| results::record_lines(suite, &lines)))
+        }
         ["tools", only @ ..] => tools::run(only, is_full),
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
@@ -138,7 +152,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|rejections|consoles|dashboards|jmx|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|rejections|consoles|dashboards|jmx|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], compat pages, compat record SUITE, or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

@@ -7,10 +7,9 @@
 use crate::here;
 use crate::host::{Broker, Host, Kills};
 use crate::report::Report;
+use crate::results::{self, Outcome, Results, Word};
 use it::process::Process;
-use std::fmt::Write;
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -145,8 +144,11 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
             printed = program.run(broker, inputs);
             printed.clone()
         });
-        if is_full && broker == Broker::Corelog {
-            note(program.title, &printed);
+        if is_full
+            && broker == Broker::Corelog
+            && let Err(error) = note(program.title, &printed)
+        {
+            report.check("the result is saved", || Err(error));
         }
     }
     report.close()
@@ -278,43 +280,43 @@ impl RunningProgram {
     }
 }
 
-fn notes() -> PathBuf {
-    here().join("results/programs.txt")
-}
+/// The result file. Titles have blanks, so a line is `TITLE`, `COMMIT` and `RESULT: details`, with tabs
+/// between them.
+const NOTES: &str = "programs";
 
 /// Replaces the program's saved result.
-fn note(title: &str, printed: &Result<String, String>) {
+fn note(title: &str, printed: &Result<String, String>) -> Result<(), String> {
     let (word, text) = match printed {
         Ok(text) => ("passes", text),
         Err(text) => ("fails", text),
     };
     let text: String = text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(160).collect();
-    let before = std::fs::read_to_string(notes()).unwrap_or_default();
-    let mut lines: Vec<String> = before.lines().map(str::to_owned).collect();
-    let line = format!("{title}\t{word}: {text}");
-    match lines.iter_mut().find(|line| line.starts_with(&format!("{title}\t"))) {
-        Some(old) => *old = line,
-        None => lines.push(line),
-    }
-    if let Err(error) = std::fs::write(notes(), lines.join("\n") + "\n") {
-        eprintln!("compat: {error}");
-    }
+    let line = format!("{title}\t{}\t{word}: {text}", results::commit()?);
+    results::publish(|| {
+        let mut lines: Vec<String> = results::read(NOTES)?.lines().map(str::to_owned).collect();
+        match lines.iter_mut().find(|line| line.starts_with(&format!("{title}\t"))) {
+            Some(old) => *old = line,
+            None => lines.push(line),
+        }
+        std::fs::write(results::path(NOTES), lines.join("\n") + "\n").map_err(|e| e.to_string())
+    })
 }
 
-/// Generates the section of `docs/compatibility.md`. It is empty without saved results.
-pub fn section() -> String {
-    let notes = std::fs::read_to_string(notes()).unwrap_or_default();
-    if notes.is_empty() {
-        return String::new();
-    }
-    let mut text = String::from(
-        "## Programs\n\n\
-         Each runs from its published package on inputs with known results (`compat programs --full`).\n\n\
-         | Program | Result |\n|---|---|\n",
-    );
-    for (title, how) in notes.lines().filter_map(|line| line.split_once('\t')) {
-        let how = if how.starts_with("passes") { "passes" } else { how };
-        writeln!(text, "| {title} | {how} |").expect("writing to a String cannot fail");
-    }
-    text + "\n"
+/// The saved results by title.
+pub fn saved() -> Result<Results, String> {
+    let result = |line: &str| {
+        let (title, rest) = line.split_once('\t')?;
+        let (commit, rest) = rest.split_once('\t')?;
+        let (word, details) = rest.split_once(':')?;
+        let word = match word {
+            "passes" => Word::Pass,
+            "fails" => Word::Fail,
+            _ => Word::Skip,
+        };
+        Some((title.to_owned(), Outcome::new(word, commit, details)))
+    };
+    let text = results::read(NOTES)?;
+    text.lines()
+        .map(|line| result(line).ok_or(format!("{NOTES}.txt has a line that is no result: {line}")))
+        .collect()
 }
