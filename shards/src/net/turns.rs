@@ -97,6 +97,9 @@ pub struct Account {
     recent_ns: u64,
     /// The virtual time at which its last service ended, by direction.
     finish: [u64; 2],
+    /// Measured time that delays its next receive. In `finish` it would add up while the connection is idle
+    /// and the virtual time stands still.
+    measured_ns: u64,
 }
 
 /// The right of a connection to one receive or send.
@@ -177,6 +180,7 @@ impl Account {
             active_at: Mono(0),
             recent_ns: LIGHT_NS_MAX + 1,
             finish: [0; 2],
+            measured_ns: 0,
         }
     }
 
@@ -189,7 +193,7 @@ impl Account {
     pub fn charge_measured(&mut self, ns: u64) {
         if ns >= MEASURED_NS_MIN {
             self.debit(ns.min(MEASURED_NS_MAX));
-            self.finish[Direction::Receive as usize] += ns.min(MEASURED_NS_MAX);
+            self.measured_ns = (self.measured_ns + ns).min(MEASURED_NS_MAX);
         }
     }
 
@@ -293,7 +297,9 @@ impl Turns {
             (false, true) => Lane::Idle,
             (false, false) => Lane::Busy,
         };
-        let start = account.finish[direction as usize].max(queue.virtual_ns);
+        let measured_ns =
+            if direction == Direction::Receive { std::mem::take(&mut account.measured_ns) } else { 0 };
+        let start = (account.finish[direction as usize] + measured_ns).max(queue.virtual_ns);
         queue.arrived.push(Arrival { conn, lane, recent_ns, start });
     }
 

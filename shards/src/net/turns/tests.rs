@@ -12,6 +12,8 @@ struct Client {
     due: Mono,
     /// The turn in which it was queued.
     queued_in: Option<u64>,
+    /// What the loop measures for each piece, on top of its estimate.
+    measured_ns: u64,
     cost_ns: u64,
     waited_turns_max: u64,
 }
@@ -44,6 +46,7 @@ fn client(work: Work, burst: u32, pause_ns: u64) -> Client {
         left: 0,
         due: START,
         queued_in: None,
+        measured_ns: 0,
         cost_ns: 0,
         waited_turns_max: 0,
     }
@@ -99,6 +102,12 @@ impl Core {
                 client.queued_in = Some(*turns_count + 1);
                 turns.push(*direction, grant.conn, &mut client.account);
             }
+        }
+        for conn in &served {
+            let client = &mut clients[conn.0 as usize];
+            client.account.charge_measured(client.measured_ns);
+            client.cost_ns += client.measured_ns;
+            now.0 += client.measured_ns;
         }
         turns.on_messages(*messages_count);
         now.0 += *messages_count as u64 * FRAME_NS;
@@ -170,6 +179,30 @@ fn each_busy_connection_gets_its_share_within_a_tenth() {
             assert!(cost_ns.abs_diff(share_ns) * 10 <= share_ns, "{index} of {count}: {cost_ns}, {share_ns}");
         }
     }
+}
+
+#[test]
+fn pipelining_connection_is_charged_the_measured_time_of_its_requests() {
+    let mut core = Core::new(Direction::Receive, (0..100).map(|_| endless(requests(1, 64 << 10))));
+    core.clients[0].measured_ns = 500_000;
+    core.run(100);
+    core.run(1_000);
+    let (cost_ns, share_ns) = (core.clients[0].cost_ns, core.cost_ns(0..100) / 100);
+    assert!(cost_ns.abs_diff(share_ns) * 10 <= share_ns, "{cost_ns}, {share_ns}");
+}
+
+#[test]
+fn expensive_requests_on_a_quiet_core_do_not_count_against_a_connection_in_a_later_flood() {
+    let rare = Client { measured_ns: 1_000_000, ..client(requests(1, 100), 1, 50_000_000) };
+    let mut core = Core::new(Direction::Receive, [rare]);
+    core.run(5_000);
+    core.clients.extend((0..100).map(|_| endless(requests(1, 64 << 10))));
+    let changed = &mut core.clients[0];
+    (changed.work, changed.burst, changed.measured_ns) = (requests(1, 64 << 10), u32::MAX, 0);
+    core.run(100);
+    core.run(300);
+    let (cost_ns, share_ns) = (core.clients[0].cost_ns, core.cost_ns(0..101) / 101);
+    assert!(cost_ns.abs_diff(share_ns) * 10 <= share_ns, "{cost_ns}, {share_ns}");
 }
 
 #[test]
