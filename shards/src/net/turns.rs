@@ -200,6 +200,7 @@ impl Account {
     fn debit(&mut self, ns: u64) {
         self.credit_ns = (self.credit_ns - ns as i64).max(-DEBT_NS_MAX);
         self.recent_ns += ns;
+        self.is_light &= self.recent_ns <= LIGHT_NS_MAX;
     }
 }
 

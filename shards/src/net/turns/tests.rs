@@ -206,6 +206,16 @@ fn expensive_requests_on_a_quiet_core_do_not_count_against_a_connection_in_a_lat
 }
 
 #[test]
+fn light_client_that_begins_to_flood_is_no_longer_light() {
+    let mut core = Core::new(Direction::Receive, [light()]);
+    core.run(10);
+    assert!(core.clients[0].account.is_light);
+    core.clients[0].burst = u32::MAX;
+    core.run(10);
+    assert!(!core.clients[0].account.is_light);
+}
+
+#[test]
 fn idle_connections_and_peers_do_not_starve_the_busy_ones() {
     let busy = (0..10).map(|_| endless(requests(1, 64 << 10)));
     let idle = (0..2_000).map(|index| Client { due: Mono(START.0 + index * 9_000), ..light() });
