@@ -352,7 +352,13 @@ impl Requests {
         if is_validated {
             self.connections.on_validated(request.conn);
         }
-        let Some(mut wait) = self.shared.waiting.entry(request) else { return };
+        let Some(mut wait) = self.shared.waiting.entry(request) else {
+            // A Produce for a stuck shard can fail before its job ends, which later requests wait for.
+            if is_validated {
+                self.pump(turn, request.conn);
+            }
+            return;
+        };
         if let (Wait::Fetch(fetch), Wake::Response(row, ShardResponse::Fetch(result))) =
             (wait.get(), &mut wake)
         {

@@ -66,6 +66,19 @@ fn produces_for_a_stuck_shard_fail_once_their_partition_has_another_leader() {
     assert_eq!([pending, postponed, new].map(|sent| outcome(&mut rig, sent)), [Some((NOT_LEADER, -1)); 3]);
 }
 
+#[test]
+fn request_behind_a_produce_that_fails_during_its_validation_starts_when_the_job_ends() {
+    let (mut rig, conn) = node(&[("compression.type", "gzip")]);
+    rig.hold().jobs = true;
+    let validated = rig.send_over(conn, 9, &record(40_000));
+    let behind = send(&mut rig, conn, 1);
+    set_stuck(&mut rig, true);
+    elect_other(&mut rig, 1, 0);
+    assert_eq!([validated, behind].map(|sent| outcome(&mut rig, sent)), [Some((NOT_LEADER, -1)), None]);
+    rig.run_jobs();
+    assert_eq!(outcome(&mut rig, behind), Some((0, 0)));
+}
+
 /// The shard still writes the batch, and this broker may lead again, so a retry would store it twice.
 #[test]
 fn pending_produce_for_a_stuck_shard_waits_while_its_partition_has_no_leader() {
