@@ -216,6 +216,7 @@ impl Consumer {
             topics: rows.collect(),
             forgotten_topics_data,
             rack_id: Cow::Borrowed(""),
+            is_catch_up: false,
         };
         let incremental = self.session.is_some();
         let tag =

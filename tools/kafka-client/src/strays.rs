@@ -59,6 +59,7 @@ pub fn list(cluster: &mut Cluster, broker: i32, with_ends: bool) -> Result<Optio
         topics: Some(Vec::new()),
         include_strays: true,
         include_stray_ends: with_ends,
+        is_from_node: false,
     };
     cluster.call("describeLogDirs", Route::Broker(broker), |connection| {
         let response = connection.call_highest(&request)?;

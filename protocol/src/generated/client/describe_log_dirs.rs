@@ -19,10 +19,17 @@ pub struct DescribeLogDirsRequest<'a> {
     pub include_strays: bool,
     /// From version 2.
     pub include_stray_ends: bool,
+    /// From version 2.
+    pub is_from_node: bool,
 }
 impl Default for DescribeLogDirsRequest<'_> {
     fn default() -> Self {
-        Self { topics: Some(Vec::new()), include_strays: false, include_stray_ends: false }
+        Self {
+            topics: Some(Vec::new()),
+            include_strays: false,
+            include_stray_ends: false,
+            is_from_node: false,
+        }
     }
 }
 impl<'a> DescribeLogDirsRequest<'a> {
@@ -40,6 +47,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
                 match tag {
                     10000 => x.include_strays = r.bool()?,
                     10001 => x.include_stray_ends = r.bool()?,
+                    10002 => x.is_from_node = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -68,6 +76,12 @@ impl<'a> DescribeLogDirsRequest<'a> {
                     Ok(())
                 })?;
             }
+            if self.is_from_node {
+                tags.put(out, 10002, |out| {
+                    put_bool(out, self.is_from_node);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -77,6 +91,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
             topics: self.topics.map(|x| x.into_iter().map(DescribableLogDirTopic::into_owned).collect()),
             include_strays: self.include_strays,
             include_stray_ends: self.include_stray_ends,
+            is_from_node: self.is_from_node,
         }
     }
 }

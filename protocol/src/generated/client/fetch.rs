@@ -7,8 +7,8 @@ use crate::api::ApiKey;
 use crate::message::{Message, Request};
 use crate::view::{Array, View};
 use crate::wire::{
-    DecodeError, EncodeError, Reader, Str, Tags, own, put_array, put_array_opt, put_bytes_opt, put_i8,
-    put_i16, put_i32, put_i64, put_string, put_string_opt, put_uuid,
+    DecodeError, EncodeError, Reader, Str, Tags, own, put_array, put_array_opt, put_bool, put_bytes_opt,
+    put_i8, put_i16, put_i32, put_i64, put_string, put_string_opt, put_uuid,
 };
 use std::borrow::Cow;
 
@@ -34,6 +34,8 @@ pub struct FetchRequest<'a> {
     pub forgotten_topics_data: Vec<ForgottenTopic<'a>>,
     /// From version 11.
     pub rack_id: Cow<'a, str>,
+    /// From version 12.
+    pub is_catch_up: bool,
 }
 impl Default for FetchRequest<'_> {
     fn default() -> Self {
@@ -50,6 +52,7 @@ impl Default for FetchRequest<'_> {
             topics: Vec::new(),
             forgotten_topics_data: Vec::new(),
             rack_id: Cow::Borrowed(""),
+            is_catch_up: false,
         }
     }
 }
@@ -88,6 +91,7 @@ impl<'a> FetchRequest<'a> {
                     0 => x.cluster_id = r.string_opt(true)?,
                     1 if v >= 15 => x.replica_state = ReplicaState::decode(r, v)?,
                     1 => return Err(DecodeError::InvalidTag),
+                    10000 => x.is_catch_up = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -138,6 +142,12 @@ impl<'a> FetchRequest<'a> {
             if v >= 15 && self.replica_state != ReplicaState::default() {
                 tags.put(out, 1, |out| self.replica_state.encode(out, v))?;
             }
+            if self.is_catch_up {
+                tags.put(out, 10000, |out| {
+                    put_bool(out, self.is_catch_up);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -160,6 +170,7 @@ impl<'a> FetchRequest<'a> {
                 .map(ForgottenTopic::into_owned)
                 .collect(),
             rack_id: own(self.rack_id),
+            is_catch_up: self.is_catch_up,
         }
     }
 }
@@ -417,6 +428,7 @@ pub struct FetchRequestView<'a> {
     pub topics: Array<'a, FetchTopicView<'a>>,
     pub forgotten_topics_data: Array<'a, ForgottenTopicView<'a>>,
     pub rack_id: Str<'a>,
+    pub is_catch_up: bool,
 }
 impl Default for FetchRequestView<'_> {
     fn default() -> Self {
@@ -433,6 +445,7 @@ impl Default for FetchRequestView<'_> {
             topics: Default::default(),
             forgotten_topics_data: Default::default(),
             rack_id: Default::default(),
+            is_catch_up: false,
         }
     }
 }
@@ -471,6 +484,7 @@ impl<'a> View<'a> for FetchRequestView<'a> {
                     0 => x.cluster_id = r.str_opt(true)?,
                     1 if v >= 15 => x.replica_state = ReplicaStateView::read(r, v)?,
                     1 => return Err(DecodeError::InvalidTag),
+                    10000 => x.is_catch_up = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)

@@ -4,10 +4,10 @@
 //! A job then queries the filesystems and encodes the response, which may list thousands of partitions. An
 //! offline log dir has only an error code.
 //!
-//! A request without topics from another node asks whether this broker can take over its partitions
-//! (`health/successors.rs`). The response then follows a write to each log dir. With topics it asks whether
-//! their replicas were emptied (`replicas/log_sizes.rs`). That response waits for no disk, since it shares a
-//! connection with replica fetches, and so lacks the space of the log dirs.
+//! Another node sets the tag `IsFromNode`. Without topics it asks whether this broker can take over its
+//! partitions (`health/successors.rs`). The response then follows a write to each log dir. With topics it
+//! asks whether their replicas were emptied (`replicas/log_sizes.rs`). That response waits for no disk, since
+//! it shares a connection with replica fetches, and so lacks the space of the log dirs.
 //!
 //! With Corelog's tag `IncludeStrays`, the response lists each log dir's strays instead of its partitions.
 //!
@@ -31,6 +31,7 @@ use storage::jobs::strays::{self, Stray};
 
 use super::{Cx, Outcome};
 use crate::api::gather::Gather;
+use crate::messages::client::Client;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::job::JobQueue;
 use crate::messages::partition::{LogSize, ShardResponse};
@@ -41,10 +42,10 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
     let Ok(request) = DescribeLogDirsRequest::decode(&mut Reader::new(&body), cx.head.version) else {
         return Outcome::Close;
     };
-    let is_from_node = request.topics.is_some()
-        && cx.client.id.strip_prefix(CLIENT_ID_PREFIX).is_some_and(|id| id.parse::<u32>().is_ok())
+    let is_empty = request.topics.as_ref().is_some_and(Vec::is_empty);
+    let is_from_node = (request.is_from_node || (is_empty && !request.include_strays && is_node(cx.client)))
         && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
-    if is_from_node && request.topics.as_ref().is_some_and(Vec::is_empty) {
+    if is_from_node && is_empty {
         return probe(cx);
     }
     if !is_from_node && !cx.client.allows_cluster(cx.node, AclOperation::Describe) {
@@ -75,6 +76,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         }
     }
     cx.wait_for(gather)
+}
+
+/// The probe of 0.2.0 has no tag. A user's client may have the same id, but names its own software.
+fn is_node(client: &Client) -> bool {
+    client.software.0 == "corelog"
+        && client.id.strip_prefix(CLIENT_ID_PREFIX).is_some_and(|id| id.parse::<u32>().is_ok())
 }
 
 /// A log dir in the response.

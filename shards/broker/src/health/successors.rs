@@ -48,7 +48,11 @@ impl Successors {
         for &id in wanted {
             let candidate = self.brokers.entry(id).or_default();
             if candidate.in_flight.is_none() && candidate.next_at <= now {
-                let request = DescribeLogDirsRequest { topics: Some(Vec::new()), ..Default::default() };
+                let request = DescribeLogDirsRequest {
+                    topics: Some(Vec::new()),
+                    is_from_node: true,
+                    ..Default::default()
+                };
                 let token = peers::send(node, Issuer::Lifecycle, Peer::Broker(id), &request, None, effects);
                 candidate.in_flight = Some((token.expect("an empty request can be encoded"), now));
             }

@@ -52,7 +52,8 @@ impl LogSizes {
             });
             let topics: Vec<_> = topics.collect();
             if !topics.is_empty() {
-                let request = DescribeLogDirsRequest { topics: Some(topics), ..Default::default() };
+                let request =
+                    DescribeLogDirsRequest { topics: Some(topics), is_from_node: true, ..Default::default() };
                 let token = peers::send(
                     turn.node,
                     Issuer::Replicas,

@@ -6,6 +6,7 @@ use ::metadata::records::{Record, Resource, ResourceKind};
 use protocol::client::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
 };
+use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::client::create_acls::{AclCreation, CreateAclsRequest};
 use protocol::client::create_delegation_token::CreateDelegationTokenRequest;
 use protocol::client::create_topics::{CreatableTopic, CreateTopicsRequest};
@@ -23,6 +24,7 @@ use protocol::{Offset, Timestamp};
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
+use sim::rig::clients::PLAIN;
 use sim::rig::records::config;
 
 /// Each dir with its error and its partitions as `TOPIC-PARTITION:BYTES`.
@@ -77,6 +79,33 @@ fn describe_log_dirs_covers_all_shards() {
             rig.request(version, &DescribeLogDirsRequest { topics: Some(Vec::new()), ..Default::default() });
         assert!(shown(&none).iter().all(|(.., rows)| rows.is_empty()) && none.results.len() == 2);
     }
+}
+
+#[test]
+fn describe_log_dirs_treats_a_client_with_the_id_of_a_node_like_any_other() {
+    let mut rig = Rig::shards(&[]);
+    rig.topic("t", 1, 1);
+    let describe = |rig: &mut Rig, software: &'static str, topics: Vec<DescribableLogDirTopic<'static>>| {
+        let conn = rig.connect(0, PLAIN);
+        rig.set_client_id(conn, "node-1".into());
+        let (client_software_name, client_software_version) = (software.into(), "1".into());
+        let versions =
+            ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
+        let sent = rig.send_over(conn, 3, &versions);
+        rig.take_response(sent).unwrap();
+        let sent =
+            rig.send_over(conn, 4, &DescribeLogDirsRequest { topics: Some(topics), ..Default::default() });
+        let dir = rig.take_response(sent).unwrap().results.remove(0);
+        (dir.error_code, dir.total_bytes > 0)
+    };
+    for software in ["sarama", "corelog"] {
+        let topics = vec![DescribableLogDirTopic { topic: "t".into(), partitions: vec![0] }];
+        assert_eq!(describe(&mut rig, software, topics), (0, true));
+    }
+    // Only the probe of a 0.2.0 node writes to the disk.
+    rig.fail_next(Kind::Write, ".probe-sync-0.tmp", Reason::Broken);
+    assert_eq!(describe(&mut rig, "sarama", Vec::new()), (0, true));
+    assert_eq!(describe(&mut rig, "corelog", Vec::new()), (56, false));
 }
 
 #[test]

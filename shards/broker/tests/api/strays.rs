@@ -23,7 +23,12 @@ fn with_stray() -> Rig {
 }
 
 fn strays(rig: &mut Rig) -> Vec<DescribeLogDirsStray<'static>> {
-    let request = DescribeLogDirsRequest { topics: None, include_strays: true, include_stray_ends: true };
+    let request = DescribeLogDirsRequest {
+        topics: None,
+        include_strays: true,
+        include_stray_ends: true,
+        is_from_node: false,
+    };
     rig.request(5, &request).results.remove(0).strays.unwrap()
 }
 

@@ -247,7 +247,6 @@ impl Pair {
                 self.named.push(request.topics.iter().map(|topic| topic.partitions.len()).sum());
             }
             let conn = to.connect(0, PLAIN);
-            to.set_client_id(conn, format!("node-{}", side + 1));
             let sent = to.send_body(conn, call.key, call.version, &call.body);
             calls.push((call, sent));
         }

@@ -104,6 +104,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     }
     let mut fetch = cx.waiting.fetch(cx.head);
     fetch.by = fetched_by(cx, request);
+    fetch.is_catch_up = request.is_catch_up;
     let is_follower =
         fetch.is_from_follower() && cx.client.allows_cluster(cx.node, AclOperation::ClusterAction);
     if std::mem::replace(&mut cx.client.is_follower, is_follower) != is_follower {

@@ -20,7 +20,6 @@ use crate::messages::ids::{ListenerId, Requester};
 use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
 use crate::partitions::replication::throttle::Side;
-use crate::peers::CLIENT_ID_PREFIX;
 
 /// The record ranges of a response, each with its position among the header fields.
 struct Ranges<'a> {
@@ -109,8 +108,8 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 }
 
 /// Charges a follower's backlog to the budgets of this broker's disks. Returns the throttle time, which only
-/// the catch-up fetcher observes (`replicas/pace.rs`). A Kafka follower gets none, since it would also delay
-/// the in-sync partitions of its connection.
+/// the catch-up fetcher gets (`replicas/pace.rs`). On a Kafka follower it would also delay the in-sync
+/// partitions of its connection.
 fn charge_cold_reads(cx: &Cx<'_>, fetch: &FetchWait) -> i32 {
     let now = cx.now.mono;
     let charged = fetch.entries.iter().filter_map(|entry| {
@@ -118,7 +117,7 @@ fn charge_cold_reads(cx: &Cx<'_>, fetch: &FetchWait) -> i32 {
         let dir = cx.partitions.dir_of(plan.file.path().parent()?);
         Some(cx.node.charge_background(now, dir, u64::from(entry.granted)))
     });
-    let allowed_at = charged.max().filter(|_| cx.client.id.starts_with(CLIENT_ID_PREFIX));
+    let allowed_at = charged.max().filter(|_| fetch.is_catch_up);
     allowed_at.map_or(0, |at| at.since(now).as_millis() as i32)
 }
 

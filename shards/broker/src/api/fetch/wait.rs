@@ -137,6 +137,8 @@ pub struct FetchWait {
     pub committed: bool,
     /// The kind of fetcher. A follower's offsets are in the partition entries.
     pub by: FetchedBy,
+    /// The follower's catch-up fetcher has sent it.
+    pub is_catch_up: bool,
     /// The session id for the response; 0 for none.
     pub session: i32,
     /// Whether the response omits unchanged partitions.
@@ -182,6 +184,7 @@ impl FetchWait {
             max_bytes: 0,
             committed: false,
             by: FetchedBy::LeaderOnly,
+            is_catch_up: false,
             session: 0,
             incremental: false,
             has_idle_partitions: false,
