@@ -23,6 +23,9 @@ pub struct Warning {
 
 /// Corelog serves the beans of this reporter itself, over HTTP.
 const JMX_REPORTER: &str = "org.apache.kafka.common.metrics.JmxReporter";
+pub const TOPOLOGY_PLUGIN_KEY: &str = "group.streams.topology.description.plugin.class";
+pub const NO_TOPOLOGY_PLUGIN: &str =
+    "Java plugins cannot be loaded; Streams applications run, but their topology descriptions are not stored";
 const PATH_KEYS: [&str; 4] = ["log.dirs", "log.dir", "metadata.log.dir", "cordoned.log.dirs"];
 
 /// Whether the key names directories.
@@ -116,6 +119,8 @@ fn inactive(settings: &Settings, key: &str, value: &str) -> Option<&'static str>
         .any(|key| originals.get(*key).is_some_and(|class| class.trim() == policy::CLASS));
     if names_custom_reporter(key, value) {
         Some("Java metrics reporters cannot be loaded and will report nothing; scrape /metrics instead")
+    } else if key == TOPOLOGY_PLUGIN_KEY {
+        Some(NO_TOPOLOGY_PLUGIN)
     } else if cruise_control::is_key(key) {
         cruise_control::warning(&settings.config, key)
     } else if [METRICS.tls, METRICS.users].contains(&key) && settings.metrics.is_none() {
@@ -173,6 +178,7 @@ mod tests {
             ("log.retention.hours=720\nlog.retention.hours=1", "log.retention.hours", "line 6 with another"),
             ("metric.reporters=org.example.Reporter", "metric.reporters", "report nothing"),
             ("kafka.metrics.reporters=org.example.Reporter", "kafka.metrics.reporters", "report nothing"),
+            ("group.streams.topology.description.plugin.class=a.B", super::TOPOLOGY_PLUGIN_KEY, "not stored"),
             ("client.quota.callback.static.fetch=9", "client.quota.callback.static.fetch", "no effect"),
             (
                 "corelog.metrics.listener=0.0.0.0:9405\ncorelog.admin.users=a:b",

@@ -4,6 +4,7 @@
 
 use super::report::{Report, Severity, list};
 use super::survey::Node;
+use crate::config_warnings::{NO_TOPOLOGY_PLUGIN, TOPOLOGY_PLUGIN_KEY};
 use crate::settings::{self, Settings};
 use crate::verdict::{self, Dynamic, Host, Verdict};
 use crate::{config_check, config_warnings};
@@ -130,6 +131,11 @@ pub fn judge(id: i32, node: &Node, report: &mut Report) {
         report
             .warning("static-config", message, "Collect the metrics over JMX, Jolokia or /metrics.")
             .node(id);
+    }
+    if configs.file.contains_key(TOPOLOGY_PLUGIN_KEY) {
+        let message = format!("{}: {NO_TOPOLOGY_PLUGIN}", shown(TOPOLOGY_PLUGIN_KEY, &configs.file));
+        let remedy = "Check that nothing depends on `streams-groups --describe --topology`.";
+        report.warning("static-config", message, remedy).node(id);
     }
     list_unseen(id, configs, report);
 }

@@ -128,6 +128,7 @@ fn the_verdict_on_a_static_config_is_that_of_the_start() {
         "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
         "replica.selector.class=a.B",
         "metric.reporters=a.B",
+        "group.streams.topology.description.plugin.class=a.B",
         "sasl.server.callback.handler.class=a.B",
         "ssl.engine.factory.class=a.B",
         "remote.log.storage.system.enable=true",
@@ -150,6 +151,13 @@ fn a_plugin_that_only_observes_is_a_warning() {
     assert_eq!(report["blockers"], json!([]));
     find(&report, "warnings", "a.Static");
     assert!(find(&report, "warnings", "a.Dynamic")["remedy"].as_str().unwrap().contains("--entity-default"));
+}
+
+#[test]
+fn the_topology_description_plugin_is_a_warning() {
+    let report = judged(&cluster(KAFKA_4_4, "group.streams.topology.description.plugin.class=a.B"));
+    assert_eq!(report["blockers"], json!([]));
+    find(&report, "warnings", "topology descriptions are not stored");
 }
 
 #[test]

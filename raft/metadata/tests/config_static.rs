@@ -136,10 +136,6 @@ fn unsupported_plugins_are_rejected_by_key() {
         ("create.topic.policy.class.name=x", "create.topic.policy.class.name"),
         ("group.share.persister.class.name=x", "group.share.persister.class.name"),
         ("group.share.dlq.manager.class.name=x", "group.share.dlq.manager.class.name"),
-        (
-            "group.streams.topology.description.plugin.class=x",
-            "group.streams.topology.description.plugin.class",
-        ),
     ] {
         let (_, notices) = StaticConfig::load(with(changes)).unwrap();
         let unsupported: Vec<&str> =

@@ -83,7 +83,8 @@ pub(super) const GROUP: &[Key] = &[
     int("group.streams.num.warmup.replicas", "2").at_least(0).internal().tuning(),
     int("group.streams.max.warmup.replicas", "20").at_least(0).internal().tuning(),
     list("group.streams.rack.aware.assignment.tags", ""),
-    class("group.streams.topology.description.plugin.class", "").or_null().unsupported(NO_PLUGIN),
+    // Streams clients send their topology's description only when asked, and run the same without (KIP-1331).
+    class("group.streams.topology.description.plugin.class", "").or_null().tuning(),
     long("group.streams.acceptable.recovery.lag", "10000").at_least(0).internal(),
 ];
 
