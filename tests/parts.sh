@@ -46,7 +46,7 @@ long_parts() {
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     exchange:{turns,untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
-    suites:{kgo,librdkafka,librdkafka-consumer} \
+    suites:{librdkafka,librdkafka-consumer,sarama,kgo} \
     programs:{pipeline,streams,connect,spring,flink,spark,debezium,mirror} \
     cases:slow answers:all smoke:{all,scram,mtls} transactions:all \
     migrate:{3.6,3.9,4.4} \
@@ -238,7 +238,7 @@ long_part() {
     fuzz) need c++;;
     it | year | container | browser) build || return;;
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
-    suites) need python3 go cc c++ make; build || return;;
+    suites) need python3 go cc c++ make java javac mvn ip; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
     system)
       [ -n "${KAFKA_CHECKOUT:-}" ] || skip "needs a checkout of Kafka's 4.4 branch in KAFKA_CHECKOUT"

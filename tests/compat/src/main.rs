@@ -11,7 +11,7 @@
 //!   compat bench    `corelog bench` on Apache Kafka; with `--full` against Kafka's producer perf tool
 //!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
 //!                   `smoke mtls` over TLS
-//!   compat suites   public test suites of clients, the tests of `suites/`
+//!   compat suites   the test suites of franz-go, librdkafka and sarama on clusters; `suites kafka` on Kafka
 //!   compat exchange one directory used by Kafka and the binary in turn; `exchange turns` runs it and
 //!                   `books` with both clean stops and kills
 //!   compat books    the same with a ledger of every record, on either side killed in the middle of writing;

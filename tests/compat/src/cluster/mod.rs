@@ -7,7 +7,7 @@
 
 mod denied;
 mod deployment;
-mod evidence;
+pub mod evidence;
 pub mod failover;
 mod keyed;
 pub mod on_off;
