@@ -76,12 +76,17 @@ class Progress:
 
     def add(self, test: Test, has_passed: bool) -> None:
         self.outcomes[label(test)] = has_passed
+        self.save()
+
+    def forget(self, tests: list[Test]) -> None:
+        for test in tests:
+            self.outcomes.pop(label(test), None)
+        self.save()
+
+    def save(self) -> None:
         new = self.path.with_suffix(".new")
         new.write_text(json.dumps({self.key: self.outcomes}))
         new.replace(self.path)
-
-    def forget(self) -> None:
-        self.path.unlink(missing_ok=True)
 
 
 def label(test: Test) -> str:
