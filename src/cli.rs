@@ -145,8 +145,9 @@ const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
 pub const SCRIPTS: [&str; 3] = ["kafka-server-start.sh", "kafka-server-stop.sh", "kafka-storage.sh"];
 
 /// What a node adds to the command line of `kafka-server-start.sh`. Scripts search the process list for
-/// `kafka.Kafka`, and Kafka's stop script also for `java`.
-pub const PROCESS_WORDS: [&str; 2] = ["--without-java", "kafka.Kafka"];
+/// `kafka.Kafka`, and Kafka's stop script also for `java`. It has the form of an override, since the stop
+/// script of 0.2.0 finds only a node whose command line it can parse.
+pub const PROCESS_ARGUMENT: &str = "--override=without=java kafka.Kafka";
 
 /// Parses the command line. `name` is `argv[0]`, which may include a path.
 pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, String> {
@@ -154,8 +155,8 @@ pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, 
     let name = name.rsplit('/').next().unwrap_or_default();
     match name.strip_suffix(".sh").unwrap_or(name) {
         "kafka-server-start" => {
-            if args.as_slice().first_chunk().is_some_and(|words| *words == PROCESS_WORDS) {
-                args.nth(PROCESS_WORDS.len() - 1);
+            if args.as_slice().first().is_some_and(|first| first == PROCESS_ARGUMENT) {
+                args.next();
             }
             return start(args, true);
         }

@@ -1,7 +1,7 @@
 //! Emulates `kafka-server-start.sh`: `-daemon`, the files in `LOG_DIR`, the words in the process list, and
 //! the log messages that start scripts and test containers wait for.
 
-use crate::cli::PROCESS_WORDS;
+use crate::cli::PROCESS_ARGUMENT;
 use crate::settings::Settings;
 use crate::{log, os, output};
 use std::ffi::OsString;
@@ -29,9 +29,9 @@ pub fn maybe_rename_process(file: &str) {
     }
 }
 
-/// Adds [`PROCESS_WORDS`], and moves the config file to the end, where Kafka's stop script looks for it.
+/// Adds [`PROCESS_ARGUMENT`], and moves the config file to the end, where Kafka's stop script looks for it.
 fn like_kafkas(mut args: Vec<OsString>, file: &str) -> Vec<OsString> {
-    if args.get(1).is_some_and(|first| first == PROCESS_WORDS[0]) {
+    if args.get(1).is_some_and(|first| first == PROCESS_ARGUMENT) {
         return args;
     }
     let takes_value =
@@ -40,7 +40,7 @@ fn like_kafkas(mut args: Vec<OsString>, file: &str) -> Vec<OsString> {
     if let Some(at) = at {
         args[at + 1..].rotate_left(1);
     }
-    args.splice(1..1, PROCESS_WORDS.map(OsString::from));
+    args.insert(1, PROCESS_ARGUMENT.into());
     args
 }
 
@@ -189,15 +189,16 @@ mod tests {
             crate::cli::parse("kafka-server-start.sh", args[1..].iter().map(|it| it.display().to_string()))
         };
         for (given, expected) in [
-            ("start a", "start --without-java kafka.Kafka a"),
-            ("start -daemon a --override b=c", "start --without-java kafka.Kafka -daemon --override b=c a"),
-            (
-                "start --override a a --log-level=warn",
-                "start --without-java kafka.Kafka --override a --log-level=warn a",
-            ),
+            ("start a", "start a"),
+            ("start -daemon a --override b=c", "start -daemon --override b=c a"),
+            ("start --override a a --log-level=warn", "start --override a --log-level=warn a"),
         ] {
-            let renamed = like_kafkas(words(given), "a");
-            assert_eq!(renamed, words(expected));
+            let (renamed, mut expected) = (like_kafkas(words(given), "a"), words(expected));
+            expected.insert(1, PROCESS_ARGUMENT.into());
+            assert_eq!(renamed, expected);
+            // `corelog start` has the options of 0.2.0's script.
+            let options = renamed[1..].iter().map(|it| it.display().to_string());
+            assert!(crate::cli::parse("corelog", ["start".to_owned()].into_iter().chain(options)).is_ok());
             assert_eq!(like_kafkas(renamed.clone(), "a"), renamed);
             assert_eq!(parse(&renamed).unwrap(), parse(&words(given)).unwrap());
         }
