@@ -5,9 +5,13 @@
 //!
 //! `tests/data/0.2.0` has the files that this release added, written by its functions without a boot. Disk
 //! `one` is offline, a config is staged, and an update from the management port awaits its trial.
+//!
+//! `tests/data/0.3.0` has what that release added, also without a boot: a rollback of all nodes awaits its
+//! trial, and a time server has put the clock ahead. `log/previous.rs` opens its saved log.
 
 use crate::config::Config;
 use crate::disks::{self, Action, Content, Disk, Known};
+use crate::identity::Identity;
 use crate::last_run::LastRun;
 use crate::log_dirs::{self, Located};
 use crate::slots::{Slot, State};
@@ -108,4 +112,14 @@ fn boot_disk_of_0_2_0_keeps_its_remote_update_and_its_staged_and_fetched_configs
     assert!(state.is_fetched_on_trial);
     assert_eq!(store.fetched_config().unwrap(), b"num.partitions=2\n");
     assert_eq!(store.config_for_boot().unwrap().unwrap(), b"num.partitions=3\n");
+}
+
+#[test]
+fn disks_of_0_3_0_keep_their_rollback_identity_and_clock_hold() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/0.3.0");
+    let state = State::parse(&os::read(dir.join("loader/grub/grubenv")));
+    assert_eq!((state.trial, state.returned, state.is_trial_shared), (Some(Slot::A), Some(Slot::A), true));
+    assert!(state.identity.is_some() && state.identity == Identity::read(&fixture("data")));
+    let last = LastRun::read(&[dir.join("data/39932a5e2d9d4469ae505b0fe231f396")]);
+    assert_eq!(last, Some(LastRun { time: 1_700_000_000, held_seconds: 90, is_server_ahead: true }));
 }

@@ -240,6 +240,25 @@ fn drains_are_restored_with_and_without_the_file(cluster: &LocalCluster, folder:
     cluster.wait_until_no_config_has(&["corelog.drained."]);
 }
 
+#[test]
+fn format_5_cluster_folder_keeps_its_lost_range_and_cancels_its_owned_decommission() {
+    let folder = unpacked("format-5-cluster");
+    let cluster = LocalCluster::start(&folder, 4);
+    // Only the `.lost.deleted` file distinguishes this range from an offset gap.
+    let admin = SocketAddr::new(cluster.address.ip(), cluster.address.port() + 2);
+    wait_until("the hole is known", || Scrape::of(admin).sum("corelog_log_log_damagedranges", &[]) > 0.0);
+
+    let configs = cluster.configs();
+    for key in ["corelog.moves.owner/4/script", "corelog.moves.driver/0-decommission-", "corelog.moves.move/"]
+    {
+        assert!(configs.contains(key), "{key} is not in {configs}");
+    }
+    cluster.tool("cluster decommission --broker 4 --cancel").expect("broker 4 is kept");
+    cluster.wait_until_no_config_has(&["corelog.moves.", "throttled"]);
+    check_script("format-5-cluster", &folder, &[("BOOT", cluster.address.to_string())]);
+    cluster.stop();
+}
+
 /// `corelog cluster start` on an archived folder, with ports for up to four nodes.
 struct LocalCluster {
     process: Process,

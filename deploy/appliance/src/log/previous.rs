@@ -317,6 +317,22 @@ mod tests {
     }
 
     #[test]
+    fn saved_log_of_0_3_0_is_read_from_its_place_on_the_boot_disk() {
+        let (folder, slot) =
+            (it::folder::Folder::new("appliance"), include_str!("../../tests/data/0.3.0/saved-log"));
+        let partition = "g".repeat(990 * 512) + slot + &"\0".repeat((512 << 10) - slot.len());
+        let text = Area::open(folder.file("bios", &partition)).unwrap().1.unwrap();
+        let expected = Saved {
+            title: "corelog 0.3.0, slot b".into(),
+            has_shut_down: true,
+            cause: Some("the broker is not ready".into()),
+            rollbacks: vec!["the applied config was rolled back".into()],
+            lines: vec!["ready at 192.0.2.11".into()],
+        };
+        assert_eq!(Saved::parse(&text), expected);
+    }
+
+    #[test]
     fn rollback_is_explained_by_a_trial_or_a_panic_and_not_by_an_ordinary_boot() {
         let trial = |has_shut_down| Saved { has_shut_down, cause: Some("x".into()), ..Saved::default() };
         assert_eq!(explain(Some(&Saved::default()), None), None);
