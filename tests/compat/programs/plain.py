@@ -1,16 +1,22 @@
-"""librdkafka's default producer, which is not idempotent. It prints its history until standard input ends; see README.md."""
+"""librdkafka's default producer, which is not idempotent. It prints its history until standard input ends; see README.md.
+
+With `heavy` it is idempotent, and its records are so large that followers fetch them on a separate connection."""
 
 import sys
 import threading
 import time
 
+import security
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-TOPIC, PARTITIONS, RECORDS_PER_SECOND, TIMEOUT_S = "plain", 6, 20, 120
+IS_HEAVY = sys.argv[2:] == ["heavy"]
+TOPIC, RECORDS_PER_SECOND, RECORD_BYTES = ("heavy", 8, 13_000) if IS_HEAVY else ("plain", 20, 1000)
+PARTITIONS, TIMEOUT_S = 6, 120
 COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500}
+COMMON |= security.librdkafka()
 # A write to a full disk fails only when it needs a new block.
-PADDING = {"padding": bytes(1000)}
+PADDING = {"padding": bytes(RECORD_BYTES)}
 
 failures: list[str] = []
 
@@ -63,7 +69,7 @@ def main() -> None:
     admin.create_topics([NewTopic(TOPIC, PARTITIONS, -1)])[TOPIC].result()
     del admin
     tell("ready")
-    producer = Producer(COMMON)
+    producer = Producer({**COMMON, "enable.idempotence": IS_HEAVY})
     count = work(producer)
     if producer.flush(TIMEOUT_S) or failures:
         sys.exit(f"{len(producer)} records are pending, and {len(failures)} failed: {set(failures)}")

@@ -3,12 +3,16 @@
 use crate::host::{Broker, Host, Kills};
 use crate::programs::{ProgramResult, run_program};
 use crate::proxy::Proxy;
-use history::{Decision, Event};
+use history::{Decision, Event, on_off};
 use it::node::free_ports;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The time between kills, long enough for clients to reconnect.
 const UPTIME: Duration = Duration::from_secs(5);
+
+/// The number that `plain.py` gives its producer.
+pub const PLAIN_PRODUCER: u32 = 0;
 
 /// Runs a program through the EndTxn fault proxy while the node is killed repeatedly.
 pub fn history(
@@ -27,22 +31,41 @@ pub fn history(
 }
 
 pub fn check_history(finished: &ProgramResult) -> Result<String, String> {
-    let (mut events, mut remark) = (Vec::new(), String::new());
+    check(finished, None)
+}
+
+/// Like [`check_history`], but a change of leader may duplicate or reorder the records that were pending.
+pub fn check_plain_history(finished: &ProgramResult) -> Result<String, String> {
+    check(finished, Some(PLAIN_PRODUCER))
+}
+
+fn check(finished: &ProgramResult, plain_producer: Option<u32>) -> Result<String, String> {
+    let (mut events, mut epochs, mut remark) = (Vec::new(), BTreeMap::new(), String::new());
     for line in finished.printed.lines() {
-        match event(line) {
-            Some(event) => events.push(event),
-            None => remark.push_str(line),
+        match (event(line), leader_epoch(line)) {
+            (Some(event), _) => events.push(event),
+            (_, Some(epoch)) => epochs.extend([epoch]),
+            _ => remark.push_str(line),
         }
     }
     if !finished.has_passed {
         return Err(remark);
     }
-    let found = history::check(&events);
+    let found = match plain_producer {
+        Some(id) => on_off::judge(&events, id, |partition, offset| epochs[&(partition, offset)]).violations,
+        None => history::check(&events),
+    };
     if !found.is_empty() {
         let first: Vec<String> = found.iter().take(10).map(ToString::to_string).collect();
         return Err(format!("{} violations, the first are\n{}", found.len(), first.join("\n")));
     }
     Ok(format!("{remark}, {} events", events.len()))
+}
+
+/// Parses `epoch PARTITION OFFSET EPOCH`.
+pub fn leader_epoch(line: &str) -> Option<((u32, i64), i32)> {
+    let mut words = line.strip_prefix("epoch ")?.split(' ');
+    Some(((words.next()?.parse().ok()?, words.next()?.parse().ok()?), words.next()?.parse().ok()?))
 }
 
 /// Returns `None` if the line is not an event.

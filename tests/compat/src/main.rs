@@ -145,6 +145,10 @@ fn main() -> ExitCode {
         ["cluster", "on-off"] => cluster::on_off::run(),
         ["cluster", "skew"] => cluster::skew::run(host::Broker::Corelog),
         ["cluster", "skew-kafka"] => cluster::skew::run(host::Broker::KAFKA),
+        ["cluster", "upgrade", "build"] => {
+            println!("{}", it::release::binary().display());
+            0
+        }
         ["cluster", "upgrade"] => cluster::soak::upgrade::run(),
         ["cluster", only @ ..] => cluster::run(only, is_full),
         ["soak"] => cluster::soak::run(),

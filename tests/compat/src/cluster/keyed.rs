@@ -1,7 +1,7 @@
 //! A topic of one partition whose batches each hold one record, for scenarios that compare its replicas.
 
 use client::{FetchOptions, ProduceOptions};
-use it::cluster::{Cluster, connect, eventually, partitions, wait_until};
+use it::cluster::{Cluster, eventually, partitions, wait_until};
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp};
 
@@ -31,14 +31,17 @@ impl<'a> KeyedTopic<'a> {
             batch.append(self.timestamp, parts.next(), parts.next(), []);
             let (batch, options) = (batch.finish(), ProduceOptions { acks, ..Default::default() });
             eventually("the record is written", || {
-                connect(self.cluster[leader].address())?.produce(self.name, 0, &batch, &options).ok()
+                self.cluster
+                    .connect(self.cluster[leader].address())?
+                    .produce(self.name, 0, &batch, &options)
+                    .ok()
             });
         }
     }
 
     /// The keys that a replica serves to a consumer, concatenated. `None` after an error.
     pub fn keys(&self, id: i32) -> Option<String> {
-        let mut connection = connect(self.cluster[id].address())?;
+        let mut connection = self.cluster.connect(self.cluster[id].address())?;
         let (mut keys, mut offset) = (Vec::new(), Offset::ZERO);
         loop {
             let fetched = connection.fetch(self.name, 0, offset, &FetchOptions::default()).ok()?;

@@ -11,7 +11,7 @@ use it::cluster::{BOTH, Cluster, Voters, corelog, poll};
 use it::node::CLUSTER_ID;
 
 use super::disks::{Disks, LOG_DIRS, METADATA};
-use crate::client_history::event;
+use crate::client_history::{PLAIN_PRODUCER, event, leader_epoch};
 use crate::cluster::deployment::await_preferred_leaders;
 use crate::cluster::evidence::Evidence;
 use crate::programs::{ProgramResult, RunningProgram};
@@ -42,8 +42,6 @@ pub const CLIENTS: [(&str, &str, &[&str]); 3] = [
     ("librdkafka", PLAIN, &[]),
 ];
 const PLAIN: &str = "history-plain";
-/// The number that `plain.py` gives its producer.
-const PLAIN_PRODUCER: u32 = 0;
 
 /// Longer than the longest probation.
 const REJOIN_TIMEOUT: Duration = Duration::from_secs(400);
@@ -147,9 +145,8 @@ fn judge(result: &ProgramResult, plain_producer: Option<u32>, began: Instant) ->
         if let Some(event) = event(line) {
             events.push(event);
             times_ms.push(at.duration_since(began).as_millis() as u64);
-        } else if let Some(numbers) = line.strip_prefix("epoch ") {
-            let numbers: Vec<i64> = numbers.split(' ').map(|it| it.parse().expect("a number")).collect();
-            epochs.insert((numbers[0] as u32, numbers[1]), numbers[2] as i32);
+        } else if let Some((record, epoch)) = leader_epoch(line) {
+            epochs.insert(record, epoch);
         } else {
             remark.push_str(line);
         }

@@ -50,27 +50,36 @@ fn pause(soak: &mut Soak) {
     node.signal("CONT");
 }
 
-/// Removes one broker's replicas of a tiered topic, adds them back as preferred leaders, and moves them to
-/// one log dir.
 pub(super) fn reassign(soak: &mut Soak) {
     let topic = TIERED_TOPICS[soak.rng.below(TIERED_TOPICS.len() as u64) as usize];
+    let broker = 1 + soak.rng.below(3) as i32;
+    rebuild(soak, topic, broker);
+}
+
+/// Removes a broker's six replicas of a topic, adds them back as preferred leaders, and moves them to one log
+/// dir.
+pub(super) fn rebuild(soak: &mut Soak, topic: &str, broker: i32) {
     let mut brokers = [1, 2, 3];
-    brokers.rotate_left(soak.rng.below(3) as usize);
-    let dir = soak.disks[brokers[0] as usize - 1][soak.rng.below(2) as usize].at.join("data");
+    brokers.rotate_left(broker as usize - 1);
+    let dir = soak.disks[broker as usize - 1][soak.rng.below(2) as usize].at.join("data");
     let log_dirs = format!(r#","log_dirs":["{}","any","any"]"#, dir.display());
     for (replicas, log_dirs) in [(&brokers[1..], ""), (&brokers[..], ""), (&brokers[..], log_dirs.as_str())] {
-        let entry =
-            |index| format!(r#"{{"topic":"{topic}","partition":{index},"replicas":{replicas:?}{log_dirs}}}"#);
-        let plan =
-            format!(r#"{{"version":1,"partitions":[{}]}}"#, Vec::from_iter((0..6).map(entry)).join(","));
-        let file = soak.cluster[1].folder().file("reassignment.json", &plan);
-        soak.admin("reassign-partitions", &format!("--execute --reassignment-json-file {}", file.display()));
-        soak.cluster.wait_for(topic, "the reassignment completes", |partition| {
-            partition.replicas == replicas && partition.isr.len() == replicas.len()
-        });
+        assign(soak, topic, 6, replicas, log_dirs);
     }
     eventually("the log dir moves complete", || {
         (0..6).all(|index| dir.join(format!("{topic}-{index}")).exists()).then_some(())
+    });
+}
+
+/// Gives `count` partitions these replicas. `more` is further JSON for each.
+pub(super) fn assign(soak: &Soak, topic: &str, count: i32, replicas: &[i32], more: &str) {
+    let entry = |index| format!(r#"{{"topic":"{topic}","partition":{index},"replicas":{replicas:?}{more}}}"#);
+    let plan =
+        format!(r#"{{"version":1,"partitions":[{}]}}"#, Vec::from_iter((0..count).map(entry)).join(","));
+    let file = soak.cluster[1].folder().file("reassignment.json", &plan);
+    soak.admin("reassign-partitions", &format!("--execute --reassignment-json-file {}", file.display()));
+    soak.cluster.wait_for(topic, "the reassignment completes", |partition| {
+        partition.replicas == replicas && partition.isr.len() == replicas.len()
     });
 }
 

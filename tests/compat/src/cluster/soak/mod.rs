@@ -8,6 +8,7 @@
 mod alarms;
 mod faults;
 pub mod healthy;
+mod mixed;
 pub mod upgrade;
 mod usage;
 

@@ -1,32 +1,36 @@
 //! The soak's cluster starts on the previous release, is rolled to the tested binary, uses its new features,
 //! and is rolled back as `docs/upgrading.md` describes.
 //!
-//! The active controller is replaced last, so that each release controls the brokers of the other. In the end
-//! the clients read their whole histories from the previous release, out of remote segments of both.
+//! The active controller is replaced last, so that each release controls the brokers of the other while they
+//! work together (`mixed`). In the end the clients read their whole histories from the previous release, out
+//! of remote segments of both.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use it::balancing::{await_even, await_no_throttle};
 use it::cluster::wait_until;
 use it::node::Node;
 use it::release;
 
-use super::usage::files;
-use super::{Soak, faults};
+use super::Soak;
+use super::mixed::{self, Nodes};
+use crate::client_history::{check_history, check_plain_history};
 use crate::cluster::denied::DeniedClients;
-use crate::cluster::deployment::End;
+use crate::cluster::deployment::{End, await_commits};
 use crate::cluster::security;
+use crate::programs::RunningProgram;
 use crate::report::Report;
-use crate::secured::{append, data};
+use crate::secured::{append, data, scram_env};
 
 /// Frequent metadata snapshots make each release load those of the other.
-const SETTINGS: &str = "corelog.shards=2\nmetadata.log.max.snapshot.interval.ms=10000\n";
+const SETTINGS: &str =
+    "corelog.shards=2\nmetadata.log.max.snapshot.interval.ms=10000\ncorelog.scrub.interval.ms=1000\n";
 /// A node gets these with the new binary, and keeps them when it goes back. Setting the lag time turns off
 /// the probation of slow brokers, which can last minutes on a loaded machine.
 const NEW_SETTINGS: &str = "\
 corelog.failover=fast
 replica.lag.time.max.ms=30000
-corelog.scrub.interval.ms=1000
+corelog.slow.request.ms=500
 corelog.balancer.interval.ms=1000
 metric.reporters=com.linkedin.kafka.cruisecontrol.metricsreporter.CruiseControlMetricsReporter
 cruise.control.metrics.reporter.metrics.reporting.interval.ms=2000
@@ -39,6 +43,8 @@ const TIMING_KEYS: [&str; 3] = ["broker.heartbeat.", "broker.session.", "control
 
 struct Upgrade {
     denied: DeniedClients,
+    /// One that is not idempotent, and an idempotent one whose partitions are heavy.
+    producers: [RunningProgram; 2],
     soak: Soak,
 }
 
@@ -55,28 +61,34 @@ fn upgrade_and_roll_back(released: &Path) -> Result<String, String> {
     let version = it::cluster::run_binary(released, "--version")?;
     assert!(version.contains(release::COMMIT), "{} is {version}", released.display());
     let soak = Soak::start("upgrade", released, SETTINGS, 1)?;
-    let mut test = Upgrade { denied: DeniedClients::start(&soak.cluster), soak };
+    let bootstrap = [1, 2, 3].map(|id| soak.cluster[id].external().to_string()).join(",");
+    let start = |words: &[String]| RunningProgram::start("history-plain", words, &scram_env("app"));
+    let producers = [start(std::slice::from_ref(&bootstrap))?, start(&[bootstrap, "heavy".into()])?];
+    let mut test = Upgrade { denied: DeniedClients::start(&soak.cluster), producers, soak };
     test.await_offload();
     let before = test.describe_security();
 
-    test.roll_forward();
+    test.roll_forward(released);
     test.use_new_features();
     test.roll_back(released);
     test.await_offload();
 
     assert_eq!(test.describe_security(), before);
     let mut remarks = test.soak.finish_clients()?;
+    let [plain, heavy] = test.producers;
+    remarks.push(check_plain_history(&plain.finish(|| Ok(()))?)?);
+    remarks.push(check_history(&heavy.finish(|| Ok(()))?)?);
     remarks.push(test.denied.finish()?);
     test.soak.evidence.discard();
     Ok(remarks.join("; "))
 }
 
 impl Upgrade {
-    fn roll_forward(&mut self) {
-        let order = self.controller_last();
-        for id in order {
-            if id == order[2] {
-                self.change_topics();
+    fn roll_forward(&mut self, released: &Path) {
+        let [new, third, old] = self.controller_last();
+        for id in [new, third, old] {
+            if id == old {
+                mixed::exercise(&mut self.soak, Nodes { new, old, third }, released);
             }
             add_new_settings(&self.soak.cluster[id]);
             self.replace(id, End::Stop, &it::binary());
@@ -84,9 +96,11 @@ impl Upgrade {
     }
 
     fn use_new_features(&mut self) {
-        // `change_topics` has given one broker all leaderships of a topic.
+        // One broker has all leaderships of a topic.
         self.soak.evidence.note("the balancer runs");
-        self.soak.admin("configs", "--alter --broker-defaults --add-config corelog.balancer.enable=true");
+        let keys = "corelog.balancer.enable=true,corelog.balancer.load.enable=true,\
+                    corelog.balancer.load.window.ms=5000,corelog.slow.request.ms=200";
+        self.soak.admin("configs", &format!("--alter --broker-defaults --add-config {keys}"));
         let cluster = &self.soak.cluster;
         wait_until("the balancer completes a move", || {
             cluster.ids().any(|id| cluster[id].times_logged("balancer move completed") > 0)
@@ -95,22 +109,19 @@ impl Upgrade {
         wait_until("Cruise Control's topic has records", || {
             self.offsets("__CruiseControlMetrics", "latest").iter().any(|offset| *offset > 0)
         });
-        wait_until("every node has scrubbed a log", || {
-            cluster.ids().all(|id| self.files(id).any(|file| file.ends_with("scrub-checkpoint")))
-        });
         self.await_offload();
     }
 
     /// The release gets one node after a clean shutdown, one after a kill, and one that is drained.
     fn roll_back(&mut self, released: &Path) {
-        self.soak.admin("configs", "--alter --broker-defaults --add-config corelog.balancer.enable=false");
-        self.soak.admin("cluster balance", "--cancel");
-        await_no_throttle(&self.soak.cluster);
-
         let [first, second, last] = self.controller_last();
         self.replace(first, End::Stop, released);
         self.replace(second, End::Kill, released);
-        self.change_topics();
+        // The balancer would undo the reassignments.
+        self.soak.admin("configs", "--alter --broker-defaults --add-config corelog.balancer.enable=false");
+        self.soak.admin("cluster balance", "--cancel");
+        await_no_throttle(&self.soak.cluster);
+        mixed::exercise(&mut self.soak, Nodes { new: last, old: first, third: second }, released);
 
         let (before, file) = (self.replicas(), self.soak.cluster[last].folder().join("drained.json"));
         self.soak.admin("cluster drain", &format!("--broker {last} --file {}", file.display()));
@@ -121,11 +132,9 @@ impl Upgrade {
         wait_until("the replica order is restored", || self.replicas() == before);
 
         wait_until("every node warns of the new keys", || {
-            (1..=3).all(|id| self.soak.cluster[id].times_logged("unknown setting\" key=corelog.failover") > 0)
-        });
-        wait_until("no deleted replica leaves a scrub checkpoint", || {
-            let mut all = self.soak.cluster.ids().flat_map(|id| self.files(id));
-            !all.any(|file| file.to_string_lossy().ends_with("-delete/scrub-checkpoint"))
+            (1..=3).all(|id| {
+                self.soak.cluster[id].times_logged("unknown setting\" key=corelog.slow.request.ms") > 0
+            })
         });
     }
 
@@ -138,17 +147,10 @@ impl Upgrade {
         }
         node.set_binary(binary);
         self.soak.await_progress();
+        await_commits(&self.producers);
         self.soak.cluster.start([id]);
         self.soak.await_recovery();
         self.denied.await_rejections();
-    }
-
-    /// Rebuilds replicas from the remote tier, and creates and deletes a tiered topic.
-    fn change_topics(&mut self) {
-        self.soak.evidence.note("reassignment and topic churn");
-        faults::reassign(&mut self.soak);
-        faults::churn(&mut self.soak);
-        self.soak.await_recovery();
     }
 
     /// Waits until the Java client's records so far are only in remote storage.
@@ -184,10 +186,6 @@ impl Upgrade {
     fn replicas(&self) -> Vec<Vec<i32>> {
         let partitions = self.soak.cluster.wait_for("__consumer_offsets", "the brokers agree", |_| true);
         partitions.into_iter().map(|partition| partition.replicas).collect()
-    }
-
-    fn files(&self, id: i32) -> impl Iterator<Item = PathBuf> {
-        self.soak.disks[id as usize - 1].iter().flat_map(|disk| files(&disk.at))
     }
 }
 
