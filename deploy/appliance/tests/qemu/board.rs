@@ -2,7 +2,7 @@
 //! replacement.
 
 use crate::machine::{self, Machine, VIRTIO};
-use crate::{UEFI, make_update, release, single_node};
+use crate::{UEFI, make_update, single_node};
 use it::node::{CLUSTER_ID, Node};
 use std::time::Duration;
 
@@ -36,13 +36,8 @@ fn image_for_4096_byte_sectors_boots_with_the_console_of_its_config() {
     let (mut machine, _) =
         single_node("virtio-net-pci", "nvme,logical_block_size=4096,physical_block_size=4096");
     let config = machine.folder.file("config", "appliance.console.port=ttyS1");
-    if !release::is_under_test() {
-        machine::build(
-            machine.folder.path(),
-            &["--sector-size", "4096", "--config", config.to_str().unwrap()],
-        );
-        machine.shell("mv corelog.img boot");
-    }
+    machine::build(machine.folder.path(), &["--sector-size", "4096", "--config", config.to_str().unwrap()]);
+    machine.shell("mv corelog.img boot");
     let sectors =
         "-set device.boot-disk.logical_block_size=4096 -set device.boot-disk.physical_block_size=4096";
     let mut boot = machine.boot("UEFI, 4 KiB sectors", &format!("{UEFI} {sectors} {SECOND_PORT}"));

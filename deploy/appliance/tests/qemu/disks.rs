@@ -3,7 +3,7 @@
 
 use crate::machine::{BUILT, Boot, DISK_SIZE, Machine, VIRTIO};
 use crate::rack::Rack;
-use crate::{connect, expect_disk, release, retry, single_node};
+use crate::{connect, expect_disk, retry, single_node};
 use client::{Connection, Error, FetchOptions};
 use it::ledger::Ledger;
 use protocol::{Offset, Timestamp};
@@ -32,9 +32,6 @@ static SEED: LazyLock<Seed> = LazyLock::new(|| {
         .iter()
         .for_each(|(id, device)| machine.attach(id, device));
     machine.configure("appliance.disks.ignore=spare");
-    if release::is_under_test() {
-        machine.detach("spare", "nvme");
-    }
     let mut boot = machine.boot("first boot, mixed disks", "");
     boot.ready();
     connect(address).create_topic("orders", 2, 1, &[("flush.messages", "1")]).unwrap();

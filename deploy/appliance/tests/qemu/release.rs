@@ -3,18 +3,19 @@
 
 use std::path::{Path, PathBuf};
 
-use it::release::{COMMIT, binary, run_in_source};
+use it::release::{BUILD, COMMIT, binary, run_in_source};
 
 /// Builds the image with the release's own scripts, and returns its directory. `RELEASED_CORELOG_BIN` and
 /// `RELEASED_APPLIANCE_BIN` save the builds of its broker and its init.
 pub fn build() -> PathBuf {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("appliance-{COMMIT}"));
-    let script = r#"
-        mkdir -p "$1"
-        [ -n "$RELEASED_APPLIANCE_BIN" ] || cargo build -q --locked -p appliance
+    let script = format!(
+        r#"mkdir -p "$1"
+        [ -n "$RELEASED_APPLIANCE_BIN" ] || {BUILD} --bin appliance
         APPLIANCE_CACHE="$1/cache" deploy/appliance/build --out "$1" --corelog "$2" \
-            --agent "${RELEASED_APPLIANCE_BIN:-../target/debug/appliance}""#;
-    run_in_source(script, &[&dir, &binary()]);
+            --agent "${{RELEASED_APPLIANCE_BIN:-../target/release/appliance}}""#
+    );
+    run_in_source(&script, &[&dir, &binary()]);
     dir
 }
 
@@ -24,6 +25,6 @@ pub fn is_under_test() -> bool {
 
 /// A test must fail at its fault, not at a key that the release lacks.
 pub fn rejects(line: &str) -> bool {
-    let keys = ["clock.", "console.", "disks.ignore", "kernel.", "syslog.", "watchdog."];
+    let keys = ["network.probe", "sysfs.", "tuning."];
     line.strip_prefix("appliance.").is_some_and(|rest| keys.iter().any(|key| rest.starts_with(key)))
 }

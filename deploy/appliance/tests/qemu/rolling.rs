@@ -1,5 +1,4 @@
-//! A cluster of the previous release takes this version by that release's procedure, and then rolling updates
-//! over the network.
+//! A cluster of the previous release is updated to this version over the network, and goes back, under load.
 
 use crate::machine::{Boot, Machine};
 use crate::operator::{self, Operator, REBOOTS};
@@ -7,39 +6,24 @@ use crate::{cluster, release, retry, tool};
 use it::node::free_ports;
 use it::process::Process;
 use std::fs::{self, File};
+use std::net::SocketAddr;
 use std::process::Command;
 
 #[test]
-fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_stops_at_the_first_node() {
-    let (image, operator) = (release::build().join("corelog.img"), Operator::new());
+fn released_cluster_is_updated_and_goes_back_under_load_and_a_broken_update_stops_at_the_first_node() {
+    let (released, operator) = (release::build(), Operator::new());
     let (mut machines, address, ports) = cluster::machines(|machine| {
-        machine.shell(&format!("cp --sparse=always '{}' boot", image.display()));
+        machine.shell(&format!("cp --sparse=always '{}/corelog.img' boot", released.display()));
     });
-    let start = |machines: &mut [Machine]| -> Vec<Boot> {
-        machines.iter_mut().map(|machine| machine.boot("node of three", REBOOTS)).collect()
+    let start = |machine: &mut Machine| {
+        machine.folder.file("more", &operator.properties);
+        machine.shell("cat more >> corelog.properties; mcopy -o -i boot@@1M corelog.properties ::");
+        machine.boot("node of three", REBOOTS)
     };
-    let mut boots = start(&mut machines);
+    let mut boots: Vec<Boot> = machines.iter_mut().map(start).collect();
     boots.iter_mut().for_each(Boot::ready);
     tool(&machines[0], ":", "topics --create --topic lines --replica-assignment 0:1:2", address);
     tool(&machines[0], "seq -100 -1", "console-producer --topic lines --request-required-acks all", address);
-
-    // The guest does not write its config partition while the broker runs.
-    let first = operator.sign_update(&machines[0], "first", ":");
-    for (machine, boot) in machines.iter().zip(&mut boots) {
-        machine.folder.file("more", &operator.properties);
-        machine.shell(&format!(
-            "cat more >> corelog.properties; mcopy -o -i boot@@1M corelog.properties ::
-             mcopy -i boot@@1M '{}' ::update.tar",
-            first.display()
-        ));
-        boot.monitor("sendkey ctrl-alt-delete");
-        boot.skip_past("installed first in slot b");
-        boot.skip_past("the update succeeded");
-        retry(|| {
-            let lagging = tool(machine, ":", "topics --describe --under-replicated-partitions", address);
-            if lagging.is_empty() { Ok(()) } else { Err(lagging) }
-        });
-    }
 
     let retries = "retries=1000000\nenable.idempotence=true\ndelivery.timeout.ms=300000";
     let mut load = Command::new(operator::binary());
@@ -50,18 +34,34 @@ fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_s
     let acknowledged = || events().matches("producer_send_success").count();
 
     let nodes = ports.map(|port| format!("127.0.0.1:{port}"));
-    let update =
-        |file| format!("update {file} {} --bootstrap-server {address} --timeout 900", nodes.join(" "));
-    operator.sign_update(&machines[0], "second", ":");
-    operator.succeed(&update("second"));
+    let roll = |words: &str, nodes: &[String]| {
+        format!("{words} {} --bootstrap-server {address} --timeout 900", nodes.join(" "))
+    };
+    let old_version = operator.status(&nodes[0]).version;
+    assert!(old_version.contains(it::release::COMMIT), "{old_version}");
+    operator.sign_update(&machines[0], "new", ":");
+    operator.succeed(&roll("update new", &nodes));
+    operator.check_init_memory(&nodes[1]);
+    config_that_cuts_off_clients_is_rolled_back(&operator, &machines[2], &nodes[2], address);
+
     let before = nodes.each_ref().map(|node| operator.status(node).boot_id);
     operator.sign_update(&machines[0], "broken", "truncate -s 1M initrd");
-    operator.fail(&update("broken"), "the update in slot b failed; fell back to slot a\nStopped before");
+    let fallback = "the update in slot a failed; fell back to slot b\nStopped before";
+    operator.fail(&roll("update broken", &nodes), fallback);
     for (index, node) in nodes.iter().enumerate() {
         let status = operator.status(node);
-        assert_eq!((status.version.as_str(), status.boot_id == before[index]), ("second", index > 0));
+        assert_eq!((status.version.as_str(), status.boot_id == before[index]), ("new", index > 0));
     }
     retry(|| operator.status(&nodes[0]).is_broker_ready.then_some(()).ok_or("the broker is not ready"));
+
+    // The broken update has overwritten the release on the first node.
+    operator.succeed(&roll("rollback --allow-downgrade", &nodes[1..]));
+    fs::copy(released.join("update.tar"), operator.folder.join("old")).unwrap();
+    operator.succeed("sign old");
+    operator.succeed(&roll("update old --allow-downgrade", &nodes[..1]));
+    for node in &nodes {
+        assert_eq!(operator.status(node).version, old_version);
+    }
 
     let count = acknowledged();
     retry(|| (acknowledged() > count).then_some(()).ok_or("the producer is stuck"));
@@ -73,12 +73,17 @@ fn released_cluster_is_updated_by_file_and_then_under_load_and_a_broken_update_s
     );
     assert_eq!(tool(&machines[0], ":", &consume, address), machines[0].shell(&format!("seq -100 {count}")));
     println!("{count} records were acknowledged during the updates");
-    operator.check_init_memory(&nodes[1]);
+}
 
+fn config_that_cuts_off_clients_is_rolled_back(
+    operator: &Operator,
+    machine: &Machine,
+    node: &str,
+    address: SocketAddr,
+) {
     let [closed] = free_ports();
-    let config =
-        machines[2].shell(&format!("sed 's/127.0.0.1:[0-9]*/127.0.0.1:{closed}/' corelog.properties"));
+    let config = machine.shell(&format!("sed 's/127.0.0.1:[0-9]*/127.0.0.1:{closed}/' corelog.properties"));
     operator.folder.file("no-clients", &format!("{config}appliance.config.timeout.seconds=120"));
-    let (_, text) = operator.run(&format!("apply {}=no-clients --bootstrap-server {address}", nodes[2]));
+    let (_, text) = operator.run(&format!("apply {node}=no-clients --bootstrap-server {address}"));
     assert!(text.contains("broker 2 does not respond") && text.contains("was rolled back"), "{text}");
 }
