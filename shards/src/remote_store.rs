@@ -7,6 +7,7 @@ use std::time::Duration;
 use broker::messages::ids::CoreId;
 use broker::messages::log::LogLine;
 use broker::node::Identity;
+use broker::node::disk_budget::Background;
 use metadata::config::static_config::StaticConfig;
 use objects::{Config, Host, Store};
 
@@ -29,7 +30,7 @@ pub fn start(
         charge_read: Arc::new(move |segment: &Path, bytes| {
             let (now, root) = (clock::mono(), segment.parent().and_then(Path::parent));
             let dir = identity.get().and_then(|it| it.dirs.iter().find(|dir| root == Some(&dir.path)));
-            dir.map_or(Duration::ZERO, |dir| dir.budget.charge(now, bytes).since(now))
+            dir.map_or(Duration::ZERO, |dir| dir.budget.charge(now, Background::Tiering, bytes).since(now))
         }),
         log: Arc::new(move |level, message, fields| {
             notify(CoreId(0), LogLine::new(level, message, fields).into());

@@ -8,6 +8,8 @@
 //! Invariants:
 //! - A device without recent appends for clients delays nothing.
 //! - The rate is at least [`RATE_MIN`], and at least twice that of those appends.
+//! - Each kind of [`Background`] work has a floor of its own. Work that does not wait, such as a Kafka
+//!   follower's, or that takes larger steps, cannot take it away.
 //! - No step waits longer than [`WAIT_MS_MAX`].
 //! - One caller ends each window. A lost race only moves a sample to the next window.
 
@@ -41,9 +43,21 @@ const SEVERE_NS: u64 = 100_000_000;
 /// The rate grows by 0.25 % for each window since it last fell, up to this many.
 const CALM_COUNT_MAX: u64 = 24;
 
+#[derive(Clone, Copy, Debug)]
+pub enum Background {
+    CatchUp,
+    Move,
+    Compaction,
+    Tiering,
+    /// Has no floor, since a step a second is enough: scrubbing, deletion, and followers that do not wait.
+    Other,
+}
+
 #[derive(Debug)]
 pub struct DiskBudget {
     bucket: Bucket,
+    /// By [`Background`]: its own work, at the rate of its floor.
+    floors: [Bucket; Background::Other as usize],
     busy_until: AtomicU64,
     /// The latest time until which a step was told to wait.
     waited_until: AtomicU64,
@@ -82,6 +96,7 @@ impl Default for DiskBudget {
     fn default() -> Self {
         Self {
             bucket: Bucket::default(),
+            floors: Default::default(),
             busy_until: 0.into(),
             waited_until: 0.into(),
             window_from: 0.into(),
@@ -107,30 +122,29 @@ impl DiskBudget {
     }
 
     /// Counts the bytes that a step of background work has read or written, and returns when it may take the
-    /// next. Each caller gets a later time than the one before, so they take turns.
-    pub fn charge(&self, now: Mono, bytes: u64) -> Mono {
+    /// next. Callers of one kind get ever later times, so they take turns.
+    pub fn charge(&self, now: Mono, kind: Background, bytes: u64) -> Mono {
         self.maybe_end_window(now);
         self.background_bytes.fetch_add(bytes, Relaxed);
         if bytes == 0 || !self.is_busy(now) {
             return now;
         }
-        let debt_seconds_max = WAIT_MS_MAX as f64 / 1e3;
-        self.bucket.set_rate(now, Some(self.rate()), CREDIT_SECONDS_MAX, debt_seconds_max);
-        self.bucket.add(now, bytes, CREDIT_SECONDS_MAX, debt_seconds_max);
+        let add_to = |bucket: &Bucket, rate| {
+            let debt_seconds_max = WAIT_MS_MAX as f64 / 1e3;
+            bucket.set_rate(now, Some(rate), CREDIT_SECONDS_MAX, debt_seconds_max);
+            bucket.add(now, bytes, CREDIT_SECONDS_MAX, debt_seconds_max);
+            bucket.wait_ms(now)
+        };
+        let mut wait_ms = add_to(&self.bucket, self.rate());
+        if let Some(floor) = self.floors.get(kind as usize) {
+            wait_ms = wait_ms.min(add_to(floor, self.control().floor_of(kind)));
+        }
         // The wait is rounded down, and the rest is carried over to the next step.
-        let until = now.after_ms((self.bucket.wait_ms(now) - 1).clamp(0, WAIT_MS_MAX));
+        let until = now.after_ms((wait_ms - 1).clamp(0, WAIT_MS_MAX));
         if until > now {
             self.waited_until.fetch_max(until.0, Relaxed);
         }
         until
-    }
-
-    /// What a compaction is charged for `bytes`. It reads new records twice, and reads and writes as many old
-    /// ones at the default dirty ratio, so it only keeps up at four times the rate of the appends.
-    #[must_use]
-    pub fn compaction_cost(&self, bytes: u64) -> u64 {
-        let share = self.rate() as f64 / (4.0 * self.control().append_rate as f64);
-        (bytes as f64 * share.min(1.0)) as u64
     }
 
     /// Counts bytes that were appended for producers, on a leader or an in-sync follower.
@@ -179,9 +193,18 @@ impl DiskBudget {
 }
 
 impl Control {
-    /// Tiering reads twice what producers write.
     fn floor(&self) -> u64 {
         RATE_MIN.max(2 * self.append_rate)
+    }
+
+    fn floor_of(&self, kind: Background) -> u64 {
+        match kind {
+            // It reads new records twice, and reads and writes as many old ones at the default dirty ratio.
+            Background::Compaction => RATE_MIN.max(4 * self.append_rate),
+            // It reads each segment twice, and must also work off a backlog.
+            Background::Tiering => RATE_MIN.max(3 * self.append_rate),
+            Background::CatchUp | Background::Move | Background::Other => self.floor(),
+        }
     }
 
     fn adjust(&mut self, window: Window) {
@@ -227,9 +250,9 @@ impl Node {
     }
 
     /// See [`DiskBudget::charge`]. Nothing waits in a full log dir, since deletion and compaction free space.
-    pub fn charge_background(&self, now: Mono, dir: Option<u16>, bytes: u64) -> Mono {
+    pub fn charge_background(&self, now: Mono, dir: Option<u16>, kind: Background, bytes: u64) -> Mono {
         let dir = dir.filter(|dir| self.dirs.condition(*dir) != Condition::Full);
-        dir.map_or(now, |dir| self.disk_budget(dir).charge(now, bytes))
+        dir.map_or(now, |dir| self.disk_budget(dir).charge(now, kind, bytes))
     }
 
     /// See [`DiskBudget::on_appended`].
@@ -304,7 +327,7 @@ mod tests {
                     // The page cache takes up to 2 GB/s.
                     for _ in 0..8 {
                         if *at <= self.now {
-                            *at = self.budget.charge(self.now, STEP_BYTES);
+                            *at = self.budget.charge(self.now, Background::CatchUp, STEP_BYTES);
                             *bytes += STEP_BYTES;
                             self.free_at.0 =
                                 self.free_at.0.max(self.now.0) + STEP_BYTES * 1000 * MB / self.rate;
@@ -335,10 +358,10 @@ mod tests {
     #[test]
     fn device_without_recent_appends_delays_nothing() {
         let (budget, at) = (DiskBudget::default(), |ms| Mono(0).after_ms(ms));
-        assert_eq!(budget.charge(at(1000), 1 << 40), at(1000));
+        assert_eq!(budget.charge(at(1000), Background::CatchUp, 1 << 40), at(1000));
         budget.on_appended(at(1000), 1);
-        assert_eq!(budget.charge(at(1000), 1 << 40), at(1000 + WAIT_MS_MAX - 1));
-        assert_eq!(budget.charge(at(6000), 1 << 40), at(6000));
+        assert_eq!(budget.charge(at(1000), Background::CatchUp, 1 << 40), at(1000 + WAIT_MS_MAX - 1));
+        assert_eq!(budget.charge(at(6000), Background::CatchUp, 1 << 40), at(6000));
     }
 
     #[test]
@@ -352,14 +375,28 @@ mod tests {
         }
     }
 
+    /// A Kafka follower reads 200 MB/s whatever the budget, and the device stalls once a second.
     #[test]
-    fn compaction_gets_four_times_the_rate_of_the_appends_from_the_lowest_budget() {
-        for (append_rate, expected) in [(0, RATE_MIN / MB), (MB, RATE_MIN / MB), (100 * MB, 400)] {
-            let mut device = Device { append_rate, ..Device::new(1000 * MB, 0) };
-            device.run(5, |ms| if ms % 200 == 0 { 500 } else { 0 });
-            device.budget.control[0].store(RATE_MIN, Relaxed);
-            let rate = device.budget.rate() / device.budget.compaction_cost(MB);
-            assert!((expected * 95 / 100..=expected).contains(&rate), "{rate} MB/s");
+    fn each_kind_of_work_gets_its_floor_beside_work_that_does_not_wait() {
+        use Background::{CatchUp, Compaction, Move, Other, Tiering};
+        let steps = [(CatchUp, 256 << 10), (Move, 8 << 20), (Compaction, 4 << 20), (Tiering, 1 << 20)];
+        for (append_rate, expected) in [(MB, [RATE_MIN / MB; 4]), (20 * MB, [40, 40, 80, 60])] {
+            let (budget, mut steps_at, mut bytes) = (DiskBudget::default(), [Mono(0); 4], [0; 4]);
+            for ms in 0..20_000 {
+                let now = Mono(0).after_ms(ms);
+                budget.on_appended(now, append_rate / 1000);
+                budget.on_latency(now, if ms % 1000 == 0 { 500 * MB } else { MB });
+                budget.charge(now, Other, 200 * MB / 1000);
+                for (index, (kind, size)) in steps.into_iter().enumerate() {
+                    if steps_at[index] <= now {
+                        steps_at[index] = budget.charge(now, kind, size);
+                        bytes[index] += if ms >= 10_000 { size } else { 0 };
+                    }
+                }
+            }
+            let rates = bytes.map(|bytes| bytes / 10 / MB);
+            let is_near = |(rate, floor): (u64, u64)| rate.abs_diff(floor) <= floor / 10;
+            assert!(rates.into_iter().zip(expected).all(is_near), "{rates:?} MB/s");
         }
     }
 

@@ -26,7 +26,7 @@ use super::{Backoff, by_topic, error_of};
 use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::log::Level;
 use crate::messages::peer::Peer;
-use crate::node::disk_budget::WAIT_MS_MAX;
+use crate::node::disk_budget::{Background, WAIT_MS_MAX};
 use crate::partitions::replication::following::{Position, Readiness, ReplicationFailure};
 use crate::partitions::replication::restore::TierBoundary;
 use crate::partitions::search::special;
@@ -430,8 +430,9 @@ impl Fetcher {
                     pace.on_committed(entry.high_watermark.saturating_sub(hw));
                 }
                 if let (Purpose::CatchUp(_), Some(records)) = (&self.purpose, &entry.records) {
-                    let dir = turn.partitions.dir_of_log(key);
-                    allowed_at = allowed_at.max(turn.node.charge_background(now, dir, records.len() as u64));
+                    let (dir, size) = (turn.partitions.dir_of_log(key), records.len() as u64);
+                    allowed_at =
+                        allowed_at.max(turn.node.charge_background(now, dir, Background::CatchUp, size));
                 }
                 state.behind_hw = Some(entry.high_watermark).filter(|hw| sent.offset.0 < *hw);
                 // The leader has a hole where this follower compares the logs to repair its own.

@@ -25,6 +25,7 @@ use super::{CHECK_BYTES_MAX, corrupt, topic};
 use crate::messages::log::Level;
 use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
 use crate::node::Node;
+use crate::node::disk_budget::Background;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::remote::NotReady;
 use crate::report::Backlog;
@@ -214,7 +215,8 @@ impl Copier {
         match result {
             CheckResult::Paused(check) => {
                 let (now, dir) = (cx.turn.now.mono, cx.turn.partitions.dir_of_log(cx.key));
-                let allowed_at = cx.turn.node.charge_background(now, dir, CHECK_BYTES_MAX.into());
+                let allowed_at =
+                    cx.turn.node.charge_background(now, dir, Background::Tiering, CHECK_BYTES_MAX.into());
                 if allowed_at > now {
                     self.state = State::Paused(file, check);
                     return Step::NotBefore(allowed_at);

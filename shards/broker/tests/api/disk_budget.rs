@@ -2,7 +2,7 @@
 
 use broker::machine::Machine;
 use broker::messages::trace::{Delay, Span};
-use broker::node::disk_budget::{DiskBudget, RATE_INITIAL};
+use broker::node::disk_budget::{Background, DiskBudget, RATE_INITIAL};
 use metadata::records::Record;
 use sim::assemble::Shape;
 use sim::rig::Rig;
@@ -17,16 +17,22 @@ fn budget(rig: &Rig) -> &DiskBudget {
     &rig.running().identity.dirs[0].budget
 }
 
+fn congest(rig: &Rig, kind: Background) {
+    budget(rig).on_appended(rig.now().mono, 1);
+    budget(rig).charge(rig.now().mono, kind, 1 << 40);
+}
+
 /// Advances time until `is_done`, and returns the milliseconds. If `is_congested`, producers write meanwhile
-/// and other work keeps the budget used up, so that each step waits for a second.
+/// and work of every kind keeps the budget used up, so that each step waits for a second.
 pub fn time_until(rig: &mut Rig, is_congested: bool, mut is_done: impl FnMut(&mut Rig) -> bool) -> u64 {
     for ms in (0..15_000).step_by(100) {
         if is_done(rig) {
             return ms;
         }
         if is_congested {
-            budget(rig).on_appended(rig.now().mono, 1);
-            budget(rig).charge(rig.now().mono, 1 << 40);
+            [Background::Move, Background::Compaction, Background::Tiering]
+                .into_iter()
+                .for_each(|kind| congest(rig, kind));
         }
         rig.pass(100);
     }
@@ -98,14 +104,18 @@ fn a_slow_append_is_logged_without_a_request_once_in_ten_seconds() {
 }
 
 #[test]
-fn compaction_waits_for_the_budget_and_completes() {
-    let [idle, congested] = [false, true].map(|is_congested| {
-        let mut rig = compacted(&[]);
-        (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
-        rig.pass(14_000);
-        time_until(&mut rig, is_congested, |rig| offsets(rig) == [2, 3])
-    });
-    assert!(congested >= idle + 900, "{idle} and {congested} ms");
+fn compaction_waits_for_the_budget_only_beyond_its_floor() {
+    let [idle, beside_others, congested] =
+        [None, Some(Background::Other), Some(Background::Compaction)].map(|kind| {
+            let mut rig = compacted(&[]);
+            (0..4).for_each(|value| put(&mut rig, "a", &value.to_string()));
+            rig.pass(14_000);
+            time_until(&mut rig, false, |rig| {
+                kind.into_iter().for_each(|kind| congest(rig, kind));
+                offsets(rig) == [2, 3]
+            })
+        });
+    assert!(beside_others == idle && congested >= idle + 900, "{idle}, {beside_others} and {congested} ms");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker::node::disk_budget::Background;
 use metadata::records::Record;
 use protocol::BrokerEpoch;
 use protocol::client::fetch::{FetchRequest, ReplicaState};
@@ -56,6 +57,12 @@ fn make_busy(rig: &Rig) {
     rig.running().identity.dirs[0].budget.on_appended(rig.now().mono, 1);
 }
 
+/// Other catch-ups use up the budget of the broker's disk for a second.
+pub fn congest(rig: &Rig) {
+    make_busy(rig);
+    rig.running().identity.dirs[0].budget.charge(rig.now().mono, Background::CatchUp, 1 << 40);
+}
+
 /// Five batches to catch up on, one in each response. Other work has used up the budget of one broker's disk.
 fn congested(side: fn(&Pair) -> &Rig, min_isr: &str) -> Pair {
     let mut pair = Pair::new(&[("replica.fetch.max.bytes", "70")]);
@@ -65,9 +72,7 @@ fn congested(side: fn(&Pair) -> &Rig, min_isr: &str) -> Pair {
     pair.one.restart();
     pair.one.join();
     pair.apply(&[set("min.insync.replicas", min_isr)]);
-    let rig = side(&pair);
-    make_busy(rig);
-    rig.running().identity.dirs[0].budget.charge(rig.now().mono, 1 << 40);
+    congest(side(&pair));
     pair.pass(500);
     pair
 }

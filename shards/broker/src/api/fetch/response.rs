@@ -19,6 +19,7 @@ use crate::messages::fetch_session::SentPartition as SessionRow;
 use crate::messages::ids::{ListenerId, Requester};
 use crate::messages::partition::{Alternative, FetchResult, FetchedBy, Readiness};
 use crate::node::Node;
+use crate::node::disk_budget::Background;
 use crate::partitions::replication::throttle::Side;
 
 /// The record ranges of a response, each with its position among the header fields.
@@ -112,10 +113,11 @@ fn update_session(cx: &mut Cx<'_>, fetch: &mut FetchWait) {
 /// partitions of its connection.
 fn charge_cold_reads(cx: &Cx<'_>, fetch: &FetchWait) -> i32 {
     let now = cx.now.mono;
+    let kind = if fetch.is_catch_up { Background::CatchUp } else { Background::Other };
     let charged = fetch.entries.iter().filter_map(|entry| {
         let plan = entry.result.as_ref()?.plan.as_ref().filter(|plan| !plan.resident)?;
         let dir = cx.partitions.dir_of(plan.file.path().parent()?);
-        Some(cx.node.charge_background(now, dir, u64::from(entry.granted)))
+        Some(cx.node.charge_background(now, dir, kind, u64::from(entry.granted)))
     });
     let allowed_at = charged.max().filter(|_| fetch.is_catch_up);
     allowed_at.map_or(0, |at| at.since(now).as_millis() as i32)

@@ -29,6 +29,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::{CleanerPermit, Mesh};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::disk_budget::Background;
 use crate::partitions::partition::{Partition, Role};
 use crate::report::CleanerReport;
 
@@ -287,8 +288,7 @@ impl Cleaner {
         // The throttle time is rounded up. Less than a millisecond is carried over to the next step instead
         // of causing a pause.
         let wait_ms = bucket.wait_ms(now.mono);
-        let cost = dir.map_or(0, |dir| node.disk_budget(dir).compaction_cost(moved_bytes));
-        let allowed_at = node.charge_background(now.mono, dir, cost);
+        let allowed_at = node.charge_background(now.mono, dir, Background::Compaction, moved_bytes);
         if wait_ms <= 1 && allowed_at <= now.mono {
             return Some(cleaning);
         }

@@ -33,6 +33,7 @@ use crate::messages::job::JobQueue;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::disk_budget::Background;
 use crate::node::replica_counts::ReplicaCounts;
 use crate::partitions::partition::Responses;
 use crate::partitions::serial_jobs::SerialJobs;
@@ -357,7 +358,8 @@ impl Moves {
         let grown = one.log_bytes.replace(log_bytes).map_or(0, |before| log_bytes.saturating_sub(before));
         let free_bytes = one.free_bytes + 2 * grown;
         one.free_bytes = free_bytes.saturating_sub(copied);
-        let charge = |dir| node.charge_background(now, Some(dir), copied.saturating_sub(free_bytes));
+        let cost = copied.saturating_sub(free_bytes);
+        let charge = |dir| node.charge_background(now, Some(dir), Background::Move, cost);
         let allowed_at = charge(from).max(charge(*dir));
         if must_hold {
             one.stage = Stage::Held;

@@ -19,6 +19,7 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::timer::Timer;
 use crate::node::Node;
+use crate::node::disk_budget::Background;
 use crate::partitions::Partitions;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
@@ -103,7 +104,12 @@ impl Retention {
 
     fn remove(&mut self, now: Now, node: &mut Node, removal: Removal, effects: &mut Effects) {
         let count = if let Removal::Segments(segments) = &removal { segments.bases.len() as u64 } else { 1 };
-        match node.charge_background(now.mono, removal.log_dir(node), count * REMOVAL_BYTES) {
+        match node.charge_background(
+            now.mono,
+            removal.log_dir(node),
+            Background::Other,
+            count * REMOVAL_BYTES,
+        ) {
             at if at > now.mono => self.delay(node, at, removal, false),
             _ => self.start_job(node, removal, false, effects),
         }

@@ -31,6 +31,7 @@ use crate::messages::log::Level;
 use crate::messages::timer::Timer;
 use crate::metrics::ScrubCounts;
 use crate::node::Node;
+use crate::node::disk_budget::Background;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::partition::{Partition, Role};
 use crate::partitions::{Operation, Partitions, hole_fields};
@@ -289,12 +290,13 @@ impl Partitions {
             node.log_limiter.log(now.mono, effects, Level::Warn, message, fields);
         }
         let next_at = node.identity.shared.scrub.charge(now.mono, read_bytes.max(JOB_BYTES_MIN));
-        let next_at = next_at.max(node.charge_background(now.mono, self.dir_of_log(key), read_bytes));
+        let allowed_at =
+            node.charge_background(now.mono, self.dir_of_log(key), Background::Other, read_bytes);
         if hole.is_some() {
             Scrubber::save(self, node, key, hole, effects);
             self.maybe_resign_for_holes(now, node, key, effects);
         } else {
-            node.timers.insert(next_at, Timer::Scrub);
+            node.timers.insert(next_at.max(allowed_at), Timer::Scrub);
         }
         self.step(node, key, effects);
     }
