@@ -5,6 +5,7 @@ use broker::messages::trace::{Delay, Span};
 use broker::node::disk_budget::{Background, DiskBudget, RATE_INITIAL};
 use metadata::records::Record;
 use sim::assemble::Shape;
+use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{broker, partition, uuid};
 
@@ -150,9 +151,9 @@ fn deletion_waits_for_the_budget_at_most_a_second_and_not_on_a_full_disk() {
     assert_eq!(run(true, true), idle);
 }
 
-/// Only the segments of a partition with other replicas are checked.
-#[test]
-fn the_check_before_a_tiered_copy_waits_for_the_budget_and_completes() {
+/// A segment has just been closed, and its check takes two jobs. Only the segments of a partition with other
+/// replicas are checked.
+fn with_segment_to_check() -> Rig {
     let mut rig = Rig::shards(&SETTINGS);
     rig.apply(&[
         broker(2, false),
@@ -164,6 +165,22 @@ fn the_check_before_a_tiered_copy_waits_for_the_budget_and_completes() {
     (0..5).for_each(|_| rig.produce_sized("t", 0, 900_000));
     rig.pass(1_000);
     rig.produce_sized("t", 0, 900_000);
-    let ms = time_until(&mut rig, true, |rig| !rig.bucket().objects.is_empty());
+    rig
+}
+
+#[test]
+fn the_check_before_a_tiered_copy_waits_for_the_budget_and_completes() {
+    let ms = time_until(&mut with_segment_to_check(), true, |rig| !rig.bucket().objects.is_empty());
     assert!((900..=1_500).contains(&ms), "{ms} ms");
+}
+
+#[test]
+fn a_wait_for_the_budget_does_not_reset_the_back_off_of_a_failing_tiered_copy() {
+    let mut rig = with_segment_to_check();
+    for attempts in 1..=2 {
+        // The first job takes 16 reads.
+        rig.disk().fail(Kind::Read, rig.path("t-0"), 17, Reason::Broken);
+        time_until(&mut rig, true, |rig| rig.lines("failed to copy a segment") == attempts);
+    }
+    assert!(rig.seen().lines.iter().any(|line| line.ends_with("attempts=2")));
 }
