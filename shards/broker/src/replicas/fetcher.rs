@@ -257,7 +257,7 @@ impl Fetcher {
             self.dirty.extend(&self.misplaced);
         }
         while let Some(key) = self.dirty.pop_first() {
-            let position = self.next_position(turn, key).filter(|_| self.keeps(turn, key, sibling));
+            let position = self.next_position(turn, key, sibling);
             self.session.set(key, position);
         }
         if !self.writing.is_empty() && now < self.append_deadline {
@@ -322,17 +322,25 @@ impl Fetcher {
     }
 
     /// `None` if the partition is left out of the next fetch.
-    fn next_position(&mut self, turn: &mut Turn<'_>, key: PartitionKey) -> Option<Position> {
+    fn next_position(
+        &mut self,
+        turn: &mut Turn<'_>,
+        key: PartitionKey,
+        sibling: Sibling,
+    ) -> Option<Position> {
         let now = turn.now.mono;
         let was_paused = self.paused.remove(&key);
         self.writing.remove(&key);
         let was_misplaced = self.misplaced.remove(&key);
         let state = self.partitions.get_mut(&key)?;
+        // Only a response shows that a replica is behind, and the catch-up fetcher may have had none yet.
+        let may_be_behind = state.behind_hw.is_some() || matches!(self.purpose, Purpose::CatchUp(_));
+        let is_catching_up = may_be_behind && turn.partitions.is_catching_up(now, key);
         let must_leave = match self.purpose {
-            Purpose::Tail => state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key),
+            Purpose::Tail => is_catching_up,
             // It goes by way of the tail fetcher, which then expects it back.
             Purpose::Bulk => false,
-            Purpose::CatchUp(_) => !turn.partitions.is_catching_up(now, key),
+            Purpose::CatchUp(_) => !is_catching_up,
         };
         if must_leave {
             self.partitions.remove(&key);
@@ -355,7 +363,8 @@ impl Fetcher {
                     state.backoff.fail(turn);
                 }
                 if state.backoff.until <= now {
-                    return Some(position);
+                    let is_heavy = state.weight.is_heavy(now) && !is_catching_up;
+                    return self.keeps(key, is_heavy, sibling).then_some(position);
                 }
                 self.backing_off.insert((state.backoff.until, key))
             }
@@ -375,12 +384,7 @@ impl Fetcher {
     }
 
     /// Whether a partition that is ready is fetched here, and not by the sibling.
-    fn keeps(&mut self, turn: &mut Turn<'_>, key: PartitionKey, sibling: Sibling) -> bool {
-        let now = turn.now.mono;
-        let is_heavy = self.partitions.get(&key).is_some_and(|state| {
-            state.weight.is_heavy(now)
-                && !(state.behind_hw.is_some() && turn.partitions.is_catching_up(now, key))
-        });
+    fn keeps(&mut self, key: PartitionKey, is_heavy: bool, sibling: Sibling) -> bool {
         match sibling {
             _ if is_heavy == matches!(self.purpose, Purpose::Bulk) => {}
             Sibling::Absent => {}

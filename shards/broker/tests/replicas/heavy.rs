@@ -5,10 +5,20 @@ use protocol::client::fetch::FetchRequest;
 use protocol::records::BatchBuilder;
 use sim::assemble::Shape;
 
-use crate::script::{Pair, code, log, produce, send};
+use crate::catch_up::congest;
+use crate::script::{Pair, code, isr, log, produce, send, write};
 
 fn names(request: &FetchRequest<'_>, partition: i32) -> bool {
     request.topics.iter().flat_map(|it| &it.partitions).any(|it| it.partition == partition)
+}
+
+/// Whether a request fetches partition 0 from `offset` or later.
+fn is_from(request: &FetchRequest<'_>, offset: i64) -> bool {
+    request
+        .topics
+        .iter()
+        .flat_map(|it| &it.partitions)
+        .any(|it| it.partition == 0 && it.fetch_offset >= offset)
 }
 
 /// Produces a batch of twice `size` bytes, and checks that it is committed within `ms`.
@@ -103,4 +113,57 @@ fn light_partitions_stay_with_those_that_fill_replica_fetch_min_bytes() {
     let sent = produce(&mut pair.one, 1);
     (0..2).for_each(|_| commit(&mut pair, 0, 8_000, 0));
     assert_eq!(code(&mut pair.one, sent), Some(0));
+}
+
+#[test]
+fn a_partition_whose_writes_are_slow_changes_its_fetcher() {
+    let mut pair = split();
+    // Whenever the idle fetch for partition 0 returns, partition 2 is being written.
+    for _ in 0..60 {
+        pair.two.hold().appends = true;
+        send(&mut pair.one, 2, 1, BatchBuilder::new(Offset(0)), &[&"v".repeat(8_000)]);
+        pair.pass(10);
+        pair.two.release();
+        pair.pass(0);
+    }
+    pair.pass(10);
+    assert!(!shares_a_fetch(&mut pair, 2));
+}
+
+/// The heavy partition 0 has left the ISR. It has 6 of 12 batches, and each response brings one.
+fn fallen_behind() -> Pair {
+    let mut pair = three_partitions(&[("replica.fetch.max.bytes", "20000")]);
+    make_heavy(&mut pair);
+    // The fetch for the other partitions then waits for its whole timeout.
+    pair.pass(1_100);
+    pair.one.apply(&[isr(&[1])]);
+    (0..7).for_each(|_| write(&mut pair.one, &"v".repeat(8_000)));
+    pair.delays = |request| is_from(request, 6);
+    pair.pass(0);
+    pair.two.apply(&[isr(&[1])]);
+    pair
+}
+
+#[test]
+fn a_heavy_replica_that_falls_behind_briefly_does_not_wait_for_an_idle_fetch() {
+    let mut pair = fallen_behind();
+    pair.delays = |_| false;
+    pair.pass(0);
+    commit(&mut pair, 0, 1, 30);
+    assert!(log(&pair.one) == log(&pair.two));
+}
+
+#[test]
+fn a_heavy_replica_that_stays_behind_is_paced() {
+    let mut pair = fallen_behind();
+    pair.delays = |request| is_from(request, 7);
+    pair.pass(600);
+    congest(&pair.two);
+    pair.delays = |_| false;
+    pair.pass(900);
+    assert!(log(&pair.two).len() < log(&pair.one).len());
+    commit(&mut pair, 1, 1, 0);
+    pair.pass(200);
+    commit(&mut pair, 0, 1, 0);
+    assert!(log(&pair.one) == log(&pair.two));
 }
