@@ -10,6 +10,7 @@ use sim::faults::{Kind, Reason};
 use sim::rig::Rig;
 use sim::rig::records::{feature, partition_in};
 
+use crate::catch_up::congest;
 use crate::script::{Pair, batches, broker_of, fenced, fetch, isr, log, proposed, row, set, write};
 
 const FIRST: &str = "t-0/00000000000000000000.log";
@@ -46,6 +47,25 @@ fn a_hole_is_patched_if_one_response_covers_it() {
         assert_eq!((repairs(&pair), pair.two.read(MARK)), (expected, None));
         assert_eq!(row(&mut pair.two, &fetch(2)).error_code, 0);
         assert!(proposed(&mut pair.one).is_some(), "it is in sync again");
+    }
+}
+
+#[test]
+fn the_comparison_before_a_truncation_waits_for_the_disk_budget_unless_the_isr_needs_the_replica() {
+    for is_needed in [false, true] {
+        let mut pair = with_hole(Pair::new(&[SCRUB, ("replica.fetch.max.bytes", "100")]));
+        congest(&pair.two);
+        spare(&mut pair);
+        pair.pass(700);
+        assert_eq!((repairs(&pair), proposed(&mut pair.one).is_some()), ([0, 0], false));
+        if is_needed {
+            pair.apply(&[set("min.insync.replicas", "2")]);
+            pair.pass(50);
+            assert_eq!((repairs(&pair), proposed(&mut pair.one).is_some()), ([0, 0], true));
+        } else {
+            pair.agree_on(ALL);
+            assert_eq!(repairs(&pair), [0, 1]);
+        }
     }
 }
 

@@ -130,12 +130,13 @@ impl Partitions {
         self.lifecycle.queue.stage >= Stage::Closing
     }
 
-    /// Whether a replica is out of sync and lacks committed records, and no produce waits for it. Produces
-    /// wait for one that is joining the ISR, and for any below `min.insync.replicas`.
+    /// Whether a replica is out of sync and lacks committed records or compares them to repair a hole, and no
+    /// produce waits for it. Produces wait for one that is joining the ISR, and for any below
+    /// `min.insync.replicas`.
     pub fn is_catching_up(&mut self, now: Mono, key: PartitionKey) -> bool {
         let is_behind = |it: &&mut Partition| it.isr.is_out_of_sync && it.following.joining_until <= now;
         let partition = self.get(key).filter(|it| is_behind(it) && !it.is_unwritable);
-        partition.is_some_and(|it| it.log.planned_end() < it.following.leader_hw && !it.is_under_min_isr())
+        partition.is_some_and(|it| it.has_backlog() && !it.is_under_min_isr())
     }
 
     pub fn readiness(&mut self, now: Now, node: &Node, key: PartitionKey) -> Readiness {
@@ -376,6 +377,12 @@ impl Partition {
         // A smaller write costs less than the switch to another thread.
         const SIZE_MIN: u64 = 64 << 10;
         size >= SIZE_MIN && matches!(self.role, Role::Follower(..)) && end < self.following.leader_hw
+    }
+
+    /// Whether this follower has yet to fetch committed records, to append or to compare them.
+    fn has_backlog(&self) -> bool {
+        let Following { leader_hw, spare_from, verified_end, .. } = self.following;
+        self.log.planned_end() < leader_hw || (spare_from.is_some() && verified_end.is_some())
     }
 
     /// The leader and its epoch, if this replica follows another broker.
