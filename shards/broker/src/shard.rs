@@ -114,6 +114,12 @@ impl Shard {
         &self.partitions
     }
 
+    /// For the simulator's coverage.
+    #[must_use]
+    pub fn heavy_partitions_count(&self) -> usize {
+        self.replicas.heavy_count()
+    }
+
     /// How often work on groups was left to a later turn or to a job.
     #[must_use]
     pub fn deferred_counts(&self) -> crate::metrics::DeferredCounts {

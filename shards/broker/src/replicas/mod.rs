@@ -49,6 +49,12 @@ impl Replicas {
         self.deadline.unwrap_or(Mono::NEVER)
     }
 
+    /// The partitions that are fetched apart from the others because of their large responses.
+    #[must_use]
+    pub fn heavy_count(&self) -> usize {
+        self.sources.values().map(Source::heavy_count).sum()
+    }
+
     pub fn report(&self, report: &mut CoreReport) {
         report.fetches_by_leader = self.sources.iter().map(|(id, it)| (*id, it.responses_count)).collect();
         if let Some(shard) = &mut report.shard {

@@ -54,6 +54,10 @@ impl Source {
         self.tail.failed_count() + self.bulk.failed_count() + self.catch_up.failed_count()
     }
 
+    pub fn heavy_count(&self) -> usize {
+        self.bulk.len()
+    }
+
     pub fn is_over(&self) -> bool {
         self.tail.is_over() && self.bulk.is_over() && self.catch_up.is_over()
     }

@@ -38,7 +38,7 @@ use simulation::Report;
 const COUNT: usize = 6;
 
 /// Coverage events, each with the number of seeds within which it must occur.
-const MARKS: [(usize, &str); 22] = [
+const MARKS: [(usize, &str); 23] = [
     (COUNT, "a connection moves"),
     (COUNT, "a fetch is served from the tail"),
     (COUNT, "a batch is acknowledged"),
@@ -46,6 +46,7 @@ const MARKS: [(usize, &str); 22] = [
     (100, "an election from the ELR"),
     (100, "a batch is sent again and known"),
     (100, "a batch is read from a follower"),
+    (100, "a heavy partition is fetched separately"),
     (100, "a follower truncates"),
     (100, "a follower begins at the leader's log start"),
     (100, "a reassignment ends"),

@@ -100,6 +100,9 @@ impl Audit {
         let node = hosts[number].node.as_ref().expect("it has had a turn");
         if let Some(shard) = node.shard(core) {
             self.shard_turn(hosts, number, core, shard);
+            if shard.heavy_partitions_count() > 0 {
+                self.mark("a heavy partition is fetched separately");
+            }
         } else if core == node.shards() {
             self.quorum_turn(hosts, number);
         }
