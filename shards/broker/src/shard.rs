@@ -517,8 +517,8 @@ impl Machine for Shard {
     }
 
     fn on_delay(&self, span: Span, delay: Delay<'_>) {
-        self.requests.all_connections().on_delay(&self.node, span, delay);
-        self.node.on_delay(span, delay);
+        let kind = self.requests.all_connections().on_delay(&self.node, span, delay);
+        self.node.on_stall(span, &kind);
     }
 
     fn deadline(&self) -> Mono {

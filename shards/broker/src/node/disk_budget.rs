@@ -23,7 +23,7 @@ use super::bucket::Bucket;
 use super::log_dirs::Condition;
 use super::stalls::StallKind;
 use crate::messages::slow::DiskOperation;
-use crate::messages::trace::{Delay, STALL_NS_MIN, Span};
+use crate::messages::trace::{STALL_NS_MIN, Span};
 
 /// In bytes a second, like all rates here.
 pub const RATE_MIN: u64 = 16 << 20;
@@ -280,11 +280,11 @@ impl Node {
     }
 
     /// Takes the slow appends from what the event loop has timed.
-    pub fn on_delay(&self, span: Span, delay: Delay<'_>) {
-        if let Delay::Blocked(path) | Delay::Disk(path, DiskOperation::Write) = delay
-            && let Some(dir) = self.identity.dirs.iter().position(|dir| dir.path == path)
+    pub fn on_stall(&self, span: Span, kind: &StallKind) {
+        if let &(StallKind::Blocked(dir) | StallKind::Disk(dir, DiskOperation::Write)) = kind
+            && usize::from(dir) < self.identity.dirs.len()
         {
-            self.on_disk_latency(dir as u16, span, Some(DiskOperation::Write));
+            self.on_disk_latency(dir, span, Some(DiskOperation::Write));
         }
     }
 }

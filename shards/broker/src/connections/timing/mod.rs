@@ -377,8 +377,8 @@ impl Connections {
         (timing.finished, timing.completed_count) = (finished, 0);
     }
 
-    /// Remembers something that has taken long, for the requests that it may have delayed.
-    pub fn on_delay(&self, node: &Node, span: Span, delay: Delay<'_>) {
+    /// Remembers something that has taken long, for the requests that it may have delayed, and returns it.
+    pub fn on_delay(&self, node: &Node, span: Span, delay: Delay<'_>) -> StallKind {
         let index_of = |path: &Path| {
             let index = node.identity.dirs.iter().position(|dir| dir.path == path);
             index.map_or(u16::MAX, |index| index as u16)
@@ -400,6 +400,7 @@ impl Connections {
             }
         };
         node.identity.shared.stalls.record(node.core, &kind, span);
+        kind
     }
 
     /// Asserts that the stages of every request so far have added up to its total.
