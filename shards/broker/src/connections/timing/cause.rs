@@ -8,43 +8,105 @@
 //! - The previous slow request of the connection passes its cause on to the time spent behind it.
 //!
 //! The cause with the most time wins, and its greatest culprit is named. If it explains less than a third of
-//! the delay, the cause is unknown. Nothing else in the broker decides a cause.
+//! the delay, the cause is unknown. Requests that a stall has delayed alike share the result of the first,
+//! which bounds the cost while all are slow. Nothing else in the broker decides a cause.
 
+use std::path::Path;
 use std::sync::Arc;
 
-use protocol::ApiKey;
+use protocol::{ApiKey, Mono};
 
-use super::Finished;
+use super::{ConnectionTiming, Finished};
 use crate::messages::ids::CoreId;
 use crate::messages::quota::QuotaKind;
 use crate::messages::slow::{Cause, DiskOperation, Stage, Times};
 use crate::messages::trace::{Awaited, STALL_NS_MIN, Span};
+use crate::node::Node;
 use crate::node::stalls::{Stall, StallKind};
+use crate::report::log_dir_name;
 
-pub struct Evidence<'a> {
-    pub request: &'a Finished,
-    pub times: Times,
+/// What a core keeps from one slow request to the next.
+#[derive(Default)]
+pub(super) struct Causes {
+    stalls: Vec<Stall>,
+    dirs: Vec<Arc<str>>,
+    last: Option<Explained>,
+}
+
+/// A request whose cause owes nothing to its connection, so that similar requests can share it.
+struct Explained {
+    kind: (ApiKey, Option<CoreId>, Option<u16>, Option<Awaited>),
+    times: Times,
+    ended: Mono,
+    cause: Cause,
+}
+
+struct Evidence<'a> {
+    request: &'a Finished,
+    times: Times,
     /// From the first attempt to send the response until the socket had taken it.
-    pub sending: Span,
+    sending: Span,
     /// The send buffer was full meanwhile.
-    pub was_blocked: bool,
+    was_blocked: bool,
     /// The core of the connection.
-    pub core: CoreId,
+    core: CoreId,
     /// Those of `core`, and of the partition's owner.
-    pub stalls: &'a [Stall],
+    stalls: &'a [Stall],
     /// The previous slow request of the connection.
-    pub earlier: Option<&'a (Span, Cause)>,
+    earlier: Option<&'a (Span, Cause)>,
     /// The names of the log dirs, and last that of the metadata log's.
-    pub dirs: &'a [Arc<str>],
+    dirs: &'a [Arc<str>],
 }
 
 /// The nanoseconds that each culprit explains.
 #[derive(Default)]
 struct Charges(Vec<(Cause, u64)>);
 
+impl Causes {
+    pub(super) fn explain(
+        &mut self,
+        node: &Node,
+        connection: &ConnectionTiming,
+        request: &Finished,
+        sending: Span,
+    ) -> Cause {
+        let (trace, times) = (&request.trace, request.times(sending));
+        let Some(head) = trace.head else { return Cause::Unknown };
+        let owner = trace.partition.and_then(|key| node.identity.shared.owners.assigned(key));
+        let (kind, span) =
+            ((head.key, owner, trace.dir, trace.awaited), Span::new(trace.arrived, sending.to));
+        let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
+        let is_shared = earlier.is_none() && !connection.was_blocked && request.throttle_ms == 0;
+        let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending.to) / 8;
+        if let Some(last) = &self.last
+            && is_shared
+            && last.kind == kind
+            && is_near(last.ended.0, sending.to.0)
+            && last.times.0.iter().zip(times.0).all(|(last, own)| is_near(*last, own))
+        {
+            return last.cause.clone();
+        }
+        if self.dirs.is_empty() {
+            let dirs = node.identity.dirs.iter().map(|dir| &*dir.path);
+            let metadata_dir = node.identity.metadata_dir.parent().unwrap_or(Path::new(""));
+            self.dirs = dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect();
+        }
+        self.stalls.clear();
+        for core in [Some(node.core), owner.filter(|owner| *owner != node.core)].into_iter().flatten() {
+            node.identity.shared.stalls.collect(core, span, &mut self.stalls);
+        }
+        let (was_blocked, core) = (connection.was_blocked, node.core);
+        let (stalls, dirs) = (&self.stalls[..], &self.dirs[..]);
+        let cause = Evidence { request, times, sending, was_blocked, core, stalls, earlier, dirs }.cause();
+        if is_shared {
+            self.last = Some(Explained { kind, times, ended: sending.to, cause: cause.clone() });
+        }
+        cause
+    }
+}
+
 impl Evidence<'_> {
-    #[must_use]
-    pub fn cause(&self) -> Cause {
+    fn cause(&self) -> Cause {
         let Finished { trace, completed, quota, .. } = self.request;
         let time = |stage: Stage| self.times.0[stage as usize];
         let mut charges = Charges::default();
@@ -188,7 +250,7 @@ fn coordinator(awaited: Awaited) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::{BrokerId, Mono};
+    use protocol::BrokerId;
 
     use super::DiskOperation::{Read, Sync, Write};
     use super::StallKind::{Blocked, Busy, Disk, Host};

@@ -15,22 +15,20 @@ mod slow_log;
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::Arc;
 
-use protocol::{ApiKey, Mono, Now};
+use protocol::{Mono, Now};
 
-use self::cause::Evidence;
+use self::cause::Causes;
 use self::slow_log::SlowLog;
 use super::{Connection, Connections};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{ConnId, CoreId, RequestRef};
+use crate::messages::ids::{ConnId, RequestRef};
 use crate::messages::quota::QuotaKind;
 use crate::messages::slow::{Cause, Task, Times, Work, printable};
-use crate::messages::trace::{Awaited, Backlog, Delay, Span, Trace, TurnEnd, Worker};
+use crate::messages::trace::{Backlog, Delay, Span, Trace, TurnEnd, Worker};
 use crate::node::Node;
-use crate::node::stalls::{Stall, StallKind};
-use crate::report::log_dir_name;
+use crate::node::stalls::StallKind;
 
 /// The most unsent responses of a connection that are followed. The time of an older one ends early.
 const UNSENT_COUNT_MAX: usize = 64;
@@ -61,9 +59,7 @@ pub(super) struct Timing {
     /// The connections with a backlog.
     backlogged_count: usize,
     slow: SlowLog,
-    stalls: Vec<Stall>,
-    dirs: Vec<Arc<str>>,
-    verdict: Option<Verdict>,
+    causes: Causes,
     inconsistent: Inconsistent,
 }
 
@@ -84,14 +80,6 @@ pub(super) struct ConnectionTiming {
     /// The requests whose responses are in the backlog, each with the time of the first attempt to send it.
     unsent: VecDeque<(Finished, Mono)>,
     last_slow: Option<(Span, Cause)>,
-}
-
-/// The last cause that was worked out. A stall delays many requests alike, and they share that work.
-struct Verdict {
-    kind: (ApiKey, Option<CoreId>, Option<u16>, Option<Awaited>),
-    times: Times,
-    ended: Mono,
-    cause: Cause,
 }
 
 impl Finished {
@@ -193,52 +181,11 @@ impl Timing {
             request_log::log(node, client, &request.trace, &times, effects);
         }
         if delay_ns >= node.slow_request_ns {
-            let cause = self.explain(node, connection, request, sending);
+            let cause = self.causes.explain(node, connection, request, sending);
             client.traffic.slow_requests += 1;
             self.slow.record((now, node, effects), client, &request.trace, (times, delay_ns), &cause);
             connection.last_slow = Some((Span::new(request.trace.arrived, sending.to), cause));
         }
-    }
-
-    fn explain(
-        &mut self,
-        node: &Node,
-        connection: &ConnectionTiming,
-        request: &Finished,
-        sending: Span,
-    ) -> Cause {
-        let (trace, times) = (&request.trace, request.times(sending));
-        let Some(head) = trace.head else { return Cause::Unknown };
-        let owner = trace.partition.and_then(|key| node.identity.shared.owners.assigned(key));
-        let (kind, span) =
-            ((head.key, owner, trace.dir, trace.awaited), Span::new(trace.arrived, sending.to));
-        let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
-        let is_shared = earlier.is_none() && !connection.was_blocked && request.throttle_ms == 0;
-        let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending.to) / 8;
-        if let Some(last) = &self.verdict
-            && is_shared
-            && last.kind == kind
-            && is_near(last.ended.0, sending.to.0)
-            && last.times.0.iter().zip(times.0).all(|(last, own)| is_near(*last, own))
-        {
-            return last.cause.clone();
-        }
-        if self.dirs.is_empty() {
-            let dirs = node.identity.dirs.iter().map(|dir| &*dir.path);
-            let metadata_dir = node.identity.metadata_dir.parent().unwrap_or(Path::new(""));
-            self.dirs = dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect();
-        }
-        self.stalls.clear();
-        for core in [Some(node.core), owner.filter(|owner| *owner != node.core)].into_iter().flatten() {
-            node.identity.shared.stalls.collect(core, span, &mut self.stalls);
-        }
-        let (was_blocked, core) = (connection.was_blocked, node.core);
-        let (stalls, dirs) = (&self.stalls[..], &self.dirs[..]);
-        let cause = Evidence { request, times, sending, was_blocked, core, stalls, earlier, dirs }.cause();
-        if is_shared {
-            self.verdict = Some(Verdict { kind, times, ended: sending.to, cause: cause.clone() });
-        }
-        cause
     }
 
     /// Times the requests whose responses have left the connection's backlog.
