@@ -35,7 +35,7 @@ pub(super) struct Causes {
 
 /// A request whose cause owes nothing to its connection, so that similar requests can share it.
 struct Explained {
-    kind: (ApiKey, Option<CoreId>, Option<u16>, Option<Awaited>),
+    kind: (ApiKey, bool, Option<CoreId>, Option<u16>, Option<Awaited>),
     times: Times,
     ended: Mono,
     cause: Cause,
@@ -73,11 +73,11 @@ impl Causes {
         let (trace, times) = (&request.trace, request.times(sending));
         let Some(head) = trace.head else { return Cause::Unknown };
         let owner = trace.partition.and_then(|key| node.identity.shared.owners.assigned(key));
-        let (kind, span) =
-            ((head.key, owner, trace.dir, trace.awaited), Span::new(trace.arrived, sending.to));
+        let kind = (head.key, request.is_replica_fetch, owner, trace.dir, trace.awaited);
+        let span = Span::new(trace.arrived, sending.to);
         let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
         let is_shared = earlier.is_none() && !connection.was_blocked && request.throttle_ms == 0;
-        let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending.to) / 8;
+        let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending) / 8;
         if let Some(last) = &self.last
             && is_shared
             && last.kind == kind
@@ -139,9 +139,11 @@ impl Evidence<'_> {
             (Some(Awaited::RemoteStore), _) => charges.add(Cause::RemoteStore, remote_ns),
             _ => {}
         }
-        charges.add(Cause::Client, trace.client_ns.saturating_sub(hidden_ns(trace.waited)));
-        if self.was_blocked {
-            charges.add(Cause::Client, self.sending.ns().saturating_sub(hidden_ns(self.sending)));
+        if !self.request.is_replica_fetch {
+            charges.add(Cause::Client, trace.client_ns.saturating_sub(hidden_ns(trace.waited)));
+            if self.was_blocked {
+                charges.add(Cause::Client, self.sending.ns().saturating_sub(hidden_ns(self.sending)));
+            }
         }
         let unmetered = match trace.head.map(|head| head.key) {
             Some(ApiKey::Fetch) => "memory for pending fetches",
@@ -156,7 +158,7 @@ impl Evidence<'_> {
                 charges.add(cause.clone(), behind.ns().saturating_sub(self.stopped_ns(self.core, behind)));
             }
         }
-        charges.greatest(self.request.delay_ns(self.sending.to) / 3)
+        charges.greatest(self.request.delay_ns(self.sending) / 3)
     }
 
     /// For how long a stall that stopped a core has held up the request.
@@ -364,7 +366,7 @@ mod tests {
     #[test]
     fn stall_during_a_wait_for_records_counts_only_after_the_deadline() {
         let fetch = request(ApiKey::Fetch, 0, 700).waits(Awaited::Requested, 0, 500);
-        assert_eq!(fetch.request.delay_ns(at(700)), 200_000_000);
+        assert_eq!(fetch.request.delay_ns(Span::new(at(700), at(700))), 200_000_000);
         fetch.beside(0, Host, 0, 480).beside(0, Blocked(0), 490, 700).is("disk: write in /a");
     }
 
@@ -390,6 +392,16 @@ mod tests {
         let mut throttled = request(ApiKey::Produce, 0, 1);
         (throttled.request.throttle_ms, throttled.request.quota) = (900, Some(QuotaKind::Produce));
         throttled.is("quota: producer_byte_rate");
+    }
+
+    #[test]
+    fn time_that_a_follower_takes_to_read_its_response_is_no_delay() {
+        let streamed = request(ApiKey::Fetch, 0, 900).waits(Awaited::Client, 150, 0);
+        for mut fetch in [request(ApiKey::Fetch, 0, 150), streamed] {
+            (fetch.request.is_replica_fetch, fetch.sent) = (true, Some(at(2000)));
+            assert_eq!(fetch.request.delay_ns(Span::new(fetch.request.completed, at(2000))), 150_000_000);
+            fetch.beside(0, Disk(1, Read), 0, 150).is("disk: read in /b");
+        }
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl Finished {
             node.metrics.follower_fetches.record_times(&times, total_ns);
         }
         node.loggers.logs_requests()
-            || (total_ns >= node.slow_request_ns && self.delay_ns(sending.to) >= node.slow_request_ns)
+            || (total_ns >= node.slow_request_ns && self.delay_ns(sending) >= node.slow_request_ns)
     }
 
     #[cold]
@@ -126,8 +126,11 @@ impl Finished {
         Span::new(self.trace.arrived, ended).ns() + self.throttle_ns()
     }
 
-    fn delay_ns(&self, ended: Mono) -> u64 {
-        self.total_ns(ended).saturating_sub(self.trace.requested.ns())
+    /// What counts towards being slow. A follower may take its time to read a response, as it does while it
+    /// catches up over a slow network. If it is in sync, the produces that wait for it name it.
+    fn delay_ns(&self, sending: Span) -> u64 {
+        let reading_ns = if self.is_replica_fetch { sending.ns() + self.trace.client_ns } else { 0 };
+        self.total_ns(sending.to).saturating_sub(self.trace.requested.ns() + reading_ns)
     }
 }
 
@@ -176,7 +179,7 @@ impl Timing {
         request: &Finished,
         sending: Span,
     ) {
-        let (times, delay_ns) = (request.times(sending), request.delay_ns(sending.to));
+        let (times, delay_ns) = (request.times(sending), request.delay_ns(sending));
         if node.loggers.logs_requests() {
             request_log::log(node, client, &request.trace, &times, effects);
         }
