@@ -21,16 +21,20 @@ impl Wait {
     pub fn end(&mut self, now: Mono, node: &Node, trace: &mut Trace) {
         let (mut from, mut deadline) = (trace.resumed, Mono::NEVER);
         let awaited = match self {
-            Self::Gather(gather) if gather.head.key == ApiKey::Produce => {
+            Self::Gather(gather) if matches!(gather.head.key, ApiKey::Produce | ApiKey::WriteTxnMarkers) => {
                 if gather.entries_count() > 1 && now.0.saturating_sub(from.0) >= PARTITION_NAMED_AFTER_NS {
                     trace.partition = last_partition(gather, node).or(trace.partition);
                 }
                 match gather.last_result() {
-                    Some(ShardResponse::Produce { progress, .. }) => {
+                    Some(
+                        ShardResponse::Produce { progress, .. } | ShardResponse::WriteMarker(_, progress),
+                    ) => {
                         (from, trace.dir) = (progress.written_at, progress.dir);
                         let is_known = progress.follower != BrokerId::NONE;
                         Some(if is_known { Awaited::Follower(progress.follower) } else { Awaited::Replicas })
                     }
+                    // A marker for `__consumer_offsets`.
+                    Some(ShardResponse::Coordinator(_)) => Some(Awaited::GroupCoordinator),
                     _ => None,
                 }
             }
@@ -76,7 +80,7 @@ fn last_partition(gather: &Gather, node: &Node) -> Option<PartitionKey> {
 fn of_api(key: ApiKey) -> Option<Awaited> {
     Some(match key {
         ApiKey::JoinGroup | ApiKey::SyncGroup => Awaited::Requested,
-        ApiKey::DeleteRecords | ApiKey::WriteTxnMarkers => Awaited::Replicas,
+        ApiKey::DeleteRecords => Awaited::Replicas,
         ApiKey::InitProducerId
         | ApiKey::AddPartitionsToTxn
         | ApiKey::AddOffsetsToTxn

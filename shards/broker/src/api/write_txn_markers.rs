@@ -58,9 +58,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
                 let row = gather.add_entry(partition);
                 let result = match known {
                     _ if !is_allowed => {
-                        Some(ShardResponse::WriteMarker(ErrorCode::ClusterAuthorizationFailed))
+                        Some(ShardResponse::marker_error(ErrorCode::ClusterAuthorizationFailed))
                     }
-                    None => Some(ShardResponse::WriteMarker(ErrorCode::UnknownTopicOrPartition)),
+                    None => Some(ShardResponse::marker_error(ErrorCode::UnknownTopicOrPartition)),
                     Some((id, _)) => {
                         let key = PartitionKey { topic: id, partition: PartitionIndex(partition) };
                         mark(cx, row, key, &topic.name, marker)
@@ -78,7 +78,7 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
 /// Requests the write of a marker. Returns `None` if the result arrives later.
 fn mark(cx: &mut Cx<'_>, row: u32, key: PartitionKey, topic: &str, marker: Marker) -> Option<ShardResponse> {
     if marker.producer_id == ProducerId::NONE || marker.producer_epoch == ProducerEpoch::NONE {
-        return Some(ShardResponse::WriteMarker(ErrorCode::UnknownServerError));
+        return Some(ShardResponse::marker_error(ErrorCode::UnknownServerError));
     }
     if topic != coordinators::TOPIC {
         return cx.send_to_owner(row, key, PartitionRequest::WriteMarker { marker });

@@ -249,7 +249,7 @@ impl InterBrokerRequest for PendingMarker {
     }
 
     fn into_response(self, code_of: impl Fn(&str, i32) -> Option<ErrorCode>) -> ShardResponse {
-        ShardResponse::WriteMarker(
+        ShardResponse::marker_error(
             code_of(&self.topic, self.partition).unwrap_or(ErrorCode::NetworkException),
         )
     }

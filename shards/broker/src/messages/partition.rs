@@ -92,6 +92,7 @@ impl PartitionRequest {
 use super::idle::IdleSnapshot;
 use super::ids::PartitionKey;
 use super::share::ShareResponse;
+use super::trace::Progress;
 
 /// The transactional id of a Produce request, and the request's version.
 #[derive(PartialEq, Eq, Debug)]
@@ -214,11 +215,11 @@ pub enum ShardResponse {
         log_append_time: Timestamp,
         log_start: Offset,
         details: Option<Box<ErrorDetails>>,
-        progress: super::trace::Progress,
+        progress: Progress,
     },
     /// The planned end after the batch.
     Append(Result<Offset, ErrorCode>),
-    WriteMarker(ErrorCode),
+    WriteMarker(ErrorCode, Progress),
     /// To a subscriber.
     Notification(PartitionChange),
     /// The Produce request names the partition again. Only the later batch counts, and this one gets no entry
@@ -341,6 +342,14 @@ impl TailBytes {
     pub fn slice(&self, position: u64, len: u32) -> Bytes {
         let from = (position - self.position) as usize;
         self.bytes.slice(from..from + len as usize)
+    }
+}
+
+impl ShardResponse {
+    /// For a marker that has not waited for this shard's followers.
+    #[must_use]
+    pub fn marker_error(code: ErrorCode) -> Self {
+        Self::WriteMarker(code, Progress::NONE)
     }
 }
 

@@ -671,7 +671,7 @@ fn unavailable_response(request: &PartitionRequest, error: ErrorCode) -> ShardRe
         PartitionRequest::DescribeProducers => {
             ShardResponse::DescribeProducers(Err(metadata::controller::ApiError::bare(error)))
         }
-        PartitionRequest::WriteMarker { .. } => ShardResponse::WriteMarker(error),
+        PartitionRequest::WriteMarker { .. } => ShardResponse::marker_error(error),
         PartitionRequest::Append { .. } | PartitionRequest::Subscribe => ShardResponse::Append(Err(error)),
     }
 }

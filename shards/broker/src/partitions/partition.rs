@@ -306,7 +306,7 @@ impl Partition {
         });
         let (base, end) = match placed {
             Ok(placed) => placed,
-            Err(code) => return Some(ShardResponse::WriteMarker(code)),
+            Err(code) => return Some(ShardResponse::marker_error(code)),
         };
         let acks = Acks::All { timeout_ms };
         let deadline = self.deadline(now, acks);
@@ -455,7 +455,7 @@ impl Partition {
     /// The error response for a batch that is in the log but not sufficiently replicated.
     fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> ShardResponse {
         let mut response = self.appended_at(produce);
-        if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error) = &mut response {
+        if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error, _) = &mut response {
             *error = code;
         }
         response
@@ -463,7 +463,7 @@ impl Partition {
 
     fn appended_at(&self, produce: &Produce) -> ShardResponse {
         if produce.is_marker {
-            return ShardResponse::WriteMarker(ErrorCode::None);
+            return ShardResponse::WriteMarker(ErrorCode::None, self.progress(produce));
         }
         ShardResponse::Produce {
             error: ErrorCode::None,

@@ -343,7 +343,7 @@ impl Partitions {
         marker: &Marker,
     ) -> Option<ShardResponse> {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else {
-            return Some(ShardResponse::WriteMarker(ErrorCode::NotLeaderOrFollower));
+            return Some(ShardResponse::marker_error(ErrorCode::NotLeaderOrFollower));
         };
         let timeout_ms = node.identity.config.fixed.request_timeout_ms;
         let response = partition.mark(now, marker, timeout_ms, requester, &mut self.spare);

@@ -77,7 +77,7 @@ fn markers_beyond_the_limit_per_broker_are_rejected_and_counted() {
     let sent = node.outbox.make_contiguous();
     assert!(matches!(
         sent,
-        [(_, Mesh::Response { response: ShardResponse::WriteMarker(ErrorCode::NetworkException), .. })]
+        [(_, Mesh::Response { response: ShardResponse::WriteMarker(ErrorCode::NetworkException, _), .. })]
     ));
 }
 

@@ -19,7 +19,7 @@ use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
 use sim::rig::records::{config, uuid};
 
-use crate::script::{broker_of, code, fetch, isr, produce, row, write};
+use crate::script::{abort, broker_of, code, fetch, isr, produce, row, write};
 
 fn leader() -> Rig {
     let mut rig = broker_of(1, Shape { shards: 2, ..Shape::default() }, &[1, 2, 3], 2);
@@ -70,6 +70,21 @@ fn produce_waits_locally_for_the_disk_and_remotely_for_the_last_follower_on_any_
         let request = &slow(&rig)[0];
         assert_eq!((&request.partition, &*request.principal), (&Some(("t".into(), index)), ANONYMOUS));
         assert_eq!(rig.lines(&format!("slow request cause=follower culprit=broker {last} api=Produce")), 1);
+    }
+}
+
+#[test]
+fn marker_of_another_brokers_coordinator_names_the_last_follower() {
+    for [first, last] in [[2, 3], [3, 2]] {
+        let mut rig = leader();
+        rig.hold().appends = true;
+        abort(&mut rig, 7);
+        rig.pass(40);
+        rig.release();
+        reach(&mut rig, first, 0, Offset(1));
+        rig.pass(300);
+        reach(&mut rig, last, 0, Offset(1));
+        assert_eq!(described(&rig), [format!("WriteTxnMarkers [0, 40, 300, 0, 0, 0] broker {last}")]);
     }
 }
 

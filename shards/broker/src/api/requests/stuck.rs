@@ -91,7 +91,7 @@ fn response_in_place_of_owner(api: ApiKey) -> Option<ShardResponse> {
         ApiKey::ListOffsets => list_offsets_error(ERROR),
         ApiKey::DeleteRecords => delete_records_error(ERROR),
         ApiKey::OffsetForLeaderEpoch => epoch_end_error(ERROR),
-        ApiKey::WriteTxnMarkers => ShardResponse::WriteMarker(ERROR),
+        ApiKey::WriteTxnMarkers => ShardResponse::marker_error(ERROR),
         ApiKey::DescribeProducers => ShardResponse::DescribeProducers(Err(ApiError::bare(ERROR))),
         ApiKey::AlterReplicaLogDirs => ShardResponse::AlterLogDir(ErrorCode::ReplicaNotAvailable),
         ApiKey::DescribeLogDirs => ShardResponse::LogSizes(Vec::new()),

@@ -190,7 +190,8 @@ impl Evidence<'_> {
         match stall.kind {
             StallKind::Disk(_, DiskOperation::Read) => reads,
             StallKind::Disk(dir, _) => {
-                let writes = api == Some(ApiKey::Produce) || trace.awaited.and_then(coordinator).is_some();
+                let writes = matches!(api, Some(ApiKey::Produce | ApiKey::WriteTxnMarkers))
+                    || trace.awaited.and_then(coordinator).is_some();
                 writes && trace.dir.is_none_or(|own| own == dir)
             }
             StallKind::Verification => api == Some(ApiKey::Produce),

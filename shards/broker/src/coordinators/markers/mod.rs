@@ -55,7 +55,7 @@ impl PendingMarker {
 #[must_use]
 pub fn result(response: &ShardResponse) -> Option<ErrorCode> {
     match response {
-        ShardResponse::WriteMarker(code) => Some(*code),
+        ShardResponse::WriteMarker(code, _) => Some(*code),
         ShardResponse::Coordinator(response) if let Response::WriteMarker(code) = **response => Some(code),
         _ => None,
     }

@@ -1,5 +1,5 @@
-//! Tells a Produce's wait for the local disk from its wait for replicas, and finds the replica that it waited
-//! for last.
+//! Tells a batch's or a marker's wait for the local disk from its wait for replicas, and finds the replica
+//! that it waited for last.
 
 use protocol::{BrokerId, ErrorCode, Mono};
 
@@ -12,8 +12,10 @@ impl Produce {
     /// The error response for a batch that this leader can no longer acknowledge.
     pub(super) fn fail(&self, code: ErrorCode) -> ShardResponse {
         let mut response =
-            if self.is_marker { ShardResponse::WriteMarker(code) } else { error_response(code, None) };
-        if let ShardResponse::Produce { progress, .. } = &mut response {
+            if self.is_marker { ShardResponse::marker_error(code) } else { error_response(code, None) };
+        if let ShardResponse::Produce { progress, .. } | ShardResponse::WriteMarker(_, progress) =
+            &mut response
+        {
             progress.written_at = self.written_at;
         }
         response
@@ -48,7 +50,9 @@ impl Partition {
     /// Names the follower whose fetch has completed these requests.
     pub(in crate::partitions) fn credit(follower: BrokerId, responses: &mut [(Requester, ShardResponse)]) {
         for (_, response) in responses {
-            if let ShardResponse::Produce { progress, .. } = response {
+            if let ShardResponse::Produce { progress, .. } | ShardResponse::WriteMarker(_, progress) =
+                response
+            {
                 progress.follower = follower;
             }
         }
