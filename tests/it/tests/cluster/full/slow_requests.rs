@@ -130,8 +130,6 @@ fn around(node: &Node, call: impl Fn(usize, &mut Connection) + Sync, fault: impl
 
 #[track_caller]
 fn assert_explained(admin: SocketAddr, api: &str, felt: Duration, (cause, culprit): (&str, &str)) {
-    // The admin server collects the shards' requests once a second.
-    sleep(Duration::from_millis(1500));
     let printed =
         corelog(&format!("slow-requests --url http://{admin} --json --limit 1000")).expect("it runs");
     let all: Value = serde_json::from_str(&printed).expect("it prints JSON");
