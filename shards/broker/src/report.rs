@@ -16,7 +16,7 @@ use security::sasl::external::Mechanisms;
 use crate::messages::ids::{ConnId, CoreId, PartitionKey};
 pub use crate::messages::quota::{QuotaKind, QuotaReport};
 use crate::messages::series::Series;
-pub use crate::messages::slow::{Cause, DiskOperation, SlowRequest, Stage, Task, Times, Work};
+pub use crate::messages::slow::{Cause, DiskOperation, NAME_SIZE_MAX, SlowRequest, Stage, Task, Times, Work};
 use crate::messages::telemetry::ClientAttributes;
 use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RejectedCounts, ReplicationCounts, ShareCounts,

@@ -8,12 +8,13 @@ use console::call::{Call, Failure, Kind, Method};
 use console::permissions::Permissions;
 use serde_json::{Value, json};
 use shards::Observer;
+use shards::report::NAME_SIZE_MAX;
 use std::collections::BTreeSet;
 
 /// The query parameters that a peer gets. A new `nonce` bypasses the cache of the peers' responses.
 const PARAMS: [&str; 9] = ["since", "until", "seconds", "limit", "shard", "topic", "cause", "sort", "nonce"];
-/// The shards cut a name to 128 bytes, between characters of up to four bytes.
-const WHOLE_NAME_SIZE_MAX: usize = 128 - 4;
+/// The shards truncate a name between characters, which have up to four bytes.
+const WHOLE_NAME_SIZE_MAX: usize = NAME_SIZE_MAX - 4;
 /// Java's default client id is this prefix, followed by the transactional id or else by a number.
 const PRODUCER_PREFIX: &str = "producer-";
 
