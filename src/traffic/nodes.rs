@@ -2,11 +2,13 @@
 //! the console of each broker that no earlier one has covered.
 
 use super::Options;
-use super::session::{Credentials, Session};
+use super::session::{Credentials, EARLIER_RELEASE, Session};
 use crate::admin::listener::{ADMIN, Listener};
+use client::Connection;
 use kafka_client::admin::configs::Resource;
 use kafka_client::cluster::{self, Cluster, Node};
 use kafka_client::failure::Exception;
+use kafka_client::health::software::{Software, identify};
 use metadata::config::Props;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -19,6 +21,8 @@ const CONFIGS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Longer than a console waits for a peer.
 const PEERS_TIMEOUT: Duration = Duration::from_secs(10);
 const PEERS_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A console does not know what its brokers run.
+const UNLISTED: &str = "corelog.console.peers does not list it, or it runs Apache Kafka";
 
 /// By node id. No node is in both maps.
 #[derive(Default)]
@@ -61,7 +65,8 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
             }
         });
         let added = configs.and_then(|configs| {
-            let url = console_url(&broker, &configs.into_iter().map(|it| (it.name, it.value)).collect())?;
+            let configs = configs.into_iter().map(|it| (it.name, it.value)).collect();
+            let url = console_url(&broker, &configs, || software_of(&cluster, &broker))?;
             figures.add(Session::open(&url, &credentials, Some((&cluster_id, id)))?, route)
         });
         if let Err(why) = added {
@@ -93,19 +98,37 @@ impl Figures {
             }
         }
         for id in list(&response["unlisted"]).filter_map(Value::as_i64) {
-            self.unseen.entry(id).or_insert_with(|| "corelog.console.peers does not list it".to_owned());
+            self.unseen.entry(id).or_insert_with(|| UNLISTED.to_owned());
         }
         self.unseen.retain(|id, _| !self.seen.contains_key(id));
         Ok(())
     }
 }
 
-/// `configs` are the broker's, as DescribeConfigs returns them.
-fn console_url(broker: &Node, configs: &BTreeMap<String, Option<String>>) -> Result<String, String> {
+fn software_of(cluster: &Cluster, broker: &Node) -> Option<Software> {
+    let address = format!("{}:{}", host_of(broker), broker.port);
+    let connection = Connection::connect_with(&address, "corelog", CONFIGS_TIMEOUT, cluster.security());
+    identify(&mut connection.ok()?, broker.id, true).ok()
+}
+
+/// `configs` are the broker's, as DescribeConfigs returns them. They do not tell a console at the default
+/// address from Kafka, which has none.
+fn console_url(
+    broker: &Node,
+    configs: &BTreeMap<String, Option<String>>,
+    software: impl FnOnce() -> Option<Software>,
+) -> Result<String, String> {
     let mut props = Props::new();
-    if let Some(address) = configs.get(ADMIN.address) {
-        let address = address.clone().ok_or("it is Apache Kafka, or an earlier release of Corelog")?;
-        props.insert(ADMIN.address.to_owned(), address);
+    match configs.get(ADMIN.address) {
+        Some(Some(address)) => drop(props.insert(ADMIN.address.to_owned(), address.clone())),
+        hidden => match (software(), hidden) {
+            (Some(Software::Corelog(Some(_))) | None, None) => {}
+            (Some(Software::Kafka), _) => {
+                return Err("it runs Apache Kafka, which lacks this feature".to_owned());
+            }
+            (Some(Software::Corelog(None)), _) => return Err(EARLIER_RELEASE.to_owned()),
+            _ => return Err("it runs Apache Kafka, or an earlier release of Corelog".to_owned()),
+        },
     }
     let [admin, _] = Listener::read_both(&props).map_err(|error| error.message)?;
     let admin = admin.ok_or_else(|| format!("its {} is off", ADMIN.address))?;
@@ -113,11 +136,14 @@ fn console_url(broker: &Node, configs: &BTreeMap<String, Option<String>>) -> Res
         configs.get(ADMIN.tls).is_some_and(|it| it.as_deref().is_none_or(|name| !name.trim().is_empty()));
     let port = &admin.address[admin.host().len()..];
     let host = match admin.host() {
-        "0.0.0.0" | "[::]" if broker.host.contains(':') => format!("[{}]", broker.host),
-        "0.0.0.0" | "[::]" => broker.host.clone(),
+        "0.0.0.0" | "[::]" => host_of(broker),
         host => host.to_owned(),
     };
     Ok(format!("{}://{host}{port}", if has_tls { "https" } else { "http" }))
+}
+
+fn host_of(broker: &Node) -> String {
+    if broker.host.contains(':') { format!("[{}]", broker.host) } else { broker.host.clone() }
 }
 
 fn list(value: &Value) -> impl Iterator<Item = &Value> {
@@ -133,7 +159,7 @@ mod tests {
         let broker = Node { id: 1, host: "kafka-1".into(), port: 9092, rack: None };
         let url = |configs: &[(&str, Option<&str>)]| {
             let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), value.map(str::to_owned)));
-            console_url(&broker, &configs.collect())
+            console_url(&broker, &configs.collect(), || None)
         };
         assert_eq!(url(&[]).unwrap(), URL_DEFAULT);
         let public = [(ADMIN.address, Some("0.0.0.0:1")), (ADMIN.tls, Some("SSL"))];
@@ -144,5 +170,14 @@ mod tests {
         );
         assert!(url(&[(ADMIN.address, Some(""))]).unwrap_err().contains("is off"));
         assert!(url(&[(ADMIN.address, None)]).unwrap_err().contains("Apache Kafka"));
+    }
+
+    #[test]
+    fn the_default_address_is_tried_only_for_a_broker_that_may_have_the_figures() {
+        let broker = Node { id: 1, host: "kafka-1".into(), port: 9092, rack: None };
+        let url = |software| console_url(&broker, &BTreeMap::new(), || Some(software));
+        assert_eq!(url(Software::Corelog(Some("0.3.0".into()))).unwrap(), URL_DEFAULT);
+        assert_eq!(url(Software::Corelog(None)).unwrap_err(), EARLIER_RELEASE);
+        assert!(url(Software::Kafka).unwrap_err().contains("it runs Apache Kafka, which"));
     }
 }

@@ -21,6 +21,7 @@ use tls::http::{Client, Response};
 
 /// `NAME:PASSWORD` of a user in `corelog.admin.users`.
 const ADMIN_USER: &str = "CORELOG_ADMIN_USER";
+pub const EARLIER_RELEASE: &str = "it runs an earlier release of Corelog, which lacks this feature";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_SIZE_MAX: usize = 256 << 20;
@@ -183,6 +184,8 @@ impl<'a> Session<'a> {
     fn decode(&self, response: &Response) -> Result<Value, String> {
         let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         let why = match (response.status, body["error"]["message"].as_str()) {
+            // A console responded, but lacks the route.
+            (404, Some(_)) => EARLIER_RELEASE.to_owned(),
             (_, Some(message)) => message.to_owned(),
             (200, _) if body.is_object() => return Ok(body),
             (200 | 404, _) => "it serves no web console; see corelog.console.enable".to_owned(),

@@ -131,14 +131,7 @@ impl Transport {
     fn request(&self, url: &str, query: &str) -> Outcome {
         let headers = [("authorization", &*self.authorization), ("content-type", "application/json")];
         let response = self.client()?.post(url, &headers, query.as_bytes())?;
-        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
-        match (response.status, body["error"]["message"].as_str()) {
-            (_, Some(message)) => Err(format!("{message:.300}")),
-            (200, _) if body.is_object() => Ok(body),
-            (401 | 404, _) => Err(format!("Its console is off, or it does not have the same {SECRET}.")),
-            (403, _) => Err("Its URL must start with https://.".to_owned()),
-            (status, _) => Err(format!("Unexpected response with HTTP status {status}.")),
-        }
+        outcome_of(response.status, &response.body)
     }
 
     fn client(&self) -> Result<Arc<Client>, String> {
@@ -161,6 +154,19 @@ pub fn target(cluster_id: &str, node_id: i32) -> String {
     format!("cluster={cluster}&node={node_id}")
 }
 
+fn outcome_of(status: u16, body: &[u8]) -> Outcome {
+    let body: Value = serde_json::from_slice(body).unwrap_or_default();
+    match (status, body["error"]["message"].as_str()) {
+        // A peer gets only routes that this node has.
+        (404, Some(_)) => Err("It runs an earlier release of Corelog, which lacks this feature.".to_owned()),
+        (_, Some(message)) => Err(format!("{message:.300}")),
+        (200, _) if body.is_object() => Ok(body),
+        (401 | 404, _) => Err(format!("Its console is off, or it does not have the same {SECRET}.")),
+        (403, _) => Err("Its URL must start with https://.".to_owned()),
+        (status, _) => Err(format!("Unexpected response with HTTP status {status}.")),
+    }
+}
+
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -168,6 +174,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn peer_that_lacks_a_route_is_told_from_one_without_a_console() {
+        let no_route = br#"{"error": {"code": "not_found", "message": "There is no such route."}}"#;
+        assert!(outcome_of(404, no_route).unwrap_err().contains("earlier release"));
+        assert!(outcome_of(404, b"not found").unwrap_err().contains("console is off"));
+    }
 
     #[test]
     fn silent_peer_has_a_bounded_number_of_requests_in_flight() {

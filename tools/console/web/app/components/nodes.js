@@ -20,7 +20,7 @@ export function missingNodes({ ids, unlisted, nodes }, things, only) {
       notice(
         "info",
         `This console has no ${things} from ${absent.length > 1 ? "nodes" : "node"} ${absent.join(", ")}, which corelog.console.peers does not list. `,
-        manualLink("console.md#all-nodes-in-one-console", "Connect the nodes"),
+        manualLink("console.md#all-nodes-in-one-console", "Connect the nodes that run Corelog"),
       ),
   ];
 }
