@@ -41,13 +41,14 @@ pub struct ConnTiming {
     since: Mono,
     /// How long the earlier parts of a partial frame have waited.
     carried_ns: u64,
-    /// The unsent bytes that the machine knows of.
+    /// The unsent bytes that the machine knows of, and whether it takes the send buffer to be full.
     backlog_size: usize,
+    is_blocked: bool,
 }
 
 impl ConnTiming {
     pub fn new(now: Mono) -> Self {
-        Self { unread: Span::new(now, now), since: now, carried_ns: 0, backlog_size: 0 }
+        Self { unread: Span::new(now, now), since: now, carried_ns: 0, backlog_size: 0, is_blocked: false }
     }
 
     /// The connection has waited for its core since `at`.
@@ -119,13 +120,14 @@ impl SocketTiming {
     pub fn on_flushed(&mut self, conn: &mut Conn) {
         let size = backlog_size(conn);
         if std::mem::replace(&mut conn.timing.backlog_size, size) > 0 || size > 0 {
+            conn.timing.is_blocked = !conn.writable;
             self.backlogs.push(Backlog { conn: conn.id, size, is_blocked: !conn.writable });
         }
     }
 
     /// The connection's send waits for a later turn. Thousands may, so only a change is reported.
     pub fn on_waiting(&mut self, conn: &mut Conn) {
-        if backlog_size(conn) != conn.timing.backlog_size {
+        if backlog_size(conn) != conn.timing.backlog_size || (conn.timing.is_blocked && conn.writable) {
             self.on_flushed(conn);
         }
     }

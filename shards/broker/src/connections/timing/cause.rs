@@ -46,7 +46,7 @@ struct Evidence<'a> {
     times: Times,
     /// From the first attempt to send the response until the socket had taken it.
     sending: Span,
-    /// The send buffer was full meanwhile.
+    /// The send buffer was full for most of the send time.
     was_blocked: bool,
     /// The core of the connection.
     core: CoreId,
@@ -76,7 +76,9 @@ impl Causes {
         let kind = (head.key, request.is_replica_fetch, owner, trace.dir, trace.awaited);
         let span = Span::new(trace.arrived, sending.to);
         let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
-        let is_shared = earlier.is_none() && !connection.was_blocked && request.throttle_ms == 0;
+        let was_blocked =
+            connection.blocked.explains(Span::new(trace.started, sending.to), times.0[Stage::Send as usize]);
+        let is_shared = earlier.is_none() && !was_blocked && request.throttle_ms == 0;
         let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending) / 8;
         if let Some(last) = &self.last
             && is_shared
@@ -95,8 +97,7 @@ impl Causes {
         for core in [Some(node.core), owner.filter(|owner| *owner != node.core)].into_iter().flatten() {
             node.identity.shared.stalls.collect(core, span, &mut self.stalls);
         }
-        let (was_blocked, core) = (connection.was_blocked, node.core);
-        let (stalls, dirs) = (&self.stalls[..], &self.dirs[..]);
+        let (core, stalls, dirs) = (node.core, &self.stalls[..], &self.dirs[..]);
         let cause = Evidence { request, times, sending, was_blocked, core, stalls, earlier, dirs }.cause();
         if is_shared {
             self.last = Some(Explained { kind, times, ended: sending.to, cause: cause.clone() });
@@ -139,11 +140,9 @@ impl Evidence<'_> {
             (Some(Awaited::RemoteStore), _) => charges.add(Cause::RemoteStore, remote_ns),
             _ => {}
         }
-        if !self.request.is_replica_fetch {
+        if self.was_blocked && !self.request.is_replica_fetch {
             charges.add(Cause::Client, trace.client_ns.saturating_sub(hidden_ns(trace.waited)));
-            if self.was_blocked {
-                charges.add(Cause::Client, self.sending.ns().saturating_sub(hidden_ns(self.sending)));
-            }
+            charges.add(Cause::Client, self.sending.ns().saturating_sub(hidden_ns(self.sending)));
         }
         let unmetered = match trace.head.map(|head| head.key) {
             Some(ApiKey::Fetch) => "memory for pending fetches",
@@ -170,10 +169,13 @@ impl Evidence<'_> {
             false => Span::new(trace.started, *completed),
         };
         let blocked = if is_own && self.was_blocked { self.sending } else { Span::default() };
+        // A streamed response that the socket takes waits only for its core.
+        let is_for_core = trace.awaited == Some(Awaited::Client) && !self.was_blocked;
+        let waited = if is_for_core { Span::default() } else { trace.waited };
         let waits_ns: u64 =
-            [trace.requested, trace.waited, blocked].iter().map(|wait| stall.span.within(*wait).ns()).sum();
+            [trace.requested, waited, blocked].iter().map(|wait| stall.span.within(*wait).ns()).sum();
         stall.span.within(needed).ns().saturating_sub(waits_ns)
-            + hidden_ns(stall, trace.waited)
+            + hidden_ns(stall, waited)
             + hidden_ns(stall, blocked)
     }
 
@@ -389,10 +391,21 @@ mod tests {
     fn client_is_charged_with_its_throttle_time_and_its_unread_responses() {
         let unread = "client: the client does not read its responses";
         Case { sent: Some(at(800)), ..request(ApiKey::Fetch, 0, 1) }.beside(0, Host, 100, 700).is(unread);
-        request(ApiKey::Fetch, 0, 800).waits(Awaited::Client, 5, 0).is(unread);
+        Case { sent: Some(at(800)), ..request(ApiKey::Fetch, 0, 800) }
+            .waits(Awaited::Client, 5, 0)
+            .is(unread);
         let mut throttled = request(ApiKey::Produce, 0, 1);
         (throttled.request.throttle_ms, throttled.request.quota) = (900, Some(QuotaKind::Produce));
         throttled.is("quota: producer_byte_rate");
+    }
+
+    #[test]
+    fn streamed_response_that_the_socket_takes_is_not_blamed_on_its_client() {
+        let streamed = || request(ApiKey::Fetch, 0, 800).waits(Awaited::Client, 5, 0);
+        streamed().is("unknown: unknown");
+        streamed()
+            .beside(0, Busy(Work::Task(Task::Responses)), 100, 700)
+            .is("busy-shard: sending responses on shard 0");
     }
 
     #[test]

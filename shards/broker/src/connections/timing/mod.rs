@@ -8,6 +8,7 @@
 //! - every request that `Metrics::request` has counted is timed exactly once;
 //! - no stage is negative, and the stages add up to the total.
 
+mod blocked;
 mod cause;
 mod report;
 mod request_log;
@@ -18,6 +19,7 @@ use std::path::Path;
 
 use protocol::{Mono, Now};
 
+use self::blocked::Blocked;
 use self::cause::Causes;
 use self::slow_log::SlowLog;
 use super::{Connection, Connections};
@@ -75,8 +77,7 @@ pub(super) struct ConnectionTiming {
     pub(super) free_at: Mono,
     /// The bytes that the socket has not taken.
     backlog_size: usize,
-    /// The send buffer has been full since `unsent` was last empty.
-    was_blocked: bool,
+    blocked: Blocked,
     /// The requests whose responses are in the backlog, each with the time of the first attempt to send it.
     unsent: VecDeque<(Finished, Mono)>,
     last_slow: Option<(Span, Cause)>,
@@ -212,7 +213,6 @@ impl Timing {
                 self.examine((now, node, effects), (client, connection), &request, sending);
             }
         }
-        connection.was_blocked &= connection.backlog_size > 0;
     }
 }
 
@@ -277,10 +277,13 @@ impl Connections {
     fn settle(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
         let Self { timing, connections, .. } = self;
         for &Backlog { conn, size, is_blocked } in turn.backlogs {
-            let Some(Connection { timing: own, .. }) = connections.get_mut(&conn) else { continue };
+            let Some(Connection { timing: own, started, .. }) = connections.get_mut(&conn) else { continue };
             timing.backlogged_count += usize::from(size > 0);
             timing.backlogged_count -= usize::from(own.backlog_size > 0);
-            (own.backlog_size, own.was_blocked) = (size, own.was_blocked || is_blocked);
+            own.backlog_size = size;
+            let oldest = own.unsent.front().map(|(it, _)| &it.trace).or(started.front().map(|it| &it.trace));
+            let oldest = oldest.map_or(turn.now.mono, |trace| trace.started);
+            own.blocked.update(turn.now.mono, is_blocked && size > 0, oldest);
         }
         let sending = Span::new(turn.sending, turn.now.mono);
         let (mut finished, mut departed) =
