@@ -39,7 +39,7 @@ long_parts() {
     kafka-tests:{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     kafka-tests:{own-cluster,tiered} kafka-tests:own-{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl-{1..3}} \
     kafka-tests:own-{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
-    cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka} \
+    cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
     soak:{cluster,healthy} \
     it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \

@@ -145,6 +145,7 @@ fn main() -> ExitCode {
         ["cluster", "on-off"] => cluster::on_off::run(),
         ["cluster", "skew"] => cluster::skew::run(host::Broker::Corelog),
         ["cluster", "skew-kafka"] => cluster::skew::run(host::Broker::KAFKA),
+        ["cluster", "slow-requests"] => cluster::slow_requests::run(),
         ["cluster", "upgrade", "build"] => {
             println!("{}", it::release::binary().display());
             0

@@ -107,7 +107,7 @@ fn replace_frozen_leader(cluster: &Cluster, leader: i32, active: i32) {
 }
 
 /// After SIGSTOP, a process runs on until the thread that got the signal is scheduled.
-fn freeze(node: &Node) {
+pub(super) fn freeze(node: &Node) {
     node.signal("STOP");
     let path = format!("/proc/{}/status", node.pid().expect("it runs"));
     wait_until("it is frozen", || std::fs::read_to_string(&path).is_ok_and(|it| it.contains("T (stopped)")));

@@ -15,6 +15,7 @@ mod repair;
 mod resize;
 mod security;
 pub mod skew;
+pub mod slow_requests;
 pub mod soak;
 
 use crate::host::Broker::{self, Corelog, Earlier, Kafka};
