@@ -6,6 +6,7 @@ use metadata::config::broker_config::BrokerConfig;
 use metadata::config::dynamic::{Layers, Scope};
 use metadata::config::error::{Code, ConfigError};
 use metadata::config::group::GroupConfig;
+use metadata::config::slow_requests;
 use metadata::config::static_config::StaticConfig;
 use metadata::config::topic::{TopicConfig, created_configs};
 
@@ -422,4 +423,21 @@ fn a_class_that_would_stop_the_broker_cannot_be_set_but_can_be_deleted() {
         let stored = props(&format!("{set}|ssl.engine.factory.class=com.example.Other"));
         assert_eq!(alter(&stored, &format!("-{key}=")), Ok(vec![(key.to_owned(), None)]));
     }
+}
+
+/// Kafka and 0.2.0 do not know the key, and store any value. Balances and drains write to the same layer.
+#[test]
+fn a_stored_invalid_slow_request_threshold_is_ignored_and_blocks_no_other_change() {
+    const KEY: &str = slow_requests::KEY;
+    let (file, stored) = (load(&format!("{KEY}=7")), props(&format!("{KEY}=1s")));
+    let layers = Layers::resolve(&file, &stored, &stored);
+    for scope in [Scope::Cluster, Scope::Broker] {
+        let is_accepted = |text: &str| {
+            alter::alter_broker(&file, &layers, false, scope, &stored, Changes::Incremental(&changes(text)))
+                .is_ok()
+        };
+        let texts = ["log.retention.ms=5", &format!("-{KEY}="), &format!("{KEY}=5"), &format!("{KEY}=2s")];
+        assert_eq!(texts.map(is_accepted), [true, true, true, false]);
+    }
+    assert_eq!(slow_requests::threshold_ms(&layers.originals), 7);
 }

@@ -11,6 +11,7 @@ use super::key::{Key, Listener, Update};
 use super::keys;
 use super::relations::{self, NodeConfig};
 use super::settings::Settings;
+use super::slow_requests;
 use super::static_config::StaticConfig;
 use super::unsupported::{self, Unsupported, Verdict};
 use super::value::Value;
@@ -205,6 +206,7 @@ fn applicable(layer: &Props, scope: Scope) -> Props {
             && (scope == Scope::Broker || !needs_one_broker(name))
             && dynamic_key(name).is_none_or(|key| Value::parse(key, value).is_ok())
             && unsupported::access_reason(name, value).is_none()
+            && (*name != slow_requests::KEY || slow_requests::parse(value).is_some())
     };
     layer.iter().filter(holds).map(|(name, value)| (name.clone(), value.clone())).collect()
 }

@@ -11,7 +11,6 @@ pub fn parse(text: &str) -> Option<i64> {
     text.trim().parse().ok().filter(|ms| *ms > 0)
 }
 
-/// An invalid value, which only a Kafka broker can have accepted, counts as unset.
 #[must_use]
 pub fn threshold_ms(originals: &Props) -> i64 {
     originals.get(KEY).and_then(|text| parse(text)).unwrap_or(DEFAULT_MS)
