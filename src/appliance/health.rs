@@ -1,10 +1,14 @@
 //! Whether a cluster can spare a node, as a Kafka client sees it.
 
+use kafka_client::admin::offsets::PartitionName;
+use kafka_client::admin::topics::Reassignment;
 use kafka_client::cluster::{Cluster, Route, Topic};
 use kafka_client::failure::Exception;
 use kafka_client::health::partitions::Degraded;
 use kafka_client::health::quorum::{self, Quorum};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+type Moves = BTreeMap<PartitionName, Reassignment>;
 
 pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
     let failed = |it: Exception| format!("{} (see --bootstrap-server and --command-config)", it.message());
@@ -13,8 +17,10 @@ pub fn check(cluster: &mut Cluster, id: &str) -> Result<(), String> {
         return Err(format!("--bootstrap-server is in cluster {found}, and the node in {id}"));
     }
     check_voters(&quorum::load(cluster).map_err(failed)?)?;
+    // A reassignment that starts or ends meanwhile is in one of the two lists.
+    let earlier = moves(cluster);
     let topics = cluster.topics(None).map_err(failed)?;
-    check_partitions(&topics)?;
+    check_partitions(&topics, &[earlier, moves(cluster)])?;
     // Metadata lists no broker that lacks this listener, except as a replica.
     let mut brokers: BTreeSet<i32> = cluster.nodes().map_err(failed)?.iter().map(|node| node.id).collect();
     brokers.extend(topics.iter().flat_map(|topic| &topic.partitions).flat_map(|it| &it.replicas));
@@ -36,8 +42,15 @@ fn check_voters(quorum: &Quorum) -> Result<(), String> {
     behind.first().map_or(Ok(()), |(voter, _)| Err(format!("controller {} is behind", voter.replica_id)))
 }
 
-fn check_partitions(topics: &[Topic]) -> Result<(), String> {
-    let degraded = Degraded::find(topics);
+/// If the request fails, a replica that is being added counts as lagging.
+fn moves(cluster: &mut Cluster) -> Moves {
+    cluster.reassignments_at(Route::Any, None).unwrap_or_default()
+}
+
+/// A balancer can copy replicas for hours, and a config on trial would be rolled back meanwhile.
+fn check_partitions(topics: &[Topic], moves: &[Moves]) -> Result<(), String> {
+    let mut degraded = Degraded::find(topics);
+    moves.iter().for_each(|moves| degraded.ignore_adding_replicas(moves));
     let mut lagging = degraded.offline.iter().chain(&degraded.under_replicated);
     let Some((topic, first)) = lagging.next() else { return Ok(()) };
     let count = 1 + lagging.count();
@@ -63,26 +76,25 @@ mod tests {
         }
     }
 
+    fn topic(leader: i32, replicas: &[i32], isr: &[i32]) -> Topic {
+        let (replicas, isr) = (replicas.to_vec(), isr.to_vec());
+        let partitions = vec![Partition { index: 0, error_code: 0, leader, leader_epoch: 0, replicas, isr }];
+        Topic { name: "t".into(), id: Default::default(), is_internal: false, error_code: 0, partitions }
+    }
+
     #[test]
     fn an_offline_or_under_replicated_partition_makes_the_cluster_unhealthy() {
         for (leader, isr, is_healthy) in [(1, vec![2, 1], true), (1, vec![1], false), (-1, vec![1, 2], false)]
         {
-            let partitions = vec![Partition {
-                index: 0,
-                error_code: 0,
-                leader,
-                leader_epoch: 0,
-                replicas: vec![1, 2],
-                isr,
-            }];
-            let topic = Topic {
-                name: "t".into(),
-                id: Default::default(),
-                is_internal: false,
-                error_code: 0,
-                partitions,
-            };
-            assert_eq!(check_partitions(&[topic]).is_ok(), is_healthy);
+            assert_eq!(check_partitions(&[topic(leader, &[1, 2], &isr)], &[]).is_ok(), is_healthy);
         }
+    }
+
+    #[test]
+    fn a_move_in_flight_leaves_the_cluster_healthy_while_its_old_replicas_are_in_sync() {
+        let moving = Reassignment { replicas: vec![1, 3, 2], adding: vec![3], removing: vec![2] };
+        let moves = [Moves::new(), [(("t".to_owned(), 0), moving)].into()];
+        let is_healthy = |isr: &[i32]| check_partitions(&[topic(1, &[1, 3, 2], isr)], &moves).is_ok();
+        assert_eq!([is_healthy(&[1, 2]), is_healthy(&[1]), is_healthy(&[1, 3])], [true, false, false]);
     }
 }
