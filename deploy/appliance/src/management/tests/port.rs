@@ -140,6 +140,19 @@ impl Fleet {
         self.nodes.iter().map(|(node, _)| self.client.status(node).unwrap().boot_id).collect()
     }
 
+    /// The cluster is unhealthy, and no Kafka client reaches it.
+    pub fn rollout(&self, is_forced: bool) -> Rollout<'_> {
+        Rollout {
+            client: &self.client,
+            check_cluster: &|_| Err("lagging".into()),
+            has_leader: &|_| None,
+            is_forced,
+            report: &|_| {},
+            timeout: Duration::from_secs(120),
+            poll_interval: Duration::from_millis(1),
+        }
+    }
+
     /// Returns `boots` at each check of the cluster, which is unhealthy at every other one.
     pub fn roll<'a>(&self, seconds: u64, change: impl Fn(usize) -> Change<'a>) -> Result<String, String> {
         let checks = RefCell::new(Vec::new());
@@ -147,16 +160,7 @@ impl Fleet {
             checks.borrow_mut().push(self.boots());
             if checks.borrow().len().is_multiple_of(2) { Ok(()) } else { Err("lagging".to_string()) }
         };
-        let (timeout, poll_interval) = (Duration::from_secs(seconds), Duration::from_millis(1));
-        let rollout = Rollout {
-            client: &self.client,
-            check_cluster,
-            has_leader: &|_| None,
-            is_forced: false,
-            report: &|_| {},
-            timeout,
-            poll_interval,
-        };
+        let rollout = Rollout { check_cluster, timeout: Duration::from_secs(seconds), ..self.rollout(false) };
         rollout.run(&[0, 1, 2].map(|index| (self.nodes[index].0.as_str(), change(index))))?;
         Ok(checks.take().join(" "))
     }
@@ -199,19 +203,11 @@ fn apply_validates_on_all_nodes_first_and_stops_at_the_first_rollback() {
 
 #[test]
 fn config_that_leaves_the_cluster_unhealthy_is_rolled_back() {
-    let Fleet { keys, client, nodes: [(node, disk), ..] } = &Fleet::new("");
+    let fleet = Fleet::new("");
+    let Fleet { keys, client, nodes: [(node, disk), ..] } = &fleet;
     let check_cluster =
         &|_: &str| if client.status(node)?.boot_id == "0" { Ok(()) } else { Err("lagging".into()) };
-    let (timeout, poll_interval) = (Duration::from_secs(120), Duration::from_millis(1));
-    let rollout = Rollout {
-        client,
-        check_cluster,
-        has_leader: &|_| None,
-        is_forced: false,
-        report: &|_| {},
-        timeout,
-        poll_interval,
-    };
+    let rollout = Rollout { check_cluster, ..fleet.rollout(false) };
     let text = keys.config(&format!("{CLUSTER}\na.b=1")).into();
     assert_fails(rollout.run(&[(node, Change::Apply { text, new_address: node })]), "was rolled back");
     assert!(!disk.config().contains("a.b=1"));

@@ -8,19 +8,6 @@ use fleet::rolling::{Change, Rollout, previous_releases};
 use std::time::Duration;
 
 impl Fleet {
-    /// The cluster is unhealthy, and no Kafka client reaches it.
-    fn rollout(&self, is_forced: bool) -> Rollout<'_> {
-        Rollout {
-            client: &self.client,
-            check_cluster: &|_| Err("lagging".into()),
-            has_leader: &|_| None,
-            is_forced,
-            report: &|_| {},
-            timeout: Duration::from_secs(120),
-            poll_interval: Duration::from_millis(1),
-        }
-    }
-
     fn steps<'a>(&'a self, change: impl Fn(usize) -> Change<'a>) -> [(&'a str, Change<'a>); 3] {
         [0, 1, 2].map(|index| (self.nodes[index].0.as_str(), change(index)))
     }
