@@ -412,6 +412,7 @@ impl Driver {
         } else if work.brokers.is_empty() {
             let in_flight =
                 snapshot.visible_moves().filter(|own| work.ended.iter().all(|(ended, _)| ended != *own));
+            let in_flight = in_flight.map(|own| (&own.planned, self.run.progress.stall(&own.name())));
             work.start = self.run.queue.next(snapshot, in_flight, self.settings.moves_per_broker_max, now_ms);
             work.elect = self.run.queue.elections(snapshot);
         }

@@ -53,6 +53,10 @@ impl Progress {
         self.in_flight.get(name).map(|tracked| tracked.status.planned.reason)
     }
 
+    pub(super) fn stall(&self, name: &PartitionName) -> Option<Stall> {
+        self.in_flight.get(name)?.status.stall
+    }
+
     pub(super) fn on_started(&mut self, planned: &Move, now_ms: u64) {
         self.started_ms.get_or_insert(now_ms);
         self.in_flight.insert(name(planned), Tracked::new(planned, now_ms));

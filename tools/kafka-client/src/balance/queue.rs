@@ -5,6 +5,7 @@
 use super::moves::{name, targets};
 use super::record::RecordedMove;
 use super::snapshot::Snapshot;
+use super::status::Stall;
 use crate::admin::offsets::{PartitionName, shown};
 use planner::{Goals, Move, Obstacle, Plan, Problem, Reason};
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,31 +85,40 @@ impl Queue {
         });
     }
 
-    /// The most urgent moves whose sender and receivers have a slot free.
+    /// The most urgent moves whose sender and receivers have a slot free. A move that waits for another
+    /// broker to return takes no slot, and a stalled one that only evens out takes none from a repair.
     pub(super) fn next<'a>(
         &self,
         snapshot: &Snapshot,
-        in_flight: impl Iterator<Item = &'a RecordedMove>,
+        in_flight: impl Iterator<Item = (&'a Move, Option<Stall>)>,
         per_broker_max: usize,
         now_ms: u64,
     ) -> Vec<Move> {
         let weight = |planned: &Move| if planned.bytes < SMALL_BYTES { 1 } else { SMALL_COUNT };
         let weight_max = per_broker_max.max(1).saturating_mul(SMALL_COUNT);
-        let mut used: BTreeMap<i32, usize> = BTreeMap::new();
-        for RecordedMove { planned, .. } in in_flight {
-            busy_brokers(planned, snapshot)
-                .into_iter()
-                .for_each(|id| *used.entry(id).or_default() += weight(planned));
+        // By broker, the slots that are closed to repairs and to the other moves.
+        let mut used: BTreeMap<i32, [usize; 2]> = BTreeMap::new();
+        let class = |planned: &Move| usize::from(planned.reason >= Reason::Racks);
+        for (planned, stall) in in_flight {
+            let first_class = match stall {
+                Some(Stall::NoLeader | Stall::OutOfSync(_)) => continue,
+                Some(_) => class(planned),
+                None => 0,
+            };
+            for id in busy_brokers(planned, snapshot) {
+                used.entry(id).or_default()[first_class..].iter_mut().for_each(|it| *it += weight(planned));
+            }
         }
         let recorded: BTreeSet<PartitionName> =
             snapshot.record.moves.iter().map(RecordedMove::name).collect();
         let startable = self.pending.iter().filter(|planned| {
             let (name, brokers) = (name(planned), busy_brokers(planned, snapshot));
+            let taken = |id: &i32| used.get(id).map_or(0, |used| used[class(planned)]);
             let may_start = !recorded.contains(&name)
                 && !self.is_backing_off(&name, now_ms)
-                && brokers.iter().all(|id| used.get(id).unwrap_or(&0) + weight(planned) <= weight_max);
-            if may_start {
-                brokers.into_iter().for_each(|id| *used.entry(id).or_default() += weight(planned));
+                && brokers.iter().all(|id| taken(id) + weight(planned) <= weight_max);
+            for id in brokers.into_iter().filter(|_| may_start) {
+                used.entry(id).or_default().iter_mut().for_each(|it| *it += weight(planned));
             }
             may_start
         });

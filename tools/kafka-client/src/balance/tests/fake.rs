@@ -122,8 +122,10 @@ impl Fake {
         for topic in self.image.topics.values_mut() {
             for now in &mut topic.partitions {
                 let name = (topic.name.clone(), now.index);
-                if let Some((moved, copied)) =
-                    self.moving.get_mut(&name).filter(|(moved, _)| moved.adding.iter().all(is_up))
+                if let Some((moved, copied)) = self
+                    .moving
+                    .get_mut(&name)
+                    .filter(|(moved, _)| now.leader >= 0 && moved.adding.iter().all(is_up))
                 {
                     *copied += self.copied_per_tick;
                     if *copied >= self.partition_bytes {
@@ -205,8 +207,8 @@ impl Fake {
             Some(DescribeLogDirsPartition {
                 partition_index: name.1,
                 partition_size,
-                offset_lag: 0,
                 is_future_key,
+                ..Default::default()
             })
         };
         let topics = self.applied.topics.values().map(|topic| {

@@ -41,6 +41,37 @@ fn a_running_broker_that_cannot_be_emptied_does_not_block_the_repair_of_a_dead_o
 }
 
 #[test]
+fn a_move_that_has_lost_its_leader_does_not_hold_up_the_repair_of_other_partitions() {
+    let mut fake = Fake::new(3);
+    fake.delete("a.b");
+    fake.create("scratch", [vec![3]]);
+    fake.create("wide", [vec![3, 1, 2]]);
+    let mut driver = driver("one", Task::Decommission(vec![3]));
+    driver.settings.moves_per_broker_max = 1;
+    until(&mut fake, &mut driver, |status| !status.in_flight.is_empty());
+    assert_eq!(fake.moving[&("scratch".into(), 0)].0.adding, [4]);
+    fake.set_running(3, false);
+    let status = until(&mut fake, &mut driver, |status| reports(status, "Moved wide-0"));
+    assert!(reports(&status, "scratch-0 is stalled: the partition has no leader"), "{status:?}");
+}
+
+/// A move copies nothing, for example, while it waits at its leader's hole.
+#[test]
+fn stalled_moves_that_only_even_out_hold_up_their_like_and_no_repair() {
+    let mut fake = Fake::new(3);
+    fake.copied_per_tick = 0;
+    let mut driver = driver("one", Task::Balance);
+    (driver.settings.moves_per_broker_max, driver.settings.goals.replace_fenced_after_ms) = (1, Some(0));
+    let status = until(&mut fake, &mut driver, |status| status.state == State::Stalled);
+    step(&mut fake, &mut driver).unwrap();
+    assert_eq!((fake.moving.len(), status.pending_count), (1, 1));
+    fake.create("wide", [vec![1, 2, 3, 5]]);
+    fake.set_running(5, false);
+    until(&mut fake, &mut driver, |status| reports(status, "Moving wide-0"));
+    assert_eq!(fake.moving.len(), 2);
+}
+
+#[test]
 fn a_dead_broker_without_a_replacement_is_not_marked() {
     let mut fake = Fake::new(4);
     fake.set_running(4, false);
