@@ -4,13 +4,14 @@
 //! strays.
 //!
 //! Invariant: a stray is redundant only if its topic id is known, its partition has a full ISR, and the
-//! leader has all its offsets in the same leader epoch. After a lost quorum, any other may be the only copy.
+//! leader has all its offsets in the same leader epoch, and no hole among them. Any other may be the only
+//! copy, for example after a lost quorum.
 
 use crate::admin::offsets::{self, LATEST, PartitionName};
 use crate::cluster::{Cluster, Partition, Route, Topic, checked};
 use crate::failure::Exception;
 use protocol::client::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
-use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
+use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use protocol::client::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
@@ -50,6 +51,7 @@ pub enum Verdict {
     NotFullyReplicated,
     Unreadable,
     BeyondLeader,
+    LeaderHasHole,
     LeaderUnavailable,
 }
 
@@ -59,7 +61,7 @@ pub fn list(cluster: &mut Cluster, broker: i32, with_ends: bool) -> Result<Optio
         topics: Some(Vec::new()),
         include_strays: true,
         include_stray_ends: with_ends,
-        is_from_node: false,
+        ..Default::default()
     };
     cluster.call("describeLogDirs", Route::Broker(broker), |connection| {
         let response = connection.call_highest(&request)?;
@@ -91,7 +93,7 @@ impl Stray {
 
     /// `topics` are all that the user may describe.
     pub fn judge(&self, cluster: &mut Cluster, topics: &[Topic]) -> Verdict {
-        self.judge_by(topics, |name, now, end| leader_has(cluster, name, now.leader, end).ok().flatten())
+        self.judge_by(topics, |name, now, end| compare(cluster, name, now.leader, end).ok().flatten())
     }
 
     /// Succeeds if it is already gone.
@@ -107,7 +109,7 @@ impl Stray {
     fn judge_by(
         &self,
         topics: &[Topic],
-        leader_has: impl FnOnce(PartitionName, &Partition, End) -> Option<bool>,
+        compare: impl FnOnce(PartitionName, &Partition, End) -> Option<Verdict>,
     ) -> Verdict {
         let topic = topics.iter().find(|topic| topic.id == self.topic_id && topic.id != Uuid::ZERO);
         let Some(topic) = topic else { return Verdict::UnknownTopic };
@@ -123,11 +125,7 @@ impl Stray {
             return Verdict::NotFullyReplicated;
         }
         let Some(end) = self.end else { return Verdict::Unreadable };
-        match leader_has((topic.name.clone(), now.index), now, end) {
-            Some(true) => Verdict::Redundant,
-            Some(false) => Verdict::BeyondLeader,
-            None => Verdict::LeaderUnavailable,
-        }
+        compare((topic.name.clone(), now.index), now, end).unwrap_or(Verdict::LeaderUnavailable)
     }
 }
 
@@ -150,24 +148,28 @@ impl fmt::Display for Verdict {
             Self::NotFullyReplicated => "partition is offline or under-replicated",
             Self::Unreadable => "end offset is unreadable",
             Self::BeyondLeader => "has offsets beyond the leader's",
+            Self::LeaderHasHole => "leader has a hole at its offsets",
             Self::LeaderUnavailable => "leader does not respond",
         })
     }
 }
 
-/// `None` if the leader returns an error.
-fn leader_has(
+/// Compares a stray with the leader's log. `None` if the leader returns an error.
+fn compare(
     cluster: &mut Cluster,
     name: PartitionName,
     leader: i32,
     end: End,
-) -> Result<Option<bool>, Exception> {
+) -> Result<Option<Verdict>, Exception> {
     let partition = OffsetForLeaderPartition {
         partition: name.1,
         current_leader_epoch: -1,
         leader_epoch: end.leader_epoch,
     };
     let topics = vec![OffsetForLeaderTopic { topic: name.0.clone().into(), partitions: vec![partition] }];
+    let described = DescribableLogDirTopic { topic: name.0.clone().into(), partitions: vec![name.1] };
+    let holes =
+        DescribeLogDirsRequest { topics: Some(vec![described]), include_holes: true, ..Default::default() };
     let (request, latest) = (OffsetForLeaderEpochRequest { replica_id: -1, topics }, [(name, LATEST)]);
     cluster.call("listOffsets", Route::Live(leader), |connection| {
         let rows = offsets::list(connection, &latest, IsolationLevel::ReadUncommitted)?;
@@ -176,17 +178,39 @@ fn leader_has(
         let row = response.topics.first().and_then(|topic| topic.partitions.first());
         let epoch_end = row.filter(|row| row.error_code == 0);
         let epoch_end = epoch_end.map(|row| End { offset: row.end_offset, leader_epoch: row.leader_epoch });
-        Ok(epoch_end.map(|epoch_end| end.is_within(high_watermark, epoch_end)))
+        let Some(epoch_end) = epoch_end else { return Ok(None) };
+        if !end.is_within(high_watermark, epoch_end) {
+            return Ok(Some(Verdict::BeyondLeader));
+        }
+        let dirs = connection.call_highest(&holes)?.results;
+        let mut logs = dirs.iter().flat_map(|dir| &dir.topics).flat_map(|topic| &topic.partitions);
+        Ok(logs.find(|log| !log.is_future_key).map(|log| {
+            let has_hole = (0..end.offset).contains(&log.first_hole_offset);
+            if has_hole { Verdict::LeaderHasHole } else { Verdict::Redundant }
+        }))
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::stub::{self, Reply, StubRequest};
+    use protocol::ApiKey;
+    use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+    use protocol::client::describe_log_dirs::{
+        DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
+    };
+    use protocol::client::list_offsets::{
+        ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+    };
+    use protocol::client::offset_for_leader_epoch::{
+        EpochEndOffset, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
+    };
 
+    const SAME: Option<Verdict> = Some(Verdict::Redundant);
     const END: End = End { offset: 10, leader_epoch: 2 };
 
-    fn verdict(change: impl FnOnce(&mut Stray, &mut Partition), leader_has: Option<bool>) -> Verdict {
+    fn verdict(change: impl FnOnce(&mut Stray, &mut Partition), compared: Option<Verdict>) -> Verdict {
         let (id, name) = (Uuid([1; 16]), format!("t-3.{:032x}-stray", 1));
         let mut stray =
             Stray { broker: 4, log_dir: "/d".into(), name, topic_id: id, size_bytes: 1, end: Some(END) };
@@ -202,25 +226,86 @@ mod tests {
         change(&mut stray, &mut now);
         let partitions = vec![first, now];
         let topic = Topic { name: "t".into(), id, is_internal: false, error_code: 0, partitions };
-        stray.judge_by(&[topic], |_, _, _| leader_has)
+        stray.judge_by(&[topic], |_, _, _| compared)
     }
 
     #[test]
     fn a_stray_is_redundant_only_if_a_full_isr_has_its_records() {
-        assert_eq!(verdict(|_, _| {}, Some(true)), Verdict::Redundant);
-        assert_eq!(verdict(|_, _| {}, Some(false)), Verdict::BeyondLeader);
+        assert_eq!(verdict(|_, _| {}, SAME), Verdict::Redundant);
+        assert_eq!(verdict(|_, _| {}, Some(Verdict::BeyondLeader)), Verdict::BeyondLeader);
         assert_eq!(verdict(|_, _| {}, None), Verdict::LeaderUnavailable);
-        assert_eq!(verdict(|it, _| it.topic_id = Uuid([2; 16]), Some(true)), Verdict::UnknownTopic);
-        assert_eq!(verdict(|it, _| it.end = None, Some(true)), Verdict::Unreadable);
-        assert_eq!(verdict(|_, now| now.index = 2, Some(true)), Verdict::UnknownPartition);
-        assert_eq!(verdict(|_, now| now.isr = vec![1], Some(true)), Verdict::NotFullyReplicated);
-        assert_eq!(verdict(|_, now| now.leader = -1, Some(true)), Verdict::NotFullyReplicated);
+        assert_eq!(verdict(|it, _| it.topic_id = Uuid([2; 16]), SAME), Verdict::UnknownTopic);
+        assert_eq!(verdict(|it, _| it.end = None, SAME), Verdict::Unreadable);
+        assert_eq!(verdict(|_, now| now.index = 2, SAME), Verdict::UnknownPartition);
+        assert_eq!(verdict(|_, now| now.isr = vec![1], SAME), Verdict::NotFullyReplicated);
+        assert_eq!(verdict(|_, now| now.leader = -1, SAME), Verdict::NotFullyReplicated);
     }
 
     #[test]
     fn a_stray_is_kept_if_its_partition_was_added_again_after_a_lost_quorum() {
-        assert_eq!(verdict(|_, now| now.leader_epoch = 7, Some(true)), Verdict::AddedAfterRecovery);
-        assert_eq!(verdict(|_, now| now.leader_epoch = 100_000, Some(true)), Verdict::Redundant);
+        assert_eq!(verdict(|_, now| now.leader_epoch = 7, SAME), Verdict::AddedAfterRecovery);
+        assert_eq!(verdict(|_, now| now.leader_epoch = 100_000, SAME), Verdict::Redundant);
+    }
+
+    #[test]
+    fn a_stray_is_kept_if_the_leader_has_a_hole_below_its_end() {
+        for (hole, expected) in [
+            (Some(-1), SAME),
+            (Some(0), Some(Verdict::LeaderHasHole)),
+            (Some(9), Some(Verdict::LeaderHasHole)),
+            (Some(10), SAME),
+            (None, None),
+        ] {
+            let servers = stub::brokers(1, &[0], move |request| leader(request, hole));
+            let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
+            assert_eq!(compare(&mut cluster, ("t".into(), 0), 0, END).unwrap(), expected, "{hole:?}");
+        }
+    }
+
+    /// Its log ends at 20 in the epoch of `END`. Without `hole`, it lists no log.
+    fn leader(request: &StubRequest<'_>, hole: Option<i64>) -> Reply {
+        match request.key {
+            ApiKey::ApiVersions => {
+                let keys = [
+                    ApiKey::Metadata,
+                    ApiKey::ListOffsets,
+                    ApiKey::OffsetForLeaderEpoch,
+                    ApiKey::DescribeLogDirs,
+                ];
+                let served = |key: ApiKey| ApiVersion {
+                    api_key: key.code(),
+                    min_version: key.info().min,
+                    max_version: key.info().max,
+                };
+                request
+                    .reply(&ApiVersionsResponse { api_keys: keys.map(served).into(), ..Default::default() })
+            }
+            ApiKey::ListOffsets => {
+                let partitions = vec![ListOffsetsPartitionResponse { offset: 20, ..Default::default() }];
+                let topics = vec![ListOffsetsTopicResponse { name: "t".into(), partitions }];
+                request.reply(&ListOffsetsResponse { topics, ..Default::default() })
+            }
+            ApiKey::OffsetForLeaderEpoch => {
+                let partitions = vec![EpochEndOffset {
+                    leader_epoch: END.leader_epoch,
+                    end_offset: 20,
+                    ..Default::default()
+                }];
+                let topics = vec![OffsetForLeaderTopicResult { topic: "t".into(), partitions }];
+                request.reply(&OffsetForLeaderEpochResponse { topics, ..Default::default() })
+            }
+            ApiKey::DescribeLogDirs => {
+                assert!(request.read::<DescribeLogDirsRequest<'_>>().include_holes);
+                let log = hole.map(|first_hole_offset| DescribeLogDirsPartition {
+                    first_hole_offset,
+                    ..Default::default()
+                });
+                let topics = vec![DescribeLogDirsTopic { name: "t".into(), partitions: Vec::from_iter(log) }];
+                let results = vec![DescribeLogDirsResult { topics, ..Default::default() }];
+                request.reply(&DescribeLogDirsResponse { results, ..Default::default() })
+            }
+            _ => Reply::Default,
+        }
     }
 
     #[test]

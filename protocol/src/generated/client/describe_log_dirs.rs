@@ -21,6 +21,8 @@ pub struct DescribeLogDirsRequest<'a> {
     pub include_stray_ends: bool,
     /// From version 2.
     pub is_from_node: bool,
+    /// From version 2.
+    pub include_holes: bool,
 }
 impl Default for DescribeLogDirsRequest<'_> {
     fn default() -> Self {
@@ -29,6 +31,7 @@ impl Default for DescribeLogDirsRequest<'_> {
             include_strays: false,
             include_stray_ends: false,
             is_from_node: false,
+            include_holes: false,
         }
     }
 }
@@ -48,6 +51,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
                     10000 => x.include_strays = r.bool()?,
                     10001 => x.include_stray_ends = r.bool()?,
                     10002 => x.is_from_node = r.bool()?,
+                    10003 => x.include_holes = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -82,6 +86,12 @@ impl<'a> DescribeLogDirsRequest<'a> {
                     Ok(())
                 })?;
             }
+            if self.include_holes {
+                tags.put(out, 10003, |out| {
+                    put_bool(out, self.include_holes);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -92,6 +102,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
             include_strays: self.include_strays,
             include_stray_ends: self.include_stray_ends,
             is_from_node: self.is_from_node,
+            include_holes: self.include_holes,
         }
     }
 }
@@ -328,12 +339,25 @@ impl<'a> DescribeLogDirsTopic<'a> {
     }
 }
 /// Part of `DescribeLogDirsResponse`.
-#[derive(Clone, Copy, Debug, PartialEq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct DescribeLogDirsPartition {
     pub partition_index: i32,
     pub partition_size: i64,
     pub offset_lag: i64,
     pub is_future_key: bool,
+    /// From version 2.
+    pub first_hole_offset: i64,
+}
+impl Default for DescribeLogDirsPartition {
+    fn default() -> Self {
+        Self {
+            partition_index: 0,
+            partition_size: 0,
+            offset_lag: 0,
+            is_future_key: false,
+            first_hole_offset: -1,
+        }
+    }
 }
 impl DescribeLogDirsPartition {
     /// Decodes version `v`.
@@ -345,7 +369,13 @@ impl DescribeLogDirsPartition {
         x.offset_lag = r.i64()?;
         x.is_future_key = r.bool()?;
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.first_hole_offset = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -357,7 +387,13 @@ impl DescribeLogDirsPartition {
         put_i64(out, self.offset_lag);
         put_bool(out, self.is_future_key);
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.first_hole_offset != -1 {
+                tags.put(out, 10000, |out| {
+                    put_i64(out, self.first_hole_offset);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }

@@ -10,6 +10,7 @@
 //! it shares a connection with replica fetches, and so lacks the space of the log dirs.
 //!
 //! With Corelog's tag `IncludeStrays`, the response lists each log dir's strays instead of its partitions.
+//! With `IncludeHoles`, a partition that has a hole also has its offset.
 //!
 //! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
@@ -30,7 +31,7 @@ use storage::jobs::dir::probe_sync;
 use storage::jobs::strays::{self, Stray};
 
 use super::{Cx, Outcome};
-use crate::api::gather::Gather;
+use crate::api::gather::{Finish, Gather};
 use crate::messages::client::Client;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::job::JobQueue;
@@ -64,7 +65,12 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         });
         keys.collect::<BTreeSet<_>>()
     });
-    let mut gather = cx.waiting.gather(cx.head, if is_from_node { finish_for_node } else { finish });
+    let finish: Finish = match (is_from_node, request.include_holes) {
+        (true, _) => finish_for_node,
+        (false, true) => |cx, gather| finish(cx, take_logs(gather, true)),
+        (false, false) => |cx, gather| finish(cx, take_logs(gather, false)),
+    };
+    let mut gather = cx.waiting.gather(cx.head, finish);
     gather.topic("", Uuid::ZERO);
     for core in (0..cx.node.identity.shards).map(CoreId) {
         let row = gather.add_entry(i32::from(core.0));
@@ -153,9 +159,8 @@ fn offline<'a>(dir: &Dir) -> DescribeLogDirsResult<'a> {
 }
 
 /// Starts the job that encodes the response, once every shard has returned its log sizes.
-fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let (mut logs, dirs) = (take_logs(gather), dirs(cx));
-    let throttle_time_ms = cx.client.throttle_ms();
+fn finish(cx: &mut Cx<'_>, mut logs: Vec<LogSize>) -> Outcome {
+    let (dirs, throttle_time_ms) = (dirs(cx), cx.client.throttle_ms());
     cx.respond_from_job(JobQueue::File, move |disk, out, version| {
         let results = results(disk, &dirs, &mut logs);
         DescribeLogDirsResponse { throttle_time_ms, results, ..Default::default() }.encode(out, version)
@@ -163,7 +168,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 }
 
 fn finish_for_node(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
-    let mut logs = take_logs(gather);
+    let mut logs = take_logs(gather, false);
     // A log whose segments have all expired was not emptied: it still has its offsets, and perhaps remote
     // segments.
     logs.retain(|log| log.size_bytes > 0 || log.end == Offset::ZERO);
@@ -181,11 +186,15 @@ fn finish_for_node(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     cx.respond(DescribeLogDirsResponse { results, ..Default::default() })
 }
 
-fn take_logs(gather: &mut Gather) -> Vec<LogSize> {
+fn take_logs(gather: &mut Gather, with_holes: bool) -> Vec<LogSize> {
     let mut logs = Vec::new();
     for result in gather.take_results() {
         if let ShardResponse::LogSizes(sizes) = result {
-            logs.extend(sizes);
+            logs.extend(
+                sizes
+                    .into_iter()
+                    .map(|log| LogSize { first_hole: log.first_hole.filter(|_| with_holes), ..log }),
+            );
         }
     }
     logs
@@ -222,5 +231,6 @@ fn of_log(log: &LogSize) -> DescribeLogDirsPartition {
         partition_size: log.size_bytes.try_into().unwrap_or(i64::MAX),
         offset_lag: log.lag,
         is_future_key: log.is_future,
+        first_hole_offset: log.first_hole.map_or(-1, |offset| offset.0),
     }
 }

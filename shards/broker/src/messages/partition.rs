@@ -400,4 +400,6 @@ pub struct LogSize {
     pub is_future: bool,
     /// The log end offset of the current log.
     pub end: Offset,
+    /// The first offset in a hole of the current log.
+    pub first_hole: Option<Offset>,
 }

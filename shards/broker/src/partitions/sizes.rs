@@ -49,6 +49,7 @@ fn of(partition: &Partition) -> LogSize {
         size_bytes: partition.log.size_bytes(),
         is_future: false,
         end: partition.log.end(),
+        first_hole: partition.log.holes().first().map(|hole| hole.from),
         lag: (partition.log.high_watermark().0 - partition.log.end().0).max(0),
     }
 }

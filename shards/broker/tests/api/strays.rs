@@ -27,7 +27,7 @@ fn strays(rig: &mut Rig) -> Vec<DescribeLogDirsStray<'static>> {
         topics: None,
         include_strays: true,
         include_stray_ends: true,
-        is_from_node: false,
+        ..Default::default()
     };
     rig.request(5, &request).results.remove(0).strays.unwrap()
 }
@@ -75,4 +75,20 @@ fn alter_replica_log_dirs_deletes_a_stray_and_nothing_else() {
     }
     before.retain(|name| name != STRAY);
     assert_eq!(rig.names(""), before);
+}
+
+#[test]
+fn describe_log_dirs_reports_the_first_hole_only_on_request() {
+    let mut rig = with_stray();
+    let first_hole = |rig: &mut Rig, include_holes| {
+        let request = DescribeLogDirsRequest { topics: None, include_holes, ..Default::default() };
+        rig.request(5, &request).results[0].topics[0].partitions[0].first_hole_offset
+    };
+    assert_eq!(first_hole(&mut rig, true), -1);
+    let mut batches = rig.read(&format!("t-0/{SEGMENT}")).unwrap();
+    let in_second = batches.len() / 3 * 2 - 3;
+    batches[in_second] ^= 1;
+    rig.write(&format!("t-0/{SEGMENT}"), &batches);
+    rig.restart();
+    assert_eq!([true, false].map(|is_asked| first_hole(&mut rig, is_asked)), [1, -1]);
 }

@@ -94,7 +94,16 @@ impl Partitions {
         }
         let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost())? as u16;
         let (topic, partition) = (Arc::clone(&entry.topic), key.partition);
-        Some(LogSize { topic, partition, dir, size_bytes: 0, lag: 0, is_future: false, end: Offset::ZERO })
+        Some(LogSize {
+            topic,
+            partition,
+            dir,
+            size_bytes: 0,
+            lag: 0,
+            is_future: false,
+            end: Offset::ZERO,
+            first_hole: None,
+        })
     }
 
     /// Finds the unreported replicas in the first metadata image. Every shard sees the same images, so all
