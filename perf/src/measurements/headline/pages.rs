@@ -8,6 +8,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
+use super::keyed::report::HELD_PERCENT_MIN;
 use super::results::baseline_key;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
@@ -160,7 +161,7 @@ pub(super) fn put_conditions(out: &mut String, results: &Results, rows: &[Row]) 
     for row in rows.iter().filter(|row| row.neighbour().is_some()) {
         for side in ["corelog", "kafka", KAFKA_ZGC] {
             if let Some(held) =
-                results.median(row, &format!("{side}.held_percent")).filter(|held| *held < 99.0)
+                results.median(row, &format!("{side}.held_percent")).filter(|held| *held < HELD_PERCENT_MIN)
             {
                 writeln!(
                     out,

@@ -16,6 +16,7 @@ const SIDES: [&str; 7] = ["corelog", "corelog.few", "baseline", "baseline.few", 
 const SATURATED_PERCENT: f64 = 90.0;
 const FOREIGN_PERCENT_MAX: f64 = 10.0;
 const BACKLOG_MS: f64 = 500.0;
+pub(crate) const HELD_PERCENT_MIN: f64 = 99.0;
 
 /// Writes the JSON `file`, and the tables beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
@@ -75,12 +76,22 @@ pub(crate) fn limits(results: &Results, row: Row, side: &str) -> Vec<&'static st
         (median("late_p99_ms") >= median("p99_ms") / 2.0, "clients: sent late"),
         (median("p50_ms") >= BACKLOG_MS, "a backlog: part of the work fell after the round"),
     ];
-    limits.into_iter().filter(|(applies, _)| *applies && ROWS.contains(&row)).map(|(_, it)| it).collect()
+    let limits = limits.into_iter().filter(|_| ROWS.contains(&row));
+    let backlog = (median("held_percent") < HELD_PERCENT_MIN, "a backlog: the rate was not held");
+    limits.chain([backlog]).filter(|(applies, _)| *applies).map(|(_, it)| it).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_server_that_does_not_hold_the_rate_beside_a_flood_has_a_backlog() {
+        let mut results = Results::default();
+        results.add(Row::Requests, "kafka.held_percent", 44.0);
+        results.add(Row::Requests, "corelog.held_percent", 100.0);
+        assert_eq!(["kafka", "corelog"].map(|side| limits(&results, Row::Requests, side).len()), [1, 0]);
+    }
 
     #[test]
     fn keyed_report_shows_the_baseline_and_the_bottleneck_of_each_run() {
