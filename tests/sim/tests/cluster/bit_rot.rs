@@ -112,6 +112,13 @@ fn seeded_bit_rot_is_repaired_despite_crashes() {
     sum_up(seeds::run("ROT", 1, |seed| run(seed, 1 + seed % 3)));
 }
 
+/// The leader has not found its corrupt base offset yet, when a follower compares the logs to repair a hole.
+#[test]
+fn a_follower_keeps_its_copy_of_a_batch_whose_base_offset_is_corrupt_on_the_leader() {
+    const SEED: u64 = 77_000_109;
+    run(SEED, 1 + SEED % 3);
+}
+
 /// The controller prefers the first two replicas, which both lack the batch.
 #[test]
 fn replicas_with_the_same_corrupt_batch_return_to_the_isr_and_are_repaired_if_one_is_intact() {

@@ -88,7 +88,7 @@ impl Partitions {
         // A repair is pointless unless the leader has some of the records that this replica lacks.
         let gains = from > hole.from || both_end < own_end;
         let comparison = match ErrorCode::try_from(entry.error_code) {
-            Ok(ErrorCode::None) => partition.compare(hole, records, may_widen),
+            Ok(ErrorCode::None) => partition.compare(hole, records, leaders_end, may_widen),
             // Both replicas have lost these records, so a truncation discards none of them.
             Ok(ErrorCode::CorruptMessage) if both_end > from && gains => Comparison::Upto(both_end),
             _ => Comparison::Lacks(from),
@@ -354,9 +354,9 @@ impl Partition {
             .unwrap_or(hole.from)
     }
 
-    /// Compares the leader's next batches with this log.
-    fn compare(&self, hole: Hole, mut records: &[u8], may_widen: bool) -> Comparison {
-        let mut next = self.verified_end(hole);
+    /// Compares the leader's next batches with this log. The leader has all offsets below `leaders_end`.
+    fn compare(&self, hole: Hole, mut records: &[u8], leaders_end: Offset, may_widen: bool) -> Comparison {
+        let (mut next, mut is_first) = (self.verified_end(hole), true);
         while next < self.log.end() {
             let header = match Header::parse(records) {
                 Ok(header) => header,
@@ -366,7 +366,11 @@ impl Partition {
             let Some((batch, rest)) = records.split_at_checked(header.size as usize) else { break };
             // Message formats v0 and v1 have neither a base offset nor a leader epoch.
             let is_v2 = header.magic == 2;
-            if !header.crc_matches(batch) {
+            // No CRC covers the base offset. Compaction leaves no gap across the high watermark, and only the
+            // first batch can begin before the fetch offset.
+            let is_overlap = !std::mem::take(&mut is_first) && header.base < next;
+            let is_misplaced = is_overlap || (next < leaders_end && header.base > leaders_end);
+            if !header.crc_matches(batch) || (is_v2 && is_misplaced) {
                 return Comparison::Lacks(next);
             }
             // Without compaction, a compressed legacy message looks like a gap, and
