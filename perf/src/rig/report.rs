@@ -18,6 +18,9 @@ use crate::rig::results::{self, Results, median, number, sorted};
 use crate::rig::servers::{KAFKA_HEAP, KAFKA_OPTIONS, KAFKA_VERSION};
 use crate::rig::table::{Table, cells, text};
 
+/// Below this part of its rate, a load has built up a backlog.
+pub(crate) const HELD_PERCENT_MIN: f64 = 99.0;
+
 #[derive(Default)]
 pub struct Report {
     /// The name of the report's files, without the extension.
@@ -227,7 +230,7 @@ impl Report {
             other.into_iter().chain([own]).flat_map(|(row, side, _)| values((row, side, "held_percent")));
         let is_of_kafka = matches!(goal.against, Against::Kafka);
         let verdict = match goal.bound.holds(measured) {
-            _ if held.fold(100.0, f64::min) < 99.0 => "a rate was not held",
+            _ if held.fold(100.0, f64::min) < HELD_PERCENT_MIN => "a rate was not held",
             _ if is_of_kafka && ours.last() >= theirs.first() && theirs.last() >= ours.first() => {
                 "ranges overlap"
             }

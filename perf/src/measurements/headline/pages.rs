@@ -8,12 +8,11 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
-use super::keyed::report::HELD_PERCENT_MIN;
 use super::results::baseline_key;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
 use crate::rig::pauses::HOSTS_NOTE;
-use crate::rig::report::Bound;
+use crate::rig::report::{Bound, HELD_PERCENT_MIN};
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};

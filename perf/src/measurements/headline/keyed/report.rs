@@ -8,6 +8,7 @@ use super::ROWS;
 use crate::measurements::headline::goals::KEYED_GOALS;
 use crate::measurements::headline::{Row, pages};
 use crate::rig::pauses;
+use crate::rig::report::HELD_PERCENT_MIN;
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_ZGC;
 use crate::rig::table::{Table, cells, text};
@@ -16,7 +17,6 @@ const SIDES: [&str; 7] = ["corelog", "corelog.few", "baseline", "baseline.few", 
 const SATURATED_PERCENT: f64 = 90.0;
 const FOREIGN_PERCENT_MAX: f64 = 10.0;
 const BACKLOG_MS: f64 = 500.0;
-pub(crate) const HELD_PERCENT_MIN: f64 = 99.0;
 
 /// Writes the JSON `file`, and the tables beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
