@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use protocol::client::fetch::FetchRequest;
+use protocol::client::fetch::{FetchRequest, PartitionData};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::client::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
@@ -417,6 +417,8 @@ impl Fetcher {
         let now = turn.now.mono;
         let mut allowed_at = now.after_ms(i64::from(response.throttle_time_ms).clamp(0, WAIT_MS_MAX));
         self.append_deadline = now.after_ms(APPEND_WAIT_MS_MAX);
+        let has_records = |entry: &PartitionData<'_>| entry.records.as_ref().is_some_and(|it| !it.is_empty());
+        let has_any_records = response.responses.iter().flat_map(|topic| &topic.partitions).any(has_records);
         for topic in &response.responses {
             for entry in &topic.partitions {
                 let key =
@@ -456,10 +458,16 @@ impl Fetcher {
                             body,
                             turn.effects,
                         ) {
-                            Ok(()) if entry.records.as_ref().is_some_and(|records| !records.is_empty()) => {
+                            Ok(()) if has_records(entry) => {
                                 (state.was_served, self.session.last_served) = (true, Some(key));
                             }
                             Ok(()) => state.backoff = Backoff::default(),
+                            // Others have filled the response. A back-off would put it behind them again.
+                            Err(ReplicationFailure::Retry)
+                                if has_any_records
+                                    && !has_records(entry)
+                                    && error == ErrorCode::None
+                                    && state.behind_hw.is_some() => {}
                             Err(ReplicationFailure::Retry) => self.back_off(turn, key, ErrorCode::None),
                             Err(ReplicationFailure::Corrupt) => {
                                 self.back_off(turn, key, ErrorCode::CorruptMessage)
