@@ -1,9 +1,11 @@
 //! How a follower repairs the holes that scrubbing finds.
 
+use protocol::Offset;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
-use protocol::client::fetch::{FetchRequest, ReplicaState};
+use protocol::client::fetch::{FetchRequest, FetchResponse, ReplicaState};
+use protocol::records::BatchBuilder;
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
@@ -11,7 +13,7 @@ use sim::rig::Rig;
 use sim::rig::records::{feature, partition_in};
 
 use crate::catch_up::congest;
-use crate::script::{Pair, batches, broker_of, fenced, fetch, isr, log, proposed, row, set, write};
+use crate::script::{Pair, batches, broker_of, fenced, fetch, isr, log, proposed, row, send, set, write};
 
 const FIRST: &str = "t-0/00000000000000000000.log";
 const MARK: &str = "t-0/00000000000000000001.hole.deleted";
@@ -66,6 +68,59 @@ fn the_comparison_before_a_truncation_waits_for_the_disk_budget_unless_the_isr_n
             pair.agree_on(ALL);
             assert_eq!(repairs(&pair), [0, 1]);
         }
+    }
+}
+
+#[test]
+fn the_comparison_takes_turns_with_another_partition_that_catches_up() {
+    fn asks_for<const OFFSET: i64>(request: &FetchRequest<'static>) -> bool {
+        request.topics.iter().flat_map(|it| &it.partitions).any(|it| it.fetch_offset == OFFSET)
+    }
+    let shape = || Shape::with(&[SCRUB, ("replica.fetch.response.max.bytes", "70")]);
+    let mut pair = with_hole(Pair::of([shape(), shape()], 2));
+    pair.delays = asks_for::<2>;
+    spare(&mut pair);
+    pair.pass(1_000);
+    pair.apply(&[partition_in(6, 1, 1, &[1, 2], &[1], 1)]);
+    for _ in 0..60 {
+        send(&mut pair.one, 1, 1, BatchBuilder::new(Offset(0)), &["v"]);
+    }
+    pair.pass(1_000);
+    assert_eq!(repairs(&pair), [0, 0]);
+    pair.delays = asks_for::<50>;
+    pair.pass(2_000);
+    assert_eq!(repairs(&pair), [0, 1]);
+}
+
+/// No CRC covers these two fields. Each response has two batches: 1 and 2, 3 and 4, 5 and 6, 7.
+#[test]
+fn a_follower_keeps_a_batch_whose_base_offset_or_epoch_is_corrupt_on_the_leader() {
+    const BASE_OFFSET: usize = 7;
+    const EPOCH: usize = 15;
+    fn corrupt<const OFFSET: u8, const FIELD: usize>(response: &mut FetchResponse<'static>) {
+        let entries = response.responses.iter_mut().flat_map(|it| &mut it.partitions);
+        for records in entries.filter_map(|it| it.records.as_mut()) {
+            let mut bytes = records.to_vec();
+            for batch in bytes.chunks_exact_mut(70).filter(|batch| batch[BASE_OFFSET] == OFFSET) {
+                batch[FIELD] = 7;
+            }
+            *records = bytes.into();
+        }
+    }
+    for (case, tamper) in
+        [corrupt::<5, BASE_OFFSET>, corrupt::<6, BASE_OFFSET>, corrupt::<6, EPOCH>].into_iter().enumerate()
+    {
+        let mut pair = Pair::new(&[SCRUB, ("replica.fetch.max.bytes", "140")]);
+        pair.apply(&[set("internal.segment.bytes", "280"), set("min.insync.replicas", "2")]);
+        write(&mut pair.one, "a b c d e f g h");
+        pair.pass(100);
+        pair.two.disk().rot(&pair.two.path(FIRST), |bytes| bytes[135..215].fill(0xff));
+        pair.pass(500);
+        pair.tamper = tamper;
+        spare(&mut pair);
+        pair.pass(2_000);
+        assert_eq!((repairs(&pair), pair.two.lines("cannot repair")), ([0, 0], 1), "case {case}");
+        assert_eq!(row(&mut pair.two, &fetch(6)).error_code, 0, "case {case}");
     }
 }
 

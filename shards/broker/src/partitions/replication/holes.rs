@@ -366,11 +366,19 @@ impl Partition {
             let Some((batch, rest)) = records.split_at_checked(header.size as usize) else { break };
             // Message formats v0 and v1 have neither a base offset nor a leader epoch.
             let is_v2 = header.magic == 2;
-            // No CRC covers the base offset. Compaction leaves no gap across the high watermark, and only the
-            // first batch can begin before the fetch offset.
-            let is_overlap = !std::mem::take(&mut is_first) && header.base < next;
-            let is_misplaced = is_overlap || (next < leaders_end && header.base > leaders_end);
-            if !header.crc_matches(batch) || (is_v2 && is_misplaced) {
+            // No CRC covers the base offset or the epoch. Only the next batch tells an offset gap from a
+            // shifted batch, so a response's last one is left to the next response.
+            let (after, was_first) = (Header::parse(rest).ok(), std::mem::take(&mut is_first));
+            if is_v2 && header.base > next && after.is_none() && !was_first {
+                break;
+            }
+            // Only the first batch can begin before the fetch offset, and compaction leaves no gap across the
+            // high watermark.
+            let is_corrupt = (!was_first && header.base < next)
+                || (header.base > next && after.is_some_and(|after| after.base <= header.last))
+                || (next < leaders_end && header.base > leaders_end)
+                || self.followed().is_some_and(|(_, epoch)| header.epoch > epoch);
+            if !header.crc_matches(batch) || (is_v2 && is_corrupt) {
                 return Comparison::Lacks(next);
             }
             // Without compaction, a compressed legacy message looks like a gap, and
