@@ -86,7 +86,8 @@ impl Queue {
     }
 
     /// The most urgent moves whose sender and receivers have a slot free. A move that waits for another
-    /// broker to return takes no slot, and a stalled one that only evens out takes none from a repair.
+    /// broker to return takes no slot. A stalled one takes none from a repair if it copies nothing or only
+    /// evens out.
     pub(super) fn next<'a>(
         &self,
         snapshot: &Snapshot,
@@ -102,6 +103,7 @@ impl Queue {
         for (planned, stall) in in_flight {
             let first_class = match stall {
                 Some(Stall::NoLeader | Stall::OutOfSync(_)) => continue,
+                Some(Stall::NothingCopied) => 1,
                 Some(_) => class(planned),
                 None => 0,
             };
