@@ -208,9 +208,9 @@ fn reasons(results: &Results) -> String {
     let mut groups: BTreeMap<(Word, &str), Vec<&str>> = BTreeMap::new();
     for (name, Outcome { word, reason, .. }) in results {
         match word {
-            // Of the remarks on a pass, only stretched waits weaken it.
+            // Of the remarks on a pass, only stretched waits and a second attempt weaken it.
             Word::Pass => {
-                if let Some(start) = reason.find("waits x") {
+                if let Some(start) = reason.find("waits x").or_else(|| reason.find("on the second attempt")) {
                     groups.entry((*word, &reason[start..])).or_default().push(name);
                 }
             }

@@ -37,6 +37,9 @@ const GROUPS: [&str; 15] = [
     "@sasl-ssl",
 ];
 
+/// The harness's exit status if some tests have not run.
+const JVM_DIED: i32 = 3;
+
 /// Which implementation runs a test's brokers and controllers.
 struct Shape {
     word: &'static str,
@@ -68,11 +71,12 @@ pub fn run(only: &[&str]) -> u32 {
             _ => harness(shape, wanted, &commit)?,
         };
         let fresh = parse(&printed, &commit);
-        let known = table("kafka-tests.txt")?;
+        let known = known_failures(shape)?;
         let unknown: Vec<_> = fresh
             .iter()
             .filter(|(name, outcome)| outcome.word == Word::Fail && reason(&known, name).is_none())
             .map(|(name, outcome)| format!("{name} {}", outcome.reason))
+            .chain(printed.lines().filter(|line| is_failed_class(line)).map(str::to_owned))
             .collect();
         let remark = format!("{} of {} passed", count(fresh.values(), &[Word::Pass]), fresh.len());
         results::update(&suite(shape), |results| {
@@ -105,7 +109,7 @@ fn harness(shape: Option<&Shape>, wanted: &[&str], commit: &str) -> Result<Strin
     }
     let output = command.output().map_err(|e| e.to_string())?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    if printed.contains('#') {
+    if printed.contains('#') && output.status.code() != Some(JVM_DIED) {
         Ok(printed)
     } else {
         Err(String::from_utf8_lossy(&output.stderr).into_owned())
@@ -116,6 +120,12 @@ fn table(file: &str) -> Result<Table, String> {
     let text = fs::read_to_string(here().join(file)).map_err(|e| format!("{file}: {e}"))?;
     let rows = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '));
     Ok(rows.map(|(key, value)| (key.to_owned(), value.trim().to_owned())).collect())
+}
+
+fn known_failures(shape: Option<&Shape>) -> Result<Table, String> {
+    let mut known = table("kafka-tests.txt")?;
+    known.retain(|(_, reason)| shape.is_none() || !reason.ends_with("runs on one node"));
+    Ok(known)
 }
 
 /// The known reason of a failure. `known` has them by prefix of the short name.
@@ -140,6 +150,12 @@ fn parse(printed: &str, commit: &str) -> Results {
         Some((name.to_owned(), Outcome::new(word, commit, &plain(reason))))
     };
     printed.lines().filter_map(result).collect()
+}
+
+/// Whether a line reports that a class has failed before or after its tests.
+fn is_failed_class(line: &str) -> bool {
+    let [word, name, _] = results::fields(line);
+    Word::parse(word) == Some(Word::Fail) && !name.contains('#')
 }
 
 /// Removes paths and addresses from a reason and truncates it to one line.

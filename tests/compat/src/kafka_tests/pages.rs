@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{KAFKA_BROKERS, KAFKA_CONTROLLERS, OWN, Shape, class, reason, short, suite, table};
+use super::{
+    KAFKA_BROKERS, KAFKA_CONTROLLERS, OWN, Shape, class, known_failures, reason, short, suite, table,
+};
 use crate::pages::{Suite, commits, count, without_parameters};
 use crate::results::{self, NO_COMMIT, Outcome, Results, Word};
 
@@ -126,7 +128,7 @@ fn totals(groups: &Groups) -> String {
 /// A shape's results, with the known reasons of failures. On a cluster, tests that have a result only in
 /// another shape count as not run.
 fn saved(shape: Option<&Shape>) -> Result<Groups, String> {
-    let (classes, known) = (table("peer/kafka-tests/classes.txt")?, table("kafka-tests.txt")?);
+    let (classes, known) = (table("peer/kafka-tests/classes.txt")?, known_failures(shape)?);
     let classes: BTreeMap<&str, &str> =
         classes.iter().map(|(group, class)| (class.as_str(), group.as_str())).collect();
     let group = |name: &str| classes.get(class(name)).copied().unwrap_or("others");
