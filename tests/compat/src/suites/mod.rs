@@ -109,6 +109,9 @@ impl Client {
     }
 }
 
+/// By test, its outcome and the reason.
+type Verdicts<'a> = BTreeMap<&'a str, (Word, String)>;
+
 impl Suite {
     /// Runs the tests whose names begin with one of `only`, or all.
     fn run(&self, broker: Broker, only: &[&str]) -> Result<String, String> {
@@ -119,14 +122,12 @@ impl Suite {
         if tests.is_empty() {
             return Err("no such test".to_owned());
         }
-        let output = self.run_sections(broker, &tests)?;
-        let mut verdicts: BTreeMap<_, _> =
-            tests.iter().map(|test| (test.name, test.judge(&output))).collect();
+        let mut verdicts = self.run_sections(broker, &tests)?;
         tests.retain(|test| verdicts[test.name].0 == Word::Fail);
         // franz-go's tests have no such races, and a duplicate that they see only once is still a fault.
         if self.client != Client::Franz && tests.len() <= RERUNS_MAX {
-            let output = self.run_sections(broker, &tests)?;
-            for test in tests.iter().filter(|test| test.judge(&output).0 == Word::Pass) {
+            let again = self.run_sections(broker, &tests)?;
+            for test in tests.iter().filter(|test| again[test.name].0 == Word::Pass) {
                 println!("{} has passed only when it ran again", test.name);
                 verdicts.insert(test.name, (Word::Pass, "on the second attempt".to_owned()));
             }
@@ -151,12 +152,19 @@ impl Suite {
     }
 
     /// The tests mostly wait, so the sections run side by side.
-    fn run_sections(&self, broker: Broker, tests: &[Test]) -> Result<String, String> {
+    fn run_sections<'a>(&self, broker: Broker, tests: &[Test<'a>]) -> Result<Verdicts<'a>, String> {
         std::thread::scope(|scope| {
             let sections = tests.chunk_by(|one, other| one.section == other.section);
-            let threads: Vec<_> =
-                sections.map(|section| scope.spawn(move || self.run_section(broker, section))).collect();
-            threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
+            let threads: Vec<_> = sections
+                .map(|section| (section, scope.spawn(move || self.run_section(broker, section))))
+                .collect();
+            let mut verdicts = Verdicts::new();
+            for (section, thread) in threads {
+                // librdkafka lists another section's test as skipped if it has the same number.
+                let output = thread.join().expect("it does not panic")?;
+                verdicts.extend(section.iter().map(|test| (test.name, test.judge(&output))));
+            }
+            Ok(verdicts)
         })
     }
 
