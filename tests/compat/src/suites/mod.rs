@@ -124,7 +124,7 @@ impl Suite {
         }
         let mut verdicts = self.run_sections(broker, &tests)?;
         tests.retain(|test| verdicts[test.name].0 == Word::Fail);
-        // franz-go's tests have no such races, and a duplicate that they see only once is still a fault.
+        // A duplicate that franz-go's tests see only once is still a fault.
         if self.client != Client::Franz && tests.len() <= RERUNS_MAX {
             let again = self.run_sections(broker, &tests)?;
             for test in tests.iter().filter(|test| again[test.name].0 == Word::Pass) {
