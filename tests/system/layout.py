@@ -31,27 +31,29 @@ def write(opt: Path, checkout: Path, test: Test, binary: Path | None, overrides:
     (dev / "core/build").mkdir(parents=True)
     (dev / "core/build/dependant-testlibs").symlink_to(test_jars)
     if binary:
-        write_corelog(opt, binary, "java-tools" in test.flags, overrides)
+        write_corelog(opt, binary, test.flags, overrides)
     else:
         # LocalTieredStorage needs the clients' test fixtures.
         write_script(dev / "bin/kafka-server-start.sh", f"CLASSPATH={test_jars}/kafka-clients-{CURRENT}-test-fixtures.jar "
                      f'KAFKA_HEAP_OPTS=-Xmx512m {run_class(CURRENT)} kafka.Kafka "$@"')
 
 
-def write_corelog(opt: Path, binary: Path, has_java_tools: bool, overrides: list[str]) -> None:
+def write_corelog(opt: Path, binary: Path, flags: frozenset[str], overrides: list[str]) -> None:
     links = opt / "corelog"
     links.mkdir()
     subprocess.run([binary, "link-tools", links], check=True, stdout=subprocess.DEVNULL)
     for link in list(links.iterdir()):
         link.unlink()
         name = link.name
-        if not name.endswith(".sh") or JAVA_CLIENTS.search(name) or (has_java_tools and name not in SERVER_SCRIPTS):
+        if not name.endswith(".sh") or JAVA_CLIENTS.search(name) or ("java-tools" in flags and name not in SERVER_SCRIPTS):
             continue
         link.symlink_to("corelog")
         lines = []
         if name == "kafka-server-start.sh":
             # The tests name their log folders in a log4j config, which Corelog does not read.
             lines.append(f"export LOG_DIR={LOGS}/info; mkdir -p $LOG_DIR; [ -e {LOGS}/debug ] || ln -s info {LOGS}/debug")
+            if "slow-start" in flags:
+                lines.append("sleep 6")
             for setting in overrides:
                 lines.append(f'sed -i {shlex.quote(f"/^{setting}/d")} "$1"' if setting.endswith("=")
                              else f'set -- "$@" --override {shlex.quote(setting)}')
