@@ -5,7 +5,7 @@
 //! dynamic quorum starts with the announced endpoints, because this node's copy of the voter set may be old.
 //!
 //! Invariant: an address that fails is not kept. The other source is tried next, and any newly announced
-//! endpoints are accepted, also within the same epoch.
+//! endpoints are accepted, also within the same epoch. An address that works is kept.
 
 use protocol::{BrokerId, LeaderEpoch};
 

@@ -16,7 +16,7 @@ use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects, RaftEvent, RequestToken, SyncToken};
 use crate::leader_address::LeaderAddress;
 use crate::log::LogState;
-use crate::message::{Code, LeaderStatus, Request, Response, VoterChange, code};
+use crate::message::{Code, Fetched, FetchedSnapshot, LeaderStatus, Request, Response, VoterChange, code};
 use crate::peers::{Peers, Readiness};
 use crate::quorum_state::{self, Election};
 use crate::recovery::Recovery;
@@ -172,6 +172,13 @@ impl Raft {
                 if let Some(peer) = self.peers.waiting_for(call) {
                     let is_fetch = matches!(response, Response::Fetch(_) | Response::TopLevelError(_));
                     let epoch = self.election.epoch;
+                    // Noted first, so that the endpoints in the response do not replace an address that works.
+                    if let Response::Fetch(Fetched { at, .. })
+                    | Response::FetchSnapshot(FetchedSnapshot { at, .. }) = &response
+                        && at.error == code::NONE
+                    {
+                        self.note_leader_address(peer, true);
+                    }
                     let is_ok = self.on_response(now, peer, response, fx);
                     if is_fetch && epoch == self.election.epoch {
                         self.note_leader_address(peer, is_ok);

@@ -386,6 +386,31 @@ fn a_failing_leader_address_is_replaced_within_the_epoch() {
     );
 }
 
+/// A follower knows where to reach the leader, which itself advertises an address that fails.
+#[test]
+fn the_leaders_response_does_not_replace_the_address_that_has_brought_it() {
+    check(
+        "start me=4 voters=1 dynamic leader=1 epoch=1 bootstrap=8000
+         unreachable from=1
+         fetched from=any error=6 leader=1 epoch=1 port=7000
+         tick 20
+         fetched from=1 leader=1 epoch=1 port=7001",
+        &expect![[r#"
+            > start me=4 voters=1 dynamic leader=1 epoch=1 bootstrap=8000
+              write quorum-state: epoch 1 leader 1 voted none
+              send 1 fetch epoch 1 at 0:0 hw -1
+              leader of epoch 1: 1
+            > unreachable from=1
+              send -2 at port 8000 fetch epoch 1 at 0:0 hw -1
+            > fetched from=any error=6 leader=1 epoch=1 port=7000
+            > tick 20
+              send 1 at port 7000 fetch epoch 1 at 0:0 hw -1
+            > fetched from=1 leader=1 epoch=1 port=7001
+              send 1 at port 7000 fetch epoch 1 at 0:0 hw -1
+        "#]],
+    );
+}
+
 #[test]
 fn known_voters_are_tried_when_the_bootstrap_servers_are_gone() {
     check(
