@@ -15,7 +15,7 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
   packages browser"
 # These have only long parts, which run when they are named or with --full.
 LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
-SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
+SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off $SYSTEM_PARTS"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.

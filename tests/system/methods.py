@@ -33,6 +33,7 @@ class Methods:
 
     chosen: dict[str, tuple[str, frozenset[str]]]  # the part and the flags of a test
     skipped: dict[str, str]  # why a method does not run
+    expected: dict[str, str]  # why a test may fail
 
 
 def method_of(name: str) -> str:
@@ -40,14 +41,15 @@ def method_of(name: str) -> str:
 
 
 def read() -> Methods:
-    methods = Methods({}, {})
+    methods = Methods({}, {}, {})
     for line in (HERE / "methods.txt").read_text().splitlines():
         if not line or line.startswith("#"):
             continue
         part, name, *words = line.split()
-        if part == "skip" and words:
-            methods.skipped[name] = " ".join(words)
-        elif part != "skip" and FLAGS.issuperset(words):
+        reasons = {"skip": methods.skipped, "xfail": methods.expected}.get(part)
+        if reasons is not None and words:
+            reasons[name] = " ".join(words)
+        elif reasons is None and FLAGS.issuperset(words):
             methods.chosen[name] = (part, frozenset(words))
         else:
             raise SystemExit(f"methods.txt: a reason is missing, or a flag is unknown: {line}")
@@ -61,6 +63,7 @@ def load(checkout: Path) -> list[Test]:
     present = {method_of(name) for name in found}
     errors = [f"it lacks {method}" for method in sorted(present - listed.keys() - methods.skipped.keys())]
     errors += [f"the checkout lacks {name}" for name in sorted((methods.chosen.keys() - found.keys()) | (methods.skipped.keys() - present))]
+    errors += [f"the checkout lacks {name}" for name in sorted(methods.expected.keys() - found.keys())]
     if errors:
         raise SystemExit("\n  ".join([f"methods.txt does not match {checkout}:", *errors]))
     # A set with a broker_version other than dev tests Kafka's clients on an old Kafka.
