@@ -172,7 +172,7 @@ impl Raft {
                 if let Some(peer) = self.peers.waiting_for(call) {
                     let is_fetch = matches!(response, Response::Fetch(_) | Response::TopLevelError(_));
                     let epoch = self.election.epoch;
-                    // Noted first, so that the endpoints in the response do not replace an address that works.
+                    // Noted first, or the endpoints in the response would replace an address that works.
                     if let Response::Fetch(Fetched { at, .. })
                     | Response::FetchSnapshot(FetchedSnapshot { at, .. }) = &response
                         && at.error == code::NONE
