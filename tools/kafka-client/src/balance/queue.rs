@@ -19,6 +19,9 @@ const BATCH_COUNT_MAX: usize = 100;
 /// Partitions below this size are copied within a step, so `SMALL_COUNT` of them count as one move.
 const SMALL_BYTES: u64 = 64 << 10;
 const SMALL_COUNT: usize = 8;
+/// How many times over a broker's slots are given to other repairs while those in flight copy nothing. A
+/// stuck target would otherwise collect every repair, and run them all at once when it recovers.
+const WAIVED_ROUNDS_MAX: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Queue {
@@ -100,14 +103,20 @@ impl Queue {
         // By broker, the slots that are closed to repairs and to the other moves.
         let mut used: BTreeMap<i32, [usize; 2]> = BTreeMap::new();
         let class = |planned: &Move| usize::from(planned.reason >= Reason::Racks);
+        let mut waived: BTreeMap<i32, usize> = BTreeMap::new();
         for (planned, stall) in in_flight {
             let first_class = match stall {
                 Some(Stall::NoLeader | Stall::OutOfSync(_)) => continue,
-                Some(Stall::NothingCopied) => 1,
                 Some(_) => class(planned),
                 None => 0,
             };
             for id in busy_brokers(planned, snapshot) {
+                let mut first_class = first_class;
+                if stall == Some(Stall::NothingCopied) && first_class == 0 {
+                    let sum = waived.entry(id).or_default();
+                    *sum += weight(planned);
+                    first_class = usize::from(*sum <= weight_max.saturating_mul(WAIVED_ROUNDS_MAX));
+                }
                 used.entry(id).or_default()[first_class..].iter_mut().for_each(|it| *it += weight(planned));
             }
         }

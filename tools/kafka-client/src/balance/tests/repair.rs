@@ -73,17 +73,20 @@ fn stalled_moves_that_only_even_out_hold_up_their_like_and_no_repair() {
 
 /// The repair of a partition whose leader has a hole waits for the dead broker, which may have the records.
 #[test]
-fn a_repair_that_copies_nothing_holds_up_no_other_repair() {
+fn a_repair_that_copies_nothing_holds_up_other_repairs_only_from_a_limit_on() {
     let mut fake = Fake::new(3);
     fake.delete("a.b");
-    fake.create("wide", [vec![1, 2, 3], vec![1, 2, 3]]);
+    fake.create("wide", vec![vec![1, 2, 3]; 8]);
     fake.copied_per_tick = 0;
     fake.set_running(3, false);
     let mut driver = driver("one", Task::Balance);
     (driver.settings.moves_per_broker_max, driver.settings.goals.replace_fenced_after_ms) = (1, Some(0));
     until(&mut fake, &mut driver, |status| !status.in_flight.is_empty());
     assert_eq!(fake.moving.len(), 1);
-    until(&mut fake, &mut driver, |status| status.in_flight.len() == 2);
+    until(&mut fake, &mut driver, |status| status.in_flight.len() == 5);
+    until(&mut fake, &mut driver, |status| status.in_flight.iter().all(|it| it.stall.is_some()));
+    step(&mut fake, &mut driver).unwrap();
+    assert_eq!(fake.moving.len(), 5);
 }
 
 #[test]
