@@ -33,7 +33,7 @@ class Methods:
 
     chosen: dict[str, tuple[str, frozenset[str]]]  # the part and the flags of a test
     skipped: dict[str, str]  # why a method does not run
-    expected: dict[str, str]  # why a test may fail
+    expected: dict[str, str]  # the error that a test may fail with, and why
 
 
 def method_of(name: str) -> str:
@@ -54,6 +54,12 @@ def read() -> Methods:
         else:
             raise SystemExit(f"methods.txt: a reason is missing, or a flag is unknown: {line}")
     return methods
+
+
+def excuse(name: str, error: str) -> str | None:
+    """Why this test may fail with this error."""
+    pattern, _, reason = read().expected.get(name, "").partition(" ")
+    return reason if pattern and re.search(pattern, error) else None
 
 
 def load(checkout: Path) -> list[Test]:

@@ -20,7 +20,7 @@ HEADER = "# Written by tests/system/run: outcome, test, commit of the binary, an
 
 def record(test: Test, setup: Setup, outcome: Outcome, on_kafka: Outcome | None = None) -> None:
     note = f"{outcome.seconds} s" + (f", waits x{setup.slow:g}" if setup.slow != 1 else "")
-    if outcome.error and (expected := methods.read().expected.get(test.name)):
+    if outcome.error and (expected := methods.excuse(test.name, outcome.error)):
         return write({test.name: f"XFAIL {test.name} {commit(setup)} {expected}"})
     if outcome.error:
         verdict = "not run" if not on_kafka else "fails" if on_kafka.error else "passes"
