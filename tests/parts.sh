@@ -189,8 +189,11 @@ short_part() {
       cargo_test --workspace --exclude it --exclude sim --exclude races --exclude differential -- --skip instructions || status=1
       # Its variant of regex-automata is not worth optimising.
       cargo_test --config profile.dev.package.regex-automata.opt-level=0 -p races -p corelog --test protocols && return $status;;
-    # `sim:cluster` and `sim:failover` run these two.
-    sim) choose_seeds fixed; crate_test sim -- --skip seeded_calm_clusters --skip seeded_stuttering_brokers;;
+    # The long parts run these, which are the slowest without optimisation.
+    sim)
+      choose_seeds fixed
+      crate_test sim -- --skip=seeded_{calm_clusters,stuttering_brokers,moves_outlive,disks_that_were_full} \
+        --skip=tiered::{a_backlog_is_copied,objects_of_a_deleted_topic};;
     seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
     startup)
       cargo build -q -p corelog --bins --examples &&
