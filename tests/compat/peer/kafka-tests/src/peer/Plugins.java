@@ -1,7 +1,6 @@
 package peer;
 
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -61,7 +60,7 @@ final class Plugins {
     /** Moves a listener to another port and to SASL PLAIN. It still advertises the old port, which becomes the gateway's. */
     private static Gateway.Route authenticate(Map<String, String> props, String listener, String prefix, String user) throws IOException {
         String name = name(listener);
-        var route = new Gateway.Route(Integer.parseInt(listener.substring(listener.lastIndexOf(':') + 1)), freePort(), user);
+        var route = new Gateway.Route(Integer.parseInt(listener.substring(listener.lastIndexOf(':') + 1)), Ports.reserve(0), user);
         props.putIfAbsent("advertised.listeners", Arrays.stream(props.get("listeners").split(","))
                 .filter(other -> !isController(props, name(other))).collect(Collectors.joining(",")));
         props.put("listeners", props.get("listeners").replace(listener, name + "://localhost:" + route.back()));
@@ -83,11 +82,5 @@ final class Plugins {
 
     private static String name(String listener) {
         return listener.substring(0, listener.indexOf("://")).trim();
-    }
-
-    private static int freePort() throws IOException {
-        try (var free = new ServerSocket(0)) {
-            return free.getLocalPort();
-        }
     }
 }
