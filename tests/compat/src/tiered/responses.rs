@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use client::Connection;
 use it::tiered::{LATEST, TOPIC, Tiered};
+use protocol::ErrorCode;
 use protocol::client::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::client::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use protocol::client::offset_for_leader_epoch::{
@@ -79,9 +80,16 @@ fn list_offset(leader: &mut Connection, timestamp: i64, isolation_level: i8) -> 
     let partitions = vec![ListOffsetsPartition { timestamp, ..Default::default() }];
     let topics = vec![ListOffsetsTopic { name: TOPIC.into(), partitions }];
     let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics, timeout_ms: 30_000 };
-    let response = leader.call(&request, 11).ok()?;
-    let row = response.topics.first()?.partitions.first()?;
-    Some((row.error_code, row.offset, row.timestamp, row.leader_epoch))
+    let mut send = || {
+        let response = leader.call(&request, 11).ok()?;
+        let row = response.topics.first()?.partitions.first()?;
+        Some((row.error_code, row.offset, row.timestamp, row.leader_epoch))
+    };
+    // Now and then, Kafka responds to a remote look-up with this error long before the timeout.
+    match send()? {
+        (error, ..) if error == ErrorCode::RequestTimedOut.code() => send(),
+        row => Some(row),
+    }
 }
 
 /// Fetches one batch with `read_committed` and formats its header.
