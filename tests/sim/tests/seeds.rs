@@ -7,7 +7,8 @@ const COUNT: u64 = 8;
 /// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
 /// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, and a
 /// rollback beside retention. Their meaning changes with the simulator, but they are cheap to keep.
-const FOUND: [u64; 9] = [232, 360, 729, 1295, 1324, 1670, 1704, 4761, 222_443_936_007_740];
+const FOUND: [u64; 10] =
+    [232, 360, 729, 1295, 1324, 1670, 1704, 4761, 222_443_936_007_740, 241_318_778_181_713];
 
 #[test]
 fn seeded_nodes_keep_their_invariants() {
