@@ -92,10 +92,10 @@ fn crash(simulation: &Simulation, moment: &Moment, rng: &mut Rng) {
     promises::go_on(simulation, &mut rig, &mut all);
     let before = promises::read(simulation, &mut rig);
     rig.stop();
-    sidecars::check(rig.disk());
+    let has_hole = sidecars::check(rig.disk());
     rig.restart();
     rig.until("loaded logs", |rig| rig.running().logs_open);
-    let is_whole = all.values().all(|seen| seen.rejected.is_empty());
+    let is_whole = !has_hole && all.values().all(|seen| seen.rejected.is_empty());
     let repaired = &rig.running().repaired;
     assert!(repaired.is_empty() || !is_whole, "after a clean stop: {repaired:?}");
     promises::compare(simulation, &before, &promises::read(simulation, &mut rig));

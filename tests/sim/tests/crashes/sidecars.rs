@@ -16,8 +16,9 @@ use crate::simulation::INDEX_INTERVAL_BYTES;
 const SIDECARS: [&str; 5] =
     [names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::SNAPSHOT, names::LEADER_EPOCHS];
 
-/// Compares each log below `/d0` with its rebuild.
-pub fn check(disk: &SimDisk) {
+/// Compares each log below `/d0` with its rebuild. Returns whether a hole has caused a recovery.
+pub fn check(disk: &SimDisk) -> bool {
+    let mut has_hole = false;
     let log_dir = open_log_dir(disk, Path::new("/d0")).expect("a sound disk");
     for found in &log_dir.partitions {
         if found.name.kind != DirKind::Current || found.name.topic == METADATA_TOPIC {
@@ -27,11 +28,12 @@ pub fn check(disk: &SimDisk) {
         let start =
             starts.filter(|row| (&row.topic, row.partition) == (&found.name.topic, found.name.partition));
         let start = start.map(|row| row.offset).next();
-        check_log(disk, &found.path, start);
+        has_hole |= check_log(disk, &found.path, start);
     }
+    has_hole
 }
 
-fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
+fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
     let name = dir.display();
     let (with, without) = (disk.fork(1), disk.fork(2));
     for entry in without.list(dir).expect("it is there") {
@@ -39,7 +41,7 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
             without.remove_file(&dir.join(&entry.name)).expect("it is there");
         }
     }
-    let open = |disk: &SimDisk, clean| -> Loaded {
+    let open = |disk: &SimDisk, clean, log_start| {
         let rules = OpenRules {
             config: LogConfig {
                 has_gaps: true,
@@ -49,15 +51,16 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
             now: protocol::Timestamp(0),
             clean,
             recovery_point: Offset::ZERO,
-            log_start: start,
+            log_start,
             holes_above_recovery_point: true,
             is_replicated: false,
         };
-        let (loaded, report) = open_log(disk, dir, &rules).expect("a sound disk");
-        assert!(!clean || report.recovered.is_empty() || !loaded.holes.is_empty(), "{name}: {report}");
-        loaded
+        open_log(disk, dir, &rules).expect("a sound disk")
     };
-    let (kept, made) = (open(&with, true), open(&without, false));
+    let ((kept, report), (made, _)) = (open(&with, true, start), open(&without, false, start));
+    // A hole below the start offset is not reported, but its segment still needs recovery.
+    let has_hole = !report.recovered.is_empty() && !open(&disk.fork(3), true, None).0.holes.is_empty();
+    assert!(report.recovered.is_empty() || has_hole, "{name}: {report}");
     assert_eq!((kept.log_start, kept.end), (made.log_start, made.end), "{name}");
     let segments = |loaded: &Loaded| -> Vec<_> {
         let segments = loaded.segments.iter().map(|segment| {
@@ -82,6 +85,7 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) {
         let end = |of: &Loaded| of.epochs.end_offset_for(epoch.epoch, of.end);
         assert_eq!(end(&kept), end(&made), "{name}: {epoch:?}");
     }
+    has_hole
 }
 
 fn bytes(disk: &SimDisk, path: &Path) -> Vec<u8> {
