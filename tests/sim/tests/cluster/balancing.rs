@@ -300,17 +300,25 @@ impl Scenario {
             .collect()
     }
 
+    /// Whether each count is within one of the broker's share of all log dirs. A plan leaves such counts
+    /// alone, also if an interrupted run has reached them by chance.
+    fn follow_disks(&self, counts: &BTreeMap<i32, usize>) -> bool {
+        let dirs = |id: &i32| self.cluster().plan.nodes[*id as usize].dirs.len();
+        let (total, all_dirs): (usize, usize) = (counts.values().sum(), counts.keys().map(dirs).sum());
+        counts.iter().all(|(id, count)| (count * all_dirs).abs_diff(total * dirs(id)) < all_dirs)
+    }
+
     fn finish(mut self) -> Report {
         self.tool.simulation.world.borrow_mut().ends_at = 0;
         self.tool.simulation.settle();
         let changed = &self.current_configs() ^ &self.configs;
         assert!(changed.is_empty(), "B2 configs differ in the end: {changed:?}");
-        for counts in [1, usize::MAX].map(|depth| self.counts(depth)) {
-            assert!(
-                counts.values().all(|a| counts.values().all(|b| a.abs_diff(*b) <= 1)),
-                "B1 uneven: {counts:?}"
-            );
-        }
+        let [leaders, replicas] = [1, usize::MAX].map(|depth| self.counts(depth));
+        let is_even = |counts: &BTreeMap<i32, usize>| {
+            counts.values().all(|a| counts.values().all(|b| a.abs_diff(*b) <= 1))
+        };
+        assert!(is_even(&leaders), "B1 uneven leaders: {leaders:?}");
+        assert!(is_even(&replicas) || self.follow_disks(&replicas), "B1 uneven: {replicas:?}");
         let mut simulation = self.tool.simulation;
         simulation.add(async |mut client| {
             client.drain().await;
