@@ -370,6 +370,8 @@ long_part() {
 
 part() {
   need cargo
+  # A node warns of variables whose names begin with KAFKA_, and some tests require a log without warnings.
+  [[ $1 == system:* ]] || unset KAFKA_CHECKOUT
   case $1 in
     *:*) long_part "${1%%:*}" "${1#*:}";;
     *) short_part "$1";;
