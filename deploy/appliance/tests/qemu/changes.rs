@@ -110,7 +110,7 @@ fn node_refuses_what_is_not_its_own_and_changes_broker_keys_without_a_reboot() {
     // The gateway has these addresses.
     for (own, taken) in [("10.0.2.15/", "10.0.2.2/"), ("fd00::15/", "fd00::2/")] {
         // Only then does the trial require that the broker serves again.
-        retry(|| operator.status(node).is_broker_ready.then_some(()).ok_or("it is not ready"));
+        operator.wait_for_broker(node);
         let cause = format!("the address {} on eth0 is in use by", taken.trim_end_matches('/'));
         operator.fail(&single.apply(&config.replace(own, taken)), &cause);
         let is_used = |address| boot.console().contains(&format!("appliance: address {address}"));

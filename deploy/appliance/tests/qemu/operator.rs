@@ -54,6 +54,10 @@ impl Operator {
         retry(|| Status::parse(&self.run(&format!("status --json {node}")).1).ok_or("no status"))
     }
 
+    pub fn wait_for_broker(&self, node: &str) {
+        retry(|| self.status(node).is_broker_ready.then_some(()).ok_or("the broker is not ready"));
+    }
+
     /// Creates a signed update, as `make_update` does, in the operator's file `version`.
     pub fn sign_update(&self, machine: &Machine, version: &str, script: &str) -> PathBuf {
         make_update(machine, version, script);

@@ -52,7 +52,7 @@ fn released_cluster_is_updated_and_goes_back_under_load_and_a_broken_update_stop
         let status = operator.status(node);
         assert_eq!((status.version.as_str(), status.boot_id == before[index]), ("new", index > 0));
     }
-    retry(|| operator.status(&nodes[0]).is_broker_ready.then_some(()).ok_or("the broker is not ready"));
+    operator.wait_for_broker(&nodes[0]);
 
     // The broken update has overwritten the release on the first node.
     operator.succeed(&roll("rollback --allow-downgrade", &nodes[1..]));
