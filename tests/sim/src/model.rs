@@ -373,9 +373,7 @@ impl Model {
             log.holes.iter().filter(|(from, _)| *from < least).copied().collect();
         assert_eq!(holes_now, holes_before, "{name}: a hole in what was durable");
         entry.acked_end = entry.acked_end.min(log.end);
-        // A new hole may have only records that no client has seen in the log yet.
-        let has_new_hole = log.holes.iter().any(|hole| !entry.holes.contains(hole));
-        entry.losses += u32::from(!missing.is_empty() || has_new_hole);
+        entry.losses += u32::from(!missing.is_empty());
         entry.holes = log.holes;
         for offset in missing {
             let (id, _) = entry.known.remove(&offset).expect("it was there a line ago");

@@ -15,7 +15,7 @@ use protocol::{ApiKey, ErrorCode, ProducerEpoch, ProducerId, Reader, Timestamp, 
 
 use crate::client::{Client, Cx, Destination, Link};
 use crate::coordinator_host::PRODUCE_VERSION;
-use crate::model::TopicState;
+use crate::model::{Part, TopicState};
 use crate::payload::{damage, pack};
 use crate::queue::MS;
 
@@ -396,9 +396,13 @@ impl Producer {
                 if self.settings.idempotent
                     && (follows || place != Some(0) || topic.state != TopicState::Live) => {}
             ErrorCode::OutOfOrderSequenceNumber if self.settings.idempotent => {
-                let losses = topic.parts[target.part as usize].losses;
+                let Part { losses, ref known, .. } = topic.parts[target.part as usize];
+                // A power loss can tear a batch in flight and spare a later one.
+                let mut in_log =
+                    target.unacked.iter().map(|batch| known.values().any(|(id, _)| *id == batch.ids[0]));
+                let is_overtaken = in_log.next() == Some(false) && in_log.any(|is_there| is_there);
                 assert!(
-                    losses != target.losses_seen || topic.limits.trims(),
+                    losses != target.losses_seen || topic.limits.trims() || is_overtaken,
                     "{}-{}: sequence {} of producer {:?} is refused though nothing was lost",
                     topic.name,
                     target.part,
