@@ -92,10 +92,11 @@ fn crash(simulation: &Simulation, moment: &Moment, rng: &mut Rng) {
     promises::go_on(simulation, &mut rig, &mut all);
     let before = promises::read(simulation, &mut rig);
     rig.stop();
-    let has_hole = sidecars::check(rig.disk());
+    let has_hidden_hole = sidecars::check(rig.disk());
+    assert!(first == Crash::Machine || !has_hidden_hole, "a kill has left a hole");
     rig.restart();
     rig.until("loaded logs", |rig| rig.running().logs_open);
-    let is_whole = !has_hole && all.values().all(|seen| seen.rejected.is_empty());
+    let is_whole = !has_hidden_hole && all.values().all(|seen| seen.rejected.is_empty());
     let repaired = &rig.running().repaired;
     assert!(repaired.is_empty() || !is_whole, "after a clean stop: {repaired:?}");
     promises::compare(simulation, &before, &promises::read(simulation, &mut rig));

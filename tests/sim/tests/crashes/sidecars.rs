@@ -16,9 +16,9 @@ use crate::simulation::INDEX_INTERVAL_BYTES;
 const SIDECARS: [&str; 5] =
     [names::INDEX, names::TIMEINDEX, names::TXNINDEX, names::SNAPSHOT, names::LEADER_EPOCHS];
 
-/// Compares each log below `/d0` with its rebuild. Returns whether a hole has caused a recovery.
+/// Compares each log below `/d0` with its rebuild. Returns whether one has holes, all of them unreported.
 pub fn check(disk: &SimDisk) -> bool {
-    let mut has_hole = false;
+    let mut has_hidden_hole = false;
     let log_dir = open_log_dir(disk, Path::new("/d0")).expect("a sound disk");
     for found in &log_dir.partitions {
         if found.name.kind != DirKind::Current || found.name.topic == METADATA_TOPIC {
@@ -28,9 +28,9 @@ pub fn check(disk: &SimDisk) -> bool {
         let start =
             starts.filter(|row| (&row.topic, row.partition) == (&found.name.topic, found.name.partition));
         let start = start.map(|row| row.offset).next();
-        has_hole |= check_log(disk, &found.path, start);
+        has_hidden_hole |= check_log(disk, &found.path, start);
     }
-    has_hole
+    has_hidden_hole
 }
 
 fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
@@ -59,8 +59,10 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
     };
     let ((kept, report), (made, _)) = (open(&with, true, start), open(&without, false, start));
     // A hole below the start offset is not reported, but its segment still needs recovery.
-    let has_hole = !report.recovered.is_empty() && !open(&disk.fork(3), true, None).0.holes.is_empty();
-    assert!(report.recovered.is_empty() || has_hole, "{name}: {report}");
+    for base in &report.recovered {
+        let holes = open(&disk.fork(3), true, None).0.holes;
+        assert!(holes.iter().any(|hole| hole.segment == *base), "{name}: {report}");
+    }
     assert_eq!((kept.log_start, kept.end), (made.log_start, made.end), "{name}");
     let segments = |loaded: &Loaded| -> Vec<_> {
         let segments = loaded.segments.iter().map(|segment| {
@@ -85,7 +87,7 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
         let end = |of: &Loaded| of.epochs.end_offset_for(epoch.epoch, of.end);
         assert_eq!(end(&kept), end(&made), "{name}: {epoch:?}");
     }
-    has_hole
+    !report.recovered.is_empty() && kept.holes.is_empty()
 }
 
 fn bytes(disk: &SimDisk, path: &Path) -> Vec<u8> {
