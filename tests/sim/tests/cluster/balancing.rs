@@ -84,7 +84,7 @@ fn run(seed: u64) -> Report {
         &Task::Decommission(vec![leaving]),
         &State::AwaitingStop(vec![leaving]),
     );
-    assert_eq!(scenario.counts(usize::MAX)[&leaving], 0, "B1 the broker is not empty");
+    assert_eq!(scenario.counts(None, usize::MAX)[&leaving], 0, "B1 the broker is not empty");
     scenario.awaited = None;
     scenario.cluster().boot(spare as usize);
     scenario.wait_until_healthy();
@@ -282,14 +282,13 @@ impl Scenario {
         all
     }
 
-    /// How often each broker is among the first `depth` replicas of a partition.
-    fn counts(&self, depth: usize) -> BTreeMap<i32, usize> {
+    /// How often each broker is among the first `depth` replicas of a partition, of one topic or of all.
+    fn counts(&self, topic: Option<&str>, depth: usize) -> BTreeMap<i32, usize> {
         let cluster = self.cluster();
         let replicas = || {
-            cluster
-                .audit
-                .image
-                .partitions()
+            let partitions = cluster.audit.image.partitions();
+            partitions
+                .filter(|(of, _, _)| topic.is_none_or(|name| name == &*of.name))
                 .flat_map(|(_, _, partition)| partition.replicas.iter().take(depth))
         };
         cluster
@@ -300,12 +299,16 @@ impl Scenario {
             .collect()
     }
 
-    /// Whether each count is within one of the broker's share of all log dirs. A plan leaves such counts
-    /// alone, also if an interrupted run has reached them by chance.
-    fn follow_disks(&self, counts: &BTreeMap<i32, usize>) -> bool {
+    /// Whether each broker's replicas, in all and of each topic, are within one of its share of the log dirs.
+    /// A plan leaves such counts alone, also if an interrupted run has reached them by chance.
+    fn counts_follow_disks(&self) -> bool {
         let dirs = |id: &i32| self.cluster().plan.nodes[*id as usize].dirs.len();
-        let (total, all_dirs): (usize, usize) = (counts.values().sum(), counts.keys().map(dirs).sum());
-        counts.iter().all(|(id, count)| (count * all_dirs).abs_diff(total * dirs(id)) < all_dirs)
+        let topics = self.cluster().audit.image.partitions().map(|(topic, _, _)| Some(&*topic.name));
+        topics.chain([None]).all(|topic| {
+            let counts = self.counts(topic, usize::MAX);
+            let (total, all_dirs): (usize, usize) = (counts.values().sum(), counts.keys().map(dirs).sum());
+            counts.iter().all(|(id, count)| (count * all_dirs).abs_diff(total * dirs(id)) < all_dirs)
+        })
     }
 
     fn finish(mut self) -> Report {
@@ -313,12 +316,12 @@ impl Scenario {
         self.tool.simulation.settle();
         let changed = &self.current_configs() ^ &self.configs;
         assert!(changed.is_empty(), "B2 configs differ in the end: {changed:?}");
-        let [leaders, replicas] = [1, usize::MAX].map(|depth| self.counts(depth));
+        let [leaders, replicas] = [1, usize::MAX].map(|depth| self.counts(None, depth));
         let is_even = |counts: &BTreeMap<i32, usize>| {
             counts.values().all(|a| counts.values().all(|b| a.abs_diff(*b) <= 1))
         };
         assert!(is_even(&leaders), "B1 uneven leaders: {leaders:?}");
-        assert!(is_even(&replicas) || self.follow_disks(&replicas), "B1 uneven: {replicas:?}");
+        assert!(is_even(&replicas) || self.counts_follow_disks(), "B1 uneven: {replicas:?}");
         let mut simulation = self.tool.simulation;
         simulation.add(async |mut client| {
             client.drain().await;
