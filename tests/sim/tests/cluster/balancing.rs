@@ -302,10 +302,10 @@ impl Scenario {
     /// Whether each broker's replicas, in all and of each topic, are within one of its share of the log dirs.
     /// A plan leaves such counts alone, also if an interrupted run has reached them by chance.
     fn counts_follow_disks(&self) -> bool {
-        let cluster = self.cluster();
-        let dirs = |id: &i32| cluster.plan.nodes[*id as usize].dirs.len();
-        let topics = cluster.audit.image.partitions().map(|(topic, _, _)| Some(&*topic.name));
-        topics.chain([None]).all(|topic| {
+        let dirs = |id: &i32| self.cluster().plan.nodes[*id as usize].dirs.len();
+        let topics: BTreeSet<_> =
+            self.cluster().audit.image.partitions().map(|(topic, _, _)| topic.name.clone()).collect();
+        topics.iter().map(|name| Some(&**name)).chain([None]).all(|topic| {
             let counts = self.counts(topic, usize::MAX);
             let (total, all_dirs): (usize, usize) = (counts.values().sum(), counts.keys().map(dirs).sum());
             counts.iter().all(|(id, count)| (count * all_dirs).abs_diff(total * dirs(id)) < all_dirs)
