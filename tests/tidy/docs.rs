@@ -39,7 +39,10 @@ fn docs_contain_no_dates_or_reports_of_past_runs() {
     let mut found = Vec::new();
     for (name, text) in pages() {
         for (number, line) in prose(&text) {
-            let is_release = name == "CHANGELOG.md" && line.starts_with("20") && line.contains(", commit ");
+            // A release's own commit cannot name itself.
+            let is_release = name == "CHANGELOG.md"
+                && line.starts_with("20")
+                && (line.contains(", commit ") || line.contains(". Storage format "));
             let is_dated = has_date(&line) && !is_release;
             if is_dated || DIARY.iter().any(|phrase| line.to_lowercase().contains(phrase)) {
                 found.push(format!("{name}:{number}: {}", line.chars().take(120).collect::<String>()));
