@@ -227,6 +227,10 @@ impl Delivery {
     /// Whether this delivery's acknowledgement succeeded before the leader acquired the record for `other`.
     fn ended_before(&self, other: &Self) -> bool {
         let Outcome::Succeeded { index, at_ms } = self.outcome else { return false };
+        // An acquisition is not written, so a replaced leader is fenced only at the acknowledgement.
+        if other.leader_epoch < self.leader_epoch && !matches!(other.outcome, Outcome::Succeeded { .. }) {
+            return false;
+        }
         // The other ShareFetch may have been waiting at the broker already. Within one leader epoch and
         // before this lock expires, a higher delivery count proves that it acquired the record after the
         // acknowledgement.
@@ -255,6 +259,7 @@ mod tests {
             match words[..] {
                 ["later"] => at_ms += 100,
                 ["election"] => leader_epoch += 1,
+                ["old", "leader"] => leader_epoch -= 1,
                 ["lost"] => events.push(Event::FetchLost),
                 ["letter"] => events.push(Event::DeadLettered { record }),
                 ["drained"] => events.push(Event::Drained { partition: 0 }),
@@ -287,6 +292,8 @@ mod tests {
             "1 takes 1, 2 takes 2, 1 accepts, 2 accepts, 2 ok, drained",
             "1 fetches, later, 2 takes 2, 2 accepts, 2 ok, 1 gets 1, 1 accepts, 1 ok, drained",
             "1 takes 1, lost, lost, drained",
+            "election, 1 takes 1, 1 releases, 1 ok, old leader, 2 takes 1, 2 releases",
+            "election, 1 takes 1, 1 accepts, 1 ok, old leader, 2 takes 1, 2 accepts, drained",
         ] {
             assert_eq!(violations(script), [], "{script}");
         }
@@ -305,6 +312,7 @@ mod tests {
                 Violation::HeldTwice { record, members: [1, 2] },
             ),
             ("1 takes 1, 1 accepts, 1 ok, election, 2 takes 1", again.clone()),
+            ("election, 1 takes 1, 1 accepts, 1 ok, old leader, 2 takes 1, 2 accepts, 2 ok", again.clone()),
             ("1 takes 1, 2 fetches, 1 rejects, 1 ok, 2 gets 2", again),
             ("1 takes 4", Violation::DeliveryCount { record, delivery_count: 4 }),
             (
