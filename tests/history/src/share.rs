@@ -6,6 +6,7 @@
 //!
 //! Not a violation, by Kafka's rules:
 //! - acquisitions are not stored, so a new leader delivers held records again, with the same delivery count;
+//! - a replaced leader can deliver a finished record, but cannot finish or release it;
 //! - an acknowledgement without a response, or with an error other than `INVALID_RECORD_STATE`, may have
 //!   taken effect;
 //! - acknowledging a record below the start offset succeeds for any member;
@@ -45,7 +46,7 @@ pub enum Event {
     /// Like `FetchLost`, but the ShareFetch can have acquired only these offsets.
     MaybeAcquired { partition: u32, offsets: Range<i64> },
     /// The member's last ShareFetch returned a record. `leader_epoch` is that of the metadata by which it was
-    /// routed.
+    /// routed, and negative if unknown.
     Acquired { member: u32, record: Record, delivery_count: i16, leader_epoch: i32, at_ms: i64 },
     /// An acknowledgement is about to be sent.
     Acknowledge { member: u32, record: Record, kind: Acknowledgement },
@@ -228,7 +229,8 @@ impl Delivery {
     fn ended_before(&self, other: &Self) -> bool {
         let Outcome::Succeeded { index, at_ms } = self.outcome else { return false };
         // An acquisition is not written, so a replaced leader is fenced only at the acknowledgement.
-        if other.leader_epoch < self.leader_epoch && !matches!(other.outcome, Outcome::Succeeded { .. }) {
+        let is_replaced = (0..self.leader_epoch).contains(&other.leader_epoch);
+        if is_replaced && !matches!(other.outcome, Outcome::Succeeded { .. }) {
             return false;
         }
         // The other ShareFetch may have been waiting at the broker already. Within one leader epoch and
@@ -260,6 +262,7 @@ mod tests {
                 ["later"] => at_ms += 100,
                 ["election"] => leader_epoch += 1,
                 ["old", "leader"] => leader_epoch -= 1,
+                ["unknown", "epoch"] => leader_epoch = -1,
                 ["lost"] => events.push(Event::FetchLost),
                 ["letter"] => events.push(Event::DeadLettered { record }),
                 ["drained"] => events.push(Event::Drained { partition: 0 }),
@@ -313,6 +316,11 @@ mod tests {
             ),
             ("1 takes 1, 1 accepts, 1 ok, election, 2 takes 1", again.clone()),
             ("election, 1 takes 1, 1 accepts, 1 ok, old leader, 2 takes 1, 2 accepts, 2 ok", again.clone()),
+            ("1 takes 1, 1 accepts, 1 ok, unknown epoch, 2 takes 1", again.clone()),
+            (
+                "election, 1 takes 1, 1 releases, 1 ok, old leader, 2 takes 1, 2 releases, 2 ok",
+                Violation::DeliveryUncounted { record, delivery_count: 1 },
+            ),
             ("1 takes 1, 2 fetches, 1 rejects, 1 ok, 2 gets 2", again),
             ("1 takes 4", Violation::DeliveryCount { record, delivery_count: 4 }),
             (
