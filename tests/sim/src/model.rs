@@ -77,6 +77,17 @@ pub struct Part {
     holes: Vec<(i64, i64)>,
 }
 
+impl Part {
+    /// Whether, from offset `from` on, a power loss tore the first of these records and spared a later one.
+    #[must_use]
+    pub fn is_overtaken(&self, from: i64, ids: &[u64]) -> bool {
+        let Some((first, later)) = ids.split_first() else { return false };
+        let offset_of = |id: &u64| self.known.range(from..).find(|(_, it)| it.0 == *id).map(|(at, _)| *at);
+        let follows_hole = |at: i64| self.holes.iter().any(|(_, end)| from < *end && *end <= at);
+        offset_of(first).is_none() && later.iter().filter_map(offset_of).any(follows_hole)
+    }
+}
+
 /// A record that was sent.
 struct Sent {
     topic: usize,
@@ -395,5 +406,23 @@ impl Model {
         // Files are deleted after the log start advances, and may reappear.
         entry.start = log.start;
         entry.holes.retain(|(_, end)| *end > log.start);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_hole_after_the_last_acknowledgement_excuses_an_overtaken_batch() {
+        let is_overtaken = |holes: &[(i64, i64)], ids: &[u64]| {
+            let known = BTreeMap::from([(0, (1, None)), (5, (2, None))]);
+            Part { known, holes: holes.to_vec(), ..Part::default() }.is_overtaken(3, ids)
+        };
+        assert!(is_overtaken(&[(3, 5)], &[1, 2]));
+        assert!(!is_overtaken(&[], &[1, 2]), "no power loss");
+        assert!(!is_overtaken(&[(1, 3)], &[1, 2]), "an older hole");
+        assert!(!is_overtaken(&[(3, 5)], &[1, 9]), "another producer's hole");
+        assert!(!is_overtaken(&[(3, 5)], &[2, 1]), "the first batch is in the log");
     }
 }

@@ -15,7 +15,7 @@ use protocol::{ApiKey, ErrorCode, ProducerEpoch, ProducerId, Reader, Timestamp, 
 
 use crate::client::{Client, Cx, Destination, Link};
 use crate::coordinator_host::PRODUCE_VERSION;
-use crate::model::{Part, TopicState};
+use crate::model::TopicState;
 use crate::payload::{damage, pack};
 use crate::queue::MS;
 
@@ -71,6 +71,8 @@ struct Target {
     /// After a failure, sending pauses until no request is in flight.
     failed: bool,
     losses_seen: u32,
+    /// The offset after the last acknowledged batch.
+    acked_end: i64,
     /// The last batch was acknowledged. Until then only one batch is in flight, because the broker, like
     /// Kafka, accepts any sequence from an unknown producer.
     confirmed: bool,
@@ -134,6 +136,7 @@ impl Producer {
                 sent: 0,
                 failed: false,
                 losses_seen,
+                acked_end: 0,
                 confirmed: false,
             });
             self.targets.len() - 1
@@ -360,6 +363,7 @@ impl Producer {
                 let most = cx.model.topics[target.topic].limits.batch_bytes.1;
                 assert!(batch.size <= most, "a batch of {} bytes was taken, {most} are allowed", batch.size);
                 cx.model.acked(target.topic, target.part, row.base_offset, &batch.ids);
+                target.acked_end = row.base_offset + batch.ids.len() as i64;
                 // A batch that was in flight during `renew` uses no sequence of the new epoch.
                 if batch.pid == target.pid {
                     target.sequence += batch.ids.len() as i32;
@@ -396,11 +400,9 @@ impl Producer {
                 if self.settings.idempotent
                     && (follows || place != Some(0) || topic.state != TopicState::Live) => {}
             ErrorCode::OutOfOrderSequenceNumber if self.settings.idempotent => {
-                let Part { losses, ref known, .. } = topic.parts[target.part as usize];
-                // A power loss can tear a batch in flight and spare a later one.
-                let mut in_log =
-                    target.unacked.iter().map(|batch| known.values().any(|(id, _)| *id == batch.ids[0]));
-                let is_overtaken = in_log.next() == Some(false) && in_log.any(|is_there| is_there);
+                let part = &topic.parts[target.part as usize];
+                let ids: Vec<u64> = target.unacked.iter().map(|batch| batch.ids[0]).collect();
+                let (losses, is_overtaken) = (part.losses, part.is_overtaken(target.acked_end, &ids));
                 assert!(
                     losses != target.losses_seen || topic.limits.trims() || is_overtaken,
                     "{}-{}: sequence {} of producer {:?} is refused though nothing was lost",

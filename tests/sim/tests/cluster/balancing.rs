@@ -307,8 +307,7 @@ impl Scenario {
             self.cluster().audit.image.partitions().map(|(topic, _, _)| topic.name.clone()).collect();
         topics.iter().map(|name| Some(&**name)).chain([None]).all(|topic| {
             let counts = self.counts(topic, usize::MAX);
-            let (total, all_dirs): (usize, usize) = (counts.values().sum(), counts.keys().map(dirs).sum());
-            counts.iter().all(|(id, count)| (count * all_dirs).abs_diff(total * dirs(id)) < all_dirs)
+            are_proportional(&counts.iter().map(|(id, count)| (*count, dirs(id))).collect::<Vec<_>>())
         })
     }
 
@@ -332,4 +331,19 @@ impl Scenario {
         simulation.settle();
         simulation.end()
     }
+}
+
+/// Whether each broker's replicas, given with its log dirs, are within one of its share. No layout here has a
+/// share above a topic's partitions, which the planner would cap.
+fn are_proportional(brokers: &[(usize, usize)]) -> bool {
+    let (total, all_dirs) =
+        brokers.iter().fold((0, 0), |sums, (count, dirs)| (sums.0 + count, sums.1 + dirs));
+    brokers.iter().all(|(count, dirs)| (count * all_dirs).abs_diff(total * dirs) < all_dirs)
+}
+
+#[test]
+fn uneven_counts_pass_only_if_they_follow_the_disks() {
+    assert!(are_proportional(&[(4, 2), (2, 1), (3, 1)]));
+    assert!(!are_proportional(&[(2, 2), (4, 1), (2, 1)]), "the small broker has the most");
+    assert!(!are_proportional(&[(3, 1), (2, 1), (1, 1)]), "equal disks");
 }

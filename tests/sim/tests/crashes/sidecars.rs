@@ -59,9 +59,10 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
     };
     let ((kept, report), (made, _)) = (open(&with, true, start), open(&without, false, start));
     // A hole below the start offset is not reported, but its segment still needs recovery.
-    for base in &report.recovered {
+    if !report.recovered.is_empty() {
         let holes = open(&disk.fork(3), true, None).0.holes;
-        assert!(holes.iter().any(|hole| hole.segment == *base), "{name}: {report}");
+        let has_hole = |base: &Offset| holes.iter().any(|hole| hole.segment == *base);
+        assert!(report.recovered.iter().all(has_hole), "{name}: a recovery without a hole: {report}");
     }
     assert_eq!((kept.log_start, kept.end), (made.log_start, made.end), "{name}");
     let segments = |loaded: &Loaded| -> Vec<_> {
@@ -92,4 +93,16 @@ fn check_log(disk: &SimDisk, dir: &Path, start: Option<Offset>) -> bool {
 
 fn bytes(disk: &SimDisk, path: &Path) -> Vec<u8> {
     disk.read_all(path, u64::MAX).expect("it is there")
+}
+
+#[test]
+#[should_panic(expected = "a recovery without a hole")]
+fn a_recovery_without_a_hole_fails_the_audit() {
+    let (disk, dir) = (SimDisk::new(0), Path::new("/t-0"));
+    disk.create_dir(dir).expect("a sound disk");
+    for suffix in [names::LOG, names::HOLE] {
+        let path = names::segment_path(dir, Offset::ZERO, suffix);
+        disk.open(&path, storage::OpenMode::Create).expect("a sound disk");
+    }
+    check_log(&disk, dir, None);
 }
