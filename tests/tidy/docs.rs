@@ -38,12 +38,10 @@ fn no_file_has_a_date_in_its_name() {
 fn docs_contain_no_dates_or_reports_of_past_runs() {
     let mut found = Vec::new();
     for (name, text) in pages() {
+        let mut releases_count = 0;
         for (number, line) in prose(&text) {
-            // A release's own commit cannot name itself.
-            let is_release = name == "CHANGELOG.md"
-                && line.starts_with("20")
-                && (line.contains(", commit ") || line.contains(". Storage format "));
-            let is_dated = has_date(&line) && !is_release;
+            releases_count += usize::from(line.starts_with("## ") && line.contains('.'));
+            let is_dated = has_date(&line) && !(name == "CHANGELOG.md" && is_release(&line, releases_count));
             if is_dated || DIARY.iter().any(|phrase| line.to_lowercase().contains(phrase)) {
                 found.push(format!("{name}:{number}: {}", line.chars().take(120).collect::<String>()));
             }
@@ -58,6 +56,18 @@ fn dates_and_links_are_found_in_prose_only() {
     assert!(!has_date("ports 2000-20-30000") && !has_date("May be empty"));
     let lines: Vec<_> = prose("[a](b.md) `[c](d)`\n```\n[e](f)\n```\n[`g`](h#i)").collect();
     assert_eq!(lines.iter().flat_map(|(_, line)| links(line)).collect::<Vec<_>>(), ["b.md", "h#i"]);
+}
+
+#[test]
+fn only_the_newest_release_may_lack_its_commit() {
+    let line = "2031-02-03. Storage format 9 adds nothing.";
+    assert!(is_release(line, 1) && !is_release(line, 2) && !is_release("2031-02-03. Measured.", 1));
+}
+
+/// Whether the line dates a release. Only the newest may lack its commit, which cannot name itself.
+fn is_release(line: &str, releases_count: usize) -> bool {
+    let is_newest = releases_count == 1 && line.contains(". Storage format ");
+    line.starts_with("20") && (is_newest || line.contains(", commit "))
 }
 
 fn pages() -> Vec<(String, String)> {
