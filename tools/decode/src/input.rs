@@ -42,9 +42,11 @@ pub fn as_text(bytes: &[u8]) -> Option<&str> {
 }
 
 pub fn parse_uuid(text: &str) -> Option<[u8; 16]> {
-    apache_avro::Uuid::try_parse(text).ok().filter(|_| text.len() == 36).map(apache_avro::Uuid::into_bytes)
+    let bytes = u128::from_str_radix(&text.replace('-', ""), 16).ok()?.to_be_bytes();
+    uuid(bytes).eq_ignore_ascii_case(text).then_some(bytes)
 }
 
 pub fn uuid(bytes: [u8; 16]) -> String {
-    apache_avro::Uuid::from_bytes(bytes).to_string()
+    let hex = format!("{:032x}", u128::from_be_bytes(bytes));
+    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }

@@ -2,10 +2,8 @@
 //! is encoded.
 
 use crate::tree::Node;
-use apache_avro::Schema;
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, Utc};
 use num_bigint::{BigInt, Sign};
-use serde_json::json;
 
 /// Converting to decimal digits takes quadratic time.
 const DECIMAL_SIZE_MAX: usize = 128;
@@ -30,26 +28,24 @@ impl Logical {
     /// The logical type of a primitive or fixed type. As in Java, an invalid one is ignored.
     pub fn of(schema: &Node) -> Option<Self> {
         let text = |name| schema.get(name)?.text();
-        let mut leaf = json!({"logicalType": text("logicalType")?, "type": text("type")?, "name": "leaf"});
-        for name in ["size", "precision", "scale"] {
-            if let Some(number) = schema.get(name).and_then(Node::integer::<u32>) {
-                leaf[name] = number.into();
+        let number = |name| Some(schema.get(name)?.integer::<u32>()? as usize);
+        Some(match (text("logicalType")?, text("type")?) {
+            ("date", "int") => Self::Date,
+            ("time-millis", "int") => Self::Time(MILLIS),
+            ("time-micros", "long") => Self::Time(MICROS),
+            ("timestamp-millis", "long") => Self::Timestamp(MILLIS),
+            ("timestamp-micros", "long") => Self::Timestamp(MICROS),
+            ("timestamp-nanos", "long") => Self::Timestamp(NANOS),
+            ("local-timestamp-millis", "long") => Self::LocalTimestamp(MILLIS),
+            ("local-timestamp-micros", "long") => Self::LocalTimestamp(MICROS),
+            ("local-timestamp-nanos", "long") => Self::LocalTimestamp(NANOS),
+            ("decimal", "bytes" | "fixed") => {
+                let precision = number("precision").filter(|precision| *precision > 0)?;
+                let scale = number("scale").unwrap_or(0);
+                (scale <= precision).then_some(Self::Decimal { precision, scale })?
             }
-        }
-        Some(match Schema::parse(leaf).ok()? {
-            Schema::Date => Self::Date,
-            Schema::TimeMillis => Self::Time(MILLIS),
-            Schema::TimeMicros => Self::Time(MICROS),
-            Schema::TimestampMillis => Self::Timestamp(MILLIS),
-            Schema::TimestampMicros => Self::Timestamp(MICROS),
-            Schema::TimestampNanos => Self::Timestamp(NANOS),
-            Schema::LocalTimestampMillis => Self::LocalTimestamp(MILLIS),
-            Schema::LocalTimestampMicros => Self::LocalTimestamp(MICROS),
-            Schema::LocalTimestampNanos => Self::LocalTimestamp(NANOS),
-            Schema::Decimal(decimal) => {
-                Self::Decimal { precision: decimal.precision.get(), scale: decimal.scale }
-            }
-            Schema::Uuid(_) => Self::Uuid,
+            ("uuid", "string" | "bytes") => Self::Uuid,
+            ("uuid", "fixed") if number("size") == Some(16) => Self::Uuid,
             _ => return None,
         })
     }
@@ -115,4 +111,35 @@ pub fn unscaled(number: &str, precision: usize, scale: usize) -> Option<Vec<u8>>
 
 fn instant(value: i64, unit: i64) -> Option<DateTime<Utc>> {
     DateTime::from_timestamp(value.div_euclid(unit), (value.rem_euclid(unit) * (NANOS / unit)) as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logical_type_needs_its_underlying_type_and_valid_attributes() {
+        for (name, rest, expected) in [
+            ("date", r#""int""#, "Some(Date)"),
+            ("date", r#""long""#, "None"),
+            ("time-millis", r#""int""#, "Some(Time(1000))"),
+            ("time-micros", r#""long""#, "Some(Time(1000000))"),
+            ("time-micros", r#""int""#, "None"),
+            ("timestamp-micros", r#""long""#, "Some(Timestamp(1000000))"),
+            ("timestamp-nanos", r#""long""#, "Some(Timestamp(1000000000))"),
+            ("local-timestamp-millis", r#""long""#, "Some(LocalTimestamp(1000))"),
+            ("local-timestamp-micros", r#""long""#, "Some(LocalTimestamp(1000000))"),
+            ("decimal", r#""bytes", "precision": 3"#, "Some(Decimal { precision: 3, scale: 0 })"),
+            ("decimal", r#""bytes", "precision": 0"#, "None"),
+            ("decimal", r#""bytes", "precision": 3, "scale": 4"#, "None"),
+            ("decimal", r#""string", "precision": 3"#, "None"),
+            ("uuid", r#""fixed", "size": 16"#, "Some(Uuid)"),
+            ("uuid", r#""fixed", "size": 15"#, "None"),
+            ("duration", r#""fixed", "size": 12"#, "None"),
+        ] {
+            let text = format!(r#"{{"logicalType": "{name}", "type": {rest}}}"#);
+            let schema = Node::parse(&text, 4).unwrap();
+            assert_eq!(format!("{:?}", Logical::of(&schema)), expected, "{text}");
+        }
+    }
 }
