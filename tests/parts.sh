@@ -21,8 +21,6 @@ NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off $SYSTEM_PART
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
-# Gives rustc's allocator huge pages, which shortens builds on virtual machines. The broker's allocator ignores it.
-export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always}
 # The prefixes of the simulator's variables, such as ROUGH_SEEDS.
 WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM TWICE SHARE TIERED POWER DAYS BALANCE
   FAILOVER HUNG STUCK MODES CUT SLICED"
@@ -197,7 +195,7 @@ short_part() {
     seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
     startup)
       cargo build -q -p corelog --bins --examples &&
-        CORELOG_BIN=$PWD/target/debug/corelog crate_test it --test start_and_stop --test metrics;;
+        CORELOG_BIN=$PWD/target/debug/corelog crate_test it --test node -- start_and_stop:: metrics::;;
     fuzz)
       local crate status=0
       # Nothing is linked, so the build script of libfuzzer-sys need not compile the fuzzer.
@@ -250,7 +248,7 @@ long_part() {
     *) need python3 java javac mvn; build || return;;
   esac
   case $1:$2 in
-    sim:node) count SIM_SEEDS 1500 5000; lives --test seeds --test coordinators --test settings;;
+    sim:node) count SIM_SEEDS 1500 5000; lives --test node -- seeds:: coordinators:: settings::;;
     sim:groups) count GROUPS_SEEDS 3000 10000; lives --test group_lives;;
     sim:transactions) count TRANSACTIONS_SEEDS 1000 1000; lives --test transaction_lives;;
     sim:crashes) count CRASHES_SEEDS 50 50; count DAMAGES_SEEDS 50 50; lives --test crashes;;
@@ -272,7 +270,7 @@ long_part() {
       count PLANNER_SEEDS 100 100; count BALANCE_SEEDS 200 300
       cargo_test --profile lives -p planner && lives --test cluster balancing::;;
     sim:bugs) lives --test cluster bugs::;;
-    it:limits) LIMITS_FULL=1 it --test hostile_limits;;
+    it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test group_crash;;
     it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing:: --skip slow_requests::;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;

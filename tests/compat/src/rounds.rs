@@ -7,10 +7,10 @@
 mod broker_process;
 pub mod past;
 #[allow(dead_code)]
-#[path = "../../sim/tests/directories/seen.rs"]
+#[path = "../../sim/tests/node/directories/seen.rs"]
 mod seen;
 #[allow(dead_code)]
-#[path = "../../sim/tests/directories/tables.rs"]
+#[path = "../../sim/tests/node/directories/tables.rs"]
 mod tables;
 mod traffic;
 mod workload;

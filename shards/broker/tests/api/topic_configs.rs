@@ -26,7 +26,7 @@ const CLEANING: &str = include_str!("compaction.rs");
 const CONTROLLER: &str = include_str!("../../../../raft/metadata/src/controller/tests/administration.rs");
 const FOLLOWER: &str = include_str!("../replicas/follower.rs");
 const TIERING: &str = include_str!("tiering.rs");
-const PREALLOCATION: &str = include_str!("../../../../tests/it/tests/preallocation.rs");
+const PREALLOCATION: &str = include_str!("../../../../tests/it/tests/node/preallocation.rs");
 
 const CONFIGS: [(&str, Shown); 38] = [
     ("cleanup.policy", In(CLEANING, "gaps_are_not_data_loss_after_compaction_is_disabled")),

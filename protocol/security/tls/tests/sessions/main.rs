@@ -1,0 +1,4 @@
+//! TLS sessions with real keys: handshakes and the HTTP client.
+
+mod handshakes;
+mod http;

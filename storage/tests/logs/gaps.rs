@@ -1,0 +1,172 @@
+//! Offset gaps as Kafka leaves them, and the evidence that makes one a hole.
+
+use std::path::{Path, PathBuf};
+
+use crate::support::mem::MemDisk;
+use protocol::Offset;
+use storage::jobs::open::{OpenReport, OpenRules, open_log};
+use storage::log::{Log, ReadError};
+use storage::{Disk, LogConfig, names};
+
+const DIR: &str = "/data/t-0";
+
+fn path(base: i64, suffix: &str) -> PathBuf {
+    names::segment_path(Path::new(DIR), Offset(base), suffix)
+}
+
+/// Batches of one record each, whose timestamps increase.
+fn batches(offsets: &[i64]) -> Vec<u8> {
+    let at = |offset: &i64| {
+        [&offset.to_be_bytes()[..], &crate::support::batch(1, 50, 1000 + offset)[8..]].concat()
+    };
+    offsets.iter().flat_map(at).collect()
+}
+
+/// A replica as Kafka's follower writes it, with a producer snapshot at every roll.
+fn replica(segments: &[(i64, &[i64])]) -> MemDisk {
+    let disk = MemDisk::default();
+    disk.create_dir(Path::new(DIR)).unwrap();
+    let snapshot = storage::snapshot::encode(&storage::producers::Producers::new(Offset(0), 1));
+    for (base, offsets) in segments {
+        disk.write_atomic(&path(*base, names::LOG), &batches(offsets)).unwrap();
+        if *base > 0 {
+            disk.write_atomic(&path(*base, names::SNAPSHOT), &snapshot).unwrap();
+        }
+    }
+    disk
+}
+
+/// Opens the log of a topic that is not known to have been compacted.
+fn open(disk: &MemDisk, is_clean: bool, is_replicated: bool) -> (Log, OpenReport) {
+    let config = LogConfig { index_interval_bytes: 1, ..LogConfig::default() };
+    let rules = crate::support::options(&config, is_clean, Offset(0));
+    let rules = OpenRules { holes_above_recovery_point: true, is_replicated, ..rules };
+    let (loaded, report) = open_log(disk, Path::new(DIR), &rules).unwrap();
+    (crate::support::log_of(loaded, &config), report)
+}
+
+fn holes(log: &Log) -> Vec<(i64, i64)> {
+    log.holes().iter().map(|hole| (hole.from.0, hole.end.0)).collect()
+}
+
+fn offsets(log: &mut Log, disk: &MemDisk, from: i64) -> Vec<i64> {
+    crate::support::read_all(log, disk, Offset(from), 1).into_iter().map(|(base, _)| base).collect()
+}
+
+const MODES: [(bool, bool); 4] = [(true, true), (true, false), (false, true), (false, false)];
+
+#[test]
+fn a_gap_alone_is_no_hole() {
+    let layouts: [&[(i64, &[i64])]; 3] = [
+        &[(0, &[1, 3, 5]), (9, &[9, 12]), (20, &[20, 21])],
+        &[(0, &[]), (4, &[7, 8]), (9, &[]), (30, &[31])],
+        &[(0, &[0, 1]), (5, &[5]), (8, &[])],
+    ];
+    for (segments, (is_clean, is_replicated)) in
+        layouts.into_iter().flat_map(|it| MODES.map(|mode| (it, mode)))
+    {
+        let disk = replica(segments);
+        for _ in 0..2 {
+            let (mut log, _) = open(&disk, is_clean, is_replicated);
+            assert_eq!(holes(&log), [], "{segments:?}");
+            for from in 0..log.end().0 {
+                let rest = segments.iter().flat_map(|it| it.1).copied().filter(|offset| *offset >= from);
+                assert_eq!(offsets(&mut log, &disk, from), Vec::from_iter(rest), "{segments:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_mark_that_an_earlier_release_wrote_for_a_gap_is_removed() {
+    for (is_clean, is_replicated) in MODES {
+        let disk = replica(&[(0, &[1, 3, 5]), (9, &[9, 12])]);
+        disk.write_atomic(&path(6, names::HOLE), &[]).unwrap();
+        let (log, report) = open(&disk, is_clean, is_replicated);
+        assert_eq!((holes(&log), report.unmarked_gaps), (vec![], vec![Offset(6)]));
+        assert!(!disk.files().contains_key(&path(6, names::HOLE)));
+    }
+}
+
+#[test]
+fn a_hole_does_not_swallow_the_batches_that_gaps_follow() {
+    let disk = replica(&[(0, &[1, 3, 5, 8, 10, 11]), (20, &[20])]);
+    let mut bytes = batches(&[1, 3, 5, 8, 10, 11]);
+    bytes[batches(&[1]).len() + 80] ^= 1;
+    disk.put(&path(0, names::LOG), bytes);
+    let (mut log, _) = open(&disk, false, true);
+    assert_eq!((holes(&log), offsets(&mut log, &disk, 5)), (vec![(2, 5)], vec![5, 8, 10, 11, 20]));
+}
+
+#[test]
+fn a_lost_page_that_ends_within_a_base_offset_does_not_move_that_batch() {
+    let disk = replica(&[(0, &[])]);
+    let mut bytes = batches(&[0, 1, 300, 301]);
+    let size = bytes.len() / 4;
+    bytes[size + 30..2 * size + 7].fill(0);
+    disk.put(&path(0, names::LOG), bytes);
+    assert_eq!(holes(&open(&disk, false, true).0), [(1, 301)]);
+}
+
+#[test]
+fn a_gap_stays_a_hole_if_indexes_have_shown_its_records() {
+    let losses: [(fn(&MemDisk), _); 4] = [
+        (|disk| disk.put(&path(3, names::LOG), batches(&[3])), (4, 9)),
+        (|disk| disk.put(&path(3, names::LOG), Vec::new()), (3, 9)),
+        (|disk| disk.remove_file(&path(3, names::LOG)).unwrap(), (3, 9)),
+        (
+            |disk| {
+                disk.put(&path(3, names::LOG), batches(&[3, 4]));
+                disk.put(&path(3, names::INDEX), Vec::new());
+            },
+            (5, 9),
+        ),
+    ];
+    for ((lose, hole), (is_clean, is_replicated)) in
+        losses.into_iter().flat_map(|it| MODES.map(|mode| (it, mode)))
+    {
+        let disk = replica(&[(0, &[0, 1, 2]), (3, &[3, 4, 6]), (9, &[9])]);
+        open(&disk, false, is_replicated);
+        lose(&disk);
+        for _ in 0..2 {
+            assert_eq!(holes(&open(&disk, is_clean, is_replicated).0), [hole]);
+        }
+    }
+}
+
+#[test]
+fn a_read_from_a_gap_stops_at_the_hole_of_an_emptied_segment() {
+    let disk = replica(&[(0, &[0, 1]), (5, &[5, 6]), (9, &[9])]);
+    open(&disk, false, true);
+    disk.put(&path(5, names::LOG), Vec::new());
+    let (mut log, _) = open(&disk, true, true);
+    assert_eq!(holes(&log), [(5, 9)]);
+    assert!(matches!(
+        crate::support::read(&mut log, &disk, Offset(2), 1 << 20, true),
+        Err(ReadError::Corrupt)
+    ));
+}
+
+#[test]
+fn no_flipped_bit_of_an_index_makes_a_gap_a_hole() {
+    for suffix in [names::INDEX, names::TIMEINDEX] {
+        let disk = replica(&[(0, &[1, 3, 5]), (900, &[900])]);
+        open(&disk, false, true);
+        let index = disk.files()[&path(0, suffix)].clone();
+        for bit in 0..8 * index.len() {
+            let mut flipped = index.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            disk.put(&path(0, suffix), flipped);
+            assert_eq!(holes(&open(&disk, true, true).0), [], "bit {bit} of {suffix}");
+        }
+    }
+}
+
+#[test]
+fn a_gap_after_a_segment_that_was_never_synced_is_a_hole() {
+    let disk = replica(&[(0, &[0, 1]), (5, &[5])]);
+    disk.remove_file(&path(5, names::SNAPSHOT)).unwrap();
+    for is_clean in [false, true] {
+        assert_eq!(holes(&open(&disk, is_clean, false).0), [(2, 5)]);
+    }
+}

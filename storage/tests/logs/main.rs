@@ -1,0 +1,21 @@
+//! Tests of a partition's log and its files. Those that measure memory are programs of their own.
+
+mod archives;
+mod boot;
+mod clean;
+mod crash;
+mod create;
+mod file_handle;
+mod format;
+mod future;
+mod gaps;
+mod garbage;
+mod headers;
+mod log;
+mod quick_open;
+mod remote;
+mod resend;
+mod rollback;
+#[path = "../support/mod.rs"]
+mod support;
+mod transactions;

@@ -1,0 +1,32 @@
+//! Tests of the built binary that need one node, or few. They are one program, so that their waits overlap.
+
+mod api_versions;
+mod bench;
+mod connection_limits;
+mod console_api;
+mod corruption;
+mod crash;
+mod dump_log;
+mod formats;
+mod full_disk;
+mod group_crash;
+mod groups;
+mod idempotent_retries;
+mod listeners;
+mod log_dirs;
+mod logging;
+mod metrics;
+mod plugins;
+mod preallocation;
+mod quorum_directories;
+mod quorum_node;
+mod remote_store;
+mod security;
+mod serving;
+mod start_and_stop;
+mod stdout_errors;
+mod stock_config;
+mod storage_tool;
+mod tiered;
+mod tools;
+mod transactions;

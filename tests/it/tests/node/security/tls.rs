@@ -1,0 +1,164 @@
+//! TLS on one node: records on every runtime, client certificates, failures, and new stores while it runs.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::process::Command;
+
+use it::cluster::eventually;
+use it::folder::Folder;
+use it::node::Node;
+
+use super::{connect, data, started, wait_for_line};
+
+fn client(more: &str) -> String {
+    format!("security.protocol=SSL\nssl.truststore.location={}\n{more}", data("ca.crt"))
+}
+
+/// Runs a tool of the binary, and returns its standard output.
+pub fn tool(folder: &Folder, properties: &str, words: &str, input: &str) -> String {
+    let mut command = Command::new(it::binary());
+    command.args(words.split(' ')).arg("--command-config").arg(folder.file("client.properties", properties));
+    let input = std::fs::File::open(folder.file("input", input)).unwrap();
+    let done = command.stdin(input).output().unwrap();
+    assert!(done.status.success(), "{words}: {}", String::from_utf8_lossy(&done.stderr));
+    String::from_utf8(done.stdout).unwrap()
+}
+
+#[test]
+fn records_of_every_size_pass_through_tls_on_every_runtime() {
+    let sizes = (0..20).map(|power| 1 << power).chain([16_383, 16_385, 65_535, 900_000]).chain([100; 2_000]);
+    let lines: Vec<String> =
+        sizes.enumerate().map(|(number, size)| format!("{number}{}\n", "x".repeat(size))).collect();
+    for (runtime, version) in [("ring", "TLSv1.3"), ("epoll", "TLSv1.2"), ("glommio", "TLSv1.3")] {
+        let (store, small) = (data("server.jks"), "8192");
+        let settings = [
+            ("corelog.runtime", runtime),
+            ("ssl.keystore.location", &store),
+            ("ssl.keystore.password", "st\\u00f6re-secret"),
+            ("listener.name.external.ssl.key.password", "key-secret"),
+            ("ssl.enabled.protocols", version),
+            ("socket.send.buffer.bytes", small),
+        ];
+        let node = started(super::node("SSL", &settings));
+        let run = |words: &str, input: &str| {
+            tool(
+                node.folder(),
+                &client(""),
+                &format!("{words} --topic t --bootstrap-server {}", node.external()),
+                input,
+            )
+        };
+        run("console-producer", &lines.concat());
+        let consumed = run(&format!("console-consumer --from-beginning --max-messages {}", lines.len()), "");
+        assert!(consumed == lines.concat(), "{runtime}");
+    }
+}
+
+#[test]
+fn a_client_certificate_names_the_user_and_a_failed_handshake_is_logged() {
+    let (store, trusted) = (data("server.pem"), data("ca.crt"));
+    let settings = [
+        ("ssl.keystore.location", store.as_str()),
+        ("ssl.truststore.location", &trusted),
+        ("ssl.client.auth", "required"),
+        ("ssl.principal.mapping.rules", "RULE:^.*,C=(..).*$/$1/L"),
+    ];
+    let mut node = started(super::node("SSL", &settings));
+    drop(TcpStream::connect(node.external()).unwrap());
+    // A tiny quota throttles this user alone.
+    node.tool("configs --alter --entity-type users --entity-name de --add-config request_percentage=0.00001");
+    let mut connection =
+        connect(&node, &client(&format!("ssl.keystore.location={}", data("client.pem")))).unwrap();
+    eventually("the user's quota applies", || {
+        (connection.metadata(None).unwrap().throttle_time_ms > 0).then_some(())
+    });
+
+    let rejected = connect(&node, &client("")).unwrap_err();
+    assert!(rejected.to_string().contains("requires a client certificate"), "{rejected}");
+    wait_for_line(
+        &mut node,
+        &["TLS handshake failed", "listener=EXTERNAL", "client=127.0.0.1:", "sent no certificate"],
+    );
+    assert!(connect(&node, &client(&format!("ssl.keystore.location={store}"))).is_err());
+    wait_for_line(
+        &mut node,
+        &["TLS handshake failed", "no rule of ssl.principal.mapping.rules matches CN=node"],
+    );
+    TcpStream::connect(node.external())
+        .unwrap()
+        .write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0, 0])
+        .unwrap();
+    wait_for_line(&mut node, &["TLS handshake failed", "does not speak TLS"]);
+    assert_eq!(node.times_logged("TLS handshake failed"), 3, "a bare connect is not logged");
+}
+
+#[test]
+fn key_stores_reload_on_a_file_or_config_change_unless_they_are_invalid() {
+    let folder = Folder::new("stores");
+    let store = folder.join("node.pem");
+    std::fs::copy(data("server.pem"), &store).unwrap();
+    let (location, admin) =
+        (store.display().to_string(), format!("127.0.0.1:{}", it::node::free_ports::<1>()[0]));
+    let mut node = started(super::node(
+        "SSL",
+        &[("ssl.keystore.location", &location), ("corelog.admin.listener", &admin)],
+    ));
+    let presents = |node: &Node, certificate: &str| {
+        connect(node, &format!("security.protocol=SSL\nssl.truststore.location={}", data(certificate))).ok()
+    };
+    let mut open = presents(&node, "server.crt").unwrap();
+    assert!(presents(&node, "renewed.crt").is_none());
+
+    std::fs::write(&store, "half a file").unwrap();
+    wait_for_line(&mut node, &["level=error", "failed to reload the TLS stores", &location]);
+    assert!(presents(&node, "server.crt").is_some());
+    std::fs::copy(data("renewed.pem"), &store).unwrap();
+    eventually("the new file is used", || presents(&node, "renewed.crt"));
+    let change = format!("listener.name.external.ssl.keystore.location={}", data("server.pem"));
+    node.tool(&format!("configs --alter --entity-type brokers --entity-name 1 --add-config {change}"));
+    eventually("the dynamic config is used", || presents(&node, "server.crt"));
+    assert!(open.metadata(None).is_ok());
+
+    let metrics = it::http::get(admin.parse().unwrap(), "/metrics");
+    let value = |name: &str| -> f64 {
+        let line = metrics.lines().find(|line| line.starts_with(name) && line.contains("EXTERNAL"));
+        line.and_then(|line| line.rsplit(' ').next()?.parse().ok())
+            .unwrap_or_else(|| panic!("{name}: {metrics}"))
+    };
+    // The certificate expires in December 2119.
+    let now_days = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs_f64() / 86_400.0;
+    assert!((now_days + value("corelog_network_tls_certificate_expiry_days") - 54_762.0).abs() < 2.0);
+    assert!(value("corelog_network_tls_failed_handshakes_total") >= 1.0);
+}
+
+/// Like KeyUpdates, such records are mostly overhead, so the shard decrypts them over several turns.
+#[test]
+fn requests_split_into_one_byte_tls_records_are_all_served() {
+    const COUNT: usize = 2_000;
+    let (store, ca) = (data("server.pem"), data("ca.crt"));
+    let node = started(super::node("SSL", &[("ssl.keystore.location", &store)]));
+    let settings =
+        ::tls::Settings::of_client(&|key| (key == "ssl.truststore.location").then_some(ca.as_str()));
+    let mut session = ::tls::Context::load(&settings.unwrap()).unwrap().connect("localhost").unwrap();
+    let mut socket = TcpStream::connect(node.external()).unwrap();
+    socket.set_read_timeout(Some(super::TIMEOUT)).unwrap();
+    session.handshake(&mut socket).unwrap();
+    let mut wire = Vec::new();
+    for id in 0..COUNT as i32 {
+        let api_versions = [&[0, 0, 0, 10, 0, 18, 0, 0][..], &id.to_be_bytes(), &[0, 0]].concat();
+        api_versions.iter().for_each(|byte| session.encrypt(&[*byte]).unwrap());
+    }
+    session.flush(&mut wire).unwrap();
+    let mut sender = socket.try_clone().unwrap();
+    let sending = std::thread::spawn(move || sender.write_all(&wire));
+    let (mut received, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
+    let response_size = |bytes: &[u8]| bytes.first_chunk().map(|size| 4 + u32::from_be_bytes(*size) as usize);
+    while response_size(&received).is_none_or(|size| received.len() < size * COUNT) {
+        let size = socket.read(&mut buffer).unwrap();
+        assert!(size > 0, "closed after {} bytes", received.len());
+        session.decrypt(&buffer[..size], |bytes| received.write(bytes).unwrap()).unwrap();
+    }
+    let ids = received.chunks(response_size(&received).unwrap()).map(|response| response[4..8].to_vec());
+    assert!(ids.eq((0..COUNT as i32).map(|id| id.to_be_bytes().to_vec())));
+    sending.join().unwrap().unwrap();
+}

@@ -1,0 +1,10 @@
+//! Seeded runs and scripts on one simulated node.
+
+mod coordinators;
+mod crashes;
+mod directories;
+mod group_lives;
+mod security;
+mod seeds;
+mod settings;
+mod transaction_lives;
