@@ -70,7 +70,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
                 if is_full { is_selected("lz4") } else { KILLED_BY_DEFAULT.contains(&client.name) };
             if is_killed && at % RUNTIMES.len() == way {
                 let title = format!("{} kill -9 {shards} shards {backend}", client.name);
-                report.check(&title, || killed(&mut node, client, "lz4", 100_000_000, 20_000, Some(7)));
+                report.check(&title, || killed(&mut node, client, "lz4", 100_000_000, 20_000));
             }
         }
     }
@@ -82,9 +82,7 @@ pub fn run(only: &[&str], is_full: bool) -> u32 {
                 let mut node = up(shards, backend);
                 let title =
                     format!("{} {codec} {count} records, kill -9 {shards} shards {backend}", client.name);
-                report.check(&title, || {
-                    killed(&mut node, client, codec, count, i64::from(count) * 2 / 5, None)
-                });
+                report.check(&title, || killed(&mut node, client, codec, count, i64::from(count) * 2 / 5));
             }
         }
     }
@@ -127,38 +125,23 @@ fn plain(node: &Node, client: &Client, codec: &str, count: u32) -> Result<String
     task(client.reader, "consume").map(|read| format!("{written} {read}"))
 }
 
-/// Kills and restarts the node at `kill_at` records, while the client produces until `count` or `stop_s`. The
-/// log must then have every acknowledged record, and only records that were sent.
-fn killed(
-    node: &mut Node,
-    client: &Client,
-    codec: &str,
-    count: u32,
-    kill_at: i64,
-    stop_s: Option<u32>,
-) -> Result<String, String> {
+/// Kills and restarts the node at `kill_at` records. The client produces until the log has three times as
+/// many, or until `count`. The log must then have every acknowledged record, and only records that were sent.
+fn killed(node: &mut Node, client: &Client, codec: &str, count: u32, kill_at: i64) -> Result<String, String> {
     let topic = format!("killed-{}-{codec}", client.name);
     let folder = Folder::new("acked");
     let time = format!("time={}", now_ms());
-    let acked = format!("acked={}", folder.join("acked").display());
-    let stop = stop_s.map(|s| format!("stop={s}")).unwrap_or_default();
-    let more: Vec<&str> = [time.as_str(), &acked, &stop].into_iter().filter(|w| !w.is_empty()).collect();
-    let mut producer = start(node, client.name, &topic, count, codec, "produce", &more)?;
-    let end = Instant::now() + Duration::from_secs(600);
-    while probe::end_offset(node.address(), &topic).unwrap_or(0) < kill_at {
-        if let Ok(Some(status)) = producer.try_wait() {
-            let printed = finish(producer).unwrap_or_else(|why| why);
-            return Err(format!("the producer ended before the kill: {status} {printed}"));
-        }
-        if Instant::now() > end {
-            let _ = producer.kill();
-            return Err(format!("no {kill_at} records after 600 s"));
-        }
-        std::thread::sleep(Duration::from_millis(20));
+    let [acked, stop] = ["acked", "stop"].map(|name| format!("{name}={}", folder.join(name).display()));
+    let mut producer = start(node, client.name, &topic, count, codec, "produce", &[&time, &acked, &stop])?;
+    if !produces_until(&mut producer, node, &topic, kill_at)? {
+        let printed = finish(producer).unwrap_or_else(|why| why);
+        return Err(format!("the producer ended before the kill: {printed}"));
     }
     node.kill();
     node.start();
     node.wait_until_it_serves();
+    produces_until(&mut producer, node, &topic, 3 * kill_at)?;
+    std::fs::write(folder.join("stop"), "").map_err(|e| e.to_string())?;
     let written = finish(producer)?;
     let read =
         start(node, client.reader, &topic, count, codec, "consume", &[&time, &acked]).and_then(finish)?;
@@ -181,6 +164,22 @@ fn killed(
         .and_then(finish)?;
     }
     Ok(format!("{written} {read}"))
+}
+
+/// Waits until the log ends at `end` or later. False if the producer exits first.
+fn produces_until(producer: &mut Child, node: &Node, topic: &str, end: i64) -> Result<bool, String> {
+    let deadline = Instant::now() + Duration::from_secs(600);
+    while probe::end_offset(node.address(), topic).unwrap_or(0) < end {
+        if let Ok(Some(_)) = producer.try_wait() {
+            return Ok(false);
+        }
+        if Instant::now() > deadline {
+            let _ = producer.kill();
+            return Err(format!("no {end} records after 600 s"));
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(true)
 }
 
 /// Runs a client program on one topic until it exits.

@@ -84,9 +84,9 @@ impl Scenario {
         )?;
         let leader = || &cluster[cluster.wait_for("t", "it has a leader", |it| it.leader > 0)[0].leader];
         let end = || eventually("the leader responds", || probe::end_offset(leader().address(), "t"));
-        let (time, acked) =
-            (format!("time={}", now_ms()), format!("acked={}", cluster[1].folder().join("acked").display()));
-        let options = [&time, "size=512", "stop=20", &acked];
+        let (time, folder) = (format!("time={}", now_ms()), cluster[1].folder());
+        let [acked, stop] = ["acked", "stop"].map(|name| format!("{name}={}", folder.join(name).display()));
+        let options = [&time, "size=512", &stop, &acked];
         // A full disk also rejects the producer's first batch. A shortage of file descriptors starts later,
         // because the producer could not connect during it.
         let starts_full = matches!(self.shortage, Shortage::Space);
@@ -106,6 +106,7 @@ impl Scenario {
             }
             self.shortage.inflict(&cluster[1], disk);
         }
+        std::fs::write(folder.join("stop"), "").map_err(|error| error.to_string())?;
         let sent = field(&finish(producer)?, "sent").ok_or("no count of records sent")?;
         if cluster[1].times_logged(self.message) == 0 {
             return Err(format!("node 1 never logged \"{}\"", self.message));

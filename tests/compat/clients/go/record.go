@@ -18,10 +18,9 @@ var (
 	block = makeBlock()
 	bin   = []byte{0, 1, 0x80, 0xff}
 	args  struct {
-		bootstrap, topic, codec, phase, acked string
-		count, size                           int
-		time                                  int64
-		stop                                  float64
+		bootstrap, topic, codec, phase, acked, stop string
+		count, size                                 int
+		time                                        int64
 	}
 )
 
@@ -164,8 +163,14 @@ func (a *acks) close() error {
 	return a.trouble
 }
 
-// late says whether the time to send is over.
-func late(began time.Time) bool { return args.stop > 0 && time.Since(began).Seconds() > args.stop }
+// stopped says whether the stop file exists. It looks once in 100 records.
+func stopped(i int) bool {
+	if args.stop == "" || i%100 != 0 {
+		return false
+	}
+	_, err := os.Stat(args.stop)
+	return err == nil
+}
 
 func run(client string, produce func(*acks) (int, error), consume func() (int64, error)) {
 	args.bootstrap, args.topic, args.codec, args.phase = os.Args[1], os.Args[2], os.Args[4], os.Args[5]
@@ -181,7 +186,7 @@ func run(client string, produce func(*acks) (int, error), consume func() (int64,
 		case "acked":
 			args.acked = v
 		case "stop":
-			args.stop, _ = strconv.ParseFloat(v, 64)
+			args.stop = v
 		}
 	}
 	out := map[string]any{"client": client, "codec": args.codec, "phase": args.phase, "count": args.count, "ok": true}

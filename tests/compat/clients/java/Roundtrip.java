@@ -27,7 +27,7 @@ public class Roundtrip {
     static String bootstrap, topic, codec, phase, acked;
     static int count, size = 1024;
     static long time = 1700000000000L;
-    static double stop = 0;
+    static Path stop = null;
 
     static byte[] bytes(String s) { return s.getBytes(StandardCharsets.ISO_8859_1); }
 
@@ -56,10 +56,9 @@ public class Roundtrip {
         AtomicReference<String> trouble = new AtomicReference<>();
         AtomicInteger told = new AtomicInteger(), errors = new AtomicInteger();
         int sent = 0;
-        long end = stop > 0 ? System.nanoTime() + (long) (stop * 1e9) : Long.MAX_VALUE;
         try (BufferedWriter file = acked == null ? null : Files.newBufferedWriter(Path.of(acked));
              KafkaProducer<byte[], byte[]> producer = new KafkaProducer<>(p, new ByteArraySerializer(), new ByteArraySerializer())) {
-            for (int n = 0; n < count && trouble.get() == null && System.nanoTime() < end; n++, sent++) {
+            for (int n = 0; n < count && trouble.get() == null && !(stop != null && n % 100 == 0 && Files.exists(stop)); n++, sent++) {
                 final int i = n;
                 List<Header> headers = List.of(new RecordHeader("i", bytes(Integer.toString(i))), new RecordHeader("bin", BIN));
                 producer.send(new ProducerRecord<>(topic, 0, time + i, digits(i, "key-", 8), value(i), headers), (meta, e) -> {
@@ -140,7 +139,7 @@ public class Roundtrip {
                 case "time": time = Long.parseLong(v); break;
                 case "size": size = Integer.parseInt(v); break;
                 case "acked": acked = v; break;
-                case "stop": stop = Double.parseDouble(v); break;
+                case "stop": stop = Path.of(v); break;
                 default: throw new IllegalArgumentException(a[n]);
             }
         }

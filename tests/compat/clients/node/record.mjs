@@ -1,6 +1,6 @@
 // Record number i of the round trip, the command line, and the checks; see ../README.md.
 import { createRequire } from 'node:module'
-import { openSync, writeSync, closeSync } from 'node:fs'
+import { openSync, writeSync, closeSync, existsSync } from 'node:fs'
 
 export const require = createRequire((process.env.NPM_DIR || process.cwd()) + '/x.js')
 const ALPHABET = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/')
@@ -14,7 +14,7 @@ const BIN = Buffer.from([0, 1, 0x80, 0xff])
 const [bootstrap, topic, count, codec, phase, ...rest] = process.argv.slice(2)
 const more = Object.fromEntries(rest.map(a => [a.slice(0, a.indexOf('=')), a.slice(a.indexOf('=') + 1)]))
 export const args = {
-  bootstrap, topic, count: +count, codec, phase, time: +(more.time ?? 1700000000000), size: +(more.size ?? 1024), acked: more.acked, stop: +(more.stop ?? 0)
+  bootstrap, topic, count: +count, codec, phase, time: +(more.time ?? 1700000000000), size: +(more.size ?? 1024), acked: more.acked, stop: more.stop
 }
 
 export function record (i) {
@@ -36,7 +36,7 @@ export async function main (client, send, { group = 500, codecs }) {
   try {
     if (phase !== 'produce') throw new Error('this client only produces')
     if (!codecs.includes(codec)) throw new Error(`no codec ${codec} here`)
-    while (at < args.count && !(args.stop && Date.now() - began > args.stop * 1000)) {
+    while (at < args.count && !(args.stop && existsSync(args.stop))) {
       const to = Math.min(at + group, args.count)
       let base
       try {

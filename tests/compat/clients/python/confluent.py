@@ -21,9 +21,9 @@ def produce(a, acks):
             except AssertionError as e:
                 trouble.append(e)
         return f
-    end, sent = time.time() + a.stop if a.stop else None, 0
+    sent = 0
     for i in range(a.count):
-        if trouble or (end and i % 100 == 0 and time.time() > end):
+        if trouble or (a.stop and i % 100 == 0 and os.path.exists(a.stop)):
             break
         while True:
             try:

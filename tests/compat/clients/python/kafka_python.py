@@ -24,9 +24,9 @@ def produce(a, acks):
             acks.failed(error)
         except AssertionError as e:
             trouble.append(e)
-    end, sent = time.time() + a.stop if a.stop else None, 0
+    sent = 0
     for i in range(a.count):
-        if trouble or (end and i % 100 == 0 and time.time() > end):
+        if trouble or (a.stop and i % 100 == 0 and os.path.exists(a.stop)):
             break
         future = p.send(a.topic, key=r.key(i), value=r.value(i, a.size), partition=0, timestamp_ms=a.time + i, headers=r.headers(i))
         future.add_callback(told(i)).add_errback(failed)

@@ -22,7 +22,7 @@ class Args:
         self.count = int(count)
         more = dict(a.split("=", 1) for a in argv[6:])
         self.time, self.size = int(more.get("time", 1700000000000)), int(more.get("size", 1024))
-        self.acked, self.stop = more.get("acked"), float(more.get("stop", 0))
+        self.acked, self.stop = more.get("acked"), more.get("stop")
 
 
 def key(i):

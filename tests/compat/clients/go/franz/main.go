@@ -27,8 +27,7 @@ func produce(a *acks) (sent int, err error) {
 		return 0, err
 	}
 	defer cl.Close()
-	began := time.Now()
-	for i := 0; i < args.count && !a.failed() && !late(began); i++ {
+	for i := 0; i < args.count && !a.failed() && !stopped(i); i++ {
 		cl.Produce(ctx, &kgo.Record{Topic: args.topic, Partition: 0, Key: key(i), Value: value(i), Timestamp: stamp(i),
 			Headers: []kgo.RecordHeader{{Key: "i", Value: []byte(strconv.Itoa(i))}, {Key: "bin", Value: bin}}},
 			func(r *kgo.Record, err error) { a.told(i, r.Offset, err) })

@@ -47,8 +47,7 @@ func produce(a *acks) (sent int, err error) {
 		}
 		ended <- struct{}{}
 	}()
-	began := time.Now()
-	for i := 0; i < args.count && !a.failed() && !late(began); i++ {
+	for i := 0; i < args.count && !a.failed() && !stopped(i); i++ {
 		p.Input() <- &sarama.ProducerMessage{Topic: args.topic, Partition: 0, Key: sarama.ByteEncoder(key(i)), Value: sarama.ByteEncoder(value(i)), Timestamp: stamp(i), Metadata: i,
 			Headers: []sarama.RecordHeader{{Key: []byte("i"), Value: []byte(strconv.Itoa(i))}, {Key: []byte("bin"), Value: bin}}}
 		sent++
