@@ -2,8 +2,8 @@
 //!
 //! By default a single node replaces every test's cluster, and the results go to `results/kafka-tests.txt`.
 //! With a [`Shape`] name as the first argument, a test gets the nodes that it requests, and the results have
-//! a file of their own. A failing test must be listed in `kafka-tests.txt` with its reason, or it fails the
-//! run.
+//! a file of their own. A failing test must be listed in `kafka-tests.txt` with its error and the reason, or it
+//! fails the run.
 
 pub mod pages;
 
@@ -74,7 +74,7 @@ pub fn run(only: &[&str]) -> u32 {
         let known = known_failures(shape)?;
         let unknown: Vec<_> = fresh
             .iter()
-            .filter(|(name, outcome)| outcome.word == Word::Fail && reason(&known, name).is_none())
+            .filter(|(name, outcome)| outcome.word == Word::Fail && reason(&known, name, outcome).is_none())
             .map(|(name, outcome)| format!("{name} {}", outcome.reason))
             .chain(printed.lines().filter(|line| is_failed_class(line)).map(str::to_owned))
             .collect();
@@ -128,9 +128,12 @@ fn known_failures(shape: Option<&Shape>) -> Result<Table, String> {
     Ok(known)
 }
 
-/// The known reason of a failure. `known` has them by prefix of the short name.
-fn reason<'a>(known: &'a Table, name: &str) -> Option<&'a str> {
-    known.iter().find(|(begin, _)| short(name).starts_with(begin.as_str())).map(|(_, reason)| reason.as_str())
+/// The known reason of a failure. `known` has `ERROR | reason` by prefix of the short name.
+fn reason<'a>(known: &'a Table, name: &str, failure: &Outcome) -> Option<&'a str> {
+    let excuses = known.iter().filter(|(prefix, _)| short(name).starts_with(prefix.as_str()));
+    excuses
+        .filter_map(|(_, excuse)| excuse.split_once(" | "))
+        .find_map(|(error, reason)| failure.reason.contains(error).then_some(reason))
 }
 
 fn class(name: &str) -> &str {
@@ -164,4 +167,24 @@ fn plain(reason: &str) -> String {
         |word: &str| ["/tmp/", "127.0.0.1:", "localhost:"].iter().any(|place| word.contains(place));
     let text: String = reason.split_whitespace().filter(|word| !is_place(word)).collect::<Vec<_>>().join(" ");
     text.chars().take(120).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listed_test_is_excused_for_its_recorded_error_and_no_other() {
+        let other = Outcome::new(Word::Fail, "0000000", "NetworkException: Disconnected from node 1");
+        for shape in [None, Some(&OWN), Some(&KAFKA_CONTROLLERS), Some(&KAFKA_BROKERS)] {
+            let known = known_failures(shape).unwrap();
+            let mut failures = results::saved(&suite(shape)).unwrap();
+            failures.retain(|_, outcome| outcome.word == Word::Fail);
+            assert!(shape.is_some() || !failures.is_empty());
+            for (name, outcome) in &failures {
+                assert!(reason(&known, name, outcome).is_some(), "{name}: {}", outcome.reason);
+                assert_eq!(reason(&known, name, &other), None, "{name}");
+            }
+        }
+    }
 }

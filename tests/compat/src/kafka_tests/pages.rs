@@ -144,7 +144,7 @@ fn saved(shape: Option<&Shape>) -> Result<Groups, String> {
     }
     let mut groups = Groups::new();
     for (name, mut outcome) in results {
-        if let Some(reason) = reason(&known, &name).filter(|_| outcome.word == Word::Fail) {
+        if let Some(reason) = reason(&known, &name, &outcome).filter(|_| outcome.word == Word::Fail) {
             let word = if reason.starts_with(OURS) { Word::Fail } else { Word::ExpectedFail };
             outcome = Outcome::new(word, &outcome.commit, reason);
         }
