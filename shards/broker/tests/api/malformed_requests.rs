@@ -1,6 +1,7 @@
-//! Malformed requests: every broker API gets random and truncated bodies, and must not panic.
+//! Malformed requests: every broker API gets random and truncated bodies, and must respond or close the connection.
 
 use broker::api;
+use broker::messages::peer::PeerError;
 use broker::node::ListenerKind;
 use protocol::client::api_versions::ApiVersionsRequest;
 use protocol::{ApiKey, Rng};
@@ -17,6 +18,7 @@ fn random_bodies_get_a_response_or_close_the_connection() {
     {
         let Some((min, max)) = api::range(info.key, ListenerKind::Broker, false) else { continue };
         for version in min..=max {
+            let mut pending = Vec::new();
             for _ in 0..30 {
                 let mut body = vec![0; rng.below(64) as usize];
                 rng.fill(&mut body);
@@ -25,9 +27,21 @@ fn random_bodies_get_a_response_or_close_the_connection() {
                     *byte = if rng.one_in(2) { *byte % 4 } else { *byte };
                 }
                 let conn = rig.connect(0, PLAIN);
-                rig.send_body(conn, info.key, version, &body);
+                pending.push((rig.send_body(conn, info.key, version, &body), body));
             }
-            rig.take_controller_requests();
+            // A request may wait for the controller, which is away, or for a timeout that it names.
+            for _ in 0..120 {
+                pending.retain(|(sent, _)| rig.body(*sent).is_none() && !rig.is_closed(*sent));
+                if pending.is_empty() {
+                    break;
+                }
+                for (request, _) in rig.take_controller_requests() {
+                    rig.controller_fails(request, PeerError::Disconnected);
+                }
+                rig.pass(1_000);
+            }
+            let bodies: Vec<_> = pending.iter().map(|(_, body)| body).collect();
+            assert!(bodies.is_empty(), "{:?} v{version} is still pending: {bodies:?}", info.key);
         }
     }
 }
