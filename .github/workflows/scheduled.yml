@@ -21,29 +21,41 @@ jobs:
   groups:
     runs-on: ubuntu-24.04
     outputs:
-      names: ${{ steps.list.outputs.names }}
+      arguments: ${{ steps.list.outputs.arguments }}
     steps:
       - uses: actions/checkout@v4
-      # The appliance and the packages need a Debian host, and bench and quotas a quiet one.
       - id: list
         run: |
-          names=$(tests/run --full --list | sed -n 's/:.*//p' | sort -u | grep -vxE 'appliance|packages|bench|quotas')
-          echo "names=$(jq -Rnc '[inputs]' <<< "$names")" >> "$GITHUB_OUTPUT"
+          . tests/parts.sh
+          echo "arguments=$(weekly_jobs | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
 
   long:
     needs: groups
     env:
-      NIGHTLY: "1"
+      # Kafka's system tests have too many parameter sets for one job.
+      NIGHTLY: ${{ contains(matrix.arguments, 'system:') && '0' || '1' }}
+      LONG_SECONDS_MAX: "5400"
     runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
       matrix:
-        group: ${{ fromJSON(needs.groups.outputs.names) }}
+        arguments: ${{ fromJSON(needs.groups.outputs.arguments) }}
     steps:
       # The upgrade test builds the previous release from the history.
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
+      - name: Install what only long parts need
+        run: sudo apt-get update -q && sudo apt-get install -q -y gcc-aarch64-linux-gnu musl-tools iptables libkrb5-dev
+      - if: contains(matrix.arguments, 'system:')
+        uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - if: contains(matrix.arguments, 'system:')
+        name: Check out Kafka's system tests
+        run: |
+          git clone -q --depth 1 --branch 4.4 https://github.com/apache/kafka "$RUNNER_TEMP/kafka"
+          echo "KAFKA_CHECKOUT=$RUNNER_TEMP/kafka" >> "$GITHUB_ENV"
       - uses: ./.github/run-tests
         with:
-          arguments: --full --only ${{ matrix.group }}
+          arguments: ${{ matrix.arguments }}
