@@ -4,8 +4,10 @@
 # shellcheck source=tests/tools.sh
 . tests/tools.sh
 
+# These need only Rust and a C compiler.
+DEFAULT="fmt test it sim"
 # In the order in which they start. The slowest of those that need the binary come first.
-DEFAULT="build fmt lint test clippy fuzz cases smoke browser exchange it answers clients cluster tools transactions programs
+CI_PARTS="build fmt lint test clippy fuzz cases smoke browser exchange it answers clients cluster tools transactions programs
   secured mechanisms consoles container budgets packages deny sim"
 # The default tier has all of these in `it` and `sim`.
 QUICK_ONLY="startup seeds"
@@ -18,6 +20,18 @@ LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memo
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off $SYSTEM_PARTS"
+# The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
+# are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
+RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
+  it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents
+  clients:java clients:librdkafka clients:franz clients:sarama clients:rejections
+  cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
+  tools:ours tools:cluster container:all strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
+  kafka-tests:own-cluster kafka-tests:own-produce-fetch kafka-tests:own-transactions kafka-tests:own-quorum
+  kafka-tests:own-requests kafka-tests:own-groups-848 kafka-tests:tools system:upgrade system:transactions"
+# The weekly workflow runs all other long parts. These need a Debian host or a quiet one, and a release makes the
+# builds of packages:pgo itself.
+NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
 KERBEROS=(kinit krb5kdc kdb5_util kadmin.local)
@@ -26,6 +40,23 @@ WORKLOADS="SIM GROUPS TRANSACTIONS CRASHES DAMAGES SECURITY ROUGH ROT FULL CALM 
   FAILOVER HUNG STUCK MODES CUT SLICED"
 
 has() { [[ " ${1//$'\n'/ } " == *" $2 "* ]]; }
+
+# matches PATTERNS PART
+matches() {
+  local pattern patterns
+  read -rd '' -a patterns <<< "$1"
+  # shellcheck disable=SC2053 # it is a pattern
+  for pattern in "${patterns[@]}"; do [[ $2 != $pattern ]] || return 0; done
+  return 1
+}
+
+# Prints the arguments of tests/run for each job of the weekly workflow: one line for a group.
+weekly_jobs() {
+  local part
+  local -A jobs=()
+  for part in $(long_parts); do matches "$NOT_WEEKLY" "$part" || jobs[${part%%:*}]+=" --only $part"; done
+  printf '%s\n' "${jobs[@]# }" | sort
+}
 
 # In the order in which they start, the longest lanes first.
 long_parts() {
@@ -72,7 +103,7 @@ lane() {
   esac
 }
 
-# Every cargo command of the default tier selects corelog too. Cargo then chooses the same features as for the whole
+# Every cargo command of the short parts selects corelog too. Cargo then chooses the same features as for the whole
 # workspace, and compiles no crate twice. --examples adds those of the dev-dependencies; there are no examples.
 build_compat() { cargo build -q -p compat -p corelog --bin compat --examples; }
 # The binary, and the program whose instructions are counted.
@@ -87,6 +118,8 @@ build() {
     version=$("$BINARY" --version) && echo "TESTED_BINARY=${version##* }" >> "${COUNTS_FILE:-/dev/null}"
   fi
 }
+# Makes the debug binary the broker under test.
+use_debug_binary() { cargo build -q -p corelog --bins --examples && BINARY=$PWD/target/debug/corelog; }
 compat() {
   # Cargo would wait for the lock that another part's build holds.
   [ -n "${IS_BUILT:-}" ] || build_compat || return
@@ -109,7 +142,6 @@ crate_test() {
   shift
   if [ "${1:-}" != --test ]; then
     targets=(--lib)
-    for path in "tests/$crate"/tests/*.rs; do targets+=(--test "$(basename "$path" .rs)"); done
     for path in "tests/$crate"/tests/*/main.rs; do targets+=(--test "$(basename "${path%/*}")"); done
   fi
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
@@ -176,7 +208,7 @@ fuzz() (
 
 short_part() {
   case $1 in
-    fmt) cargo fmt --all --check;;
+    fmt) cargo fmt --version > /dev/null 2>&1 || skip needs rustfmt; cargo fmt --all --check;;
     lint) need shellcheck python3 node npm; tests/lint;;
     deny) need cargo-deny; cargo-deny --workspace --locked check licenses bans sources;;
     clippy) cargo clippy -q --workspace --all-targets --keep-going -- -D warnings;;
@@ -193,9 +225,7 @@ short_part() {
       crate_test sim -- --skip=seeded_{calm_clusters,stuttering_brokers,moves_outlive,disks_that_were_full} \
         --skip=tiered::{a_backlog_is_copied,objects_of_a_deleted_topic};;
     seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
-    startup)
-      cargo build -q -p corelog --bins --examples &&
-        CORELOG_BIN=$PWD/target/debug/corelog crate_test it --test node -- start_and_stop:: metrics::;;
+    startup) use_debug_binary && CORELOG_BIN=$BINARY crate_test it --test node -- start_and_stop:: metrics::;;
     fuzz)
       local crate status=0
       # Nothing is linked, so the build script of libfuzzer-sys need not compile the fuzzer.
@@ -210,16 +240,15 @@ short_part() {
       [ -z "${TESTED_BINARY:-}" ] || unset IS_BUILT
       PATTERN_BIN=${IS_BUILT:+$PWD/target/release/pattern} cargo_test -p benches -p corelog --test counts instructions &&
         cargo_test -p shards -p corelog --test instructions && cargo_test -p broker -p corelog --test api instructions;;
-    # `it:limits` has both backends.
-    it) it -- --skip exhaust_its_memory_on_epoll;;
+    it)
+      [ -z "${IS_DEBUG:-}" ] || use_debug_binary || return
+      # `it:limits` has both backends.
+      it -- --skip exhaust_its_memory_on_epoll;;
     container) container -k 60_mb -k kerberos -k read_only_root -k apache_two_listeners -k bitnami_sasl_ssl -k apache_image;;
     packages)
       need dpkg-deb dpkg-shlibdeps strip python3 git
-      [ -n "${IS_BUILT:-}" ] || build || return
       CORELOG_BIN=$BINARY tests/packages/builders && tests/packages/version;;
-    browser)
-      [ -n "${IS_BUILT:-}" ] || build || return
-      browser_tests access-changes balancer brokers certificate coordinators nodes search sign-in;;
+    browser) browser_tests access-changes balancer brokers certificate coordinators nodes search sign-in;;
     cases | answers) need python3; compat "$1";;
     clients | smoke) need python3 node npm go java javac mvn; compat "$1";;
     consoles) need go java javac mvn; compat "$1";;
@@ -371,7 +400,7 @@ part() {
   # A node warns of variables whose names begin with KAFKA_, and some tests require a log without warnings.
   [[ $1 == system:* ]] || unset KAFKA_CHECKOUT
   case $1 in
-    *:*) long_part "${1%%:*}" "${1#*:}";;
+    *:*) IS_DEBUG='' long_part "${1%%:*}" "${1#*:}";;
     *) short_part "$1";;
   esac
 }

@@ -97,13 +97,15 @@ fetch_tool() {
   esac
 }
 
-# want PROGRAM...: fetches the missing ones. Those that it cannot get are left in $missing and added to $MISSING_FILE.
+# want PROGRAM...: fetches the missing ones, unless IS_OFFLINE is set. Those that it cannot get are left in $missing and
+# added to $MISSING_FILE.
 want() {
   local tool
   missing=""
   for tool in "$@"; do
     command -v "$tool" > /dev/null ||
-      { mkdir -p "$TOOLS/bin" && { flock 9 && fetch_tool "$tool"; } 9> "$TOOLS/lock" >> "$TOOLS/fetch.log" 2>&1; } ||
+      { [ -z "${IS_OFFLINE:-}" ] && mkdir -p "$TOOLS/bin" &&
+        { flock 9 && fetch_tool "$tool"; } 9> "$TOOLS/lock" >> "$TOOLS/fetch.log" 2>&1; } ||
       missing+=" $tool"
   done
   echo "$missing" >> "${MISSING_FILE:-/dev/null}"
