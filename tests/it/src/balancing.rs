@@ -43,8 +43,7 @@ impl Tool {
     }
 
     pub fn interrupt(&self) {
-        let sent = Command::new("kill").args(["-INT", &self.process.id().to_string()]).status();
-        assert!(sent.is_ok_and(|status| status.success()));
+        assert!(crate::process::signal(self.process.id(), "INT"));
     }
 
     /// Waits for this exit code, and returns both output streams.

@@ -202,9 +202,7 @@ impl Node {
 
     /// Sends a signal by name.
     pub fn signal(&self, name: &str) {
-        let pid = self.pid().expect("it runs").to_string();
-        let done = Command::new("kill").args(["-s", name, &pid]).status().expect("kill is installed");
-        assert!(done.success());
+        assert!(crate::process::signal(self.pid().expect("it runs"), name));
     }
 
     /// Sends SIGTERM and waits for the exit.

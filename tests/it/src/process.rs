@@ -1,7 +1,14 @@
-//! A child process that is killed on drop, even when a test panics.
+//! A child process that is killed on drop, even when a test panics, and signals.
 
 use std::ops::{Deref, DerefMut};
 use std::process::{Child, Command};
+
+/// Sends the signal of this name, such as `TERM`. The shell does, since not every host has a program `kill`.
+#[must_use]
+pub fn signal(pid: impl ToString, name: &str) -> bool {
+    let sent = Command::new("sh").args(["-c", r#"kill -s "$0" "$1""#, name, &pid.to_string()]).output();
+    sent.is_ok_and(|sent| sent.status.success())
+}
 
 #[derive(Debug)]
 pub struct Process(Child);

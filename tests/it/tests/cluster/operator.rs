@@ -44,7 +44,7 @@ fn cluster_start_keeps_topics_across_a_restart() {
         let printed =
             corelog(&format!("topics --bootstrap-server 127.0.0.1:{} {action} --topic t", port + 30));
         assert!(printed.as_ref().is_ok_and(|printed| printed.contains(words)), "{printed:?}");
-        assert!(Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success()));
+        assert!(it::process::signal(process.id(), "TERM"));
         assert!(eventually("it ends", || process.try_wait().expect("a child process")).success());
     }
     for (count, why) in [(2, "node 3 is a controller"), (3, "decommission --broker 4")] {

@@ -44,9 +44,7 @@ impl Bench {
     }
 
     fn interrupt(&self) {
-        assert!(
-            Command::new("kill").args(["-INT", &self.process.id().to_string()]).status().unwrap().success()
-        );
+        assert!(it::process::signal(self.process.id(), "INT"));
     }
 
     /// Waits for this exit code, and returns the result if there is one.
@@ -166,18 +164,14 @@ fn consumed_records_are_lost_if_the_log_is_truncated() {
     let mut bench = Bench::start(node.address(), options);
     let topic = bench.wait_for_records(node.address(), 200);
     // The run cannot end while it is frozen.
-    let signal = |name| {
-        assert!(
-            Command::new("kill").args([name, &*bench.process.id().to_string()]).status().unwrap().success()
-        )
-    };
-    signal("-STOP");
+    let signal = |name| assert!(it::process::signal(bench.process.id(), name));
+    signal("STOP");
     node.kill();
     let path = node.data().join(format!("{topic}-0/00000000000000000000.log"));
     File::options().write(true).open(path).unwrap().set_len(20_000).unwrap();
     node.start();
     node.wait_until_it_serves();
-    signal("-CONT");
+    signal("CONT");
     let result = bench.ends_with(2);
     let unconsumed = count(&result, "acknowledged") - result["end_to_end"]["count"].as_u64().unwrap();
     assert!(count(&result, "lost") > unconsumed, "{}", result["records"]);

@@ -309,9 +309,7 @@ impl LocalCluster {
     }
 
     fn stop(mut self) {
-        assert!(
-            Command::new("kill").arg(self.process.id().to_string()).status().is_ok_and(|it| it.success())
-        );
+        assert!(it::process::signal(self.process.id(), "TERM"));
         self.process.wait().expect("it is a child process");
     }
 }

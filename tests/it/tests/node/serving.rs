@@ -207,8 +207,7 @@ fn repeated_signal_forces_exit_during_shutdown() {
     // Signals in the first second are ignored, and the process may exit before the last signal.
     node.wait_until("it is forced to end", |node| {
         std::thread::sleep(Duration::from_millis(300));
-        let pid = node.pid().expect("it was started").to_string();
-        let _ = std::process::Command::new("kill").args(["-s", "INT", &pid]).output();
+        let _ = it::process::signal(node.pid().expect("it was started"), "INT");
         node.times_logged("forced exit") > 0
     });
     assert_eq!(node.wait().code(), Some(130), "{}", node.log());

@@ -36,8 +36,8 @@ fn node_serves_and_stops_with_blocked_stdout_and_stderr() {
         }
     };
     until("the node serves", &mut || probe::serves(SocketAddr::from(([127, 0, 0, 1], broker))));
-    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is installed");
-    assert!(stopped.success());
+    let is_signalled = it::process::signal(node.id(), "TERM");
+    assert!(is_signalled);
     let mut status = None;
     until("it ends", &mut || {
         status = node.try_wait().expect("a child process");

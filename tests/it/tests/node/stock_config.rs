@@ -74,7 +74,7 @@ fn a_node_formats_and_starts_with_kafkas_stock_server_properties() {
 
 /// Stops the node and returns its stderr.
 fn end(mut node: Child) -> String {
-    if !Command::new("kill").arg(node.id().to_string()).status().is_ok_and(|status| status.success()) {
+    if !it::process::signal(node.id(), "TERM") {
         let _ = node.kill();
     }
     let output = node.wait_with_output().expect("its output is ours to read");

@@ -68,7 +68,7 @@ fn a_secure_local_cluster_prints_commands_that_work_and_keeps_its_secrets_in_pri
         if options == "-n 2" {
             balancer_fills_broker_2(&dir, port);
         }
-        assert!(Command::new("kill").arg(process.id().to_string()).status().unwrap().success());
+        assert!(it::process::signal(process.id(), "TERM"));
         assert!(eventually("it ends", || process.try_wait().unwrap()).success());
     }
     let mode = |name: &str| std::fs::metadata(dir.join(name)).unwrap().permissions().mode() & 0o777;

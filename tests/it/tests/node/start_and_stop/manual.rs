@@ -176,9 +176,7 @@ impl Reader {
         }
         assert!(!all.is_empty(), "{page} has no commands");
         for (process, _) in &self.terminals {
-            assert!(
-                Command::new("kill").arg(process.id().to_string()).status().is_ok_and(|done| done.success())
-            );
+            assert!(it::process::signal(process.id(), "TERM"));
         }
         self.wait_for_all_to_exit();
         all

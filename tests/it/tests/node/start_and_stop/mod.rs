@@ -123,9 +123,9 @@ fn development_mode_formats_its_log_dir_once_and_prints_example_commands() {
             std::thread::sleep(Duration::from_millis(if serves { 0 } else { 50 }));
             serves
         });
-        let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is installed");
+        let is_signalled = it::process::signal(node.id(), "TERM");
         let status = node.wait().expect("a child process");
-        assert!(stopped.success() && is_serving && status.success(), "{is_serving} {status}");
+        assert!(is_signalled && is_serving && status.success(), "{is_serving} {status}");
         let meta = std::fs::read_to_string(folder.join("data/meta.properties")).expect("it is formatted");
         meta.lines().find(|line| line.starts_with("cluster.id=")).expect("it has one").to_string()
     };
@@ -471,8 +471,8 @@ fn development_mode_takes_an_empty_file_system_and_names_an_address_to_connect_t
     let mut greeting = String::new();
     while !greeting.ends_with("Ctrl-C stops it.\n") && printed.read_line(&mut greeting).is_ok_and(|n| n > 0) {
     }
-    let stopped = Command::new("kill").arg(node.id().to_string()).status().expect("kill is installed");
-    assert!(node.wait().expect("a child process").success() && stopped.success());
+    let is_signalled = it::process::signal(node.id(), "TERM");
+    assert!(node.wait().expect("a child process").success() && is_signalled);
     assert!(greeting.contains(&format!("listens on   0.0.0.0:{broker}")), "{greeting}");
     assert!(
         greeting.contains(&format!("console-producer --bootstrap-server 127.0.0.1:{broker} ")),

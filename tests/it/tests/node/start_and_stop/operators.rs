@@ -58,7 +58,7 @@ impl Daemon {
 
 impl Drop for Daemon {
     fn drop(&mut self) {
-        let _ = Command::new("kill").args(["-s", "KILL", &self.0]).status();
+        let _ = it::process::signal(&self.0, "KILL");
     }
 }
 
@@ -107,7 +107,7 @@ fn a_daemon_logs_beside_bin_without_stale_lines_and_ignores_sighup() {
     wait_for(&node.folder().join("kafka/logs/server.log"), STARTED[1]);
     // The lower pending signal is delivered first, so the log would show SIGHUP if it were not ignored.
     for signal in ["HUP", "TERM"] {
-        assert!(Command::new("kill").args(["-s", signal, &daemon.0]).status().expect("it runs").success());
+        assert!(it::process::signal(&daemon.0, signal));
     }
     let output = wait_for(&out, "signal=SIG");
     assert!(output.contains("signal=SIGTERM"), "{output}");
