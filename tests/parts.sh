@@ -216,7 +216,8 @@ short_part() {
       want weed
       # Selected with the others, loom would change the features of shared dependencies, and so rebuild the workspace.
       local status=0
-      cargo_test --workspace --exclude it --exclude sim --exclude races --exclude differential -- --skip instructions || status=1
+      # No crate has a doc test, and looking for them compiles each once more.
+      cargo_test --tests --workspace --exclude it --exclude sim --exclude races --exclude differential -- --skip instructions || status=1
       # Its variant of regex-automata is not worth optimising.
       cargo_test --config profile.dev.package.regex-automata.opt-level=0 -p races -p corelog --test protocols && return $status;;
     # The long parts run these, which are the slowest without optimisation.

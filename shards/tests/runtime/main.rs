@@ -1,4 +1,4 @@
-//! Tests of the event loops on a real host. Those that count what the whole process uses are programs of their own.
+//! Tests of the event loops on a real host. Those that measure the whole process are programs of their own.
 
 mod chaos;
 mod counts;

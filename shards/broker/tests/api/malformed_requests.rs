@@ -1,4 +1,4 @@
-//! Malformed requests: every broker API gets random and truncated bodies, and must respond or close the connection.
+//! Malformed requests: a random or truncated body gets a response, or closes the connection.
 
 use broker::api;
 use broker::messages::peer::PeerError;

@@ -2,8 +2,8 @@
 //!
 //! By default a single node replaces every test's cluster, and the results go to `results/kafka-tests.txt`.
 //! With a [`Shape`] name as the first argument, a test gets the nodes that it requests, and the results have
-//! a file of their own. A failing test must be listed in `kafka-tests.txt` with its error and the reason, or it
-//! fails the run.
+//! a file of their own. A failing test must be listed in `kafka-tests.txt` with its error and the reason,
+//! or it fails the run.
 
 pub mod pages;
 
