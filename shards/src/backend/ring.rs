@@ -30,8 +30,12 @@ use crate::sys::wait;
 pub enum RingUnavailable {
     /// `kernel.io_uring_disabled` is set, to this value.
     BySysctl(u8),
-    /// EPERM or EACCES without the sysctl: a seccomp profile or a security module.
+    /// A seccomp profile or a security module fails the call with this errno.
     ByPolicy(i32),
+    /// A seccomp profile fails the call, and `kernel.io_uring_disabled` is set too, to this value.
+    ByPolicyAndSysctl(u8),
+    /// ENOSYS under a seccomp filter, on a kernel that shows no sign of io_uring. Either may be the cause.
+    ByPolicyOrNotInKernel,
     /// The kernel was built without io_uring.
     NotInKernel,
     /// The kernel is older than 6.1, or lacks an operation.
@@ -44,33 +48,57 @@ pub enum RingUnavailable {
 
 impl RingUnavailable {
     fn from_errno(error: &io::Error) -> Self {
-        match error.raw_os_error().unwrap_or(0) {
-            libc::EPERM | libc::EACCES => match sysctl() {
-                Some(value) if value > 0 => Self::BySysctl(value),
-                _ => Self::ByPolicy(error.raw_os_error().unwrap_or(libc::EPERM)),
-            },
-            libc::ENOSYS => Self::NotInKernel,
-            libc::EINVAL => Self::TooOld,
-            libc::ENOMEM => Self::NoMemory,
-            errno => Self::Other(errno),
+        Self::classify(error.raw_os_error().unwrap_or(0), sysctl(), has_seccomp_filter())
+    }
+
+    /// Only a kernel with io_uring has the sysctl. Its version says nothing: RHEL 9 has both on 5.14.
+    fn classify(errno: i32, sysctl: Option<u8>, has_filter: bool) -> Self {
+        match (errno, sysctl) {
+            (libc::EPERM, Some(value @ 1..)) => Self::BySysctl(value),
+            (libc::ENOSYS, Some(value @ 1..)) => Self::ByPolicyAndSysctl(value),
+            (libc::EPERM | libc::EACCES, _) | (libc::ENOSYS, Some(_)) => Self::ByPolicy(errno),
+            (libc::ENOSYS, None) if has_filter => Self::ByPolicyOrNotInKernel,
+            (libc::ENOSYS, None) => Self::NotInKernel,
+            (libc::EINVAL, _) => Self::TooOld,
+            (libc::ENOMEM, _) => Self::NoMemory,
+            _ => Self::Other(errno),
         }
     }
 }
 
 impl std::fmt::Display for RingUnavailable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        const ALLOW: &str = "allow io_uring_setup, io_uring_enter and io_uring_register";
+        const OR_EPOLL: &str = "or run with corelog.runtime=epoll to silence this";
         match self {
-            Self::BySysctl(value) => write!(
+            Self::BySysctl(value) => {
+                write!(f, "kernel.io_uring_disabled is {value}: set it to 0, {OR_EPOLL}")
+            }
+            Self::ByPolicy(libc::EACCES) => write!(
                 f,
-                "kernel.io_uring_disabled is {value}: set it to 0, or run with corelog.runtime=epoll to silence this"
+                "io_uring_setup is refused (errno {}), as SELinux, AppArmor or a seccomp profile does: \
+                 allow io_uring in that policy, {OR_EPOLL}",
+                libc::EACCES
             ),
             Self::ByPolicy(errno) => write!(
                 f,
                 "io_uring_setup is refused (errno {errno}), as the default seccomp profile of container engines does: \
-                 allow io_uring_setup, io_uring_enter and io_uring_register there"
+                 {ALLOW} there"
             ),
-            Self::NotInKernel => write!(f, "this kernel has no io_uring: use one from 6.1 on"),
-            Self::TooOld => write!(f, "this kernel's io_uring lacks what is needed: use one from 6.1 on"),
+            Self::ByPolicyAndSysctl(value) => write!(
+                f,
+                "a seccomp profile refuses io_uring_setup, and kernel.io_uring_disabled is {value}: \
+                 {ALLOW} in the profile and set the sysctl to 0, {OR_EPOLL}"
+            ),
+            Self::ByPolicyOrNotInKernel => write!(
+                f,
+                "io_uring_setup fails with ENOSYS under a seccomp filter, as with the default profile of Podman and CRI-O: \
+                 {ALLOW} there. If they are allowed, the kernel was built without them"
+            ),
+            Self::NotInKernel => write!(f, "this kernel has no io_uring: use one from 6.1 on, {OR_EPOLL}"),
+            Self::TooOld => {
+                write!(f, "this kernel's io_uring lacks what is needed: use one from 6.1 on, {OR_EPOLL}")
+            }
             Self::NoMemory => {
                 write!(f, "the limit of locked memory is too low: raise LimitMEMLOCK (ulimit -l)")
             }
@@ -88,6 +116,11 @@ pub fn probe_ring() -> Result<(), RingUnavailable> {
 
 fn sysctl() -> Option<u8> {
     std::fs::read_to_string("/proc/sys/kernel/io_uring_disabled").ok()?.trim().parse().ok()
+}
+
+fn has_seccomp_filter() -> bool {
+    let status = std::fs::read_to_string("/proc/thread-self/status").unwrap_or_default();
+    status.lines().any(|line| line.strip_prefix("Seccomp:").is_some_and(|mode| mode.trim() == "2"))
 }
 
 /// The sizes of the submission and completion queues. A full submission queue costs an extra system call.
@@ -627,5 +660,21 @@ mod tests {
             ring.wait_flags.contains(EnterFlags::NO_IOWAIT),
             ring.ring.params().is_feature_no_iowait()
         );
+    }
+
+    #[test]
+    fn advice_names_what_denies_io_uring() {
+        for (errno, sysctl, has_filter, words) in [
+            (libc::ENOSYS, Some(0), true, "(errno 38), as the default seccomp profile"),
+            (libc::ENOSYS, None, true, "Podman and CRI-O"),
+            (libc::ENOSYS, Some(2), true, "in the profile and set the sysctl to 0"),
+            (libc::ENOSYS, None, false, "this kernel has no io_uring"),
+            (libc::EPERM, Some(2), false, "kernel.io_uring_disabled is 2: set it to 0"),
+            (libc::EPERM, Some(0), true, "(errno 1), as the default seccomp profile"),
+            (libc::EACCES, Some(0), false, "SELinux"),
+        ] {
+            let advice = RingUnavailable::classify(errno, sysctl, has_filter).to_string();
+            assert!(advice.contains(words), "{errno} {sysctl:?} {has_filter}: {advice}");
+        }
     }
 }

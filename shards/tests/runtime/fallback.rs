@@ -41,9 +41,13 @@ fn filtered(errno: i32, allowed: u32, body: impl FnOnce() + Send + 'static) {
 
 #[test]
 fn seccomp_denial_falls_back_to_epoll_with_the_reason() {
+    let podman = match std::path::Path::new("/proc/sys/kernel/io_uring_disabled").exists() {
+        true => RingUnavailable::ByPolicy(libc::ENOSYS),
+        false => RingUnavailable::ByPolicyOrNotInKernel,
+    };
     for (errno, why) in [
         (libc::EPERM, RingUnavailable::ByPolicy(libc::EPERM)),
-        (libc::ENOSYS, RingUnavailable::NotInKernel),
+        (libc::ENOSYS, podman),
         (libc::ENOMEM, RingUnavailable::NoMemory),
     ] {
         filtered(errno, 0, move || {
