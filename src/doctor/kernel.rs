@@ -19,8 +19,8 @@ pub fn version(host: &Host) -> Finding {
     let (release, version) = release(host);
     match version {
         None => Finding::skipped("kernel", "the release is unknown"),
-        Some(version) if version < (5, 15) => Finding::ok("kernel", release).fail(
-            "Corelog needs Linux 5.15 or later.",
+        Some(version) if version < (5, 14) => Finding::ok("kernel", release).fail(
+            "Corelog needs Linux 5.14 (RHEL 9) or later.",
             "install a newer kernel; from 6.1 on io_uring is used",
         ),
         Some(_) => Finding::ok("kernel", release),

@@ -7,7 +7,7 @@ use super::host::Host;
 use super::{Finding, Node};
 use crate::output;
 use std::collections::BTreeSet;
-use topology::cpus::{self, Layout, Usable, list};
+use topology::cpus::{self, Layout, list};
 use topology::machine::Machine;
 use topology::plan::{CardPlan, Options, Plan, Write};
 
@@ -31,9 +31,8 @@ pub fn check(host: &Host, node: &Node, disks: &BTreeSet<String>) -> Vec<Finding>
         )];
     }
     own.retain(|cpu| online.contains(cpu));
-    let siblings = machine.cores.iter().map(|core| core.cpus.clone()).collect();
     let is_assigned = own != online && !node.is_pod_without_cpu_limit;
-    let usable = Usable { time: own.len(), is_assigned, cpus: own.clone(), siblings };
+    let usable = machine.usable(own.clone(), is_assigned);
     let is_pinned =
         Layout::of(&usable, node.shards, node.cpus.as_deref()).is_ok_and(|it| !it.pinned.is_empty());
     let best = Plan::of(&machine, &Options { isolates: true, ..Options::default() });
@@ -100,11 +99,17 @@ fn interrupts(host: &Host, machine: &Machine, plan: &Plan) -> Finding {
         is_on_free("smp_affinity_list") != Some(false)
             && is_on_free("effective_affinity_list").or_else(|| is_on_free("smp_affinity_list")) == Some(true)
     };
-    let misplaced = plan.interrupts.iter().filter(|(irq, _)| is_misplaced(**irq));
+    // The kernel fails a write to these with EIO, so a warning about them could never be cleared.
+    let managed = topology::sysfs::unmarked_managed(&host.root, machine);
+    let misplaced = plan.interrupts.iter().filter(|(irq, _)| !managed.contains(*irq) && is_misplaced(**irq));
     let (numbers, commands): (Vec<String>, Vec<String>) =
         misplaced.map(|(irq, cpus)| (irq.to_string(), command(&Write::affinity(*irq, cpus)))).unzip();
     if numbers.is_empty() {
-        return Finding::ok(INTERRUPTS, format!("none on the broker's CPUs {}", list(&free)));
+        let others = match machine.managed_count + managed.len() {
+            0 => String::new(),
+            count => format!(", apart from {count} that are left to the kernel"),
+        };
+        return Finding::ok(INTERRUPTS, format!("none on the broker's CPUs {}{others}", list(&free)));
     }
     Finding::ok(INTERRUPTS, format!("IRQ {} on the broker's CPUs {}", numbers.join(" "), list(&free))).warn(
         "An interrupt preempts the shard or the quorum on its CPU. irqbalance moves interrupts back unless those CPUs are banned.",

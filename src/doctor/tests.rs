@@ -3,6 +3,7 @@
 use super::*;
 use expect_test::expect;
 use shards::RingUnavailable;
+use std::os::unix::fs::PermissionsExt;
 
 /// A host with eight CPUs that passes every check. Its log directory is on a RAID of an SSD's partition and a
 /// hard disk.
@@ -333,6 +334,62 @@ fn an_old_kernel_and_missing_cpus_are_problems() {
     fake.write("/proc/sys/kernel/osrelease", "5.4.0-200-generic");
     fake.node.cpus = cpus("4-11");
     assert_eq!(fake.summary(), ("problem kernel, problem interrupts".to_owned(), 1));
+}
+
+#[test]
+fn kernels_of_rhel_9_and_sles_15_pass() {
+    let fake = Fake::new("enterprise");
+    for (release, failed) in [
+        ("5.14.0-570.12.1.el9_6.x86_64", ""),
+        ("5.14.21-150500.55.65-default", ""),
+        ("5.13.0-52-generic", "problem kernel"),
+    ] {
+        fake.write("/proc/sys/kernel/osrelease", release);
+        assert_eq!(fake.summary().0, failed, "{release}");
+    }
+}
+
+#[test]
+fn managed_interrupts_of_a_storage_controller_get_no_advice_and_its_ordinary_ones_do() {
+    // The PCI class; the CPUs of each interrupt from 100 on; and the interrupts that are to move.
+    for (class, affinities, advised) in [
+        ("0x010400", "0 0 1 2 3 4 5 6 7", &[][..]),
+        ("0x010700", "0-7 7 0,4 1,5 2,6 3,7", &[100, 101]),
+        ("0x010400", "7 0 1 2 3 4 5 6 7", &[100]),
+        ("0x0c0400", "0-3 4-7 0-7", &[102]),
+        ("0x010601", "3", &[100]),
+        ("0x010400", "0-7 0-7", &[100, 101]),
+        ("0x020000", "0-3 4-7", &[100, 101]),
+    ] {
+        let fake = Fake::new("managed");
+        let device = "/sys/bus/pci/devices/0000:18:00.0";
+        fake.write(&format!("{device}/class"), class);
+        for (irq, cpus) in (100..).zip(affinities.split(' ')) {
+            fake.write(&format!("{device}/msi_irqs/{irq}"), "msix");
+            fake.write(&format!("/proc/irq/{irq}/any-driver/x"), "");
+            fake.write(&format!("/proc/irq/{irq}/smp_affinity_list"), cpus);
+        }
+        let moved = || {
+            let report = text(&fake.findings());
+            (100..110).filter(|irq| report.contains(&format!("/proc/irq/{irq}/"))).collect::<Vec<u32>>()
+        };
+        assert_eq!(moved(), advised, "{class} {affinities}");
+
+        // A kernel that marks one managed interrupt marks them all.
+        let marked = "/proc/irq/31/smp_affinity_list";
+        fake.write(marked, "3");
+        std::fs::set_permissions(fake.host.path(marked), PermissionsExt::from_mode(0o444)).unwrap();
+        assert_eq!(moved().len(), affinities.split(' ').filter(|cpus| *cpus != "0").count());
+    }
+}
+
+#[test]
+fn few_shards_get_the_fast_cores_of_a_hybrid_cpu() {
+    let mut fake = Fake::new("hybrid");
+    fake.write("/sys/devices/cpu_atom/cpus", "4-7");
+    fake.node.shards = Some(3);
+    let report = text(&fake.findings());
+    assert!(report.contains("cpu-layout: shards on 1-3, the quorum on 4-7,"), "{report}");
 }
 
 #[test]

@@ -97,7 +97,8 @@ pub fn usable() -> Usable {
     let siblings = cpus.iter().filter_map(|cpu| list(&format!("cpu{cpu}/topology/thread_siblings_list")));
     let siblings = siblings.filter(|threads| threads.len() > 1).collect();
     let is_assigned = list("online").is_some_and(|online| online != cpus) && !is_pod_without_cpu_limit();
-    Usable { cpus, time: cpu_count(), is_assigned, siblings }
+    let slowness = topology::sysfs::slowness(Path::new("/"), &cpus);
+    Usable { cpus, time: cpu_count(), is_assigned, siblings, slowness }
 }
 
 /// A pod without a CPU limit does not own its CPU set, even if the set lacks some of the host's CPUs: the

@@ -6,11 +6,13 @@
 //! of CPU time, the scheduler does better too.
 //!
 //! The first physical core is reserved for the other threads: the quorum, the acceptor and logging. Shards
-//! take one hardware thread of each other core before they take a second.
+//! take one hardware thread of each other core before they take a second. On a hybrid CPU the reserved core
+//! is the first of the slowest kind, and shards fill the faster kinds first.
 //!
 //! This module performs no I/O and starts no thread.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 /// The maximum number of shards per node.
@@ -20,7 +22,10 @@ const CPUS_MIN_TO_LEAVE_ONE: usize = 4;
 /// CPUs are numbered below this, the most that Linux can be built for.
 pub const NUMBERS_END: usize = 8192;
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// The CPUs of a hybrid processor that are not of its fastest kind. A higher number is a slower kind.
+pub type Slowness = BTreeMap<usize, usize>;
+
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Usable {
     /// The CPUs this process may run on, in ascending order.
     pub cpus: Vec<usize>,
@@ -31,15 +36,20 @@ pub struct Usable {
     pub is_assigned: bool,
     /// Groups of CPUs that are hardware threads of one physical core.
     pub siblings: Vec<Vec<usize>>,
+    pub slowness: Slowness,
 }
 
 impl Usable {
-    /// Groups `cpus` by physical core, in the order of their first CPUs.
+    fn slowness_of(&self, cpu: usize) -> usize {
+        self.slowness.get(&cpu).copied().unwrap_or(0)
+    }
+
+    /// Groups `cpus` by physical core: the slowest kind first, and each kind in the order of its first CPUs.
     fn cores(&self, cpus: &[usize]) -> Vec<Vec<usize>> {
         let core =
             |cpu: &usize| self.siblings.iter().find(|all| all.contains(cpu)).map_or(*cpu, |all| all[0]);
         let mut cpus: Vec<(usize, usize)> = cpus.iter().map(|cpu| (core(cpu), *cpu)).collect();
-        cpus.sort_unstable();
+        cpus.sort_unstable_by_key(|(core, cpu)| (Reverse(self.slowness_of(*cpu)), *core, *cpu));
         cpus.chunk_by(|one, next| one.0 == next.0)
             .map(|core| core.iter().map(|(_, cpu)| *cpu).collect())
             .collect()
@@ -87,11 +97,11 @@ impl Layout {
         }
         let ranked = cores.iter().enumerate().flat_map(|(core, threads)| {
             let threads = threads.iter().rev().enumerate();
-            threads.map(move |(thread, cpu)| (core == 0, thread, Reverse(*cpu)))
+            threads.map(move |(thread, cpu)| (core == 0, usable.slowness_of(*cpu), thread, Reverse(*cpu)))
         });
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_unstable();
-        let mut pinned: Vec<usize> = ranked.into_iter().map(|(_, _, Reverse(cpu))| cpu).collect();
+        let mut pinned: Vec<usize> = ranked.into_iter().map(|(.., Reverse(cpu))| cpu).collect();
         let mut others = pinned.split_off(shards);
         pinned.sort_unstable();
         others.sort_unstable();
@@ -179,7 +189,7 @@ mod tests {
         ];
         for (cpus, time, wanted, named, expected) in table {
             let cpus = parse(cpus).unwrap_or_default();
-            let usable = Usable { cpus, time, is_assigned: true, siblings: Vec::new() };
+            let usable = Usable { cpus, time, is_assigned: true, ..Usable::default() };
             assert_eq!(described(&usable, wanted, named), expected, "{usable:?} {wanted:?} {named:?}");
         }
     }
@@ -200,14 +210,20 @@ mod tests {
 
     #[test]
     fn a_node_that_sees_the_whole_host_pins_only_to_named_cpus() {
-        let host = Usable { cpus: (0..64).collect(), time: 64, is_assigned: false, siblings: Vec::new() };
+        let host = Usable { cpus: (0..64).collect(), time: 64, ..Usable::default() };
         assert_eq!(described(&host, None, None), "63 anywhere");
         assert_eq!(described(&host, None, Some("0-63")), "63 on 1-63, others on 0");
     }
 
     #[test]
     fn the_quorum_shares_no_physical_core_with_a_shard() {
-        let host = |siblings| Usable { cpus: (0..8).collect(), time: 8, is_assigned: true, siblings };
+        let host = |siblings| Usable {
+            cpus: (0..8).collect(),
+            time: 8,
+            is_assigned: true,
+            siblings,
+            ..Usable::default()
+        };
         let apart = host((0..4).map(|core| vec![core, core + 4]).collect());
         assert_eq!(described(&apart, None, None), "6 on 1-3,5-7, others on 0,4");
         assert_eq!(described(&apart, Some(7), None), "7 on 1-7, others on 0");
@@ -215,6 +231,26 @@ mod tests {
         assert_eq!(described(&adjacent, None, None), "6 on 2-7, others on 0-1");
         assert_eq!(described(&adjacent, Some(3), Some("0-7")), "3 on 3,5,7, others on 0-2,4,6");
         assert_eq!(described(&adjacent, None, Some("0-3")), "3 on 1-3, others on 0");
+    }
+
+    #[test]
+    fn shards_fill_the_fast_cores_of_a_hybrid_cpu_first() {
+        let host = |siblings, slowness| Usable {
+            cpus: (0..12).collect(),
+            time: 12,
+            is_assigned: true,
+            siblings,
+            slowness,
+        };
+        let smt = (0..4).map(|core| vec![2 * core, 2 * core + 1]).collect();
+        let intel = host(smt, (8..12).map(|cpu| (cpu, 1)).collect());
+        assert_eq!(described(&intel, Some(4), Some("0-11")), "4 on 1,3,5,7, others on 0,2,4,6,8-11");
+        assert_eq!(described(&intel, Some(9), Some("0-11")), "9 on 0-7,11, others on 8-10");
+        assert_eq!(described(&intel, None, None), "11 on 0-7,9-11, others on 8");
+        assert_eq!(described(&intel, None, Some("0-7")), "6 on 2-7, others on 0-1");
+        let three_kinds =
+            host(Vec::new(), (2..6).map(|cpu| (cpu, 2)).chain((6..10).map(|cpu| (cpu, 1))).collect());
+        assert_eq!(described(&three_kinds, Some(5), Some("0-11")), "5 on 0-1,9-11, others on 2-8");
     }
 
     #[test]

@@ -1,9 +1,12 @@
 //! A machine's cores, network cards, disks and interrupts, as plain values.
 
+use crate::cpus::{Slowness, Usable};
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Machine {
     /// In the order of their first CPUs.
     pub cores: Vec<Core>,
+    pub slowness: Slowness,
     /// The CPUs of the kernel arguments `nohz_full` and `isolcpus`, which the kernel keeps out of RPS.
     pub isolated: Vec<usize>,
     /// The ports that are up.
@@ -49,6 +52,13 @@ impl Machine {
     #[must_use]
     pub fn cpus(&self) -> Vec<usize> {
         sorted(self.cores.iter().flat_map(|core| core.cpus.iter().copied()))
+    }
+
+    /// What a process without a CPU quota has if it may run on `cpus`.
+    #[must_use]
+    pub fn usable(&self, cpus: Vec<usize>, is_assigned: bool) -> Usable {
+        let siblings = self.cores.iter().map(|core| core.cpus.clone()).collect();
+        Usable { time: cpus.len(), cpus, is_assigned, siblings, slowness: self.slowness.clone() }
     }
 
     /// The NUMA nodes that have CPUs, in ascending order.

@@ -7,7 +7,7 @@
 //! - `shards` and `quorum` are where a broker with `corelog.cpus` set to `broker` puts its threads;
 //! - without overrides, the quorum's CPUs have no interrupt and no shard, from four CPUs on.
 
-use crate::cpus::{Layout, Usable};
+use crate::cpus::Layout;
 use crate::machine::{Core, Machine, sorted, without};
 use crate::plan::Options;
 
@@ -47,8 +47,7 @@ impl Split {
             if is_too_few && named.is_none() { all.clone() } else { or_all(rest) }
         });
 
-        let siblings = machine.cores.iter().map(|core| core.cpus.clone()).collect();
-        let usable = Usable { cpus: all.clone(), time: all.len(), is_assigned: false, siblings };
+        let usable = machine.usable(all.clone(), false);
         let layout = Layout::of(&usable, options.shards, Some(&broker)).unwrap_or_default();
         let (shards, quorum) =
             if layout.pinned.is_empty() { Default::default() } else { (layout.pinned, layout.others) };

@@ -1,45 +1,117 @@
 //! Reads a [`Machine`] from `/sys` and `/proc` below a root, which tests replace. It needs no privileges, and
 //! sends no command to a device. What cannot be read is left out.
 
-use crate::cpus;
+use crate::cpus::{self, Slowness};
 use crate::machine::{Card, Core, Disk, Machine, sorted};
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Parts of the names that drivers give to the interrupts of their queues, in lower case.
 const QUEUE_NAMES: [&str; 10] =
     ["txrx", "rxtx", "-tx-", "-rx-", "-fp-", "mlx4-", "_comp", "-input.", "-output.", "ntfy-blk"];
 const IFF_UP: u32 = 1;
+/// The PCI classes of mass storage controllers and of Fibre Channel adapters.
+const STORAGE_CLASSES: [&str; 2] = ["0x01", "0x0c04"];
+/// Favoured cores are a few percent faster than the others of their kind.
+const SAME_KIND_PERCENT_MIN: u64 = 90;
 
 #[must_use]
 pub fn machine(root: &Path) -> Machine {
     let handlers = handlers(root);
     let is_managed = |irq: u32| {
-        let file = root.join(format!("proc/irq/{irq}/smp_affinity_list"));
         // Older kernels do not mark the queues of NVMe and virtio disks as read-only.
         let name = &handlers[&irq];
         irq == 0
             || (name.starts_with("nvme") && !name.ends_with("q0"))
             || name.contains("-req")
-            || file.metadata().is_ok_and(|it| it.permissions().readonly())
+            || is_read_only(root, irq)
     };
     let (managed, interrupts): (Vec<u32>, Vec<u32>) = handlers.keys().partition(|irq| is_managed(**irq));
     let isolated = ["nohz_full", "isolated"].map(|file| cpu_list(&root.join("sys/devices/system/cpu"), file));
     let (net, block) = (root.join("sys/class/net"), root.join("sys/block"));
     Machine {
-        cores: cores(root),
         isolated: sorted(isolated.concat()),
         cards: names(&net).iter().filter_map(|name| card(&net.join(name), name, &handlers)).collect(),
         disks: names(&block).iter().filter_map(|name| disk(&block.join(name), name)).collect(),
         interrupts,
         managed_count: managed.len(),
+        ..processors(root)
     }
 }
 
 /// A machine without its devices, which is enough for a [`crate::split::Split`].
 #[must_use]
 pub fn processors(root: &Path) -> Machine {
-    Machine { cores: cores(root), ..Machine::default() }
+    let online = cpu_list(&root.join("sys/devices/system/cpu"), "online");
+    Machine { cores: cores(root), slowness: slowness(root, &online), ..Machine::default() }
+}
+
+/// Intel lists its efficiency cores, ARM gives each CPU a capacity, and AMD's compact cores differ only in
+/// their highest frequency.
+#[must_use]
+pub fn slowness(root: &Path, cpus: &[usize]) -> Slowness {
+    let mut slowness = Slowness::new();
+    for kind in ["cpu_atom", "cpu_lowpower"] {
+        let listed = cpu_list(&root.join("sys/devices").join(kind), "cpus");
+        slowness.extend(listed.into_iter().filter(|cpu| cpus.contains(cpu)).map(|cpu| (cpu, 1)));
+    }
+    let dir = root.join("sys/devices/system/cpu");
+    for file in ["cpu_capacity", "cpufreq/cpuinfo_max_freq"] {
+        let speed = |cpu: &usize| Some((read(&dir, &format!("cpu{cpu}/{file}")).parse::<u32>().ok()?, *cpu));
+        let mut speeds: Vec<(u32, usize)> = cpus.iter().filter_map(speed).collect();
+        speeds.sort_unstable_by_key(|speed| Reverse(*speed));
+        let (mut kind, mut fastest) = (0, speeds.first().map_or(0, |(speed, _)| *speed));
+        for (speed, cpu) in speeds {
+            if u64::from(speed) * 100 < u64::from(fastest) * SAME_KIND_PERCENT_MIN {
+                (kind, fastest) = (kind + 1, speed);
+            }
+            if kind > 0 {
+                *slowness.entry(cpu).or_default() += kind;
+            }
+        }
+    }
+    slowness
+}
+
+/// Those of `machine.interrupts` that the kernel appears to place itself, for a caller that may not find out
+/// by a write.
+///
+/// Only from Linux 6.12 on are their files read-only. Before, they are recognised by their pattern, whatever
+/// the driver: consecutive interrupts of a storage controller divide the CPUs among themselves.
+#[must_use]
+pub fn unmarked_managed(root: &Path, machine: &Machine) -> BTreeSet<u32> {
+    if handlers(root).keys().any(|irq| is_read_only(root, *irq)) {
+        return BTreeSet::new();
+    }
+    let bus = root.join("sys/bus/pci/devices");
+    let devices = names(&bus).into_iter().map(|name| bus.join(name));
+    let adapters = devices.filter(|dir| STORAGE_CLASSES.iter().any(|it| read(dir, "class").starts_with(it)));
+    // A converged adapter has the class of a network card, and is found by its disks.
+    let of_disks = machine.disks.iter().map(|disk| disk.interrupts.clone());
+    let controllers: BTreeSet<Vec<u32>> = adapters.map(|dir| vectors(&dir)).chain(of_disks).collect();
+    let mut managed = BTreeSet::new();
+    for mut irqs in controllers {
+        irqs.retain(|irq| machine.interrupts.contains(irq));
+        let affinity = |irq: &u32| cpu_list(root, &format!("proc/irq/{irq}/smp_affinity_list"));
+        let affinities: Vec<Vec<usize>> = irqs.iter().map(affinity).collect();
+        let disjoint_from = |start: usize| {
+            let mut seen = BTreeSet::new();
+            let run = affinities[start..].iter().take_while(|cpus| cpus.iter().all(|cpu| seen.insert(*cpu)));
+            start..start + run.count()
+        };
+        // Of runs of equal length this takes the last, since drivers put their ordinary interrupts first.
+        let longest = (0..irqs.len()).map(disjoint_from).max_by_key(ExactSizeIterator::len);
+        if let Some(run) = longest.filter(|run| run.len() > 1) {
+            managed.extend(&irqs[run]);
+        }
+    }
+    managed
+}
+
+fn is_read_only(root: &Path, irq: u32) -> bool {
+    let file = root.join(format!("proc/irq/{irq}/smp_affinity_list"));
+    file.metadata().is_ok_and(|it| it.permissions().readonly())
 }
 
 fn cores(root: &Path) -> Vec<Core> {
@@ -115,11 +187,16 @@ fn controller(dir: &Path) -> Option<(Option<usize>, Vec<u32>)> {
     let device = dir.join("device").canonicalize().ok()?;
     let mut above = device.ancestors().take_while(|dir| !dir.ends_with("sys"));
     let Some(dir) = above.find(|dir| dir.join("irq").is_file()) else { return Some((None, Vec::new())) };
-    let mut irqs: Vec<u32> = names(&dir.join("msi_irqs")).iter().filter_map(|irq| irq.parse().ok()).collect();
+    let mut irqs = vectors(dir);
     if irqs.is_empty() {
         irqs.extend(read(dir, "irq").parse::<u32>());
     }
     Some((read(dir, "numa_node").parse().ok(), irqs))
+}
+
+/// The MSI and MSI-X interrupts of a PCI device, in ascending order.
+fn vectors(device: &Path) -> Vec<u32> {
+    names(&device.join("msi_irqs")).iter().filter_map(|irq| irq.parse().ok()).collect()
 }
 
 fn read(dir: &Path, file: &str) -> String {

@@ -1,6 +1,6 @@
 //! Snapshots of the plan for real kinds of servers, its invariants for many more, and the reader of sysfs.
 
-use crate::cpus::{list, parse};
+use crate::cpus::{Slowness, list, parse};
 use crate::machine::{Card, Core, Disk, Machine};
 use crate::plan::{Options, Plan, Write};
 use crate::sysfs;
@@ -399,6 +399,7 @@ fn sysfs_gives_cores_ports_that_are_up_and_disks() {
             Core { socket: 0, node: 0, cpus: vec![0, 2] },
             Core { socket: 1, node: 1, cpus: vec![1] },
         ],
+        slowness: Slowness::new(),
         isolated: vec![2],
         cards: vec![Card {
             name: "eth0".into(),
@@ -413,4 +414,32 @@ fn sysfs_gives_cores_ports_that_are_up_and_disks() {
     };
     assert_eq!(found, expected);
     assert_eq!(Plan::of(&found, &Options::default()).rps, [0, 1]);
+}
+
+#[test]
+fn slow_cores_are_found_on_intel_arm_and_amd_and_favoured_cores_are_no_kind() {
+    let root = std::env::temp_dir().join(format!("corelog-slowness-{}", std::process::id()));
+    // The list of efficiency cores; each CPU's capacity; its highest frequency; and its slowness.
+    for (atoms, capacities, frequencies, expected) in [
+        ("2-3", [1024; 4], [5200, 5200, 4800, 4800], [0, 0, 1, 1]),
+        ("1-3", [1024; 4], [5100, 3800, 3800, 2500], [0, 2, 2, 3]),
+        ("", [1024, 279, 905, 1000], [2600; 4], [0, 2, 1, 0]),
+        ("", [1024; 4], [5100, 3300, 5100, 3300], [0, 1, 0, 1]),
+        ("", [1024; 4], [5500, 5800, 5500, 5500], [0; 4]),
+    ] {
+        let write = |file: String, text: String| {
+            let path = root.join("sys/devices").join(file);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        };
+        write("system/cpu/online".into(), "0-3".into());
+        write("cpu_atom/cpus".into(), atoms.into());
+        for (cpu, (capacity, frequency)) in capacities.iter().zip(frequencies).enumerate() {
+            write(format!("system/cpu/cpu{cpu}/cpu_capacity"), capacity.to_string());
+            write(format!("system/cpu/cpu{cpu}/cpufreq/cpuinfo_max_freq"), format!("{frequency}000"));
+        }
+        let slowness = sysfs::processors(&root).slowness;
+        assert_eq!([0, 1, 2, 3].map(|cpu| slowness.get(&cpu).copied().unwrap_or(0)), expected);
+    }
+    std::fs::remove_dir_all(root).unwrap();
 }
