@@ -1,5 +1,6 @@
 //! The system calls of the init process, and small file reads. All unsafe code of the crate is here.
 
+pub mod arp;
 pub mod ioctl;
 
 use crate::console;

@@ -7,6 +7,7 @@
 pub mod addresses;
 mod chrony;
 mod claims;
+mod conflicts;
 mod dhcp;
 mod kernel;
 mod monitor;

@@ -77,7 +77,7 @@ impl Monitor {
         for error in self.applied.converge(steps, is_retry_due, kernel::perform) {
             say!("warning: {error}; retrying");
         }
-        self.claims.probe(&attachments, &self.applied, is_retry_due);
+        self.claims.probe(&attachments, &self.applied, &ports);
         self.run_dhcp(settings, &attachments, &search.active);
 
         let mut report = self.report(settings, &ports, &attachments, search);
@@ -116,7 +116,7 @@ impl Monitor {
         self.dhcp.retain(|device, _| devices.contains(&device));
         let hostname = settings.hostname.as_deref().unwrap_or(plan::HOSTNAME);
         for device in devices.into_iter().filter(|device| has_link(device)) {
-            let start = || (attribute(device, "ifindex"), Client::start(device, hostname));
+            let start = || (attribute(device, "ifindex"), Client::start(device, hostname, settings.probes));
             self.dhcp.entry(device.clone()).or_insert_with(start);
         }
     }
@@ -157,11 +157,16 @@ impl Monitor {
             attachments.iter().filter_map(|it| Some((&it.uplink, it.profile.bond?))).collect();
         lines.extend(bonds.into_iter().map(|(bond, mode)| describe_bond(bond, mode)));
         lines.extend(self.dhcp.iter().filter_map(|(device, (_, client))| match client {
+            Ok(client) if client.lease.is_none() && client.has_declined() => {
+                Some(format!("error: another host uses the address that DHCP offers on {device}"))
+            }
             Ok(client) => client.lease.is_none().then(|| format!("waiting for DHCP on {device}")),
             Err(error) => Some(format!("warning: {error}; retrying")),
         }));
         let conflicts = attachments.iter().filter_map(|it| self.claims.conflict(it));
         lines.extend(conflicts.map(|conflict| format!("error: {conflict}; retrying")));
+        let defended = attachments.iter().filter_map(|it| self.claims.defended(it));
+        lines.extend(defended.map(|conflict| format!("error: {conflict}; this machine keeps it")));
         let conflict = attachments.first().filter(|it| it.index == 0).and_then(|it| self.claims.conflict(it));
         Report { addresses, port: search.remembered.clone(), conflict, lines, ..Report::default() }
     }
