@@ -1,11 +1,16 @@
 //! Reads the time of each server (RFC 4330). It sets no clock.
 //!
-//! Invariant: an address counts once, under however many names it is configured.
+//! Invariants:
+//! - an address counts once, under however many names it is configured;
+//! - a kiss-o'-death is obeyed for all callers (RFC 5905, 7.4): after DENY or RSTR the address gets no
+//!   further query, and each RATE doubles the interval between its queries.
 
 use crate::os;
 use crate::trusted_time::Reading;
-use std::collections::BTreeSet;
+use fleet::server::lock;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
+use std::sync::Mutex;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 pub const PORT: u16 = 123;
@@ -15,6 +20,31 @@ const SECONDS_FROM_1900_TO_1970: u32 = 2_208_988_800;
 const REQUEST: u8 = 0x23;
 const SERVER_MODE: u8 = 4;
 const UNSYNCHRONIZED: u8 = 3;
+/// Twice the interval at which the status queries a server.
+const LIMITED_INTERVAL_MIN: Duration = Duration::from_secs(128);
+/// The longest poll interval of NTP.
+const LIMITED_INTERVAL_MAX: Duration = Duration::from_secs(1 << 17);
+/// The name of a pool resolves to ever new addresses.
+const LIMITS_MAX: usize = 1_024;
+
+static LIMITS: Mutex<BTreeMap<SocketAddr, Limit>> = Mutex::new(BTreeMap::new());
+
+/// Why a server has given no time.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Failure {
+    /// Or its response was invalid, or its own clock is not synchronized.
+    Silent,
+    RateLimited,
+    Denied,
+}
+
+/// What a server has demanded by a kiss-o'-death.
+struct Limit {
+    interval: Duration,
+    queried_at: Instant,
+    /// Stands in for a query that is not yet due.
+    last: Result<Sample, Failure>,
+}
 
 /// A server's time since 1970, at an instant.
 #[derive(Clone, Copy)]
@@ -26,29 +56,67 @@ pub struct Sample {
 /// One reading for each server that responds. It blocks.
 pub fn query_all(servers: &[String], port: u16) -> Vec<Reading> {
     let mut seen = BTreeSet::new();
-    let reading = |sample: Sample| Reading { time: sample.time.as_secs() as i64, uptime: os::raw_uptime() };
+    let reading = |sample: Sample| Reading { time: sample.now().as_secs() as i64, uptime: os::raw_uptime() };
     let query_new = |server: &String| {
         let addresses: Vec<SocketAddr> = (server.as_str(), port).to_socket_addrs().ok()?.collect();
         let is_new = addresses.iter().all(|address| !seen.contains(address));
         seen.extend(addresses.iter().copied());
-        addresses.into_iter().filter(|_| is_new).find_map(query).map(reading)
+        addresses.into_iter().filter(|_| is_new).find_map(|it| query(it, Instant::now()).ok()).map(reading)
     };
     servers.iter().filter_map(query_new).collect()
 }
 
 /// It blocks.
-pub fn sample(server: &str, port: u16) -> Option<Sample> {
-    (server, port).to_socket_addrs().ok()?.find_map(query)
+pub fn sample(server: &str, port: u16) -> Result<Sample, Failure> {
+    let mut failure = Failure::Silent;
+    for address in (server, port).to_socket_addrs().into_iter().flatten() {
+        match query(address, Instant::now()) {
+            Ok(sample) => return Ok(sample),
+            Err(Failure::Silent) => {}
+            Err(kiss) => failure = kiss,
+        }
+    }
+    Err(failure)
 }
 
 impl Sample {
     /// How far the server is ahead of the system clock now, also if that has been stepped since.
     pub fn offset_seconds(&self) -> f64 {
-        (self.time + self.at.elapsed()).as_secs_f64() - UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
+        self.now().as_secs_f64() - UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
+    }
+
+    fn now(&self) -> Duration {
+        self.time + self.at.elapsed()
     }
 }
 
-fn query(server: SocketAddr) -> Option<Sample> {
+fn query(server: SocketAddr, now: Instant) -> Result<Sample, Failure> {
+    if let Some(limit) = lock(&LIMITS).get(&server)
+        && now - limit.queried_at < limit.interval
+    {
+        return limit.last;
+    }
+    let last = exchange(server).unwrap_or(Err(Failure::Silent));
+    let mut limits = lock(&LIMITS);
+    let previous = limits.remove(&server).map(|limit| limit.interval);
+    let interval = match last {
+        Err(Failure::Denied) => Some(Duration::MAX),
+        Err(Failure::RateLimited) => {
+            Some(previous.map_or(LIMITED_INTERVAL_MIN, |it| it.saturating_mul(2).min(LIMITED_INTERVAL_MAX)))
+        }
+        _ => previous,
+    };
+    if let Some(interval) = interval {
+        if limits.len() >= LIMITS_MAX {
+            limits.pop_first();
+        }
+        limits.insert(server, Limit { interval, queried_at: now, last });
+    }
+    last
+}
+
+/// `None` without a usable response.
+fn exchange(server: SocketAddr) -> Option<Result<Sample, Failure>> {
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
     socket.connect(server).and_then(|()| socket.set_read_timeout(Some(TIMEOUT))).ok()?;
     // The server echoes the transmit timestamp, whatever its value.
@@ -61,12 +129,17 @@ fn query(server: SocketAddr) -> Option<Sample> {
     let (size, at) = (socket.recv(&mut packet).ok()?, Instant::now());
     let (leap, mode, stratum) = (packet[0] >> 6, packet[0] & 7, packet[1]);
     let is_response = size == packet.len() && mode == SERVER_MODE && packet[24..32] == nonce;
+    match (stratum, &packet[12..16]) {
+        (0, b"DENY" | b"RSTR") if is_response => return Some(Err(Failure::Denied)),
+        (0, b"RATE") if is_response => return Some(Err(Failure::RateLimited)),
+        _ => {}
+    }
     let is_synchronized = leap != UNSYNCHRONIZED && (1..16).contains(&stratum);
     // NTP's seconds wrap in 2036. This reads them as a time from 1970 to 2106.
     let time = u32::from_be_bytes(*packet[40..].first_chunk()?).wrapping_sub(SECONDS_FROM_1900_TO_1970);
     let nanos = (u64::from(u32::from_be_bytes(*packet[44..].first_chunk()?)) * 1_000_000_000) >> 32;
     let time = Duration::new(time.into(), nanos as u32) + (at - sent) / 2;
-    (is_response && is_synchronized).then_some(Sample { time, at })
+    (is_response && is_synchronized).then_some(Ok(Sample { time, at }))
 }
 
 #[cfg(test)]
@@ -77,7 +150,7 @@ mod tests {
     const TIME: u32 = 2_200_000_000;
 
     /// Returns the port.
-    fn serve(edit: fn(&mut [u8; 48])) -> u16 {
+    fn serve(mut edit: impl FnMut(&mut [u8; 48]) + Send + 'static) -> u16 {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         let port = socket.local_addr().unwrap().port();
         std::thread::spawn(move || {
@@ -111,6 +184,55 @@ mod tests {
         let time = sample.offset_seconds() + UNIX_EPOCH.elapsed().unwrap().as_secs_f64();
         let error = time - (f64::from(TIME) + 0.75);
         assert!((-0.001..0.001 + 2.0 * start.elapsed().as_secs_f64()).contains(&error), "{error}");
+    }
+
+    /// A server that responds with one of `codes` after the other, and with the time for an empty one.
+    fn serve_kisses(codes: &'static [&'static str]) -> SocketAddr {
+        let mut codes = codes.iter();
+        let port = serve(move |packet| {
+            if let Some(code) = codes.next().filter(|code| !code.is_empty()) {
+                packet[..2].copy_from_slice(&[0xe4, 0]);
+                packet[12..16].copy_from_slice(code.as_bytes());
+            }
+        });
+        ([127, 0, 0, 1], port).into()
+    }
+
+    #[test]
+    fn server_that_denies_access_gets_no_further_query() {
+        for codes in [&["DENY"], &["RSTR"]] {
+            let server = serve_kisses(codes);
+            assert_eq!(sample("127.0.0.1", server.port()).err(), Some(Failure::Denied));
+            assert!(query_all(&["127.0.0.1".into()], server.port()).is_empty());
+            assert_eq!(query(server, Instant::now() + 9 * LIMITED_INTERVAL_MAX).err(), Some(Failure::Denied));
+        }
+    }
+
+    #[test]
+    fn each_rate_kiss_doubles_the_interval_and_the_last_sample_stands_in() {
+        let (server, start) = (serve_kisses(&["RATE", "RATE", "", "DENY"]), Instant::now());
+        let limited = Some(Failure::RateLimited);
+        for (seconds, expected) in [
+            (0, limited),
+            (127, limited),
+            (128, limited),
+            (383, limited),
+            (384, None),
+            (639, None),
+            (640, Some(Failure::Denied)),
+        ] {
+            assert_eq!(query(server, start + Duration::from_secs(seconds)).err(), expected, "{seconds}");
+        }
+    }
+
+    #[test]
+    fn kiss_that_answers_no_query_is_ignored() {
+        let forged = |packet: &mut [u8; 48]| {
+            packet[1] = 0;
+            packet[12..16].copy_from_slice(b"DENY");
+            packet[24] ^= 1;
+        };
+        assert_eq!(sample("127.0.0.1", serve(forged)).err(), Some(Failure::Silent));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! servers.
 
 use super::Survey;
+use crate::network::sntp::Failure;
 use crate::network::{self, sntp};
 use crate::os;
 use fleet::server::lock;
@@ -20,8 +21,8 @@ static TIME: Mutex<Time> = Mutex::new(Time { hold: None, samples: Vec::new(), si
 
 struct Time {
     hold: Option<String>,
-    /// By server. `None` if it has not responded to the last query.
-    samples: Vec<(String, Option<sntp::Sample>)>,
+    /// By server, of the last query.
+    samples: Vec<(String, Result<sntp::Sample, Failure>)>,
     silent_since: Option<Instant>,
 }
 
@@ -34,7 +35,8 @@ pub fn follow_servers() {
         let servers = network::time_servers();
         let samples: Vec<_> =
             servers.into_iter().map(|it| (it.clone(), sntp::sample(&it, sntp::PORT))).collect();
-        let is_silent = !samples.is_empty() && samples.iter().all(|(_, sample)| sample.is_none());
+        let is_silent =
+            !samples.is_empty() && samples.iter().all(|(_, sample)| matches!(sample, Err(Failure::Silent)));
         let pause = match samples.len() {
             0 => Duration::from_secs(2),
             _ if is_silent => RETRY_INTERVAL,
@@ -61,13 +63,13 @@ pub fn survey() -> Survey {
 }
 
 impl Time {
-    fn offsets(&self) -> Vec<(&str, Option<f64>)> {
+    fn offsets(&self) -> Vec<(&str, Result<f64, Failure>)> {
         self.samples.iter().map(|(server, it)| (server.as_str(), it.map(|it| it.offset_seconds()))).collect()
     }
 }
 
-fn median(offsets: &[(&str, Option<f64>)]) -> Option<f64> {
-    let mut all: Vec<f64> = offsets.iter().filter_map(|(_, offset)| *offset).collect();
+fn median(offsets: &[(&str, Result<f64, Failure>)]) -> Option<f64> {
+    let mut all: Vec<f64> = offsets.iter().filter_map(|(_, offset)| offset.ok()).collect();
     // Of two servers, the one that is nearer to the clock.
     all.sort_by(|one, other| one.abs().total_cmp(&other.abs()));
     all.get(all.len().checked_sub(1)? / 2).copied()
@@ -77,7 +79,7 @@ fn describe(
     now: i64,
     is_synchronized: bool,
     hold: Option<&str>,
-    offsets: &[(&str, Option<f64>)],
+    offsets: &[(&str, Result<f64, Failure>)],
     silence: Duration,
 ) -> Survey {
     let now = chrono::DateTime::from_timestamp(now, 0).unwrap_or_default();
@@ -89,8 +91,10 @@ fn describe(
     let retention = if hold.is_some() { "; retention by time is on hold" } else { "" };
     let mut lines = vec![format!("clock: {now:?}, {source}{retention}")];
     lines.extend(offsets.iter().map(|(server, offset)| match offset {
-        Some(offset) => format!("time server: {server}, offset {offset:+.3} s"),
-        None => format!("time server: {server}, no response"),
+        Ok(offset) => format!("time server: {server}, offset {offset:+.3} s"),
+        Err(Failure::Silent) => format!("time server: {server}, no response"),
+        Err(Failure::RateLimited) => format!("time server: {server}, asks for fewer queries"),
+        Err(Failure::Denied) => format!("time server: {server}, denies access"),
     }));
     let mut problems: Vec<String> = hold.map(|warning| warning.replace('\n', "; ")).into_iter().collect();
     if let Some(offset) = median(offsets).filter(|offset| offset.abs() > OFFSET_SECONDS_MAX) {
@@ -99,6 +103,10 @@ fn describe(
     }
     if silence > SILENCE_MAX {
         problems.push(format!("no time server has responded for {} minutes", silence.as_secs() / 60));
+    }
+    let has_kiss = offsets.iter().any(|(_, offset)| offset.is_err_and(|it| it != Failure::Silent));
+    if has_kiss && !is_synchronized && median(offsets).is_none() {
+        problems.push("the clock is not synchronized, and a time server rejects queries".into());
     }
     Survey { lines, problems }
 }
@@ -110,7 +118,7 @@ mod tests {
     #[test]
     fn hold_large_offset_and_long_silence_are_problems_and_one_wrong_server_is_not() {
         let problems = |hold, offsets: &[Option<f64>], minutes: u64| {
-            let offsets: Vec<_> = offsets.iter().map(|offset| ("a", *offset)).collect();
+            let offsets: Vec<_> = offsets.iter().map(|offset| ("a", offset.ok_or(Failure::Silent))).collect();
             describe(0, true, hold, &offsets, Duration::from_secs(minutes * 60)).problems.concat()
         };
         assert_eq!(problems(None, &[], 0), "");
@@ -123,8 +131,23 @@ mod tests {
     }
 
     #[test]
+    fn kiss_of_death_is_shown_and_is_a_problem_only_without_a_synchronized_clock() {
+        let survey = |is_synchronized| {
+            describe(0, is_synchronized, None, &[("a", Err(Failure::Denied))], Duration::ZERO)
+        };
+        assert_eq!(survey(true).lines[1], "time server: a, denies access");
+        assert_eq!([true, false].map(|it| survey(it).problems.len()), [0, 1]);
+    }
+
+    #[test]
     fn status_names_the_source_of_the_time() {
-        let survey = describe(86_400, false, Some(""), &[("a", Some(0.25)), ("b", None)], Duration::ZERO);
+        let survey = describe(
+            86_400,
+            false,
+            Some(""),
+            &[("a", Ok(0.25)), ("b", Err(Failure::Silent))],
+            Duration::ZERO,
+        );
         let expected = [
             "clock: 1970-01-02T00:00:00Z, not synchronized; retention by time is on hold",
             "time server: a, offset +0.250 s",
