@@ -10,7 +10,7 @@ pub mod time;
 
 use crate::console::say;
 use crate::os::{names, read};
-use crate::{log, management, network, nvme};
+use crate::{log, management, network, nvme, watchdog};
 use std::net::{IpAddr, SocketAddr};
 
 /// The state of one part of the machine.
@@ -35,6 +35,7 @@ pub fn print(address: IpAddr) {
     let is_read_only =
         root.is_some_and(|fields| fields.get(3).is_some_and(|options| options.starts_with("ro")));
     say!("root file system: {}", if is_read_only { "read-only" } else { "writable" });
+    say!("{}", watchdog::describe());
 
     // Kernel threads have no command line.
     let is_program =
@@ -61,6 +62,7 @@ pub fn describe() -> Vec<String> {
     let parts = [disks::survey().lines, time::survey().lines, log::previous::describe()].concat().into_iter();
     let peak = init.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or_default();
     let others = [
+        watchdog::describe(),
         format!("host name: {}", read("/proc/sys/kernel/hostname")),
         format!("uptime: {} s", read("/proc/uptime").split('.').next().unwrap_or_default()),
         format!("peak memory of init: {}", peak.trim()),

@@ -10,9 +10,11 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
+use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+const CLASS_DIR: &str = "/sys/class/watchdog";
 const TIMEOUT_SECONDS_DEFAULT: u32 = 120;
 /// Longer than the broker may take to stop, or an update to be written to a slow stick.
 const STALL_SECONDS_MAX: u32 = 900;
@@ -59,7 +61,7 @@ pub fn start() {
             let stalled = STALLED_SECONDS.fetch_add(1, Ordering::Relaxed);
             match step(timeout, stalled) {
                 Step::Feed => {
-                    for name in names("/sys/class/watchdog") {
+                    for name in names(CLASS_DIR) {
                         let (file, requested) = devices.entry(name.clone()).or_default();
                         if std::mem::replace(requested, timeout) != timeout {
                             *file = arm(&name, file.take(), timeout);
@@ -81,6 +83,25 @@ pub fn start() {
     });
 }
 
+/// A line for the log and for `corelog appliance status`.
+pub fn describe() -> String {
+    describe_devices(Path::new(CLASS_DIR), TIMEOUT_SECONDS.load(Ordering::Relaxed))
+}
+
+fn describe_devices(dir: &Path, timeout_seconds: u32) -> String {
+    let armed = |name: &String| {
+        let [state, identity, timeout] =
+            ["state", "identity", "timeout"].map(|it| read(dir.join(name).join(it)));
+        (state == "active").then(|| format!("{identity}, {timeout} s"))
+    };
+    let armed: Vec<String> = names(dir).iter().filter_map(armed).collect();
+    match (armed.is_empty(), timeout_seconds) {
+        (false, _) => format!("watchdog: {}", armed.join("; ")),
+        (true, 0) => "watchdog: off".into(),
+        (true, _) => "watchdog: none is usable, so the hardware does not reset a machine that hangs".into(),
+    }
+}
+
 fn step(timeout_seconds: u32, stalled_seconds: u32) -> Step {
     match (timeout_seconds, stalled_seconds) {
         (0, _) => Step::Disarm,
@@ -92,7 +113,7 @@ fn step(timeout_seconds: u32, stalled_seconds: u32) -> Step {
 fn arm(name: &str, open: Option<File>, seconds: u32) -> Option<File> {
     let file = open.map_or_else(|| File::options().write(true).open(format!("/dev/{name}")), Ok);
     let file = file.inspect_err(|error| say!("warning: {name}: {error}")).ok()?;
-    let identity = read(format!("/sys/class/watchdog/{name}/identity"));
+    let identity = read(format!("{CLASS_DIR}/{name}/identity"));
     match os::set_watchdog_timeout(&file, seconds) {
         Ok(seconds) => say!("{name} ({identity}) resets a machine that hangs for {seconds} s"),
         Err(error) => say!("warning: {name} ({identity}) keeps its own timeout: {error}"),
@@ -103,6 +124,20 @@ fn arm(name: &str, open: Option<File>, seconds: u32) -> Option<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn status_says_whether_a_watchdog_is_armed() {
+        let dir = it::folder::Folder::new("appliance");
+        assert!(describe_devices(dir.path(), 120).contains("none is usable"));
+        std::fs::create_dir(dir.join("watchdog0")).unwrap();
+        for (file, text) in [("state", "inactive\n"), ("identity", "iTCO_wdt\n"), ("timeout", "120\n")] {
+            dir.file(&format!("watchdog0/{file}"), text);
+        }
+        assert!(describe_devices(dir.path(), 120).contains("none is usable"));
+        assert_eq!(describe_devices(dir.path(), 0), "watchdog: off");
+        dir.file("watchdog0/state", "active\n");
+        assert_eq!(describe_devices(dir.path(), 120), "watchdog: iTCO_wdt, 120 s");
+    }
 
     #[test]
     fn watchdog_is_fed_until_the_main_thread_stalls() {

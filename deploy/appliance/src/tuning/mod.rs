@@ -146,6 +146,7 @@ impl Tuner {
         let governor = if governor.is_empty() { "not available" } else { &governor };
         let rejected = if rejected.is_empty() { "none".into() } else { rejected.join(", ") };
         let mut lines = plan.describe(&machine);
+        lines.extend(self.single_queues(&plan));
         let command_line = read(self.root.join("proc/cmdline"));
         let is_missing = |word: &&String| !command_line.split(' ').any(|running| running == *word);
         let missing: Vec<String> = plan.kernel_arguments.iter().filter(is_missing).cloned().collect();
@@ -155,6 +156,20 @@ impl Tuner {
         lines.extend(overrides);
         lines.push(format!("tuning: governor {governor}; rejected settings: {rejected}"));
         lines
+    }
+
+    /// Names the cards that run on one queue although the plan has several for them.
+    fn single_queues(&self, plan: &Plan) -> Vec<String> {
+        let Some(wanted @ 2..) = plan.channels else { return Vec::new() };
+        let describe = |name: &str| {
+            let driver = self.root.join("sys/class/net").join(name).join("device/driver").read_link();
+            let hint = match driver.is_ok_and(|driver| driver.ends_with("ice")) {
+                true => "; ice has one in safe mode, which it enters without firmware that fits the card",
+                false => "",
+            };
+            format!("warning: {name} has one queue instead of {wanted}{hint}")
+        };
+        plan.cards.iter().filter(|it| it.card.receive_queues == 1).map(|it| describe(&it.card.name)).collect()
     }
 
     /// Comes first, because it changes the cards' queues and interrupts.

@@ -181,6 +181,17 @@ fn card_that_rejects_or_forgets_its_channels_is_not_reset_for_ever() {
 }
 
 #[test]
+fn card_that_stays_on_one_queue_is_reported() {
+    let mut host = Host::new("");
+    assert!(!host.pass().contains("one queue"));
+    lock(&host.driver).structures.get_mut(&CHANNELS).unwrap()[4] = 1;
+    fs::remove_dir_all(host.root.join("sys/class/net/eth0/queues/rx-1")).unwrap();
+    assert!(host.pass().contains("warning: eth0 has one queue instead of 2\n"));
+    std::os::unix::fs::symlink("../drivers/ice", host.root.join("sys/class/net/eth0/device/driver")).unwrap();
+    assert!(host.pass().contains("instead of 2; ice has one in safe mode"));
+}
+
+#[test]
 fn tuning_can_be_turned_off_and_overrides_still_apply() {
     let mut host = Host::new("appliance.tuning=false\nappliance.sysfs.block/*/queue/read_ahead_kb=64");
     host.set("sys/block/sda/queue/read_ahead_kb", "128");
