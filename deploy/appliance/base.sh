@@ -33,9 +33,26 @@ firmware_packages() {
     LC_ALL=C xargs apt-cache policy | awk '/^[^ ]/ { name = $1 } $1 == "Candidate:" && $2 != "(none)" { print name }' | tr -d :
 }
 
+# Prints a line for each driver none of whose firmware packages this host's sources have.
+unavailable_firmware() {
+  local available name packages effect
+  available=$(firmware_packages)
+  while read -r name packages effect; do
+    grep -qxE "${packages//,/|}" <<< "$available" || echo "$effect: $name needs ${packages/,/ or } from non-free-firmware"
+  done < <(grep -v '^#' "$here/firmware.txt")
+}
+
+# has_e830_segment FILE: whether a firmware package of ice has a segment of type 0x17.
+has_e830_segment() {
+  local offset
+  words() { od -An -v -t u4 --endian=little -j "$2" -N $((4 * $3)) "$1" | xargs; }
+  for offset in $(words "$1" 8 "$(words "$1" 4 1)"); do [ "$(words "$1" "$offset" 1)" != $((0x17)) ] || return 0; done
+  return 1
+}
+
 # Copies the firmware files that the drivers name, and prints a warning for each driver that gets none.
 firmware() {
-  local name packages effect file count
+  local name packages effect file count ice=$base/system/usr/lib/firmware/intel/ice/ddp/ice.pkg
   while read -r name packages effect; do
     count=0
     while read -r file; do
@@ -45,6 +62,8 @@ firmware() {
     done < <(find "$base/system/usr/lib/modules" -name "$name.ko" -exec modinfo -F firmware {} +)
     [ $count -gt 0 ] || echo "build: warning: $effect: $name needs ${packages/,/ or } from non-free-firmware"
   done < <(grep -v '^#' "$here/firmware.txt")
+  [ ! -e "$ice" ] || has_e830_segment "$ice" ||
+    echo "build: note: Intel E830 cards will run in safe mode, with one queue: they need firmware-intel-misc from bookworm-backports"
 }
 
 prepare_base() {
@@ -63,9 +82,10 @@ prepare_base() {
   mkdir -p "$cache/debs" "$base"/{debian,system}/usr/{bin,sbin,lib} "$system"/{boot,data,dev,etc/ssl/certs,lib64,proc,run,sys,tmp}
   for name in bin sbin lib; do ln -s usr/$name "$base/debian/$name"; ln -s usr/$name "$system/$name"; done
   (cd "$cache/debs" && apt-get download -qq "${packages[@]}")
+  # Debian 12's firmware-misc-nonfree has an older ice.pkg than firmware-intel-misc, which is therefore unpacked last.
   while read -r name; do
     dpkg-deb --fsys-tarfile "$cache/debs/$name" | tar -x --keep-directory-symlink -C "$base/debian"
-  done < "$work/packages.txt"
+  done < <(sed '/^firmware-intel-misc_/d' "$work/packages.txt"; sed -n '/^firmware-intel-misc_/p' "$work/packages.txt")
 
   cp "$base/debian/bin/busybox" "$here/lease" "$system/usr/bin"
   for name in arping ip modprobe udhcpc; do ln -s ../bin/busybox "$system/usr/sbin/$name"; done
