@@ -190,11 +190,11 @@ fn unsupported_settings_fail_startup_before_locking() {
 
 #[test]
 fn unusable_cpu_in_corelog_cpus_fails_startup() {
-    let mut node = Node::format("cpus", &[("corelog.cpus", "0,1023")]);
+    let mut node = Node::format("cpus", &[("corelog.cpus", "1022,1023")]);
     node.start();
     assert_eq!(node.wait().code(), Some(1));
     assert!(
-        node.log().contains("corelog.cpus: CPU 1023 is not usable; this process may use "),
+        node.log().contains("corelog.cpus: CPU 1022 is not usable; this process may use "),
         "{}",
         node.log()
     );
