@@ -498,17 +498,19 @@ fn a_corrupt_batch_fails_compaction() {
 }
 
 #[test]
-fn a_batch_too_large_to_decompress_is_retained_with_later_tombstones() {
-    let mut world = World::of("a=1,b=1 /");
+fn a_batch_too_large_to_decompress_is_retained_with_the_tombstones_of_its_keys() {
+    let mut world = World::of("a=1 b=1 /");
     let mut builder = BatchBuilder::new(Offset(0)).compression(Compression::new(Codec::Zstd));
     builder.append(Timestamp(world.clock), Some(b"c"), Some(&vec![0; (256 << 20) + 1]), []);
+    builder.append(Timestamp(world.clock), Some(b"b"), Some(b"2"), []);
     world.append(Origin::Client, builder.finish());
-    world.write("a=2 / c= / d=1");
-    for _ in 0..2 {
+    world.write("c= a= / d=1");
+    // The large batch supersedes `b=1`. Of the tombstones, only that of `a` expires.
+    for expected in [[3, 4, 5, 6], [3, 4, 6, 7]] {
         assert!(world.clean(&RULES, BUDGET).unwrap());
         let lasts =
             world.batches().iter().map(|bytes| Header::parse(bytes).unwrap().last.0).collect::<Vec<_>>();
-        assert_eq!(lasts[..4], [1, 2, 3, 4]);
+        assert_eq!(lasts[..4], expected);
         world.clock += 2 * RULES.delete_retention_ms;
         world.write("/ e=1 /");
     }

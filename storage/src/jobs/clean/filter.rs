@@ -5,7 +5,7 @@
 //! - A tombstone, or a marker whose transaction has no batches left, is retained until its batch's delete
 //!   horizon has passed. The first compaction that leaves no older data for it sets the horizon: attribute
 //!   bit 6, with the time in the base timestamp field.
-//! - A batch that is too large to decompress is retained unchanged, and so are all later tombstones.
+//! - A batch that is too large to decompress is retained unchanged, and so are the tombstones of its keys.
 //! - An empty batch is retained, with count 0 and base timestamp -1, if its offsets or its last sequence are
 //!   needed.
 //!
@@ -18,6 +18,7 @@ use protocol::records::{
 use protocol::{Offset, Timestamp};
 
 use super::keys::{KeyHash, Keys};
+use super::large::{self, LargeBatches};
 
 /// The limit on a batch's decompressed size, since the whole batch is held in memory.
 const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
@@ -89,8 +90,8 @@ pub(super) struct RecordRetention<'k> {
     pub last_read: Offset,
     pub now: Timestamp,
     pub delete_retention_ms: i64,
-    /// An earlier batch was skipped and may hold older values, so later tombstones must be retained.
-    pub keeps_tombstones: bool,
+    /// Earlier batches that may hold older values, whose tombstones must be retained.
+    pub large: &'k LargeBatches,
 }
 
 #[derive(Clone, Copy)]
@@ -113,10 +114,11 @@ impl RecordRetention<'_> {
         if offset > self.last_read {
             return Decision::Stays(true);
         }
-        let has_expired =
-            !has_value && !self.keeps_tombstones && horizon.is_some_and(|horizon| self.now >= horizon);
+        let has_expired = !has_value && horizon.is_some_and(|horizon| self.now >= horizon);
         // Records without a key come from before the topic was compacted. Kafka drops them too.
-        let Some(key) = key.filter(|_| !has_expired) else { return Decision::Stays(false) };
+        let Some(key) = key.filter(|key| !has_expired || self.large.may_hold(key, self.keys)) else {
+            return Decision::Stays(false);
+        };
         match self.keys.is_superseded(offset).filter(|_| is_mapped) {
             Some(is_superseded) => Decision::Stays(!is_superseded),
             None => Decision::IfNewest(self.keys.hash(key)),
@@ -154,7 +156,19 @@ impl Filter {
         };
         match MixedBatch::parse(bytes).map_err(|_| Fault::Unreadable)? {
             MixedBatch::V2(batch) => {
-                let mut records = self.records(&batch)?;
+                let mut records = match self.records(&batch) {
+                    Err(Fault::TooLarge) => {
+                        keys.distrust_offsets();
+                        let mut has_capacity = true;
+                        large::visit_keys(&batch, |offset, key| {
+                            let hash = keys.hash(key);
+                            has_capacity = put(keys, offset, hash);
+                            has_capacity
+                        });
+                        return Ok(has_capacity);
+                    }
+                    records => records?,
+                };
                 let mut group = [(Offset::ZERO, [0; 2]); GROUP_COUNT];
                 loop {
                     let mut count = 0;

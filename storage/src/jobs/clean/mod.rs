@@ -10,6 +10,7 @@
 mod copy;
 mod filter;
 mod keys;
+mod large;
 mod transactions;
 
 use std::collections::VecDeque;
@@ -33,6 +34,7 @@ use copy::Copy;
 use filter::{BatchRetention, Fault, Filter, RecordRetention, Retained};
 pub use keys::KeyBudget;
 use keys::Keys;
+use large::LargeBatches;
 use transactions::{Transactions, TxnStatus};
 
 /// Approximate bytes read per step.
@@ -57,10 +59,9 @@ pub struct Cleaning {
     at: usize,
     position: u64,
     copy: Option<Copy>,
-    /// During a dry run: `transactions` and `has_skipped_batch` as they were at its start.
-    dry_run: Option<(Transactions, bool)>,
-    /// A batch was copied unfiltered because its decompressed size exceeds the limit.
-    has_skipped_batch: bool,
+    /// During a dry run: `transactions` and `large` as they were at its start.
+    dry_run: Option<(Transactions, LargeBatches)>,
+    large: LargeBatches,
     /// A finished copy that has not been swapped in.
     unclaimed: Option<Offset>,
     /// The buffer for a filtered batch.
@@ -139,7 +140,7 @@ impl Cleaning {
             position: 0,
             copy: None,
             dry_run: None,
-            has_skipped_batch: false,
+            large: LargeBatches::default(),
             unclaimed: None,
             filtered: Vec::new(),
             moved: 0,
@@ -247,7 +248,7 @@ impl Cleaning {
                         .space(&self.plan.dir)
                         .is_ok_and(|disk_space| disk_space.free_bytes < size + SPARE_BYTES)
                     {
-                        self.dry_run = Some((self.transactions.clone(), self.has_skipped_batch));
+                        self.dry_run = Some((self.transactions.clone(), self.large.clone()));
                         Copy::dry_run(&self.plan.dir, base, self.plan.index_interval_bytes)
                     } else {
                         Copy::begin(disk, &self.plan.dir, base, self.plan.index_interval_bytes)?
@@ -260,7 +261,7 @@ impl Cleaning {
                 return is_whole.map(|_| Progress::More);
             }
             if let Some(start) = self.dry_run.take().filter(|_| group.len() > 1 || copy.is_changed) {
-                (self.transactions, self.has_skipped_batch) = start;
+                (self.transactions, self.large) = start;
                 self.end_dry_run(disk, group, &copy)?;
                 continue;
             }
@@ -329,15 +330,7 @@ impl Cleaning {
         end: usize,
         upto: u64,
     ) -> Result<bool, CleanError> {
-        let Self { plan, keys, filter, transactions, filtered, has_skipped_batch, .. } = self;
-        let mut retention = RecordRetention {
-            keys,
-            dirty_from: plan.dirty_from,
-            last_read: self.last_read,
-            now: plan.now,
-            delete_retention_ms: plan.delete_retention_ms,
-            keeps_tombstones: *has_skipped_batch,
-        };
+        let Self { plan, keys, filter, transactions, filtered, large, .. } = self;
         while self.at < end {
             let source = &plan.sources[self.at];
             let file = open(disk, plan, source)?;
@@ -349,6 +342,14 @@ impl Cleaning {
                     copy.put_aborted(txn);
                 }
                 filtered.clear();
+                let retention = RecordRetention {
+                    keys,
+                    dirty_from: plan.dirty_from,
+                    last_read: self.last_read,
+                    now: plan.now,
+                    delete_retention_ms: plan.delete_retention_ms,
+                    large,
+                };
                 let left = match filter.filter_batch(
                     bytes,
                     batch_retention(plan, &header, bytes, txn_status),
@@ -357,7 +358,7 @@ impl Cleaning {
                 ) {
                     Ok(left) => left,
                     Err(Fault::TooLarge) => {
-                        (*has_skipped_batch, retention.keeps_tombstones) = (true, true);
+                        large.add(bytes, keys);
                         Retained::All
                     }
                     Err(Fault::Unreadable) => return Err(unreadable(source, position)),
