@@ -518,7 +518,9 @@ impl Appends {
     fn write_back<B: Backend>(&mut self, file: &FileRef, appended: Range<u64>, backend: &B) {
         let chunks = pacing::completed_chunks(appended);
         if !chunks.is_empty() && self.pacing.admit(chunks.end - chunks.start, backend.mono()) {
-            self.background.write_back(file, chunks);
+            // The range also covers the chunks that a burst or a full queue has left out, so that later ones
+            // do not reach the disk before them. The kernel visits only dirty pages.
+            self.background.write_back(file, 0..chunks.end);
         }
     }
 }

@@ -3,8 +3,8 @@
 //! The last close of a deleted segment frees its pages and blocks, which takes up to 200 ms a GiB, and on NFS
 //! every close flushes. A slow reader can leave that close to any core, so a core passes all its closes here.
 //!
-//! Invariant: no caller waits for a queue. If one is full, write-back is left to the kernel and the caller
-//! closes the file itself.
+//! Invariant: no caller waits for a queue. If one is full, a write-back is left to the file's next one or to
+//! the kernel, and the caller closes a file itself.
 
 use std::cell::OnceCell;
 use std::ops::Range;

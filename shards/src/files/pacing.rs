@@ -3,7 +3,7 @@
 //! Left alone, the kernel lets gigabytes of dirty pages gather and then writes them at the disk's full speed.
 //! Meanwhile journal commits queue behind that data, appends wait for the commits, and a roll syncs a whole
 //! segment. So each chunk of a segment is written back as soon as an append completes it. The chunk at the
-//! tail is left alone, so no append waits for a stable page.
+//! tail is left alone, so this write-back makes no append wait for a stable page.
 //!
 //! Write-back does not guarantee durability and reports no errors; the next fsync does both.
 //!

@@ -367,7 +367,7 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
 }
 
 #[test]
-fn inline_and_offloaded_appends_start_write_back_of_the_chunks_that_they_complete() {
+fn inline_and_offloaded_appends_start_write_back_up_to_their_chunk_without_a_gap() {
     const CHUNK: u64 = pacing::CHUNK_SIZE;
     let mut core = Core::new("paced", EXT4);
     core.files.appends.background = Background::without_thread();
@@ -382,7 +382,7 @@ fn inline_and_offloaded_appends_start_write_back_of_the_chunks_that_they_complet
         background::Task::WriteBack(_, range) => range,
         background::Task::Close(_) => panic!("nothing is closed"),
     });
-    assert_eq!(ranges.collect::<Vec<_>>(), [0..CHUNK, CHUNK..2 * CHUNK]);
+    assert_eq!(ranges.collect::<Vec<_>>(), [0..CHUNK, 0..2 * CHUNK]);
 }
 
 #[test]
