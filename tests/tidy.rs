@@ -172,6 +172,7 @@ const ATOMICS: &[&str] = &[
     "shards/broker/src/node/shared.rs",
     "shards/broker/src/node/slow_broker.rs",
     "shards/broker/src/node/stalls.rs",
+    "shards/broker/src/partitions/page_cache.rs",
     "shards/broker/src/share/sessions.rs",
     "shards/broker/src/share/waits.rs",
     "storage/src/file.rs",

@@ -42,6 +42,7 @@ pub use broker::{metrics, report};
 pub use event_loop::Notify;
 pub use files::disk::RealDisk;
 pub use files::stalls::StallThresholds;
+pub use files::volume::has_stable_writes;
 pub use net::connection_quotas::{ConnectionLimits, ListenerLimits};
 pub use net::listeners::listen;
 pub use net::sockets::Traffic;

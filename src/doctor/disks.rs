@@ -3,6 +3,7 @@
 
 use super::host::Host;
 use super::{Finding, Node, kernel, table};
+use shards::has_stable_writes;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -138,9 +139,23 @@ fn appends(host: &Host, node: &Node, mount: &Mount, has_several_devices: bool) -
     let (is_xfs, is_lazy) = (mount.kind == "xfs", mount.options.iter().any(|option| option == "lazytime"));
     let is_recent = kernel::release(host).1.is_some_and(|version| version >= (7, 0));
     let blocking = Finding::ok(CHECK, "the kernel cannot refuse one that would block");
+    let can_refuse = is_recent && is_xfs && is_lazy;
+    let stable_writes = has_stable_writes(&host.path(&format!("/sys/dev/block/{}", mount.device)));
+    let stable = Finding::ok(CHECK, "the device has stable writes, so one can wait for write-back");
     Some(match node.offloads_appends {
         Some(true) => Finding::ok(CHECK, "worker threads write all"),
-        _ if is_recent && is_xfs && is_lazy => Finding::ok(CHECK, "the kernel refuses one that would block"),
+        None if has_several_devices && stable_writes == Some(true) => {
+            Finding::ok(CHECK, "worker threads write all, since the device has stable writes")
+        }
+        None if is_recent && stable_writes == Some(true) => stable.warn(
+            WHY,
+            "set corelog.appends.offload, to true for the cost of more CPU or to false to accept this",
+        ),
+        _ if stable_writes == Some(true) => stable,
+        _ if can_refuse && stable_writes.is_none() => {
+            Finding::skipped(CHECK, "whether the device has stable writes is unknown")
+        }
+        _ if can_refuse => Finding::ok(CHECK, "the kernel refuses one that would block"),
         None if has_several_devices => {
             Finding::ok(CHECK, "worker threads write all; XFS with lazytime on Linux 7.0 takes less CPU")
         }

@@ -45,6 +45,7 @@ impl Fake {
             ("/sys/devices/system/clocksource/clocksource0/current_clocksource", "tsc"),
             ("/sys/devices/system/clocksource/clocksource0/available_clocksource", "tsc hpet"),
             ("/sys/block/md0/dev", "9:0"),
+            ("/sys/block/md0/queue/stable_writes", "0"),
             ("/sys/block/md0/slaves/nvme0n1p1", ""),
             ("/sys/block/md0/slaves/sda", ""),
             ("/sys/block/nvme0n1/nvme0n1p1/partition", "1"),
@@ -255,6 +256,20 @@ fn xfs_with_lazytime_is_recommended_where_the_kernel_can_refuse_an_append() {
     assert_eq!(fake.summary(), ("warning appends".to_owned(), 2));
     fake.node.log_dirs.push("/on-another-device".into());
     assert_eq!(fake.summary(), (String::new(), 0), "such a node offloads by default");
+}
+
+#[test]
+fn appends_to_a_device_with_stable_writes_are_not_said_to_be_refused() {
+    let mut fake = Fake::new("stable");
+    fake.write("/proc/sys/kernel/osrelease", "7.0.1");
+    fake.mount("xfs", "rw,noatime", "rw,lazytime");
+    fake.write("/sys/block/md0/queue/stable_writes", "1");
+    fake.node.log_dirs = fake.node.dirs.clone();
+    assert_eq!(fake.summary(), ("warning appends".to_owned(), 2));
+    fake.node.log_dirs.push("/on-another-device".into());
+    assert!(text(&fake.findings()).contains("worker threads write all, since the device has stable writes"));
+    std::fs::remove_file(fake.host.path("/sys/block/md0/queue/stable_writes")).unwrap();
+    assert_eq!(fake.summary(), ("skipped appends".to_owned(), 0));
 }
 
 #[test]

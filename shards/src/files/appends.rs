@@ -42,7 +42,7 @@ use crate::sys::file::SLICES_MAX;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Offload {
     None,
-    /// Those that the kernel would not refuse if their file system were frozen.
+    /// Those that the kernel would not refuse if their file system were frozen or their disk hung.
     Unrefusable,
     All,
 }
@@ -351,7 +351,10 @@ impl Appends {
         }
         let is_offloaded = match self.offload {
             Offload::None => false,
-            Offload::Unrefusable => !(backend.refuses_frozen_writes() && can_refuse(file)),
+            Offload::Unrefusable => {
+                let refuses_all = |volume: &Volume| volume.can_refuse() && !volume.has_stable_writes;
+                !(backend.refuses_frozen_writes() && disk::volume_of(file).is_some_and(refuses_all))
+            }
             Offload::All => true,
         };
         (is_offloaded || disk::may_block_append(file)).then_some(Mono(0))

@@ -122,7 +122,7 @@ fn pages(position: u64, len: usize) -> (u64, usize) {
 }
 
 /// The start and length of a range in whole pages of the kernel.
-fn cache_window(position: u64, len: u64, page_size: u64) -> (u64, u64) {
+pub(super) fn cache_window(position: u64, len: u64, page_size: u64) -> (u64, u64) {
     let begin = position - position % page_size;
     (begin, (position + len).next_multiple_of(page_size) - begin)
 }

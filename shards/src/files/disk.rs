@@ -1,7 +1,7 @@
 //! Implements the `Disk` trait on the real file system. Jobs use it, and it opens the files that the loop
 //! accesses by descriptor.
 //!
-//! Everything here may block. It runs on job threads, on file threads and at startup.
+//! The traits' methods may block. They run on job threads, on file threads and at startup.
 
 use std::any::Any;
 use std::fs;
@@ -19,7 +19,7 @@ use storage::jobs::disk::{self, StdDisk};
 use storage::{Disk, DiskSpace, File, FileRef, OpenMode};
 
 use crate::files::volume::{Access, LockUse, LockUsers, Volume};
-use crate::files::{background, pacing, uncached};
+use crate::files::{background, direct, pacing, uncached};
 use crate::reserve::Reserve;
 use crate::sys;
 
@@ -64,6 +64,8 @@ struct RealFile {
     log_dir: Option<Arc<LogDir>>,
     volume: Option<Arc<Volume>>,
     lock_users: Option<Arc<LockUsers>>,
+    /// A read may have gone to the disk, so the page cache may have pages that are not filled yet.
+    was_read_cold: AtomicBool,
 }
 
 impl RealFile {
@@ -76,6 +78,9 @@ impl RealFile {
     }
 
     fn use_lock(&self, access: Access) -> Option<LockUse> {
+        if matches!(access, Access::Read) {
+            self.was_read_cold.store(true, Ordering::Relaxed);
+        }
         self.lock_users.as_ref().map(|users| users.enter(access))
     }
 }
@@ -114,6 +119,24 @@ pub fn device_of(file: &FileRef) -> u64 {
 /// the opposite access.
 pub fn is_locked_for(file: &FileRef, access: Access) -> bool {
     real(file).and_then(|file| file.lock_users.as_ref()).is_some_and(|users| users.has(access))
+}
+
+/// Whether a range that counts as cached would have to be read from the disk. The page cache is the host's,
+/// so no count of the node's own bytes tells. Usually one `cachestat` does.
+pub fn is_evicted(file: &FileRef, fd: i32, position: u64, len: usize) -> bool {
+    if volume_of(file).is_some_and(|volume| !volume.uses_page_cache) {
+        return false;
+    }
+    let (begin, size) = direct::cache_window(position, len as u64, sys::file::page_size());
+    let was_read_cold = real(file).is_some_and(|file| file.was_read_cold.load(Ordering::Relaxed));
+    if !was_read_cold && sys::file::cached(fd, begin, size).is_ok_and(|cached| cached.all >= size) {
+        return false;
+    }
+    match sys::file::is_filled(fd, position, len as u64) {
+        Ok(is_filled) => !is_filled,
+        // A seccomp filter may refuse both calls. The kernel evicts the oldest pages first.
+        Err(_) => sys::file::would_block(fd, position),
+    }
 }
 
 /// Whether an inline append could wait for a cold read of the file, or for a disk that may hang.
@@ -246,7 +269,8 @@ impl RealDisk {
         let volume = self.volume_at(path).cloned();
         let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
         let log_dir = self.log_dir_of(path).cloned();
-        Box::new(RealFile { file: Some(file), is_direct, log_dir, volume, lock_users })
+        let was_read_cold = AtomicBool::new(false);
+        Box::new(RealFile { file: Some(file), is_direct, log_dir, volume, lock_users, was_read_cold })
     }
 
     fn volume_at(&self, path: &Path) -> Option<&Arc<Volume>> {

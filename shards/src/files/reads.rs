@@ -18,6 +18,7 @@ use storage::{Disk, FileRef};
 use crate::backend::{Backend, FileOp, FileTask};
 use crate::buffers::{Budget, Buffers};
 use crate::files::direct::{Direct, ReadMethod};
+use crate::files::disk;
 
 /// A queued read.
 pub struct Read {
@@ -106,8 +107,10 @@ impl Reads {
 
     fn start_one<B: Backend>(&mut self, read: Read, fd: i32, backend: &mut B) {
         let way = match read.len > SMALL_SIZE_MAX {
-            // This read replaces a `sendfile`, which the state machine requests only for ranges in the page
-            // cache.
+            // This read replaces a `sendfile`.
+            _ if read.conn.is_some() && disk::is_evicted(&read.file, fd, read.position, read.len) => {
+                ReadMethod::Kernel
+            }
             _ if read.conn.is_some() => ReadMethod::Cached,
             true => self.direct.way(&read.file, fd, read.position, read.len, backend.mono()),
             false if self.direct.is_cached(fd, read.position, read.len) => ReadMethod::Cached,

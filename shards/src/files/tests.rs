@@ -111,10 +111,16 @@ struct Core {
 
 impl Core {
     fn new(name: &str, kind: u32) -> Self {
+        Self::on_devices(name, kind, false)
+    }
+
+    fn on_devices(name: &str, kind: u32, has_stable_writes: bool) -> Self {
         let dir = std::env::temp_dir().join(format!("corelog-files-{name}-{}", std::process::id()));
         let volumes = [("a", 1), ("b", 2)].map(|(name, device)| {
             std::fs::create_dir_all(dir.join(name)).unwrap();
-            (dir.join(name), Volume::new(&dir.join(name), device, kind))
+            let mut volume = Volume::new(&dir.join(name), device, kind);
+            volume.has_stable_writes = has_stable_writes;
+            (dir.join(name), volume)
         });
         let disk = Arc::new(RealDisk::with_volumes(volumes));
         let log = Arc::new(Mutex::new(Vec::new()));
@@ -256,6 +262,36 @@ fn sendfile_is_replaced_by_a_read_while_a_write_holds_the_xfs_lock() {
         let mut received = bytes::BytesMut::with_capacity(100);
         sys::net::recv(there.as_fd(), &mut received, 100).unwrap();
         assert_eq!((&received[..], core.backend.calls.sendfile), (&b"<cord>"[..], sendfiles));
+    }
+}
+
+#[test]
+fn a_range_that_has_left_the_page_cache_is_read_by_a_worker_which_keeps_appends_off_the_xfs_lock() {
+    const END: u64 = 8 << 20;
+    for was_read_cold in [false, true] {
+        let mut core = Core::new("evicted", XFS);
+        let file = core.file("a/0");
+        // The start of the file is a hole, which is not in the page cache.
+        assert!(core.append(&file, END, b"records"));
+        if was_read_cold {
+            // From now on `mincore` decides, as on a kernel without `cachestat`.
+            drop(disk::use_lock(&file, volume::Access::Read));
+        }
+        let (mut conn, there) = connection();
+        conn.output.queue_file(file.clone(), END + 2, 4);
+        conn.output.queue_file(file.clone(), 0, 2);
+        assert_eq!((flush(&mut conn, &mut core), core.backend.calls.sendfile), (Flushed::Locked, 1));
+        core.files.load(conn.output.begin_load(conn.id));
+        core.files.start_reads(&mut core.backend, &mut core.events);
+        assert!(matches!(core.backend.started[0].op, FileOp::Read { is_cached: false, .. }));
+        assert!(!core.append(&file, END + 7, b"more"));
+        core.complete();
+        let (_, result) = core.files.take_loaded().next().expect("the read has ended");
+        assert_eq!(conn.output.end_load(result.ok()), Ok(()));
+        assert_eq!((flush(&mut conn, &mut core), core.backend.calls.sendfile), (Flushed::All, 1));
+        let mut received = bytes::BytesMut::with_capacity(100);
+        sys::net::recv(there.as_fd(), &mut received, 100).unwrap();
+        assert_eq!(&received[..], b"cord\0\0");
     }
 }
 

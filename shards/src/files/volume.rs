@@ -31,6 +31,10 @@ pub struct Volume {
     /// Log dirs with the same number share a disk's write throttling and file threads.
     pub device: u64,
     is_xfs: bool,
+    /// ZFS has a cache of its own.
+    pub uses_page_cache: bool,
+    /// An append to a page under write-back waits for the disk, and the kernel does not refuse it.
+    pub has_stable_writes: bool,
     can_allocate: AtomicBool,
     pub(super) can_refuse: AtomicBool,
     /// Unset for a directory that holds only the metadata log.
@@ -41,7 +45,10 @@ impl Volume {
     /// Examines the open log dir `dir`.
     pub fn of(dir: &Path, open: &fs::File) -> io::Result<Self> {
         let kind = sys::file::filesystem_kind(open.as_raw_fd()).unwrap_or(0);
-        Ok(Self::new(dir, open.metadata()?.dev(), kind))
+        let device = open.metadata()?.dev();
+        let number = format!("/sys/dev/block/{}:{}", libc::major(device), libc::minor(device));
+        let has_stable_writes = has_stable_writes(Path::new(&number)).unwrap_or(true);
+        Ok(Self { has_stable_writes, ..Self::new(dir, device, kind) })
     }
 
     pub fn new(dir: &Path, device: u64, kind: u32) -> Self {
@@ -51,6 +58,8 @@ impl Volume {
             dir: dir.to_owned(),
             device,
             is_xfs: kind == XFS,
+            uses_page_cache: kind != ZFS,
+            has_stable_writes: false,
             can_allocate,
             can_refuse: AtomicBool::new(false),
             activity: OnceLock::new(),
@@ -68,7 +77,7 @@ impl Volume {
         Some(self.activity.get()?.begin(operation))
     }
 
-    /// Whether the kernel refuses those appends that would sleep, and only those.
+    /// Whether the kernel refuses the appends that would sleep, except for a stable page, and only those.
     pub fn can_refuse(&self) -> bool {
         self.can_refuse.load(Ordering::Relaxed)
     }
@@ -102,6 +111,15 @@ impl Volume {
         let message = "the file system cannot reserve space; continuing without preallocation or a metadata log reserve";
         LogLine::new(Level::Warn, message, vec![("dir", self.dir.display().to_string())])
     }
+}
+
+/// Whether a block device, given by its directory in sysfs, needs pages to stay unchanged during their
+/// write-back. Ceph RBD, DRBD, iSCSI with data digests and disks with protection information do.
+#[must_use]
+pub fn has_stable_writes(device: &Path) -> Option<bool> {
+    // A partition has the queue of its disk.
+    let read = |queue: &str| fs::read_to_string(device.join(queue).join("stable_writes")).ok();
+    read("queue").or_else(|| read("../queue")).map(|flag| flag.trim() != "0")
 }
 
 /// A kind of operation that may hold the inode lock while it waits for the disk.
@@ -145,6 +163,21 @@ mod tests {
     fn zfs_is_known_not_to_reserve_space() {
         assert!(!Volume::new(Path::new("/data"), 1, ZFS).can_allocate());
         assert!(Volume::new(Path::new("/data"), 1, XFS).can_allocate());
+    }
+
+    #[test]
+    fn a_partition_has_the_stable_writes_of_its_disk() {
+        let disk = std::env::temp_dir().join(format!("corelog-stable-{}", std::process::id()));
+        ["queue", "sda1"].iter().for_each(|name| fs::create_dir_all(disk.join(name)).unwrap());
+        assert_eq!(has_stable_writes(&disk), None);
+        for (flag, expected) in [("0\n", false), ("1\n", true)] {
+            fs::write(disk.join("queue/stable_writes"), flag).unwrap();
+            assert_eq!(
+                [has_stable_writes(&disk), has_stable_writes(&disk.join("sda1"))],
+                [Some(expected); 2]
+            );
+        }
+        fs::remove_dir_all(&disk).unwrap();
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The output side of a connection: bytes and file ranges that wait to be sent.
 //!
 //! Without TLS a file range goes out by `sendfile`. With TLS it is read and encrypted in chunks, as the send
-//! buffer drains.
+//! buffer drains. A range that has left the page cache is read by a worker first.
 //!
 //! Invariant: bytes are sent in the order in which they were queued.
 
@@ -23,6 +23,8 @@ use crate::sys;
 
 /// Bytes per read that replaces a `sendfile`. A stalled client pins this much memory.
 const LOAD_SIZE_MAX: usize = 128 << 10;
+/// The most bytes of a file that are looked up in the page cache at once. A send buffer seldom takes more.
+const CHECKED_SIZE_MAX: usize = 4 << 20;
 /// The maximum slices per vectored send, which is the kernel's limit. A Fetch response has two slices for
 /// each record range that is served from the in-memory log tail.
 const SEND_SLICES_MAX: usize = 1024;
@@ -62,6 +64,8 @@ pub struct Output {
     in_files: usize,
     /// The start of the file range at the front is being read into memory.
     is_loading: bool,
+    /// This flush has found so many bytes of the file range at the front in the page cache.
+    cached_size: usize,
 }
 
 /// A read that replaces a `sendfile`.
@@ -80,8 +84,8 @@ pub enum Flushed {
     Blocked,
     /// A [`FileLoad`] is in flight.
     Loading,
-    /// The file is not open yet, or `sendfile` would wait for a write that holds its lock: continue with
-    /// [`Output::begin_load`].
+    /// The file is not open yet, or `sendfile` would wait for the disk or for a write that holds the file's
+    /// lock: continue with [`Output::begin_load`].
     Locked,
     /// This turn's send budget is spent.
     More,
@@ -158,6 +162,7 @@ impl Output {
         spare: &mut Vec<Vec<u8>>,
     ) -> Flushed {
         let socket = transport.socket.as_fd();
+        self.cached_size = 0;
         let flushed = match &mut transport.tls {
             None if self.has_bytes_after_file() => {
                 // `sendfile` flushes its last packet, so the few response bytes after each file range would
@@ -200,7 +205,7 @@ impl Output {
             }
             let is_last = self.queued + self.in_files <= ENCRYPTED_LAST_SIZE_MAX;
             let want = if is_last { ENCRYPTED_LAST_SIZE_MAX } else { ENCRYPTED_SIZE_MAX }.min(*share);
-            let encrypted = with_scratch(want, |plaintext| match self.gather(plaintext, want) {
+            let encrypted = with_scratch(want, |plaintext| match self.gather(plaintext, want, *share) {
                 stop if plaintext.is_empty() || matches!(stop, Flushed::Over(_)) => Err(stop),
                 _ => session
                     .encrypt(plaintext)
@@ -214,17 +219,18 @@ impl Output {
         }
     }
 
-    /// Moves up to `want` bytes from the front of the queue into `plaintext`, and returns why it stopped. A
-    /// file range is in the page cache, as it has to be for `sendfile`.
-    fn gather(&mut self, plaintext: &mut BytesMut, want: usize) -> Flushed {
+    /// Moves up to `want` bytes from the front of the queue into `plaintext`, and returns why it stopped.
+    /// This flush sends at most `share` more bytes.
+    fn gather(&mut self, plaintext: &mut BytesMut, want: usize, share: usize) -> Flushed {
         while let Some(front) = self.pieces.front_mut() {
             let spare = want - plaintext.len();
             let bytes = match front {
                 _ if spare == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
                 Piece::File { file, position, len } => {
-                    let Some(fd) = readable_descriptor(file) else { return Flushed::Locked };
-                    match sys::file::pread(fd, plaintext, spare.min(*len), *position) {
+                    let fd = readable_descriptor(file, *position, share.min(*len), &mut self.cached_size);
+                    let Some(fd) = fd else { return Flushed::Locked };
+                    match sys::file::pread(fd, plaintext, spare.min(self.cached_size), *position) {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
                         Ok(size) => self.consume_file(size),
                         Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -255,8 +261,9 @@ impl Output {
                 _ if want == 0 => return Flushed::More,
                 Piece::File { .. } if self.is_loading => return Flushed::Loading,
                 Piece::File { file, position, len } => {
-                    let Some(fd) = readable_descriptor(file) else { return Flushed::Locked };
-                    match backend.sendfile(socket, fd, *position, want.min(*len)) {
+                    let fd = readable_descriptor(file, *position, want.min(*len), &mut self.cached_size);
+                    let Some(fd) = fd else { return Flushed::Locked };
+                    match backend.sendfile(socket, fd, *position, want.min(self.cached_size)) {
                         Ok(0) => return Flushed::Over(Ended::ShortFile),
                         Ok(sent) => {
                             *share -= sent;
@@ -372,6 +379,7 @@ impl Output {
             self.pieces.pop_front();
         }
         self.in_files -= size;
+        self.cached_size = self.cached_size.saturating_sub(size);
     }
 
     fn consume(&mut self, mut sent: usize) {
@@ -403,7 +411,16 @@ impl Output {
     }
 }
 
-/// The file's descriptor; `None` if reading it on the shard's thread would block in the file system.
-fn readable_descriptor(file: &FileRef) -> Option<i32> {
-    file.get_if_open().filter(|_| !disk::is_locked_for(file, Access::Write))?.raw_fd()
+/// The file's descriptor; `None` if reading it on the shard's thread would block. Otherwise `cached_size`
+/// bytes, at least one and at most `len`, can be read at `position`.
+fn readable_descriptor(file: &FileRef, position: u64, len: usize, cached_size: &mut usize) -> Option<i32> {
+    let fd = file.get_if_open().filter(|_| !disk::is_locked_for(file, Access::Write))?.raw_fd()?;
+    if *cached_size == 0 {
+        let size = len.min(CHECKED_SIZE_MAX);
+        if disk::is_evicted(file, fd, position, size) {
+            return None;
+        }
+        *cached_size = size;
+    }
+    Some(fd)
 }

@@ -116,6 +116,25 @@ pub fn cached(file: i32, position: u64, len: u64) -> io::Result<Cached> {
     Ok(Cached { all: all * page_size, unwritten: (dirty + writing) * page_size })
 }
 
+/// Whether every page of a range is in the page cache, and filled. Unlike [`cached`], this works on any
+/// kernel and on an overlay, and does not count pages that the disk is still reading. It takes three calls.
+pub fn is_filled(file: i32, position: u64, len: u64) -> io::Result<bool> {
+    let begin = position - position % page_size();
+    let size = (position + len - begin) as usize;
+    let mut pages = vec![0_u8; size.div_ceil(page_size() as usize)];
+    let (protection, offset) = (libc::PROT_READ, begin as libc::off_t);
+    // SAFETY: the kernel chooses the address, and the mapping is never accessed.
+    let map = unsafe { libc::mmap(std::ptr::null_mut(), size, protection, libc::MAP_PRIVATE, file, offset) };
+    if map == libc::MAP_FAILED {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: `pages` has a byte for each page of the mapping.
+    let result = check(unsafe { libc::mincore(map, size, pages.as_mut_ptr()) as isize });
+    // SAFETY: nothing refers to the mapping.
+    unsafe { libc::munmap(map, size) };
+    result.map(|_| pages.iter().all(|page| page & 1 == 1))
+}
+
 /// The system call number, which is the same on all architectures.
 const SYS_CACHESTAT: libc::c_long = 451;
 

@@ -29,6 +29,8 @@ pub struct Shared {
     pub replica_counts: ReplicaCounts,
     /// Bytes of cold reads that all shards hold between disks and sockets.
     pub cold_bytes: Arc<AtomicU64>,
+    /// Counts the bytes that pass through the page cache (`partitions/page_cache.rs`).
+    pub page_cache_steps: Arc<AtomicU64>,
     pub fetch_sessions_count: Arc<AtomicUsize>,
     pub loads: Loads,
     pub stale_counts: StaleCounts,
@@ -49,6 +51,7 @@ impl Shared {
             owners: Owners::new(shards),
             replica_counts,
             cold_bytes: Arc::default(),
+            page_cache_steps: Arc::default(),
             fetch_sessions_count: Arc::default(),
             loads: Loads::new(shards),
             stale_counts: StaleCounts::new(shards),

@@ -181,7 +181,7 @@ impl Partitions {
             operations: Map::default(),
             subscribers: Map::default(),
             dirty: Vec::new(),
-            page_cache: PageCache::new(identity.memory_bytes, identity.shards),
+            page_cache: PageCache::new(identity.memory_bytes, Arc::clone(&identity.shared.page_cache_steps)),
             tail: tail::Tail::new(identity.tail_size_max / u64::from(identity.shards.max(1))),
             finds: SerialJobs::of(JobQueue::Compute),
             spare: Vec::new(),

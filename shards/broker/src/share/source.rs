@@ -265,7 +265,8 @@ impl Source {
         self.reading = Some(from);
         range.len = range.len.min(self.scan_bytes.max(range.first_len));
         let queue = if is_open_and_resident(&range) { JobQueue::Compute } else { JobQueue::File };
-        let dir = turn.partitions.dir_of_log(origin.key).filter(|_| queue == JobQueue::File);
+        // Even a resident range may have been evicted, and must not keep a thread of other devices waiting.
+        let dir = turn.partitions.dir_of_log(origin.key);
         turn.effects.dir_job(queue, dir, move |disk| {
             let batches = io_result(scan(disk, &range, from));
             JobResult::Share(origin.token, Box::new(ShareJobResult::Scanned(range, from, batches)))
