@@ -18,8 +18,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use storage::jobs::dir::{LockedDir, LogDir, PartitionDir, open_log_dir};
 use storage::jobs::disk::StdDisk;
-use storage::jobs::log_start;
 use storage::jobs::open::{OpenReport, OpenRules, open_log};
+use storage::jobs::{log_start, truncate};
 use storage::log::Loaded;
 use storage::meta_properties::MetaProperties;
 use storage::names::{self, DirKind, DirName};
@@ -244,7 +244,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         let disk = Overlay::default();
         match open_log(&disk, &partition.path, &rules) {
             Ok((loaded, report)) => {
-                let torn_from = torn_from(name, found, image);
+                let torn_from = torn_from(dir, name, found, image);
                 out.truncations.extend(truncations(partition, &loaded, &report, torn_from));
                 let ends = disk.changes();
                 let is_leftover = |(path, change): &&(PathBuf, Change)| {
@@ -314,10 +314,9 @@ fn truncations(
             names::LOG_STARTS
         ));
     }
-    let is_torn = |from: &Offset| torn_from.is_some_and(|torn_from| *from >= torn_from);
-    if let Some(from) = loaded.holes.iter().map(|hole| hole.from).find(is_torn) {
+    if let Some(from) = torn_from.and_then(|from| truncate::torn_tail(loaded, from)) {
         lines.push(format!(
-            "offsets {from} to {}, after a torn write, if replicated or after a reboot",
+            "offsets {from} to {}, after a torn write, if the machine has rebooted since",
             loaded.end.0 - 1
         ));
     }
@@ -342,12 +341,20 @@ fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
     truncations(partition, &loaded, &OpenReport { cut: report.cut, ..OpenReport::default() }, None)
 }
 
-/// The offset from which startup treats a hole as a torn write and truncates there: only after an unclean
-/// shutdown, and only if the topic syncs every record.
-fn torn_from(name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
-    let is_synced = image.topic_config(&name.topic)?.get("flush.messages").is_some_and(|it| it.trim() == "1");
-    let hw = of(&found.high_watermarks, name).filter(|_| is_synced && found.clean_shutdown.is_none())?;
-    Some(hw.max(of(&found.recovery_points, name).unwrap_or_default()))
+/// The offset from which a start after a reboot treats a hole as a torn write, and truncates there. Kafka
+/// leaves no boot id in `.lock`, and so no evidence of a reboot.
+fn torn_from(dir: &Path, name: &DirName, found: &LogDir, image: &Image) -> Option<Offset> {
+    let has_boot_id = dir.join(names::LOCK).metadata().is_ok_and(|lock| lock.len() > 0);
+    if !has_boot_id || found.clean_shutdown.is_some() || found.lacks_recovery_points {
+        return None;
+    }
+    let recovery_point = of(&found.recovery_points, name).unwrap_or_default();
+    let flush_messages = image.topic_config(&name.topic).and_then(|config| config.get("flush.messages"));
+    if flush_messages.is_none_or(|it| it.trim() != "1") {
+        return Some(recovery_point);
+    }
+    let committed = of(&found.high_watermarks, name).unwrap_or_default();
+    found.high_watermarks.is_some().then_some(committed.max(recovery_point))
 }
 
 #[cfg(test)]

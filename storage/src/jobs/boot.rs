@@ -1,9 +1,9 @@
-//! The content of `.lock`: the id of the OS boot in which the metadata log was last consistent.
+//! The content of `.lock`: the id of the OS boot in which the log dir was last written.
 //!
-//! That log acknowledges nothing before it is synced. After a power loss, unsynced writes may be missing in
-//! any order, and records after the corruption were never acknowledged. After a kill, corruption has another
-//! cause. An interrupted startup must not make the next one confuse the two, so the new boot id is recorded
-//! only after recovery. Kafka leaves the file empty, which counts as no reboot.
+//! After a power loss, unsynced writes may be missing in any order, so corruption among them is a torn tail.
+//! After a kill, corruption has another cause. An interrupted startup must not make the next one confuse the
+//! two. So the new boot id is recorded only after the metadata log is recovered, and a `+` follows it until
+//! the partitions are. Kafka leaves the file empty, which counts as no reboot.
 //!
 //! Zeros after the boot id mean that a sync failed in that boot (see [`unsynced`]). Extending a file needs no
 //! free space.
@@ -20,8 +20,9 @@ use crate::file::{Disk, FileRef, read_full};
 
 /// The length of `.lock` after a failed sync. A boot id, a UUID, is shorter.
 pub const FAILED_SYNC_LEN: usize = 64;
+const RECOVERING: u8 = b'+';
 
-/// The boot id to write to `.lock` once the log has been recovered after a reboot.
+/// The `.lock` of a log dir, and the id of this boot.
 #[derive(Clone, Debug)]
 pub struct BootNote {
     dir: PathBuf,
@@ -42,24 +43,45 @@ impl BootNote {
         &self.dir
     }
 
-    /// Writes and syncs the boot id. If the disk is full, the next startup treats this one as interrupted.
-    pub fn write(&self, disk: &dyn Disk) -> io::Result<()> {
-        let write = || {
+    /// Writes and syncs the boot id. `is_recovering` keeps the evidence of a reboot for the partitions, until
+    /// [`BootNote::end_recovery`]. If the disk is full, the next startup treats this one as interrupted.
+    pub fn write(&self, disk: &dyn Disk, is_recovering: bool) -> io::Result<()> {
+        let text: Vec<u8> = self.boot.bytes().chain(is_recovering.then_some(RECOVERING)).collect();
+        let write = |text: &[u8]| {
             let file = self.lock.get(disk)?;
-            file.write_at(self.boot.as_bytes(), 0)?;
-            file.set_len(self.boot.len() as u64)?;
+            if text.is_empty() {
+                file.set_len(file.len()?.max(1))?;
+            } else {
+                file.write_at(text, 0)?;
+                file.set_len(text.len() as u64)?;
+            }
             file.sync_all()?;
             disk.sync_dir(&self.dir)
         };
-        write().or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })
+        // An empty file would hide the next power loss. A zero byte takes no space, and is no boot's id.
+        write(&text)
+            .or_else(|error| if is_full(&error) { write(&[]) } else { Err(error) })
+            .or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })
+    }
+
+    /// Records that all partitions are recovered. The length stays, since it may mark a failed sync. Not
+    /// durable: it matters only in this boot.
+    pub fn end_recovery(&self, disk: &dyn Disk) -> io::Result<()> {
+        self.lock.get(disk)?.write_at(&[0], self.boot.len() as u64)
     }
 
     /// Whether `.lock` has the id of a different boot.
     pub fn is_pending(&self, disk: &dyn Disk) -> io::Result<bool> {
+        let text = self.read(disk)?.unwrap_or_default();
+        let id = text.strip_suffix(&[RECOVERING]).unwrap_or(&text);
+        Ok(!id.is_empty() && id != self.boot.as_bytes())
+    }
+
+    /// The bytes before the first zero; `None` if the file is empty.
+    fn read(&self, disk: &dyn Disk) -> io::Result<Option<Vec<u8>>> {
         let mut bytes = [0; FAILED_SYNC_LEN];
         let len = read_full(self.lock.get(disk)?, &mut bytes, 0)?;
-        let name = bytes[..len].split(|byte| *byte == 0).next().unwrap_or_default();
-        Ok(!name.is_empty() && name != self.boot.as_bytes())
+        Ok((len > 0).then(|| bytes.into_iter().take_while(|byte| *byte != 0).collect()))
     }
 
     /// Records a failed sync for the next startup. Not durable: it matters only as long as the page cache
@@ -74,9 +96,9 @@ impl BootNote {
     }
 }
 
-/// Returns the pending note if the OS has rebooted since the log was last consistent. Otherwise rewrites the
-/// data that a failed sync left in the page cache, and records the boot id at once, since the log is written
-/// in this boot from now on.
+/// Returns the note if some log has not been recovered since a reboot. Unless the note is pending, rewrites
+/// the data that a failed sync left in the page cache, and records the boot id at once, since the logs are
+/// written in this boot from now on.
 pub fn restarted(disk: &dyn Disk, note: BootNote) -> io::Result<Option<BootNote>> {
     if note.is_pending(disk)? {
         return Ok(Some(note));
@@ -84,5 +106,7 @@ pub fn restarted(disk: &dyn Disk, note: BootNote) -> io::Result<Option<BootNote>
     if note.has_failed_sync(disk)? {
         unsynced::write_logs_again(disk, &note.dir)?;
     }
-    note.write(disk).map(|()| None)
+    let is_recovering = note.read(disk)?.is_some_and(|text| text != note.boot.as_bytes());
+    note.write(disk, is_recovering)?;
+    Ok(is_recovering.then_some(note))
 }

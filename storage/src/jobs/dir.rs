@@ -25,7 +25,7 @@ pub struct LockedDir {
     pub path: PathBuf,
     /// The directory id in `meta.properties`; Kafka's `LOST` if its disk has failed.
     pub id: Uuid,
-    /// Set if the OS has rebooted since the boot id was last recorded.
+    /// Set if some log has not been recovered since the OS rebooted.
     pub restarted: Option<BootNote>,
 }
 
@@ -51,6 +51,9 @@ pub struct LogDir {
     pub clean_shutdown: Option<i64>,
     /// Recovery points, `None` if the file is unreadable: everything is recovered then.
     pub recovery_points: Option<Vec<PartitionOffset>>,
+    /// Whether `recovery-point-offset-checkpoint` is missing, empty or unreadable. Otherwise a log without an
+    /// entry is newer than the file.
+    pub lacks_recovery_points: bool,
     /// Log start offsets, `None` if unreadable: see [`log_start`](super::log_start).
     pub log_starts: Option<Vec<PartitionOffset>>,
     /// Whether `log-start-offset-checkpoint` is missing, or ends before its entry count.
@@ -112,7 +115,9 @@ pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
         let text = read_if_there(disk, &dir.join(file.file_name()))?;
         Ok(text.map_or(Some(Vec::new()), |text| checkpoint::decode_offsets(&text).ok()))
     };
-    found.recovery_points = offsets(Checkpoint::RecoveryPoint)?;
+    let recovery_points = read_if_there(disk, &dir.join(names::RECOVERY_POINTS))?.unwrap_or_default();
+    found.recovery_points = checkpoint::decode_offsets(&recovery_points).ok();
+    found.lacks_recovery_points = found.recovery_points.is_none() || recovery_points.len() <= b"0\n".len();
     let log_starts = read_if_there(disk, &dir.join(names::LOG_STARTS))?.unwrap_or_default();
     found.log_starts = checkpoint::decode_offsets(&log_starts).ok();
     found.lacks_log_starts = log_starts.len() <= b"0\n".len();

@@ -59,6 +59,8 @@ pub struct OpenReport {
     pub distrusted: Vec<Offset>,
     /// The offset at which the tail was truncated, and the bytes removed.
     pub cut: Option<(Offset, u64)>,
+    /// The log end offset before the truncation, if the torn tail had valid batches.
+    pub torn_end: Option<Offset>,
     /// Segments deleted after a torn tail.
     pub dropped: Vec<Offset>,
     /// The log end offset is below the recovery point, so durable records were lost.
@@ -83,7 +85,8 @@ impl OpenReport {
     #[must_use]
     pub fn is_harmless(&self) -> bool {
         let is_intact = self.distrusted.is_empty() && self.dropped.is_empty() && !self.epochs_rebuilt;
-        is_intact && !self.lost_below_recovery_point && !self.restarted && self.ignored_start.is_none()
+        let has_lost_records = self.lost_below_recovery_point || self.restarted || self.torn_end.is_some();
+        is_intact && !has_lost_records && self.ignored_start.is_none()
     }
 }
 
@@ -100,6 +103,9 @@ impl fmt::Display for OpenReport {
         }
         if let Some((from, bytes)) = self.cut {
             findings.push(format!("{bytes} bytes of a torn or corrupt tail truncated at offset {}", from.0));
+        }
+        if let Some(end) = self.torn_end {
+            findings.push(format!("a power loss tore the unsynced records up to offset {}", end.0 - 1));
         }
         if !self.dropped.is_empty() {
             findings.push(format!("deleted segments after a corrupt one: {}", list(&self.dropped)));

@@ -29,7 +29,7 @@ fn a_new_boot_id_is_recorded_only_after_recovery() {
         assert!(restarted(&disk, note("another")).unwrap().is_some());
         assert_eq!(stored(&disk), "a long one");
     }
-    restarted(&disk, note("another")).unwrap().unwrap().write(&disk).unwrap();
+    restarted(&disk, note("another")).unwrap().unwrap().write(&disk, false).unwrap();
     assert_eq!(stored(&disk), "another");
     assert!(restarted(&disk, note("another")).unwrap().is_none());
 }
@@ -45,4 +45,20 @@ fn a_failed_sync_is_reported_to_the_next_startup_in_the_same_boot() {
     assert!(!note("another").has_failed_sync(&disk).unwrap());
     assert!(restarted(&disk, note("one")).unwrap().is_none());
     assert!(!note("one").has_failed_sync(&disk).unwrap());
+}
+
+#[test]
+fn a_reboot_is_reported_until_the_partitions_are_recovered() {
+    let disk = MemDisk::default();
+    disk.create_dir(Path::new(DIR)).unwrap();
+    restarted(&disk, note("one")).unwrap();
+    restarted(&disk, note("two")).unwrap().unwrap().write(&disk, true).unwrap();
+    for _ in 0..2 {
+        let note = restarted(&disk, note("two")).unwrap().unwrap();
+        assert!(!note.is_pending(&disk).unwrap(), "the metadata log is recovered");
+    }
+    note("two").mark_failed_sync(&disk).unwrap();
+    note("two").end_recovery(&disk).unwrap();
+    assert!(note("two").has_failed_sync(&disk).unwrap());
+    assert!(restarted(&disk, note("two")).unwrap().is_none());
 }

@@ -308,13 +308,7 @@ impl Consumer {
                 assert!(losses != position.losses_seen, "{name}: offset {} is out of range", position.next);
                 return;
             }
-            ErrorCode::KafkaStorageError => {
-                if let Some(next) = cx.model.behind_hole(key.0, key.1, position.next) {
-                    position.next = next;
-                }
-                return;
-            }
-            ErrorCode::NotLeaderOrFollower => return,
+            ErrorCode::KafkaStorageError | ErrorCode::NotLeaderOrFollower => return,
             ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId => return,
             // The session's topic id is deleted, or not yet known to the broker.
             ErrorCode::InconsistentTopicId if topic.has_namesake || topic.state != TopicState::Live => return,

@@ -4,7 +4,8 @@
 //! - a record is only in the partition it was sent to: once if idempotent, otherwise at most once per send;
 //! - the record at an offset never changes;
 //! - offsets are dense, and the records of one connection or idempotent producer stay in order;
-//! - a process crash loses no observed record; a power loss leaves a prefix with all durable records;
+//! - a process crash loses no observed record; a power loss leaves a prefix without a hole, at least up to
+//!   the first record that was not durable;
 //! - the log start advances only as retention allows, and never decreases while the node runs;
 //! - no producer id is allocated twice;
 //! - a created topic exists until its deletion is requested, and is gone once that is acknowledged.
@@ -48,17 +49,8 @@ pub struct Topic {
     pub parts: Vec<Part>,
 }
 
-/// The records that must survive a power loss, by topic and partition.
-pub type Least = BTreeMap<(usize, i32), Durable>;
-
-/// The offsets of a partition that are certainly on disk.
-#[derive(Clone, Default, Debug)]
-pub struct Durable {
-    /// All offsets below this are durable.
-    pub end: i64,
-    /// The durable offsets after a gap.
-    pub behind: Vec<i64>,
-}
+/// The offset below which all records must survive a power loss, by topic and partition.
+pub type Least = BTreeMap<(usize, i32), i64>;
 
 /// A partition.
 #[derive(Default)]
@@ -73,19 +65,6 @@ pub struct Part {
     pub acked_end: i64,
     /// The number of power losses that lost records.
     pub losses: u32,
-    /// The offset ranges that power losses removed from the middle of the log.
-    holes: Vec<(i64, i64)>,
-}
-
-impl Part {
-    /// Whether, from offset `from` on, a power loss tore the first of these records and spared a later one.
-    #[must_use]
-    pub fn is_overtaken(&self, from: i64, ids: &[u64]) -> bool {
-        let Some((first, later)) = ids.split_first() else { return false };
-        let offset_of = |id: &u64| self.known.range(from..).find(|(_, it)| it.0 == *id).map(|(at, _)| *at);
-        let follows_hole = |at: i64| self.holes.iter().any(|(_, end)| from < *end && *end <= at);
-        offset_of(first).is_none() && later.iter().filter_map(offset_of).any(follows_hole)
-    }
 }
 
 /// A record that was sent.
@@ -159,19 +138,6 @@ impl Model {
     /// Checks that a producer id was not allocated before.
     pub fn gives_producer(&mut self, id: i64) {
         assert!(id >= 0 && self.producers.insert(id), "producer id {id} was given out before");
-    }
-
-    /// Whether any log has a hole. The node scans such a log in full at every start.
-    #[must_use]
-    pub fn has_holes(&self) -> bool {
-        self.topics.iter().flat_map(|topic| &topic.parts).any(|part| !part.holes.is_empty())
-    }
-
-    /// The offset after the hole that contains `offset`, or `None` if there is no such hole.
-    #[must_use]
-    pub fn behind_hole(&self, topic: usize, part: i32, offset: i64) -> Option<i64> {
-        let holes = &self.topics[topic].parts[part as usize].holes;
-        holes.iter().find(|(from, end)| (*from..*end).contains(&offset)).map(|(_, end)| *end)
     }
 
     /// The topics that clients may write to, through test coordinators or directly.
@@ -328,8 +294,7 @@ impl Model {
                 if entry.limits.durable {
                     end = end.max(entry.parts[part as usize].acked_end);
                 }
-                let behind = seen.records.range(end..).map(|(offset, _)| *offset).collect();
-                least.insert((topic, part), Durable { end, behind });
+                least.insert((topic, part), end);
             }
         }
         least
@@ -350,6 +315,7 @@ impl Model {
     fn audit_partition(&mut self, topic: usize, part: i32, log: LogSeen, least: Option<&Least>, wall: i64) {
         let name = format!("{}-{part}", self.topics[topic].name);
         self.audit_start(topic, part, &log, least, wall);
+        assert!(log.holes.is_empty(), "{name}: a torn tail was kept, with the holes {:?}", log.holes);
         let mut lanes: Map<u64, u64> = Map::default();
         for (offset, found) in &log.records {
             let id = &found.id;
@@ -368,24 +334,13 @@ impl Model {
             if let Some(first) = missing.first() {
                 panic!("{name}: the record at {first} is gone, the log ends at {}", log.end);
             }
-            assert_eq!(log.holes, entry.holes, "{name}: holes come from crashes of the machine");
             return;
         };
-        let nothing = Durable::default();
-        let Durable { end: least, behind } = least.get(&(topic, part)).unwrap_or(&nothing);
-        let least = *least;
-        let lost = behind.iter().find(|offset| **offset >= log.start && !log.records.contains_key(offset));
-        assert!(lost.is_none(), "{name}: the record at {lost:?} was durable behind a gap and is gone");
-        let holes_before: Vec<(i64, i64)> =
-            entry.holes.iter().filter(|(from, _)| *from < least).copied().collect();
+        let least = least.get(&(topic, part)).copied().unwrap_or(0);
         let first = missing.iter().find(|offset| **offset < least);
         assert!(first.is_none(), "{name}: the record at {first:?} is gone, {least} was durable");
-        let holes_now: Vec<(i64, i64)> =
-            log.holes.iter().filter(|(from, _)| *from < least).copied().collect();
-        assert_eq!(holes_now, holes_before, "{name}: a hole in what was durable");
         entry.acked_end = entry.acked_end.min(log.end);
         entry.losses += u32::from(!missing.is_empty());
-        entry.holes = log.holes;
         for offset in missing {
             let (id, _) = entry.known.remove(&offset).expect("it was there a line ago");
             self.sent.get_mut(&id).expect("known records were sent").places -= 1;
@@ -395,7 +350,7 @@ impl Model {
     /// Checks that the records before the first segment were eligible for deletion.
     fn audit_start(&mut self, topic: usize, part: i32, log: &LogSeen, least: Option<&Least>, wall: i64) {
         // A power loss may drop unsynced records regardless of retention.
-        let sure = least.map_or(i64::MAX, |least| least.get(&(topic, part)).map_or(0, |least| least.end));
+        let sure = least.map_or(i64::MAX, |least| least.get(&(topic, part)).copied().unwrap_or(0));
         self.log_starts(topic, part, log.start.min(sure), wall);
         let Topic { name, parts, limits, .. } = &mut self.topics[topic];
         let entry = &mut parts[part as usize];
@@ -405,24 +360,5 @@ impl Model {
         }
         // Files are deleted after the log start advances, and may reappear.
         entry.start = log.start;
-        entry.holes.retain(|(_, end)| *end > log.start);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_hole_after_the_last_acknowledgement_excuses_an_overtaken_batch() {
-        let is_overtaken = |holes: &[(i64, i64)], ids: &[u64]| {
-            let known = BTreeMap::from([(0, (1, None)), (5, (2, None))]);
-            Part { known, holes: holes.to_vec(), ..Part::default() }.is_overtaken(3, ids)
-        };
-        assert!(is_overtaken(&[(3, 5)], &[1, 2]));
-        assert!(!is_overtaken(&[], &[1, 2]), "no power loss");
-        assert!(!is_overtaken(&[(1, 3)], &[1, 2]), "an older hole");
-        assert!(!is_overtaken(&[(3, 5)], &[1, 9]), "another producer's hole");
-        assert!(!is_overtaken(&[(3, 5)], &[2, 1]), "the first batch is in the log");
     }
 }

@@ -71,8 +71,6 @@ struct Target {
     /// After a failure, sending pauses until no request is in flight.
     failed: bool,
     losses_seen: u32,
-    /// The offset after the last acknowledged batch.
-    acked_end: i64,
     /// The last batch was acknowledged. Until then only one batch is in flight, because the broker, like
     /// Kafka, accepts any sequence from an unknown producer.
     confirmed: bool,
@@ -136,7 +134,6 @@ impl Producer {
                 sent: 0,
                 failed: false,
                 losses_seen,
-                acked_end: 0,
                 confirmed: false,
             });
             self.targets.len() - 1
@@ -363,7 +360,6 @@ impl Producer {
                 let most = cx.model.topics[target.topic].limits.batch_bytes.1;
                 assert!(batch.size <= most, "a batch of {} bytes was taken, {most} are allowed", batch.size);
                 cx.model.acked(target.topic, target.part, row.base_offset, &batch.ids);
-                target.acked_end = row.base_offset + batch.ids.len() as i64;
                 // A batch that was in flight during `renew` uses no sequence of the new epoch.
                 if batch.pid == target.pid {
                     target.sequence += batch.ids.len() as i32;
@@ -400,11 +396,9 @@ impl Producer {
                 if self.settings.idempotent
                     && (follows || place != Some(0) || topic.state != TopicState::Live) => {}
             ErrorCode::OutOfOrderSequenceNumber if self.settings.idempotent => {
-                let part = &topic.parts[target.part as usize];
-                let ids: Vec<u64> = target.unacked.iter().map(|batch| batch.ids[0]).collect();
-                let (losses, is_overtaken) = (part.losses, part.is_overtaken(target.acked_end, &ids));
+                let losses = topic.parts[target.part as usize].losses;
                 assert!(
-                    losses != target.losses_seen || topic.limits.trims() || is_overtaken,
+                    losses != target.losses_seen || topic.limits.trims(),
                     "{}-{}: sequence {} of producer {:?} is refused though nothing was lost",
                     topic.name,
                     target.part,

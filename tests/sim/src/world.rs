@@ -439,8 +439,7 @@ impl World {
         let wall = self.stage.queue.clocks().wall.0;
         self.model.audit(&files, durable.as_ref(), wall);
         if let Some(node) = &self.stage.node {
-            // A crash before the clean shutdown may have left holes that retention has since deleted.
-            let may_repair = durable.is_some() || self.model.has_holes();
+            let may_repair = durable.is_some();
             for topic in self.model.topics_written(true) {
                 let Topic { id, parts, .. } = &self.model.topics[topic];
                 for part in 0..parts.len() as i32 {

@@ -151,15 +151,22 @@ pub fn read(
     let found_partitions = check(disk, node, &metadata_path, &all, is_alone)?;
     let is_log_dir = |path: &Path| node.is_broker && node.log_dirs.iter().any(|name| path == Path::new(name));
     let metadata_dir = origin.dirs.iter().find(|dir| dir.path == metadata_path);
+    let metadata_restarted = metadata_dir.and_then(|dir| dir.restarted.clone());
+    let metadata_restarted = metadata_restarted.filter(|note| note.is_pending(disk).unwrap_or(true));
     let mut dirs: Vec<LogDir> = Vec::new();
     let mut previous_epoch = None;
     for (path, held, mut found) in all.into_iter().filter(|(path, ..)| is_log_dir(path)) {
         let epoch = found.clean_shutdown.unwrap_or(-1);
         previous_epoch = Some(previous_epoch.map_or(epoch, |other: i64| other.min(epoch)));
+        let is_torn = found.clean_shutdown.is_none() && !found.lacks_recovery_points;
         let mut take_over = || {
-            repair(disk, path, &mut found, log_message)?;
-            // Only the metadata log needs the old boot note: partitions keep all their valid batches.
-            held.restarted.as_ref().filter(|_| *path != metadata_path).map_or(Ok(()), |note| note.write(disk))
+            // A pending note of the metadata log's dir is written once that log is recovered.
+            if let Some(note) = &held.restarted
+                && (*path != metadata_path || metadata_restarted.is_none())
+            {
+                note.write(disk, is_torn)?;
+            }
+            repair(disk, path, &mut found, log_message)
         };
         if !lost.contains(&path)
             && let Err(error) = take_over()
@@ -167,6 +174,7 @@ pub fn read(
             mark_offline(node, &mut lost, path, error, log_message)?;
         }
         let mut dir = LogDir::new(path.clone(), if lost.contains(&path) { LOST } else { held.id }, &found);
+        dir.power_loss = held.restarted.clone().filter(|_| is_torn && !lost.contains(&path));
         if let Some(other) = dirs.iter().find(|other| disk.device_of(&other.path) == disk.device_of(path)) {
             dir.budget = Arc::clone(&other.budget);
         }
@@ -210,7 +218,7 @@ pub fn read(
         controller_incarnation: Uuid::random(&mut rng),
         previous_epoch: BrokerEpoch(previous_epoch.unwrap_or(-1)),
         metadata_dir: metadata_path.join(METADATA_DIR),
-        metadata_restarted: metadata_dir.and_then(|dir| dir.restarted.clone()),
+        metadata_restarted,
         metadata_log,
         snapshot_bytes_max: snapshot.0,
         snapshot_interval_ms: snapshot.1,
@@ -378,6 +386,11 @@ fn repair(
             file,
             rows.iter().map(|row| (&*row.topic, row.partition, row.offset)),
         )?;
+    }
+    // After a power loss, a missing file then means a lost checkpoint, and not a log that is newer than any.
+    if found.lacks_recovery_points && placed(found).next().is_none() {
+        let written = dir::write_checkpoint(disk, path, dir::Checkpoint::RecoveryPoint, std::iter::empty());
+        return written.or_else(|error| if dir::is_failure(&error) { Err(error) } else { Ok(()) });
     }
     Ok(())
 }

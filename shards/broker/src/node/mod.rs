@@ -98,6 +98,11 @@ pub struct LogDir {
     pub id: Uuid,
     /// Whether the last stop was clean.
     pub clean: bool,
+    /// Set if a reboot followed an unclean stop, and the recovery points are known. The records above them
+    /// may have reached the disk in any order.
+    pub power_loss: Option<BootNote>,
+    /// Whether `replication-offset-checkpoint` was unreadable.
+    pub lacks_high_watermarks: bool,
     /// It holds neither replicas nor checkpoints, as after formatting.
     pub is_blank: bool,
     /// Directories that the last run marked for deletion, with their partitions if known.
@@ -124,6 +129,8 @@ impl LogDir {
             path,
             id,
             clean: found.clean_shutdown.is_some(),
+            power_loss: None,
+            lacks_high_watermarks: found.high_watermarks.is_none(),
             is_blank: found.lacks_log_starts
                 && found.partitions.iter().all(|dir| dir.name.topic == storage::names::METADATA_TOPIC),
             leftovers: found

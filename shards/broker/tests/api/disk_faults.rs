@@ -27,7 +27,7 @@ pub fn produce(rig: &mut Rig, acks: i16, sequence: i32) -> Produced {
     produce_at(rig, acks, sequence, 1_700_000_000_000)
 }
 
-fn produce_at(rig: &mut Rig, acks: i16, sequence: i32, timestamp: i64) -> Produced {
+pub fn produce_at(rig: &mut Rig, acks: i16, sequence: i32, timestamp: i64) -> Produced {
     let mut batch = BatchBuilder::new(Offset(0)).producer(ProducerId(7), ProducerEpoch(0), sequence);
     for _ in 0..2 {
         batch.append(Timestamp(timestamp), None, Some(b"value"), []);
@@ -46,7 +46,7 @@ fn produce_at(rig: &mut Rig, acks: i16, sequence: i32, timestamp: i64) -> Produc
 }
 
 /// `code@offset`, or `-` while the request is pending.
-fn outcome_of(rig: &mut Rig, sent: Produced) -> String {
+pub fn outcome_of(rig: &mut Rig, sent: Produced) -> String {
     let Some(response) = rig.take_response(sent) else { return "-".to_owned() };
     let row = &response.responses[0].partition_responses[0];
     format!("{}@{}", row.error_code, row.base_offset)
@@ -244,32 +244,17 @@ fn a_future_replica_whose_sync_hit_a_full_disk_does_not_replace_the_log() {
 }
 
 #[test]
-fn an_interrupted_recovery_after_a_power_loss_discards_no_records() {
+fn batches_after_corruption_are_kept_without_a_reboot() {
     let mut rig = damaged();
-    rig.is_rebooted = true;
-    rig.hold().jobs = true;
     rig.restart();
-    rig.hold().jobs = false;
-    rig.restart();
+    let logged = "found corrupt batches; fetches of these offsets fail partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
+    assert_eq!(rig.lines(logged), 1, "{:?}", rig.seen().lines);
     let sent = produce(&mut rig, 1, 8);
     assert_eq!(outcome_of(&mut rig, sent), "0@8");
-}
-
-#[test]
-fn batches_after_corruption_are_kept_with_or_without_a_reboot() {
-    for is_rebooted in [true, false] {
-        let mut rig = damaged();
-        rig.is_rebooted = is_rebooted;
-        rig.restart();
-        let logged = "found corrupt batches; fetches of these offsets fail partition=t-0 epoch=5 from=2 end=4 segment=0 position=";
-        assert_eq!(rig.lines(logged), 1, "{:?}", rig.seen().lines);
-        let sent = produce(&mut rig, 1, 8);
-        assert_eq!(outcome_of(&mut rig, sent), "0@8");
-        rig.restart();
-        let sent = produce(&mut rig, 1, 10);
-        assert_eq!(outcome_of(&mut rig, sent), "0@10");
-        assert_eq!(fetch(&mut rig, 4, 1 << 20), "0: 4 6 8 10");
-    }
+    rig.restart();
+    let sent = produce(&mut rig, 1, 10);
+    assert_eq!(outcome_of(&mut rig, sent), "0@10");
+    assert_eq!(fetch(&mut rig, 4, 1 << 20), "0: 4 6 8 10");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use metadata::topics::directory;
-use protocol::{ErrorCode, Now, Offset, Rng, Uuid};
+use protocol::{ErrorCode, Now, Offset, PartitionIndex, Rng, Uuid};
 use storage::jobs::create::{self, NewPartition, create_partitions};
 use storage::jobs::open::{self, OpenReport, OpenRules};
 use storage::jobs::{dir, log_start, truncate};
@@ -138,8 +138,7 @@ impl Partitions {
                 clean: is_clean,
                 recovery_point: recovery_point.filter(|_| has_checkpoints).unwrap_or(Offset::ZERO),
                 log_start: log_dir.log_start(&topic.name, key.partition).filter(|_| has_checkpoints),
-                // Records are acknowledged before they are synced, and writes are sequential. So valid
-                // batches after a corrupt one are kept, even above the recovery point.
+                // Without a power loss, valid batches after a corrupt one are kept: they were acknowledged.
                 holes_above_recovery_point: true,
                 is_replicated: node
                     .image
@@ -154,10 +153,8 @@ impl Partitions {
             let path = log_dir.path.join(DirName::current(&topic.name, key.partition));
             let is_own = found.is_some_and(|copy| copy.topic == Some(key.topic));
             let is_intact = is_clean && is_own && !is_suspect;
-            let may_be_torn = has_checkpoints && known.is_none() && self.may_be_torn(&rules);
-            // Without a checkpoint nothing says how much was acknowledged.
-            let hw = may_be_torn.then(|| log_dir.high_watermark(&topic.name, key.partition)).flatten();
-            let torn_from = hw.map(|hw| hw.max(rules.recovery_point));
+            let torn_from = unsynced_from(log_dir, &topic.name, key.partition, &rules)
+                .filter(|_| has_checkpoints && known.is_none());
             let directory = match is_intact {
                 true => Directory::Own,
                 false => Directory::Unknown(Unknown {
@@ -183,18 +180,6 @@ impl Partitions {
         }
         clean_logs.submit(&mut self.lifecycle.queue, None, effects, open_all, JobResult::LogsOpened);
         self.submit_remaining(now, new, effects);
-    }
-
-    /// Whether corruption in a log's tail counts as a torn, unacknowledged write. With `flush.messages=1` a
-    /// power failure tears only such writes, but may spare a later write. Keeping that would stop consumers
-    /// at a hole, and reject the producer's retry of the torn batch.
-    ///
-    /// An interrupted startup loses the evidence of the power failure, so that evidence is required only for
-    /// an unreplicated log.
-    fn may_be_torn(&self, rules: &OpenRules) -> bool {
-        !rules.clean
-            && rules.config.flush_messages == 1
-            && (self.identity.metadata_restarted.is_some() || rules.is_replicated)
     }
 
     /// The future replica of a move that was interrupted between its two renames. The assignment in the
@@ -273,6 +258,9 @@ impl Partitions {
         self.lifecycle.queue.in_flight -= 1;
         for (token, opened) in opened {
             let Some((key, Operation::Open(dir_index))) = self.end(token) else { continue };
+            if opened.is_err() {
+                self.identity.shared.recovery.on_log_failed();
+            }
             self.on_log_opened(now, node, key, dir_index, opened, effects);
             self.step(node, key, effects);
         }
@@ -410,6 +398,18 @@ impl Partitions {
     }
 }
 
+/// After a power loss: the offset from which a log may have reached the disk in any order. A hole there would
+/// stop consumers for good, and fail the producer's retry of the torn batch.
+fn unsynced_from(dir: &LogDir, topic: &str, partition: PartitionIndex, rules: &OpenRules) -> Option<Offset> {
+    dir.power_loss.as_ref()?;
+    if rules.config.flush_messages != 1 {
+        // The checkpointed high watermark runs ahead of the disk.
+        return Some(rules.recovery_point);
+    }
+    let committed = dir.high_watermark(topic, partition).unwrap_or_default();
+    (!dir.lacks_high_watermarks).then_some(committed.max(rules.recovery_point))
+}
+
 fn open_all(disk: &dyn Disk, openings: Vec<Opening>) -> Vec<IoResult<OpenedLog>> {
     openings.into_iter().map(|opening| io_result(opening.open(disk))).collect()
 }
@@ -431,17 +431,11 @@ impl Opening {
 
 impl Unknown {
     fn recover(&self, disk: &dyn Disk, path: &Path, rules: &OpenRules) -> io::Result<(Loaded, OpenReport)> {
-        let (loaded, mut report) = self.progress.open_log(disk, path, rules)?;
-        let is_torn = |at: &Offset| self.torn_from.is_some_and(|from| *at >= from.max(loaded.log_start));
-        let Some(end) = loaded.holes.iter().map(|hole| hole.from).find(is_torn) else {
-            return Ok((loaded, report));
-        };
-        let (left, _) = truncate::truncate_log(disk, path, end, rules)?;
-        let size = |log: &Loaded| log.segments.iter().map(|it| u64::from(it.tip.size)).sum::<u64>();
-        let cut_bytes = report.cut.map_or(0, |(_, bytes)| bytes) + size(&loaded).saturating_sub(size(&left));
-        report.cut = Some((left.end, cut_bytes));
-        report.dropped.extend(loaded.segments.iter().map(|it| it.base).filter(|base| *base > end));
-        Ok((left, report))
+        let opened = self.progress.open_log(disk, path, rules)?;
+        match self.torn_from {
+            Some(from) => truncate::truncate_torn_tail(disk, opened, from, rules),
+            None => Ok(opened),
+        }
     }
 
     fn open(self, disk: &dyn Disk, path: PathBuf, rules: &OpenRules) -> io::Result<OpenedLog> {

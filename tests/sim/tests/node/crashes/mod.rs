@@ -96,9 +96,8 @@ fn crash(simulation: &Simulation, moment: &Moment, rng: &mut Rng) {
     assert!(first == Crash::Machine || !has_hidden_hole, "a kill has left a hole");
     rig.restart();
     rig.until("loaded logs", |rig| rig.running().logs_open);
-    let is_whole = !has_hidden_hole && all.values().all(|seen| seen.rejected.is_empty());
     let repaired = &rig.running().repaired;
-    assert!(repaired.is_empty() || !is_whole, "after a clean stop: {repaired:?}");
+    assert!(repaired.is_empty() || has_hidden_hole, "after a clean stop: {repaired:?}");
     promises::compare(simulation, &before, &promises::read(simulation, &mut rig));
 }
 

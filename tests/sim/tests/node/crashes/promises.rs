@@ -1,7 +1,7 @@
 //! The invariants of a node that restarts after a crash at any point.
 //!
-//! - Records keep their offsets, without gaps (S1). Acknowledged records survive a kill, and durable records
-//!   a power loss.
+//! - Records keep their offsets, without gaps (S1). Acknowledged records survive a kill. A power loss
+//!   leaves no hole, and spares the records before the first that was not durable.
 //! - Timestamp lookups match a scan (S2). A producer's last batch is deduplicated, and its next is accepted
 //!   (S3).
 //! - In a compacted log each key has its newest record or a newer one, and the active segment is complete
@@ -56,7 +56,7 @@ fn check_records(topic: &Topic, moment: &Moment, crash: Crash, seen: &Seen) {
         let known = topic.records.get(offset).unwrap_or_else(|| panic!("{name}: no client sent {found:?}"));
         assert_eq!((found.id, found.at), (known.id, known.timestamp), "{name} at {offset}");
     }
-    assert!(crash == Crash::Machine || seen.rejected.is_empty(), "{name}: a kill damages nothing");
+    assert!(seen.rejected.is_empty(), "{name}: a crash has left a hole at {:?}", seen.rejected);
     let mut required = topic.required(moment, crash);
     required.retain(|offset| *offset >= seen.start);
     let missing = |offset: &i64| !seen.records.contains_key(offset);
@@ -69,7 +69,7 @@ fn check_records(topic: &Topic, moment: &Moment, crash: Crash, seen: &Seen) {
     let last = seen.records.keys().next_back().filter(|_| topic.is_transactional);
     let end = last.map_or(seen.end, |last| last + 1);
     let between = topic.records.range(seen.start..end).map(|(offset, _)| *offset);
-    let silent: Vec<i64> = between.filter(missing).filter(|offset| !seen.rejected.contains(offset)).collect();
+    let silent: Vec<i64> = between.filter(missing).collect();
     assert!(silent.is_empty(), "{name}: {silent:?} are passed over in silence");
 }
 
@@ -110,9 +110,6 @@ pub fn check_start(topic: &Topic, moment: &Moment, seen: &Seen) {
 
 /// Checks timestamp lookups against a scan of all records.
 fn check_times(rig: &mut Rig, topic: &Topic, seen: &Seen) {
-    if !seen.rejected.is_empty() {
-        return;
-    }
     let times: Vec<i64> = seen.records.values().map(|found| found.at).collect();
     for at in [times.first(), times.get(times.len() / 2), times.last()].into_iter().flatten() {
         for wanted in [*at, at + 1] {

@@ -103,8 +103,6 @@ impl Reader {
         match code {
             // A power loss dropped records that were already consumed.
             ErrorCode::OffsetOutOfRange => return self.next[place] = Offset::ZERO,
-            // A power loss left corruption here. Later records are kept.
-            ErrorCode::KafkaStorageError => return self.next[place] = self.next[place].plus(1),
             _ => {}
         }
         if judge(code) == Verdict::Again {
