@@ -1,12 +1,13 @@
 // Takes screenshots of the console on a cluster with a made-up workload.
 //
-//   node tests/console/screenshots.js           rewrites the pictures of the manual, in docs/images
+//   node tests/console/screenshots.js           rewrites the pictures of the manual, in docs/images; needs pngquant
 //   node tests/console/screenshots.js FOLDER    every page: empty, busy and broken; light, dark and narrow
 
+import { execFileSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Tab, launch } from "./support/browser.js";
+import { Tab, eventually, launch } from "./support/browser.js";
 import { Cluster, ROOT } from "./support/cluster.js";
 import { formatWithMutualTls } from "./support/mutual-tls.js";
 import { Registry } from "./support/registry.js";
@@ -24,21 +25,24 @@ const DIALOGS = [
   ["topics", "Create topic"], [RECORD, "Produce record", "Produce again", "Change replication", "Empty"],
   ["topics/dlq.orders", "Move dead letters back"], ["groups/archive", "Delete", "Reset offsets"],
 ];
-const BALANCER = ["enable=true", "interval.ms=1000", "disk.percent.max=100"].map((setting) => `corelog.balancer.${setting}`);
+const BALANCER = ["interval.ms=1000", "disk.percent.max=100"].map((setting) => `corelog.balancer.${setting}`);
 const PLOT_MS = 35_000;
 
 const reviewFolder = process.argv[2];
 const registry = await Registry.start();
 const settings = [
-  registry.setting, `corelog.shards=${reviewFolder ? 2 : 4}`,
+  // A busy machine must not fill the manual's pictures with slow requests.
+  registry.setting, "corelog.shards=2", ...(reviewFolder ? [] : ["corelog.slow.request.ms=5000"]),
   ...["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"].map((topic) => `${topic}.num.partitions=1`),
 ];
 const browser = await launch();
 let isBusy = true;
 try {
   await withCluster({ overrides: (cluster) => [...cluster.peerSettings(), ...settings] }, reviewFolder ? review : manual);
-  if (reviewFolder) {
-    await withCluster({ overrides: (cluster) => [...cluster.peerSettings(), ...BALANCER] }, reviewBalancer);
+  await withCluster({ overrides: (cluster) => [...cluster.peerSettings(), ...BALANCER] }, reviewFolder ? reviewBalancer : manualBalancer);
+  if (!reviewFolder) {
+    await withCluster({ overrides: (cluster) => cluster.peerSettings() }, manualSlowRequests);
+  } else {
     await withCluster({ isSecure: true }, reviewAccess);
     await withCluster({ isSecure: true, format: formatWithMutualTls }, reviewCertificate);
   }
@@ -60,19 +64,57 @@ async function withCluster(options, visit) {
 }
 
 async function manual(tab, cluster) {
-  const take = (name) => tab.page.screenshot({ path: join(ROOT, `docs/images/console-${name}.png`) });
   await startWorkload(cluster);
   await show(tab, "overview", PLOT_MS);
-  await take("overview");
+  await take(tab.page, "overview");
   await show(tab, RECORD, 6000);
-  await take("records");
+  await take(tab.page, "records");
   await tab.page.emulateMedia({ colorScheme: "dark" });
   await show(tab, "groups/billing", PLOT_MS);
-  await take("group");
+  await take(tab.page, "group");
   await tab.page.emulateMedia({ colorScheme: "light" });
   await startOutage(tab, cluster);
   await sleep(PLOT_MS / 2);
-  await take("outage");
+  await take(tab.page, "outage");
+}
+
+/** Broker 1 has all replicas of a topic, and the throttle keeps their moves in flight. */
+async function manualBalancer(tab, cluster) {
+  await cluster.tool("topics --create --topic clicks --replica-assignment 1,1,1,1,1,1,1,1,1");
+  await cluster.tool("producer-perf-test --topic clicks --num-records 60000 --record-size 2000 --throughput -1");
+  await cluster.tool("configs --alter --broker-defaults --add-config corelog.balancer.enable=true,corelog.balancer.throttle.bytes.per.second=2000000");
+  await show(tab, "overview");
+  await tab.page.getByRole("table", { name: "Recent moves" }).waitFor();
+  await tab.see(/MB of/);
+  await take(tab.page.getByRole("region", { name: "Balancer" }), "balancer");
+}
+
+/** Broker 3, a follower of both topics, pauses now and then. */
+async function manualSlowRequests(tab, cluster) {
+  for (const [topic, replicas, client] of [["orders", "1:2:3", "checkout"], ["payments", "2:1:3", "billing"]]) {
+    await cluster.tool(`topics --create --topic ${topic} --replica-assignment ${replicas}`);
+    cluster.background(`producer-perf-test --topic ${topic} --num-records 100000 --record-size 500 --throughput 5 --command-property client.id=${client}`);
+    await cluster.tool(`console-consumer --topic ${topic} --partition 0 --offset earliest --max-messages 1`);
+  }
+  for (const pauseMs of [450, 900, 650]) {
+    await sleep(2000);
+    cluster.signal(3, "SIGSTOP");
+    await sleep(pauseMs);
+    cluster.signal(3, "SIGCONT");
+  }
+  await tab.page.setViewportSize({ width: 1280, height: 600 });
+  await show(tab, "slow-requests");
+  await eventually(async () => {
+    const causes = await tab.rows("Causes", ["Cause"]);
+    if (causes.filter(([cause]) => cause === "follower").length < 2) throw new Error(`not both leaders wait for a follower: ${causes}`);
+  });
+  await take(tab.page, "slow-requests");
+}
+
+/** Saves a page or a part of it for the manual. A palette makes the file a third of its size. */
+async function take(area, name) {
+  const input = await area.screenshot();
+  await writeFile(join(ROOT, `docs/images/console-${name}.png`), execFileSync("pngquant", ["--nofs", "--strip", "--speed", "1", "-"], { input }));
 }
 
 async function review(tab, cluster) {
@@ -111,6 +153,7 @@ async function reviewFailures(tab, cluster) {
 }
 
 async function reviewBalancer(tab, cluster) {
+  await cluster.tool("configs --alter --broker-defaults --add-config corelog.balancer.enable=true");
   await cluster.tool("topics --create --topic skewed --replica-assignment 1,1,1");
   await show(tab, "overview");
   await tab.page.getByRole("table", { name: "Recent moves" }).waitFor();
