@@ -9,27 +9,52 @@ use std::{fs, io};
 use serde_json::Value;
 
 use super::cluster::controllers::BROKER_CRASH;
+use super::cluster::trouble;
 use super::cluster::trouble::results::duration;
-use super::cluster::trouble::{self, Event};
 use super::headline::{Row, pages};
+use super::pairing::{self, Side};
+use crate::rig::machine;
+use crate::rig::pauses::HOSTS_MARK;
 use crate::rig::results::{Results, number};
 use crate::rig::servers::KAFKA_VERSION;
 use crate::rig::table::{Table, cells};
-use crate::rig::{machine, pauses};
 
 /// A line of a table: its label, its command, and the row, quantity and unit of each of its figures. A
 /// quantity that names a side is shown under Corelog.
 type Line = (&'static str, &'static str, &'static [(&'static str, &'static str, &'static str)]);
 
-/// The rows of `headline` and `keyed` that a user decides by.
-const README: [(Row, &str); 7] = [
-    (Row::Keyed, "cpu_percent"),
-    (Row::Steady, "p99_ms"),
-    (Row::Requests, "p50_ms"),
-    (Row::Saturated, "mb_per_s"),
-    (Row::Saturated, "p999_ms"),
-    (Row::SaturatedXfs, "p999_ms"),
-    (Row::Cold, "read_mb_per_s"),
+/// Where a line of the README has its figures.
+#[derive(Clone, Copy)]
+enum Source {
+    /// A row of `headline` or `keyed`.
+    Headline(Row),
+    /// A command of [`SCALE`], and its row.
+    Report(&'static str, &'static str),
+}
+
+/// The lines that an operator decides by: label, source, quantity and unit.
+const README: [(&str, Source, &str, &str); 6] = [
+    (
+        "CPU of three brokers, while Java clients write and read 2,000 records a second on 100 partitions",
+        Source::Headline(Row::Keyed),
+        "cpu_percent",
+        " cores",
+    ),
+    ("End-to-end p99 latency at that rate", Source::Headline(Row::Keyed), "p99_ms", " ms"),
+    (
+        "Highest throughput, with three replicas and `acks=all`",
+        Source::Headline(Row::Saturated),
+        "mb_per_s",
+        " MB/s",
+    ),
+    ("Memory of an empty broker", Source::Report("side-by-side", "start"), "resident_mib", " MiB"),
+    ("Time to start an empty broker", Source::Report("side-by-side", "start"), "first_response_ms", " ms"),
+    (
+        "Time until writes resume after a broker's process crashes",
+        Source::Report("failover", "kill -9 of a broker"),
+        "ms",
+        " ms",
+    ),
 ];
 const FEATURES: [Line; 10] = [
     (
@@ -65,17 +90,18 @@ const SCALE: [Line; 11] = [
         "side-by-side",
         &[("start", "first_response_ms", " ms"), ("start", "resident_mib", " MiB")],
     ),
-    (
-        "One small Produce in flight: p50; p99",
-        "side-by-side",
-        &[("single", "p50_ms", " ms"), ("single", "p99_ms", " ms")],
-    ),
+    ("One small Produce in flight", "side-by-side", &[("single", "requests_per_s", " requests/s")]),
     (
         "Recovery per GiB: cached; from disk",
         "recovery",
         &[("warm", "s_per_gib", " s"), ("cold", "s_per_gib", " s")],
     ),
-    ("Start to first record", "many", &[("node", "start_s", " s"), ("node", "partitions", " partitions")]),
+    // Kafka gets fewer partitions.
+    (
+        "Start to first record",
+        "many",
+        &[("node", "corelog.start_s", " s"), ("node", "corelog.partitions", " partitions")],
+    ),
     (
         "Writable after `kill -9`: broker; active controller",
         "failover",
@@ -124,25 +150,16 @@ fn render(repository: &Path) -> io::Result<[(&'static str, String); 2]> {
     }
 
     let of_row = |row: Row| Some((row.name(), headline.cpus(row)?));
-    let readme = format!(
-        "\n\n{}\nBelow 1, Kafka is ahead. Measured against Kafka {KAFKA_VERSION} on {}, shared with the clients.\n\n",
-        pages::comparison(&headline, |row, quantity| README.contains(&(row, quantity))),
-        machines(README.iter().filter_map(|(row, _)| of_row(*row)))
-    );
     let all_machines = pages::compared_rows().filter_map(of_row).chain(trouble.machines()).chain(
         reports
             .iter()
             .filter_map(|(name, json)| Some((name.to_string(), machine::cpus(&json["environment"])?))),
     );
-    let against =
-        |times: [Option<String>; 2]| times.map(|it| it.unwrap_or_else(|| show(None, ""))).join(" against ");
-    let saturated = pages::figures_of(&headline, Row::Saturated, "p999_ms");
     let block = |text: String| format!("\n\n{text}\n");
     let manual = [
-        ("saturated", against(saturated)),
-        ("reassign", against(["p99_ms", "quiet_p99_ms"].map(|name| trouble.time(Event::Reassign, name)))),
         ("machine", machines(all_machines)),
-        ("headline", block(pages::comparison(&headline, |_, _| true))),
+        ("headline", block(pages::comparison(&headline))),
+        ("file systems", block(pages::file_systems(&headline))),
         ("trouble", block(trouble.manual())),
         ("features", block(table(&FEATURES, &reports))),
         ("scale", block(table(&SCALE, &reports))),
@@ -154,7 +171,47 @@ fn render(repository: &Path) -> io::Result<[(&'static str, String); 2]> {
         };
         io::Result::Ok((page, parts.iter().try_fold(fs::read_to_string(repository.join(page))?, replace)?))
     };
-    Ok([page("README.md", &[("headline", readme)])?, page("docs/performance.md", &manual)?])
+    Ok([
+        page("README.md", &[("headline", block(readme(&headline, &reports)))])?,
+        page("docs/performance.md", &manual)?,
+    ])
+}
+
+/// The README's table. It has no footnotes, so a pair that would need a warning is "not measured".
+fn readme(headline: &Results, reports: &BTreeMap<&str, Value>) -> String {
+    let mut out = String::new();
+    let mut table = Table::begin(&mut out, cells!["", "Corelog", format!("Kafka {KAFKA_VERSION}")]);
+    let mut measured_on = Vec::new();
+    for (label, source, quantity, unit) in README {
+        let pair = match source {
+            Source::Headline(row) => {
+                measured_on.extend(headline.cpus(row).map(|cpus| (row.name(), cpus)));
+                pages::plain_pair(headline, row, quantity)
+            }
+            Source::Report(command, row) => {
+                let json = &reports[command];
+                measured_on
+                    .extend(machine::cpus(&json["environment"]).map(|cpus| (command.to_owned(), cpus)));
+                let [corelog, kafka] = medians(&Results(json["result"].clone()), row, quantity);
+                corelog.zip(kafka).map(<[f64; 2]>::from)
+            }
+        };
+        let [corelog, kafka] = [0, 1].map(|side| show(pair.map(|pair| pair[side]), unit));
+        table.push(cells![label, corelog, kafka]);
+    }
+    format!(
+        "{out}\nCorelog's packaged build and Kafka ran on the same file system, in a virtual machine where brokers and clients shared {}.\n",
+        machines(measured_on.into_iter())
+    )
+}
+
+/// Corelog's figure in a report, and Kafka's if it may be compared.
+fn medians(results: &Results, row: &str, quantity: &str) -> [Option<f64>; 2] {
+    let [corelog, kafka] = ["corelog", "kafka"].map(|name| Side { row, name });
+    [
+        corelog.median(results, quantity).or_else(|| results.median(row, quantity)),
+        kafka.median(results, quantity).filter(|_| pairing::check(results, quantity, corelog, kafka).is_ok()),
+    ]
 }
 
 fn replace(page: &str, name: &str, figures: &str) -> Option<String> {
@@ -170,20 +227,16 @@ fn machines(results: impl Iterator<Item = (String, String)>) -> String {
     groups.fold(first, |text, (names, machine)| format!("{text}; for `{}`, {machine}", names.join("` and `")))
 }
 
-/// A time gets the unit that suits its size.
+/// A time gets the unit that suits its size. Cores are given in percent.
 fn show(figure: Option<f64>, unit: &str) -> String {
     match (figure, unit) {
         (None, _) => "not measured".to_owned(),
         (Some(us), " µs") => duration(us / 1e3),
         (Some(ms), " ms") => duration(ms),
         (Some(seconds), " s") => duration(seconds * 1e3),
+        (Some(percent), " cores") => number(percent / 100.0) + unit,
         (Some(figure), _) => number(figure) + unit,
     }
-}
-
-fn with_probe(figure: Option<f64>, probe: Option<f64>, unit: &str) -> String {
-    let suffix = figure.map(|tail| pauses::suffix(tail, probe, |probe| show(Some(probe), unit)));
-    show(figure, unit) + &suffix.unwrap_or_default()
 }
 
 fn table(lines: &[Line], reports: &BTreeMap<&str, Value>) -> String {
@@ -192,13 +245,11 @@ fn table(lines: &[Line], reports: &BTreeMap<&str, Value>) -> String {
     let mut above = "";
     for (label, command, figures) in lines {
         let (json, results) = (&reports[command], Results(reports[command]["result"].clone()));
-        let [corelog, mut kafka] = ["corelog", "kafka"].map(|side| {
-            let median = |(row, quantity, _): &(&str, &str, &str)| {
-                let own_side = || results.median(row, quantity).filter(|_| side == "corelog");
-                results.median(row, &format!("{side}.{quantity}")).or_else(own_side)
-            };
+        let [corelog, mut kafka] = [(0, "corelog"), (1, "kafka")].map(|(index, side)| {
+            let median = |(row, quantity, _): &(&str, &str, &str)| medians(&results, row, quantity)[index];
             let shown = |figure @ (row, quantity, unit): &(&str, &str, &str)| {
-                with_probe(median(figure), results.probe(row, &format!("{side}.{quantity}")), unit)
+                let is_hosts = results.is_hosts(row, &format!("{side}.{quantity}"));
+                show(median(figure), unit) + if is_hosts { HOSTS_MARK } else { "" }
             };
             let cell = figures.iter().map(shown).collect::<Vec<_>>().join("; ");
             if figures.iter().any(|figure| median(figure).is_some()) { cell } else { String::new() }
@@ -219,6 +270,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::measurements::headline::ROWS;
     use crate::rig::repository;
 
     #[test]
@@ -229,6 +281,40 @@ mod tests {
             let has_gap = |line: &str| line.starts_with('|') && line.split('|').nth(2) == Some("  ");
             assert!(!text.contains("not measured") && !text.lines().any(has_gap), "{page} lacks a figure");
         }
+    }
+
+    #[test]
+    fn readme_has_no_footnote_commit_or_word_of_the_rig() {
+        let [(_, readme), _] = render(repository()).unwrap();
+        for word in ["†", "‡", HOSTS_MARK, "probe", "flood", "Keyed", "ZGC", "Times better"] {
+            assert!(!readme.contains(word), "{word}");
+        }
+        let is_commit = |word: &&str| word.len() >= 8 && word.chars().all(|c| c.is_ascii_hexdigit());
+        assert_eq!(readme.split(|c: char| !c.is_alphanumeric()).find(is_commit), None);
+    }
+
+    #[test]
+    fn release_figures_retakes_every_line_of_the_readme_on_both_brokers() {
+        let script = fs::read_to_string(repository().join("perf/release-figures")).unwrap();
+        for (label, source, ..) in README {
+            let command = match source {
+                Source::Headline(row) if ROWS.contains(&row) => "run headline ".to_owned(),
+                Source::Headline(_) => "run keyed ".to_owned(),
+                Source::Report(command, _) => format!("measure {command} "),
+            };
+            let line = script.lines().find(|line| line.starts_with(&command));
+            assert!(line.is_some_and(|it| !it.contains("--servers") && !it.contains("--only")), "{label}");
+        }
+    }
+
+    #[test]
+    fn report_has_no_latency_of_kafka_at_another_rate() {
+        let mut results = Results::default();
+        for (side, p50, rate) in [("corelog", 0.03, 23_000.0), ("kafka", 0.08, 10_000.0)] {
+            results.add_round("single", side, &[("p50_ms", p50), ("requests_per_s", rate)]);
+        }
+        assert_eq!(medians(&results, "single", "p50_ms"), [Some(0.03), None]);
+        assert_eq!(medians(&results, "single", "requests_per_s"), [Some(23_000.0), Some(10_000.0)]);
     }
 
     #[test]

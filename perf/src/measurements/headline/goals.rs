@@ -2,6 +2,7 @@
 
 use super::Row;
 use super::keyed::report::limits;
+use crate::measurements::pairing::{self, Mismatch, Side};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
 use crate::rig::pauses::{self, HOSTS_MARK};
 use crate::rig::report::Bound;
@@ -23,7 +24,7 @@ pub(super) struct Goal {
 /// The figure that Corelog's is divided by.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Reference {
-    /// The better figure of the default Kafka and the one with ZGC.
+    /// The better figure of the default Kafka and the one with ZGC, among those that [`pairing`] allows.
     Kafka,
     /// The same of another row, for the rows on loop devices that only Corelog runs.
     KafkaIn(Row),
@@ -38,6 +39,8 @@ pub(super) struct GoalResult {
     pub goal: Goal,
     own: Option<f64>,
     other: Option<f64>,
+    /// Why there is no `other`, although Kafka was measured.
+    pub mismatch: Option<Mismatch>,
     /// The probe beside each of the two.
     probes: [Option<f64>; 2],
     /// Whether the Kafka with ZGC was the better one.
@@ -53,7 +56,7 @@ pub(super) struct GoalResult {
 
 use Reference::{Bare, Kafka, KafkaIn, Own};
 
-const fn goal(
+pub(super) const fn goal(
     title: &'static str,
     row: Row,
     (quantity, unit): (&'static str, &'static str),
@@ -64,14 +67,15 @@ const fn goal(
 }
 
 /// A bound with this limit only says which direction is better.
-const NO_GOAL: f64 = f64::NAN;
+pub(super) const NO_GOAL: f64 = f64::NAN;
 const CPU: (&str, &str) = ("cpu_percent", "%");
-const P99: (&str, &str) = ("p99_ms", "ms");
+pub(super) const P99: (&str, &str) = ("p99_ms", "ms");
 const P50: (&str, &str) = ("p50_ms", "ms");
 const P90: (&str, &str) = ("p90_ms", "ms");
-const P999: (&str, &str) = ("p999_ms", "ms");
-const BYTES: (&str, &str) = ("mb_per_s", "MB/s");
+pub(super) const P999: (&str, &str) = ("p999_ms", "ms");
+pub(super) const BYTES: (&str, &str) = ("mb_per_s", "MB/s");
 const REQUESTS: (&str, &str) = ("requests_per_s", "requests/s");
+const HELD: (&str, &str) = ("held_percent", "%");
 const CPU_PER_GB: (&str, &str) = ("cpu_s_per_gb", "s/GB");
 const OWN_P50: Reference = Own("p50_ms", "own p50");
 const STEADY: &str = "Three replicas, 16 MB/s for 5 minutes: p99";
@@ -119,7 +123,7 @@ pub(super) const KEYED_GOALS: [Goal; 10] = [
     goal("Three replicas, 16 MB/s: p50", Row::Replicated, P50, Bare("p50_ms"), AtMost(1.1)),
 ];
 
-pub(super) const GOALS: [Goal; 38] = [
+pub(super) const GOALS: [Goal; 41] = [
     goal(STEADY, Row::Steady, P99, Kafka, AtMost(0.01)),
     goal(STEADY, Row::Steady, P99, OWN_P50, AtMost(4.0)),
     goal(EXT4, Row::Ext4, P99, KafkaIn(Row::Steady), AtMost(0.01)),
@@ -135,6 +139,7 @@ pub(super) const GOALS: [Goal; 38] = [
     goal(PACED_P99, Row::Paced, P99, QUIET_P99, AtMost(3.0)),
     goal(BESIDE_REQUESTS, Row::Requests, P50, Kafka, AtMost(NO_GOAL)),
     goal(BESIDE_REQUESTS, Row::Requests, P50, QUIET_P50, AtMost(3.0)),
+    goal("Small produces served beside a flood of requests", Row::Requests, HELD, Kafka, AtLeast(NO_GOAL)),
     goal(
         "That flood of requests",
         Row::Requests,
@@ -144,10 +149,18 @@ pub(super) const GOALS: [Goal; 38] = [
     ),
     goal(BESIDE_BATCHES, Row::Batches, P50, Kafka, AtMost(NO_GOAL)),
     goal(BESIDE_BATCHES, Row::Batches, P50, QUIET_P50, AtMost(3.0)),
+    goal("Small produces served beside a flood of batches", Row::Batches, HELD, Kafka, AtLeast(NO_GOAL)),
     goal("That flood of batches", Row::Batches, ("neighbour_mb_per_s", "MB/s"), Kafka, AtLeast(NO_GOAL)),
     goal("Three replicas, saturated: throughput", Row::Saturated, BYTES, Kafka, AtLeast(4.0)),
     goal("Three replicas, saturated: p99.9", Row::Saturated, P999, Kafka, AtMost(1.0)),
     goal("Saturated, on a new ext4: p99.9", Row::SaturatedExt4, P999, KafkaIn(Row::Saturated), AtMost(1.0)),
+    goal(
+        "Saturated, on a new XFS: throughput",
+        Row::SaturatedXfs,
+        BYTES,
+        KafkaIn(Row::Saturated),
+        AtLeast(4.0),
+    ),
     goal("Saturated, on a new XFS: p99.9", Row::SaturatedXfs, P999, KafkaIn(Row::Saturated), AtMost(1.0)),
     goal(LARGE, Row::Large, BYTES, Kafka, AtLeast(NO_GOAL)),
     goal(LARGE, Row::Large, BYTES, Bare("mb_per_s"), AtLeast(0.95)),
@@ -191,18 +204,21 @@ impl Goal {
     pub(super) fn evaluate(self, results: &Results) -> GoalResult {
         let own = (self.row, format!("corelog.{}", self.quantity));
         let other = match self.reference {
-            Kafka => (self.row, self.better_kafka(results, self.row)),
-            KafkaIn(row) => (row, self.better_kafka(results, row)),
-            Bare(quantity) => (self.row, format!("bare.{quantity}")),
-            Own(quantity, _) => (self.row, format!("corelog.{quantity}")),
+            Kafka => self.better_kafka(results, self.row),
+            KafkaIn(row) => self.better_kafka(results, row),
+            Bare(quantity) => Ok((self.row, format!("bare.{quantity}"))),
+            Own(quantity, _) => Ok((self.row, format!("corelog.{quantity}"))),
         };
+        let mismatch = other.as_ref().err().copied();
+        // No series has an empty name, so a mismatch has no figure, probe or round.
+        let other = other.unwrap_or((self.row, String::new()));
         let side = other.1.split('.').next().unwrap_or_default();
         let compiler = results.median(other.0, &format!("{side}.compiler_percent"));
         GoalResult {
             goal: self,
             own: results.median(own.0, &own.1),
-            // A ratio across two machines would mean nothing.
-            other: results.median(other.0, &other.1).filter(|_| results.cpus(own.0) == results.cpus(other.0)),
+            other: results.median(other.0, &other.1),
+            mismatch,
             probes: [&own, &other].map(|(row, series)| results.probe(row, series)),
             is_of_zgc: side == KAFKA_ZGC,
             rounds: results.values(own.0, &own.1).len().min(results.values(other.0, &other.1).len()),
@@ -214,21 +230,31 @@ impl Goal {
         }
     }
 
-    /// The series of the Kafka that has the better median in `row`.
-    fn better_kafka(self, results: &Results, row: Row) -> String {
-        let [default, zgc] = ["kafka", KAFKA_ZGC].map(|side| format!("{side}.{}", self.quantity));
-        let is_zgc_better = match (results.median(row, &default), results.median(row, &zgc), self.bound) {
-            (Some(default), Some(zgc), AtLeast(_)) => zgc > default,
-            (Some(default), Some(zgc), AtMost(_)) => zgc < default,
-            _ => false,
+    /// The series of the Kafka that has the better median in `row`, of those that may be compared.
+    fn better_kafka(self, results: &Results, row: Row) -> Result<(Row, String), Mismatch> {
+        let names = [self.row.name(), row.name()];
+        let corelog = Side { row: &names[0], name: "corelog" };
+        let [default, zgc] = ["kafka", KAFKA_ZGC].map(|name| {
+            let kafka = Side { row: &names[1], name };
+            let median = kafka.median(results, self.quantity)?;
+            Some(pairing::check(results, self.quantity, corelog, kafka).map(|()| median))
+        });
+        let side = match (default, zgc, self.bound) {
+            (Some(Ok(default)), Some(Ok(zgc)), AtLeast(_)) if zgc > default => KAFKA_ZGC,
+            (Some(Ok(default)), Some(Ok(zgc)), AtMost(_)) if zgc < default => KAFKA_ZGC,
+            (Some(Ok(_)), ..) | (None, None, _) => "kafka",
+            (_, Some(Ok(_)), _) => KAFKA_ZGC,
+            // The Kafka on Corelog's file system has the reason that matters.
+            (None | Some(Err(Mismatch::FileSystem)), Some(Err(mismatch)), _) | (Some(Err(mismatch)), ..) => {
+                return Err(mismatch);
+            }
         };
-        if is_zgc_better { zgc } else { default }
+        Ok((row, format!("{side}.{}", self.quantity)))
     }
 
     pub(super) fn reference_name(self) -> &'static str {
         match self.reference {
-            Kafka => "Kafka",
-            KafkaIn(_) => "Kafka, as above",
+            Kafka | KafkaIn(_) => "Kafka",
             Bare(_) => "bare",
             Own(_, name) => name,
         }
@@ -274,15 +300,27 @@ impl GoalResult {
             .map(|(tail, probe)| tail.zip(probe).is_some_and(|(tail, probe)| pauses::is_hosts(tail, probe)))
     }
 
+    /// Corelog's figure and the reference figure, if the pair needs no warning that it favours Corelog.
+    pub(super) fn plain_pair(&self) -> Option<[f64; 2]> {
+        (!self.is_kafka_cold).then_some([self.own?, self.other?])
+    }
+
     /// Formats Corelog's figure and the reference figure, with their unit and the probe.
     pub(super) fn figures(&self) -> [String; 2] {
+        self.format(self.probes)
+    }
+
+    /// The same without the probe, for a table whose ratios have the marks.
+    pub(super) fn short_figures(&self) -> [String; 2] {
+        self.format([None; 2])
+    }
+
+    fn format(&self, probes: [Option<f64>; 2]) -> [String; 2] {
         let show = |value| format!("{} {}", number(value), self.goal.unit);
         let collector = if self.is_of_zgc { " with ZGC" } else { "" };
-        [(self.own, self.probes[0], ""), (self.other, self.probes[1], collector)].map(
-            |(value, probe, end)| {
-                value.map_or(String::new(), |value| show(value) + &pauses::suffix(value, probe, show) + end)
-            },
-        )
+        [(self.own, probes[0], ""), (self.other, probes[1], collector)].map(|(value, probe, end)| {
+            value.map_or(String::new(), |value| show(value) + &pauses::suffix(value, probe, show) + end)
+        })
     }
 }
 

@@ -225,8 +225,12 @@ pub fn maybe_measure_stage(run: &Run) -> io::Result<bool> {
     };
     let rows: Vec<Row> = run.rows_of(stage).into_iter().filter(|row| row.compares_latency()).collect();
     if run.adds_zgc && run.has(Server::Kafka) && !rows.is_empty() {
-        let (kafka, cpus) = (TunedKafka::prepare(&run.setup), Cpus::current()?);
-        kafka.note.iter().for_each(|note| rows.iter().for_each(|row| recorder.note(*row, note)));
+        let kafka = match stage {
+            Stage::ThreeNodes => TunedKafka::on_new_xfs(&run.setup),
+            _ => TunedKafka::in_data_folder(&run.setup),
+        };
+        let cpus = Cpus::current()?;
+        rows.iter().for_each(|row| recorder.place_zgc(*row, &kafka));
         fs::create_dir_all(&kafka.setup.dir)?;
         recorder.has_zgc = true;
         let tuned = Run { setup: kafka.setup.clone(), rows, ..run.clone() };

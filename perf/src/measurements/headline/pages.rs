@@ -7,7 +7,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::goals::{self, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, Reference};
+use super::goals::{self, BYTES, FETCH, GOALS, Goal, GoalResult, KEYED_GOALS, NO_GOAL, P99, P999, Reference};
 use super::results::baseline_key;
 use super::{ROWS, Row, plot};
 use crate::rig::baseline::COMPILER_PERCENT_MAX;
@@ -39,8 +39,9 @@ pub(crate) fn quoted(text: &str) -> String {
 fn against_kafka(results: &Results) -> Vec<GoalResult> {
     let goals =
         KEYED_GOALS.into_iter().chain(GOALS).map(|goal| if goal.row == Row::Fetch { FETCH } else { goal });
+    // That p99 depends on the file system, so it appears only beside the others, in `file_systems`.
     let is_compared =
-        |goal: &Goal| matches!(goal.reference, Reference::Kafka | Reference::KafkaIn(Row::Saturated));
+        |goal: &Goal| goal.reference == Reference::Kafka && (goal.row, goal.quantity) != (Row::Steady, P99.0);
     goals.filter(is_compared).map(|goal| goal.evaluate(results)).collect()
 }
 
@@ -56,19 +57,7 @@ fn put_footnotes(out: &mut String, goal_results: &[GoalResult]) -> fmt::Result {
     let marks: String = goal_results.iter().map(ratio_of).collect();
     let is_used = |note: &&str| note.chars().next().is_some_and(|mark| marks.contains(mark));
     let notes: Vec<&str> = [&cold, limited, HOSTS_NOTE].into_iter().filter(is_used).collect();
-    if notes.is_empty() {
-        Ok(())
-    } else {
-        writeln!(
-            out,
-            "
-{}",
-            notes.join(
-                "
-"
-            )
-        )
-    }
+    if notes.is_empty() { Ok(()) } else { writeln!(out, "\n{}", notes.join("\n")) }
 }
 
 fn put_figures(out: &mut String, results: &Results) -> fmt::Result {
@@ -86,13 +75,14 @@ pub(super) fn put_goals(out: &mut String, goal_results: &[GoalResult]) -> fmt::R
     let mut title = "";
     for result in goal_results {
         let (goal, [own, other]) = (result.goal, result.figures());
+        let absence = result.mismatch.map_or("not measured".to_owned(), |why| format!("not compared: {why}"));
         let mut verdict = match result.is_met() {
             Some(true) => "met",
             Some(false) if result.are_hosts()[0] => "**missed**, the host's",
             Some(false) => "**missed**",
             None if result.ratio().is_some() => "",
             None if result.is_skipped => "skipped",
-            None => "not measured",
+            None => &absence,
         }
         .to_owned();
         if result.is_met().is_some() && result.rounds < ROUNDS_MIN {
@@ -207,26 +197,55 @@ pub(crate) fn compared_rows() -> impl Iterator<Item = Row> {
     against_kafka(&Results::default()).into_iter().map(|result| result.goal.row)
 }
 
-/// Corelog's and Kafka's cells in one line of [`comparison`].
-pub(crate) fn figures_of(results: &Results, row: Row, quantity: &str) -> [Option<String>; 2] {
-    let mut all = against_kafka(results).into_iter();
-    let cells = all.find(|it| (it.goal.row, it.goal.quantity) == (row, quantity)).map(|it| it.figures());
-    cells.unwrap_or_default().map(|cell| Some(cell).filter(|cell| !cell.is_empty()))
+/// Corelog's and Kafka's figures in one line of [`comparison`], for a table without footnotes.
+pub(crate) fn plain_pair(results: &Results, row: Row, quantity: &str) -> Option<[f64; 2]> {
+    against_kafka(results).iter().find(|it| (it.goal.row, it.goal.quantity) == (row, quantity))?.plain_pair()
 }
 
-/// Renders the table for users: the plot's ratios, for the rows and quantities that are `wanted`.
-pub(crate) fn comparison(results: &Results, wanted: impl Fn(Row, &'static str) -> bool) -> String {
+/// Renders the table for users, which has the plot's ratios.
+pub(crate) fn comparison(results: &Results) -> String {
     let mut goal_results = against_kafka(results);
-    goal_results.retain(|result| wanted(result.goal.row, result.goal.quantity));
+    goal_results.retain(|result| result.ratio().is_some());
     text(|out| {
         let mut table = Table::begin(out, cells!["Workload", "Corelog", "Kafka", "Times better"]);
         for result in &goal_results {
             let Some((_, label)) = result.times_better() else { continue };
-            let [own, other] = result.figures();
+            let [own, other] = result.short_figures();
             table.push(cells![result.goal.title, own, other, label]);
         }
         put_footnotes(out, &goal_results)
     })
+}
+
+/// Renders the two loads of three replicas on each file system.
+pub(crate) fn file_systems(results: &Results) -> String {
+    let filesystem = |row| results.row(row)["environment"]["filesystem"].as_str().unwrap_or("disk");
+    let lines = |rows: [Row; 3]| {
+        let own = format!("The machine's own {}", filesystem(rows[0]));
+        [own, "A new ext4 with a journal".to_owned(), "A new XFS".to_owned()].into_iter().zip(rows)
+    };
+    let evaluate = |row, quantity, kafka_row, bound| {
+        goals::goal("", row, quantity, Reference::KafkaIn(kafka_row), bound).evaluate(results)
+    };
+    let cells_of = |result: GoalResult| {
+        let [own, other] = result.figures();
+        [own, if result.is_kafka_cold { other + " †" } else { other }]
+    };
+    let mut out = String::new();
+    let mut table = Table::begin(&mut out, cells!["Produce p99 at 16 MB/s", "Corelog", "Kafka"]);
+    for (title, row) in lines([Row::Steady, Row::Ext4, Row::Xfs]) {
+        let [own, other] = cells_of(evaluate(row, P99, Row::Steady, Bound::AtMost(NO_GOAL)));
+        table.push(cells![title, own, other]);
+    }
+    out.push('\n');
+    let header = cells!["Highest throughput", "Corelog", "Kafka", "Corelog's p99.9 at that rate"];
+    let mut table = Table::begin(&mut out, header);
+    for (title, row) in lines([Row::Saturated, Row::SaturatedExt4, Row::SaturatedXfs]) {
+        let [own, other] = cells_of(evaluate(row, BYTES, Row::Saturated, Bound::AtLeast(NO_GOAL)));
+        let [tail, _] = cells_of(evaluate(row, P999, Row::Saturated, Bound::AtMost(NO_GOAL)));
+        table.push(cells![title, own, other, tail]);
+    }
+    out
 }
 
 fn put_rounds(out: &mut String, results: &Results) -> fmt::Result {
@@ -254,21 +273,25 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::measurements::pairing::ZGC_IN_DATA_FOLDER;
 
     fn results() -> Results {
         let mut results = Results::default();
-        let series: [(Row, &str, &[f64]); 12] = [
+        let series: [(Row, &str, &[f64]); 15] = [
             (Row::Steady, "corelog.p99_ms", &[2.0, 90.0, 3.0]),
             (Row::Steady, "corelog.p50_ms", &[0.5; 3]),
             (Row::Steady, "corelog.probe_p99_ms", &[1.5; 3]),
             (Row::Steady, "kafka.p99_ms", &[600.0; 3]),
             (Row::Steady, "kafka.requests_per_s", &[950.0; 3]),
             (Row::Ext4, "corelog.p99_ms", &[12.0]),
+            (Row::Paced, "corelog.p99_ms", &[3.0; 3]),
+            (Row::Paced, "corelog.probe_p99_ms", &[1.5; 3]),
+            (Row::Paced, "kafka.p99_ms", &[600.0; 3]),
             (Row::Large, "corelog.mb_per_s", &[1200.0; 3]),
             (Row::Large, "kafka.mb_per_s", &[400.0; 3]),
             (Row::Large, "kafka.compiler_percent", &[9.0; 3]),
             (Row::Large, "bare.mb_per_s", &[1250.0; 3]),
-            (Row::Cold, "corelog.read_mb_per_s", &[500.0; 3]),
+            (Row::Cold, "corelog.read_mb_per_s", &[500.0]),
             (Row::Cold, "kafka.read_mb_per_s", &[1000.0; 3]),
         ];
         for (row, name, values) in series {
@@ -287,8 +310,9 @@ mod tests {
         for expected in [
             "| Three replicas, 16 MB/s for 5 minutes: p99 | 3 ms§ (probe 1.5 ms) | Kafka: 600 ms | 1/200 § | ≤ 1/100 | met |\n\
              |  |  | own p50: 0.5 ms | 6 § | ≤ 4 | **missed**, the host's |",
-            "| 12 ms | Kafka, as above: 600 ms | 1/50 | ≤ 1/100 | **missed** (1 of 3 rounds) |",
-            "on XFS: p99 |  | Kafka, as above: 600 ms |  | ≤ 1/100 | skipped |",
+            "| 12 ms | Kafka |  | ≤ 1/100 | not compared: Kafka ran on another file system |",
+            "on XFS: p99 |  | Kafka |  | ≤ 1/100 | skipped |",
+            "| 500 MB/s | Kafka: 1,000 MB/s | 0.5 | ≥ 1.3 | **missed** (1 of 3 rounds) |",
             "| 1,200 MB/s | Kafka: 400 MB/s | 3 † |  |  |\n\
              |  |  | bare: 1,250 MB/s | 0.96 | ≥ 0.95 | met |",
             "| Compaction, per core |  | Kafka |  | ≥ 2.5 | not measured |",
@@ -317,7 +341,7 @@ mod tests {
 
     #[test]
     fn comparison_table_has_the_rows_and_ratios_of_the_plot() {
-        let table = comparison(&results(), |_, _| true);
+        let table = comparison(&results());
         let svg = text(|out| plot::put_svg(out, &against_kafka(&results())));
         let lines = table.lines().skip(2).take_while(|line| !line.is_empty());
         let rows: Vec<Vec<&str>> = lines.map(|line| line.split('|').map(str::trim).collect()).collect();
@@ -328,26 +352,51 @@ mod tests {
     }
 
     #[test]
-    fn each_figure_is_compared_with_the_better_kafka() {
+    fn each_figure_is_compared_with_the_better_kafka_on_its_file_system() {
         let mut results = Results::default();
-        for (side, p999, rate, compiler) in
-            [("corelog", 40.0, 600.0, 0.0), ("kafka", 80.0, 200.0, 9.0), (KAFKA_ZGC, 60.0, 150.0, 1.0)]
+        for (side, p99, rate) in [("corelog", 40.0, 600.0), ("kafka", 80.0, 200.0), (KAFKA_ZGC, 60.0, 150.0)]
         {
-            results.add_round(
-                Row::Saturated,
-                side,
-                &[("p999_ms", p999), ("mb_per_s", rate), ("compiler_percent", compiler)],
-            );
+            results.add_round(Row::Cold, side, &[("p99_ms", p99), ("read_mb_per_s", rate)]);
         }
-        results.add(Row::SaturatedXfs, "corelog.p999_ms", 30.0);
-        let table = comparison(&results, |_, _| true);
-        for expected in [
-            "saturated: throughput | 600 MB/s | 200 MB/s | 3 † |",
-            "saturated: p99.9 | 40 ms | 60 ms with ZGC | 1.5 |",
-            "on a new XFS: p99.9 | 30 ms | 60 ms with ZGC | 2 |",
-        ] {
+        assert!(comparison(&results).contains("readers: p99 | 40 ms | 80 ms | 2 |"));
+        results.row_mut(Row::Cold)[ZGC_IN_DATA_FOLDER] = json!(true);
+        let table = comparison(&results);
+        for expected in ["throughput | 600 MB/s | 200 MB/s | 3 |", "p99 | 40 ms | 60 ms with ZGC | 1.5 |"] {
             assert!(table.contains(expected), "{expected}\n\n{table}");
         }
+    }
+
+    #[test]
+    fn latencies_behind_a_backlog_or_at_different_rates_reach_no_table() {
+        let mut results = Results::default();
+        for (side, ms, held, rate) in [("corelog", 0.2, 100.0, 4000.0), ("kafka", 1120.0, 35.0, 1700.0)] {
+            results.add_round(Row::Requests, side, &[("p50_ms", ms), ("held_percent", held)]);
+            results.add_round(Row::Saturated, side, &[("p999_ms", ms), ("requests_per_s", rate)]);
+        }
+        let pages = comparison(&results) + &file_systems(&results) + &figures(&results);
+        assert!(!pages.contains("1,120"), "{pages}");
+        for expected in
+            ["| 100 % | 35 % |", "not compared: a rate was not held", "not compared: the rates differ"]
+        {
+            assert!(pages.contains(expected), "{expected}\n\n{pages}");
+        }
+        assert_eq!(plain_pair(&results, Row::Requests, "p50_ms"), None);
+    }
+
+    #[test]
+    fn each_file_system_has_a_line_with_the_kafka_that_ran_on_it() {
+        let mut results = results();
+        results.add(Row::Steady, "kafka-zgc.p99_ms", 36.0);
+        results.add(Row::Xfs, "corelog.p99_ms", 0.7);
+        let expected =
+            "| 600 ms |\n| A new ext4 with a journal | 12 ms |  |\n| A new XFS | 0.7 ms | 36 ms with ZGC |";
+        assert!(file_systems(&results).contains(expected), "{}", file_systems(&results));
+    }
+
+    #[test]
+    fn table_without_footnotes_gets_no_figure_of_a_kafka_that_was_still_compiling() {
+        assert_eq!(plain_pair(&results(), Row::Large, "mb_per_s"), None);
+        assert_eq!(plain_pair(&results(), Row::Cold, "read_mb_per_s"), Some([500.0, 1000.0]));
     }
 
     #[test]
@@ -358,7 +407,7 @@ mod tests {
             keyed.add(row, "kafka.p99_ms", 500.0);
             keyed.row_mut(row)["state"] = json!(state);
         }
-        let table = comparison(&results().with_keyed(&keyed), |_, _| true);
+        let table = comparison(&results().with_keyed(&keyed));
         assert_eq!(
             table.lines().nth(2),
             Some("| Keyed, 10,000 a second: end-to-end p99 | 10 ms | 500 ms | 50 |")
@@ -384,13 +433,13 @@ mod tests {
             [Row::Steady, Row::Cold].map(|row| results.cpus(row).unwrap()),
             ["2 CPUs (Old)", "2 CPUs (New)"]
         );
-        let pages = figures(&results) + &comparison(&results, |_, _| true);
+        let pages = figures(&results) + &comparison(&results);
         for expected in [
             "- Machine for `steady`: 2 CPUs (Old)",
             "- Machine for `cold`, `xfs`: 2 CPUs (New(R))",
-            "| 1 ms | 8 ms | 8 |",
+            "| 1 ms | Kafka: 8 ms | 0.125 |",
             "| 2 ms | 6 ms | 3 |",
-            "on XFS: p99 | 2 ms | Kafka, as above |  | ≤ 1/100 | not measured |",
+            "on XFS: p99 | 2 ms | Kafka |  | ≤ 1/100 | not compared: Kafka ran on another machine |",
         ] {
             assert!(pages.contains(expected), "{expected}\n\n{pages}");
         }

@@ -11,8 +11,10 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use super::zgc::TunedKafka;
 use super::{Row, Run};
 use crate::clock;
+use crate::measurements::pairing::ZGC_IN_DATA_FOLDER;
 use crate::rig::baseline::{Baseline, Warmed};
 use crate::rig::results::{Figures, Results, push};
 use crate::rig::servers::{KAFKA_HEAP, KAFKA_VERSION, KAFKA_ZGC, Server};
@@ -200,6 +202,14 @@ impl Recorder {
     pub(super) fn note(&mut self, row: Row, text: &str) {
         self.results.report(row, text, &self.dir);
         self.save();
+    }
+
+    /// Records on which file system the Kafka with ZGC runs a row.
+    pub(super) fn place_zgc(&mut self, row: Row, kafka: &TunedKafka) {
+        self.results.row_mut(row)[ZGC_IN_DATA_FOLDER] = json!(kafka.is_in_data_folder());
+        if let Some(note) = &kafka.note {
+            self.note(row, note);
+        }
     }
 
     pub(super) fn baseline(&mut self, row: Row, baseline: &Baseline, warmed: &Warmed) {

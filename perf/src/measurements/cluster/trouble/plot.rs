@@ -21,13 +21,13 @@ const MS_MAX: f64 = 40_000.0;
 const KAFKA_COLOUR: &str = "#d1600f";
 const CORELOG_COLOUR: &str = "#2f7ed8";
 
-/// Events without results are left out.
+/// Events without results, or without a fair baseline, are left out.
 pub(super) fn put_svg(out: &mut String, results: &Results) -> fmt::Result {
     let rounds_of = |event: Event| {
         let servers = [(Server::Kafka, KAFKA_COLOUR), (Server::Corelog, CORELOG_COLOUR)];
         let worst = |(server, colour)| Some((results.side(event, server)?.worst_round()?, colour));
         let rounds: Vec<_> = servers.into_iter().filter_map(worst).collect();
-        (!rounds.is_empty()).then_some((event, rounds))
+        (!rounds.is_empty() && results.has_fair_baseline(event)).then_some((event, rounds))
     };
     let panels: Vec<_> = EVENTS.into_iter().filter_map(rounds_of).collect();
     let height = TOP + PANEL_HEIGHT * panels.len().div_ceil(2);

@@ -56,7 +56,9 @@ impl Results {
     pub(crate) fn manual(&self) -> String {
         let mut out = String::new();
         let mut table = Table::begin(&mut out, cells!["Event", "Figure", "Corelog", "Kafka"]);
-        EVENTS.into_iter().for_each(|event| table.push(self.cells(event)));
+        for event in EVENTS.into_iter().filter(|event| self.has_fair_baseline(*event)) {
+            table.push(self.cells(event, Side::with_mark));
+        }
         let sides = || self.0.values().map(Side);
         let rounds = sides().map(|side| side.rounds().count()).min().unwrap_or(0);
         let is_cold = sides().any(|side| side.0["baseline"]["warm_ups"][0]["hit_cap"] == true);
@@ -69,15 +71,24 @@ impl Results {
         self.0.values().filter_map(|side| Some(("trouble".to_owned(), machine::cpus(&side["environment"])?)))
     }
 
-    /// One of Corelog's times, with the probe beside it.
-    pub(crate) fn time(&self, event: Event, name: &str) -> Option<String> {
-        Some(self.side(event, Server::Corelog)?.with_probe(name))
+    /// Whether the manual may show an event: Kafka held the rate, the host explains none of its figures, and
+    /// no stall fell into a quiet period that a figure refers to.
+    pub(super) fn has_fair_baseline(&self, event: Event) -> bool {
+        let names = columns(event).1;
+        let sides @ [_, kafka] = [Server::Corelog, Server::Kafka].map(|server| self.side(event, server));
+        let is_void = |kafka: Side<'_>| {
+            kafka.marks().contains(&"overloaded") || names.iter().any(|name| kafka.is_hosts(name))
+        };
+        let refers_to_quiet = names.iter().any(|name| matches!(*name, "quiet_p99_ms" | "settled_ms"));
+        let is_disturbed =
+            refers_to_quiet && sides.into_iter().flatten().any(Side::was_disturbed_while_quiet);
+        !is_disturbed && !kafka.is_some_and(is_void)
     }
 
     /// The event, the label of its figures, and Corelog's and Kafka's figures.
-    fn cells(&self, event: Event) -> Vec<String> {
+    fn cells<'a>(&'a self, event: Event, show: fn(Side<'a>, &str) -> String) -> Vec<String> {
         let (label, names, _) = columns(event);
-        let cell = |server| self.side(event, server).map_or(String::new(), |side| side.cell(names));
+        let cell = |server| self.side(event, server).map_or(String::new(), |side| side.cell(names, show));
         cells![self.title(event), label, cell(Server::Corelog), cell(Server::Kafka)]
     }
 
@@ -95,7 +106,7 @@ impl Results {
                 Some(Some(true)) => "met",
                 Some(Some(false)) => "**missed**",
             };
-            table.push([self.cells(event), cells![columns(event).2, result]].concat());
+            table.push([self.cells(event, Side::with_probe), cells![columns(event).2, result]].concat());
             notes.extend(sides.into_iter().flatten().map(Side::note));
         }
         if out.contains(HOSTS_MARK) {
@@ -158,6 +169,18 @@ impl<'a> Side<'a> {
         duration(self.figure(name)) + &pauses::suffix(self.figure(name), probe, duration)
     }
 
+    fn with_mark(self, name: &str) -> String {
+        duration(self.figure(name)) + if self.is_hosts(name) { HOSTS_MARK } else { "" }
+    }
+
+    fn is_hosts(self, name: &str) -> bool {
+        pauses::is_hosts(self.figure(name), self.figure(&format!("probe_{name}")))
+    }
+
+    fn was_disturbed_while_quiet(self) -> bool {
+        pauses::is_disturbed(self.figure("quiet_p50_ms"), self.figure("quiet_p99_ms"))
+    }
+
     /// The slow requests of all rounds by phase, the commonest cause first.
     fn causes(self) -> Option<String> {
         self.rounds().find(|round| round["causes"].is_object())?;
@@ -185,8 +208,8 @@ impl<'a> Side<'a> {
         MARKS.into_iter().filter(|mark| self.rounds().any(|round| round[*mark] == true)).collect()
     }
 
-    fn cell(self, names: &[&str]) -> String {
-        let mut parts: Vec<String> = names.iter().map(|name| self.with_probe(name)).collect();
+    fn cell(self, names: &[&str], show: fn(Self, &str) -> String) -> String {
+        let mut parts: Vec<String> = names.iter().map(|name| show(self, name)).collect();
         parts.extend((self.failed_count() > 0).then(|| format!("failed writes: {}", self.failed_count())));
         let (figures, marks) = (parts.join("; "), self.marks().join(", "));
         if marks.is_empty() { figures } else { format!("{figures} ({marks})") }
@@ -262,9 +285,7 @@ fn is_met(event: Event, corelog: Side<'_>, kafka: Option<Side<'_>>) -> Option<bo
         Event::Controller => elects_within(3000.0),
         Event::Disk => of("outage_ms") <= 12_000.0,
         Event::DiskFast => of("outage_ms") <= 2000.0,
-        Event::Rebuild | Event::Reassign | Event::Scrub
-            if pauses::is_disturbed(of("quiet_p50_ms"), of("quiet_p99_ms")) =>
-        {
+        Event::Rebuild | Event::Reassign | Event::Scrub if corelog.was_disturbed_while_quiet() => {
             return None;
         }
         Event::Rebuild | Event::Reassign => of("p99_ms") <= 3.0 * of("quiet_p99_ms"),
@@ -314,6 +335,25 @@ mod tests {
             "in `rebuild`. quiet: none; event: 70 `host`, 2 `disk`; recovery: none\n",
         ] {
             check(&mut Results::default(), Event::Rebuild, Server::Corelog, round.clone(), expected);
+        }
+    }
+
+    #[test]
+    fn manual_and_plot_leave_out_an_event_whose_baseline_was_disturbed() {
+        let quiet = |p99: f64| json!({ "quiet_p50_ms": 0.5, "quiet_p99_ms": p99, "longest_ms": 900 });
+        for (event, server, round, is_shown) in [
+            (Event::Reassign, Server::Corelog, quiet(1.0), true),
+            (Event::Reassign, Server::Corelog, quiet(53.0), false),
+            (Event::Stutter, Server::Kafka, quiet(31.0), false),
+            (Event::Follower, Server::Corelog, quiet(53.0), true),
+            (Event::Roll, Server::Kafka, json!({ "p999_ms": 900, "overloaded": true }), false),
+            (Event::Roll, Server::Kafka, json!({ "p999_ms": 30, "probe_p999_ms": 20 }), false),
+        ] {
+            let mut results = Results::default();
+            results.set(event, server, json!({ "rounds": [round] }));
+            for page in [results.manual(), text(|out| plot::put_svg(out, &results))] {
+                assert_eq!(page.contains(&results.title(event)), is_shown, "{page}");
+            }
         }
     }
 

@@ -19,6 +19,7 @@ use super::Row;
 use super::results::baseline_key;
 use super::zgc::TunedKafka;
 use crate::measurements::cluster::replicated::PARTITIONS;
+use crate::measurements::pairing::ZGC_IN_DATA_FOLDER;
 use crate::measurements::security::make_key_store;
 use crate::rig::Setup;
 use crate::rig::bare::replicated::BareCluster;
@@ -100,11 +101,10 @@ pub fn measure(run: &Run, earlier: &Results) -> io::Result<(Results, Vec<Row>)> 
     if setup.servers.contains(&Server::Kafka) && !rows.is_empty() {
         let latency_rows: Vec<Row> = rows.iter().copied().filter(|row| row.compares_latency()).collect();
         if run.adds_zgc && !latency_rows.is_empty() {
-            let kafka = TunedKafka::prepare(setup);
-            for (note, row) in
-                kafka.note.iter().flat_map(|note| latency_rows.iter().map(move |row| (note, row)))
-            {
-                rig.results.report(*row, note, &setup.dir);
+            let kafka = TunedKafka::in_data_folder(setup);
+            fs::create_dir_all(&kafka.setup.dir)?;
+            for &row in &latency_rows {
+                rig.results.row_mut(row)[ZGC_IN_DATA_FOLDER] = json!(true);
             }
             rig.attempt(&latency_rows, |rig| rig.measure_kafka(&kafka.setup, &latency_rows));
         }

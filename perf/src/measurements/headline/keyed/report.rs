@@ -7,6 +7,7 @@ use std::{fs, io};
 use super::ROWS;
 use crate::measurements::headline::goals::KEYED_GOALS;
 use crate::measurements::headline::{Row, pages};
+use crate::measurements::pairing::BACKLOG_MS;
 use crate::rig::pauses;
 use crate::rig::report::HELD_PERCENT_MIN;
 use crate::rig::results::{Results, number};
@@ -16,7 +17,6 @@ use crate::rig::table::{Table, cells, text};
 const SIDES: [&str; 7] = ["corelog", "corelog.few", "baseline", "baseline.few", "kafka", KAFKA_ZGC, "bare"];
 const SATURATED_PERCENT: f64 = 90.0;
 const FOREIGN_PERCENT_MAX: f64 = 10.0;
-const BACKLOG_MS: f64 = 500.0;
 
 /// Writes the JSON `file`, and the tables beside it.
 pub fn save(results: &Results, file: &Path) -> io::Result<()> {
