@@ -6,6 +6,7 @@
 //! Invariants: a warning never changes how a value is read, because Kafka must find the same directories and
 //! listeners. No warning quotes a value, which may be a secret.
 
+use crate::admin::bean_filter;
 use crate::admin::console_view::{PEERS, SECRET};
 use crate::admin::listener::METRICS;
 use crate::services::cruise_control;
@@ -42,6 +43,7 @@ pub fn find(settings: &Settings) -> Vec<Warning> {
             is_known.then(|| misread(key, value.trim())).flatten().map(str::to_owned),
             inactive(settings, key, value).map(str::to_owned),
             exposed(settings, key).map(str::to_owned),
+            bean_filter::warning(key, value).map(str::to_owned),
             repeated(&settings.entries, key),
         ];
         warnings.extend(reasons.into_iter().flatten().map(|reason| Warning { key: key.clone(), reason }));
@@ -195,6 +197,7 @@ mod tests {
                 "corelog.console.peers.secret",
                 "no effect",
             ),
+            ("metrics.jmx.exclude=(", "metrics.jmx.exclude", "regular expression"),
             ("topic.policy.enable=true", "topic.policy.enable", "no effect"),
             ("listener.name.a.num.partitions=2", "listener.name.a.num.partitions", "one listener"),
         ] {

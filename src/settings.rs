@@ -364,6 +364,7 @@ impl Settings {
     /// The keys that neither Kafka nor Corelog has, in the order of the notices.
     pub fn unknown_keys(&self) -> impl Iterator<Item = UnknownKey<'_>> {
         let unknown = self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key));
+        let unknown = unknown.filter(|key| !crate::admin::bean_filter::KEYS.contains(&key.as_str()));
         let unknown = unknown.filter(|key| {
             !(key.starts_with("listener.name.") && key.splitn(4, '.').nth(3) == Some(tls::CRL_LOCATION))
         });

@@ -27,6 +27,10 @@ const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The backoff after a failed accept.
 pub const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
+/// Marks the request of a client with a verified certificate.
+#[derive(Clone)]
+pub struct Certified;
+
 /// Passes each request to `route`, until the process ends.
 pub async fn accept(
     listener: TcpListener,
@@ -71,8 +75,12 @@ async fn serve(
 ) {
     let Ok(socket) = Socket::accept(stream, tls).await else { return };
     let peer = Peer { address: client, has_tls: socket.has_tls() };
-    let service = service_fn(|request| async move {
+    let has_certificate = socket.has_certificate;
+    let service = service_fn(|mut request: Request<Incoming>| async move {
         has_request.set(true);
+        if has_certificate {
+            request.extensions_mut().insert(Certified);
+        }
         Ok::<_, Infallible>(route(request, peer).await)
     });
     let mut http = http1::Builder::new();

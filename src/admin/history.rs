@@ -81,6 +81,20 @@ impl History {
         before
     }
 
+    /// The baseline of a rate over `age`. If no view is that old, the events before the oldest view count as
+    /// evenly spread since the node's start.
+    pub fn counts_before(&self, metric: &Metric, view: &View, age: Duration) -> Baseline {
+        let mut before = self.values_before(metric, view, age);
+        let (uptime, then) = (view.uptime(), before.since.duration_since(view.facts.started));
+        let wanted = uptime.saturating_sub(age);
+        if wanted < then {
+            let share = wanted.div_duration_f64(then);
+            before.counts.values_mut().for_each(|count| *count = (*count as f64 * share) as i64);
+            before.since = view.facts.started + wanted;
+        }
+        before
+    }
+
     /// A histogram's values at the start of the quantile window.
     pub fn window_of(&self, metric: &Metric, view: &View) -> Option<Baseline> {
         metric.is_histogram().then(|| self.values_before(metric, view, QUANTILE_WINDOW))
@@ -207,6 +221,31 @@ mod tests {
         history.keep(view(&facts, Duration::ZERO, 0));
         history.keep(view(&facts, minute, 0));
         assert_eq!((history.views.len(), history.last().map(|it| it.at)), (2, Some(facts.started)));
+    }
+
+    #[test]
+    fn rate_over_minutes_keeps_the_events_before_a_recent_first_view() {
+        let drops = TABLE.iter().find(|metric| metric.bean.contains("name=DropsPerSec")).unwrap();
+        let facts = facts(Instant::now());
+        let rate = |uptime_s: u64, count: u64| {
+            let mut history = History::default();
+            history.keep(view(&facts, Duration::from_secs(uptime_s - 3), count));
+            let now = view(&facts, Duration::from_secs(uptime_s), count);
+            let before = history.counts_before(drops, &now, Duration::from_secs(900));
+            before.rate(&["producer", "no-room"], count as i64, now.at).round()
+        };
+        assert_eq!([rate(100, 1_000), rate(90_003, 900_000)], [10.0, 10.0]);
+    }
+
+    #[test]
+    fn dedicated_controller_has_no_mbeans_of_a_broker() {
+        let facts = Arc::new(Facts { is_broker: false, ..Arc::into_inner(facts(Instant::now())).unwrap() });
+        let view = view(&facts, Duration::ZERO, 0);
+        let has = |words| TABLE.iter().any(|metric| metric.bean.contains(words) && metric.has_beans(&view));
+        assert_eq!(
+            ["LeaderCount", "BrokerState", "ActiveControllerCount", "raft-metrics"].map(has),
+            [false, false, true, true]
+        );
     }
 
     #[test]

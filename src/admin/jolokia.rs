@@ -3,12 +3,13 @@
 //!
 //! Telegraf, Metricbeat and Zabbix use it. Names and attributes are those of Kafka's MBeans. The processing
 //! parameters `ignoreErrors`, `canonicalNaming`, `includeRequest` and, for `list`, `maxDepth` are read from
-//! the query and from a request's `config`.
+//! the query and from a request's `config`, over the defaults of the port.
 //!
 //! A request's error is reported in the response body, with HTTP status 200.
 
 use crate::admin::bean::{self, KeyOrder, Pattern};
 use crate::admin::history::History;
+use crate::admin::mbeans::filter::Filter;
 use crate::admin::mbeans::{self, Datum};
 use crate::admin::table::TABLE;
 use crate::admin::view::{Parts, View};
@@ -31,7 +32,7 @@ pub struct Call {
 
 /// Jolokia's processing parameters.
 #[derive(Clone, Copy, PartialEq, Default, Debug)]
-struct Options {
+pub struct Options {
     /// `ignoreErrors`: a missing attribute among several becomes an error text instead of failing the
     /// request.
     ignores_errors: bool,
@@ -73,12 +74,12 @@ pub enum Attributes {
 pub type RequestError = (u16, &'static str, String);
 
 /// Parses a GET request: the path after `/jolokia/`, or the query parameter `p` in its place.
-pub fn of_get(path: &str, query: &str) -> Result<Call, RequestError> {
+pub fn of_get(path: &str, query: &str, defaults: Options) -> Result<Call, RequestError> {
     let operation = match parameters(query).find(|(name, _)| *name == "p") {
         Some((_, path)) => of_parts(split(&path)),
         None => of_path(path),
     };
-    Ok(Call { operation: operation?, options: Options::of(query) })
+    Ok(Call { operation: operation?, options: defaults.with(query) })
 }
 
 fn of_path(path: &str) -> Result<Operation, RequestError> {
@@ -95,11 +96,8 @@ fn of_parts(parts: Vec<String>) -> Result<Operation, RequestError> {
         Some("read") => {
             let bean = parts.next().ok_or_else(no_bean)?;
             let attributes = match parts.next().as_deref() {
-                None | Some("" | "*") => Attributes::All,
-                Some(list) if list.contains(',') => {
-                    Attributes::Some(list.split(',').map(str::to_owned).collect())
-                }
-                Some(one) => Attributes::One(one.to_owned()),
+                None | Some("*") => Attributes::All,
+                Some(text) => Attributes::of_text(text),
             };
             Ok(Operation::Read { bean, attributes, path: parts.collect() })
         }
@@ -109,9 +107,13 @@ fn of_parts(parts: Vec<String>) -> Result<Operation, RequestError> {
 }
 
 /// Reads a body: one request or a list of them.
-pub fn of_body(body: &[u8], query: &str) -> Result<(Vec<Result<Call, RequestError>>, bool), RequestError> {
+pub fn of_body(
+    body: &[u8],
+    query: &str,
+    defaults: Options,
+) -> Result<(Vec<Result<Call, RequestError>>, bool), RequestError> {
     let wrong = |why: String| (400, "java.lang.IllegalArgumentException", why);
-    let defaults = Options::of(query);
+    let defaults = defaults.with(query);
     let call = |request: &Value| {
         let mut options = defaults;
         for (name, value) in request["config"].as_object().into_iter().flatten() {
@@ -137,10 +139,8 @@ fn of_json(request: &Value) -> Result<Operation, RequestError> {
         "search" => Ok(Operation::Search { bean: text("mbean").ok_or_else(no_bean)? }),
         "read" => {
             let attributes = match &request["attribute"] {
-                Value::String(one) => Attributes::One(one.clone()),
-                Value::Array(some) if !some.is_empty() => {
-                    Attributes::Some(some.iter().filter_map(Value::as_str).map(str::to_owned).collect())
-                }
+                Value::String(text) => Attributes::of_text(text),
+                Value::Array(some) => Attributes::of_list(some.iter().filter_map(Value::as_str)),
                 _ => Attributes::All,
             };
             Ok(Operation::Read { bean: text("mbean").ok_or_else(no_bean)?, attributes, path })
@@ -150,15 +150,30 @@ fn of_json(request: &Value) -> Result<Operation, RequestError> {
     operation.and_then(Operation::bounded)
 }
 
+impl Attributes {
+    /// One name, or several with commas between them.
+    fn of_text(text: &str) -> Self {
+        if text.contains(',') || text.trim().is_empty() {
+            Self::of_list(text.split(','))
+        } else {
+            Self::One(text.to_owned())
+        }
+    }
+
+    fn of_list<'a>(names: impl Iterator<Item = &'a str>) -> Self {
+        let names: Vec<String> = names.filter(|name| !name.trim().is_empty()).map(str::to_owned).collect();
+        if names.is_empty() { Self::All } else { Self::Some(names) }
+    }
+}
+
 impl Options {
-    fn of(query: &str) -> Options {
-        let mut options = Options::default();
-        parameters(query).for_each(|(name, value)| options.set(name, &value));
-        options
+    fn with(mut self, query: &str) -> Options {
+        parameters(query).for_each(|(name, value)| self.set(name, &value));
+        self
     }
 
     /// Ignores the parameters that have no meaning here, such as `serializeException`.
-    fn set(&mut self, name: &str, value: &str) {
+    pub fn set(&mut self, name: &str, value: &str) {
         let is_on = matches!(&*value.to_ascii_lowercase(), "true" | "yes" | "on" | "1");
         match name {
             "ignoreErrors" => self.ignores_errors = is_on,
@@ -208,8 +223,8 @@ impl Operation {
 
 impl Call {
     /// Builds the response.
-    pub fn response(&self, view: &View, history: &History) -> Value {
-        let find = |pattern: &str| beans(pattern, self.options.order, view, history);
+    pub fn response(&self, view: &View, history: &History, filter: &Filter) -> Value {
+        let find = |pattern: &str| beans(pattern, self.options.order, view, history, filter);
         let result = match &self.operation {
             Operation::Version => Ok(version()),
             Operation::List { path } => list(find(&listed(path)), path, self.options.depth_max),
@@ -263,15 +278,6 @@ pub fn error_response(call: Option<&Call>, (status, class, why): &RequestError) 
         call.repeat_in(&mut response);
     }
     response
-}
-
-/// Counts the values in a JSON tree.
-pub fn size_of(value: &Value) -> usize {
-    match value {
-        Value::Object(all) => 1 + all.values().map(size_of).sum::<usize>(),
-        Value::Array(all) => 1 + all.iter().map(size_of).sum::<usize>(),
-        _ => 1,
-    }
 }
 
 fn version() -> Value {
@@ -391,11 +397,13 @@ fn read(bean: &str, found: Beans, attributes: &Attributes, options: Options) -> 
 }
 
 /// The beans that match a pattern, with all their attributes.
-fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History) -> Beans {
+fn beans(pattern: &str, order: KeyOrder, view: &View, history: &History, filter: &Filter) -> Beans {
     let mut found = Beans::new();
     let pattern = Pattern::of(pattern);
     for metric in TABLE.iter().filter(|metric| pattern.may_match(metric)) {
-        let is_wanted = |domain: &str, keys: &[(&str, &str)]| pattern.matches(domain, keys);
+        let is_wanted = |domain: &str, keys: &[(&str, &str)]| {
+            pattern.matches(domain, keys) && filter.allows(domain, keys)
+        };
         mbeans::read(metric, view, history, is_wanted, &mut |domain, keys, attributes| {
             let attributes = attributes.into_iter().map(|(name, value)| (name.to_owned(), plain(value)));
             found.entry(bean::name(domain, keys, order)).or_default().extend(attributes);
@@ -479,7 +487,25 @@ mod tests {
             ("read/a:dir=%22%2Fx%22/Value", "ignoreErrors=true"),
             ("", "maxDepth=2&p=%2Fread%2Fa%3Adir%3D%22!%2Fx%22%2FValue"),
         ] {
-            assert_eq!(of_get(path, query).map(|call| call.operation), expected, "{path}?{query}");
+            assert_eq!(
+                of_get(path, query, Options::default()).map(|call| call.operation),
+                expected,
+                "{path}?{query}"
+            );
+        }
+    }
+
+    #[test]
+    fn attribute_of_a_post_may_be_empty_or_have_commas() {
+        let both = Attributes::Some(vec!["Count".to_owned(), "MeanRate".to_owned()]);
+        for (attribute, attributes) in [
+            (json!(""), Attributes::All),
+            (json!([" "]), Attributes::All),
+            (json!("Count,MeanRate"), both.clone()),
+            (json!(["Count", "", "MeanRate"]), both),
+        ] {
+            let read = of_json(&json!({ "type": "read", "mbean": "a:b=c", "attribute": attribute }));
+            assert_eq!(read, Ok(Operation::Read { bean: "a:b=c".to_owned(), attributes, path: Vec::new() }));
         }
     }
 
@@ -495,7 +521,8 @@ mod tests {
     fn ignore_errors_keeps_the_attributes_that_exist() {
         let body = r#"[{"type":"read","mbean":"a:name=x,type=T","attribute":["Value","Absent"]},
             {"type":"read","mbean":"a:name=x,type=T","attribute":["Value","Absent"],"config":{"ignoreErrors":false}}]"#;
-        let (calls, _) = of_body(body.as_bytes(), "ignoreErrors=true").expect("valid JSON");
+        let (calls, _) =
+            of_body(body.as_bytes(), "ignoreErrors=true", Options::default()).expect("valid JSON");
         let result = |index: usize| {
             let Ok(Call { operation: Operation::Read { bean, attributes, .. }, options }) = &calls[index]
             else {

@@ -23,8 +23,37 @@ pub struct Metric {
     pub label: Option<(&'static str, &'static str)>,
     /// Only JMX and Jolokia have it.
     pub is_bean_only: bool,
+    pub presence: Presence,
     fill: Fill,
 }
+
+/// When a metric has MBeans. `/metrics` has its series regardless.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Presence {
+    Always,
+    /// Each bean exists from its first event on.
+    OnceUsed,
+    WithTieredStorage,
+}
+
+/// Kafka's MBeans that a controller without the broker role has too, by the start of their names.
+const OF_CONTROLLERS: [&str; 15] = [
+    "kafka.controller:",
+    "kafka.network:",
+    "kafka.log:type=LogFlushStats,",
+    "kafka.server:type=app-info",
+    "kafka.server:type=BrokerTopicMetrics,",
+    "kafka.server:type=ControllerServer,",
+    "kafka.server:type=Fetch,",
+    "kafka.server:type=KafkaRequestHandlerPool,",
+    "kafka.server:type=MetadataLoader,",
+    "kafka.server:type=plugins,",
+    "kafka.server:type=Produce,",
+    "kafka.server:type=raft-",
+    "kafka.server:type=Request,",
+    "kafka.server:type=SnapshotEmitter,",
+    "kafka.server:type=socket-server-metrics,",
+];
 
 /// Emits each value of a metric with its label values.
 pub type Fill = fn(&View, &mut Out<'_>);
@@ -99,6 +128,7 @@ impl Metric {
             names: &[],
             label: None,
             is_bean_only: false,
+            presence: Presence::Always,
             fill,
         }
     }
@@ -109,6 +139,14 @@ impl Metric {
         if view.facts.is_controller || !self.bean.starts_with("kafka.controller:") {
             (self.fill)(view, out);
         }
+    }
+
+    /// Whether Kafka has this metric's MBeans on such a node.
+    pub fn has_beans(&self, view: &View) -> bool {
+        let is_of_role = view.facts.is_broker
+            || !self.bean.starts_with("kafka.")
+            || OF_CONTROLLERS.iter().any(|start| self.bean.starts_with(start));
+        is_of_role && (self.presence != Presence::WithTieredStorage || view.remote_store.is_some())
     }
 
     pub fn is_histogram(&self) -> bool {
@@ -142,6 +180,18 @@ impl Metric {
     /// Leaves the metric out of `/metrics`, which has the same value under another name.
     pub const fn bean_only(mut self) -> Self {
         self.is_bean_only = true;
+        self
+    }
+
+    /// Leaves a meter's MBeans out until their first event, as Kafka does.
+    pub const fn once_used(mut self) -> Self {
+        self.presence = Presence::OnceUsed;
+        self
+    }
+
+    /// Leaves the MBeans out while tiered storage is off.
+    pub const fn with_tiered_storage(mut self) -> Self {
+        self.presence = Presence::WithTieredStorage;
         self
     }
 

@@ -19,6 +19,7 @@ mod console;
 pub mod exporter;
 mod history;
 mod host;
+mod jar;
 pub mod java;
 mod jolokia;
 mod lag;
@@ -39,6 +40,7 @@ mod table;
 pub mod view;
 
 pub use console::{config as console_view, url as console_url};
+pub use mbeans::filter as bean_filter;
 
 use crate::log;
 use crate::settings::Settings;
@@ -91,6 +93,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
     let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
     let reporter = reporter::Reporter::new(settings.config.originals());
     let view = settings.console_view.clone();
+    let originals = settings.config.originals().clone();
     let serve = move || {
         let new =
             |config| console::Service::new(config, &view, observer.clone(), &facts, own_lifecycle.clone());
@@ -104,8 +107,7 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
                 log::info("serving the web console", &[("url", &url)]);
                 let _ = url_sender.send(url);
             }
-            Endpoint::new(config.clone(), tls, console)
-                .with_rules(java::sockets::rules_of(&ports, config.keys))
+            Endpoint::new(config.clone(), tls, console).with_agents(&ports)
         };
         let mut endpoints: Vec<(TcpListener, Endpoint)> = Vec::new();
         let mut open = |config: &Listener| -> std::io::Result<()> {
@@ -143,7 +145,8 @@ pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecyc
             facts.node_id,
             if facts.is_broker { lag_series_max } else { 0 },
         );
-        Server::new(observer, facts, own_lifecycle, lag, reporter).run(endpoints, jmx)
+        let filter = bean_filter::Source::new(&originals);
+        Server::new(observer, facts, own_lifecycle, lag, reporter, filter).run(endpoints, jmx)
     };
     let failed =
         |error: std::io::Error| log::error("cannot serve metrics and health checks", &[("why", &error)]);

@@ -20,6 +20,7 @@ The admin listener and the metrics listener serve these metrics at `/metrics` fo
 - A summary has a `quantile` label and the series `NAME_count` and `NAME_count_total`. Quantiles cover the scrapes of the last five minutes.
 - The MBean of a quota has the keys `user` and `client-id` only if the quota is for them. Its other label is empty.
 - Only nodes with the controller role report the `kafka.controller` domain.
+- `/metrics` has some series at 0 whose [MBeans are absent](java-ports.md#which-mbeans-exist), as in Kafka.
 - A *core* is an event loop thread: the shards, numbered from 0, and then the quorum thread.
 ";
 

@@ -4,10 +4,10 @@ mod agents;
 
 use crate::admin::access::{Access, Denial, check_peer, node_suffix};
 use crate::admin::console::Service;
-use crate::admin::exporter::Exporter;
 use crate::admin::history::History;
 use crate::admin::java::{self, sockets::Jmx};
 use crate::admin::listener::{ADMIN, Keys, Listener, REPORTER};
+use crate::admin::mbeans::filter;
 use crate::admin::reporter::Reporter;
 use crate::admin::rmi;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
@@ -30,8 +30,10 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 /// Bounds the responses in flight whose size grows with the partition count. Further requests wait.
 const LARGE_RESPONSES_MAX: usize = 8;
 const BODY_SIZE_MAX: usize = 1 << 20;
-/// Once a bulk response has this many values, its remaining requests fail.
-const BULK_VALUES_MAX: usize = 200_000;
+/// Once a bulk response has this size, its remaining requests fail. The allowance for each topic and replica
+/// is over twice the size of all its beans.
+const BULK_SIZE_MAX: usize = 16 << 20;
+const BULK_ALLOWANCE_SIZE: usize = 4 << 10;
 /// At most one failed authentication is logged in this time.
 const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(1);
 const WRONG_SECRET: &str = "wrong corelog.console.peers.secret";
@@ -49,6 +51,7 @@ pub struct Server {
     lifecycle: Lifecycle,
     lag: lag::Monitor,
     reporter: RefCell<Reporter>,
+    filter: RefCell<filter::Source>,
     /// Locked while a view is taken, so that each shard has at most one query in flight.
     history: Mutex<History>,
     /// Whether `/ready?replicated` has succeeded since the start.
@@ -67,8 +70,10 @@ pub struct Endpoint {
     local: Option<Box<Endpoint>>,
     /// Set on the port of the JMX exporter or of Jolokia, in place of the listener's routes, users and TLS.
     agent: Option<java::Http>,
-    /// The JMX exporter's rules, if its options name the port of this listener.
-    rules: Option<Exporter>,
+    /// The JMX exporter, if its options name the port of this listener.
+    exporter: Option<java::Http>,
+    /// An agent names the port of this listener, and restricts access in a way that cannot be honoured.
+    is_locked: bool,
     failure_logged_at: Cell<Option<Instant>>,
     /// The permits that enforce [`LARGE_RESPONSES_MAX`].
     capacity: Arc<Semaphore>,
@@ -90,7 +95,17 @@ impl Endpoint {
     pub fn new(config: Listener, tls: Option<Arc<ListenerTls>>, console: Option<Rc<Service>>) -> Self {
         let capacity = Arc::new(Semaphore::new(LARGE_RESPONSES_MAX));
         let failure_logged_at = Cell::new(None);
-        Self { config, tls, console, local: None, agent: None, rules: None, failure_logged_at, capacity }
+        Self {
+            config,
+            tls,
+            console,
+            local: None,
+            agent: None,
+            exporter: None,
+            is_locked: false,
+            failure_logged_at,
+            capacity,
+        }
     }
 
     pub fn of_agent(address: &str, agent: java::Http) -> Self {
@@ -99,8 +114,18 @@ impl Endpoint {
         Self { agent: Some(agent), ..Self::new(config, tls, None) }
     }
 
-    pub fn with_rules(self, rules: Option<Exporter>) -> Self {
-        Self { rules, ..self }
+    /// Adds what the agents that name this listener's port ask for.
+    pub fn with_agents(mut self, ports: &[java::Port]) -> Self {
+        for port in ports {
+            match &port.state {
+                java::State::Http(http, java::Sharing::Within(keys)) if *keys == self.config.keys => {
+                    self.exporter = Some(http.clone());
+                }
+                java::State::Locked(_, keys) if *keys == self.config.keys => self.is_locked = true,
+                _ => {}
+            }
+        }
+        self
     }
 
     pub fn listener_of(&self, keys: &Keys) -> Option<&Listener> {
@@ -137,10 +162,9 @@ impl Endpoint {
         if is_peer {
             return text(StatusCode::UNAUTHORIZED, WRONG_SECRET);
         }
-        let mut response = text(
-            StatusCode::UNAUTHORIZED,
-            &format!("a user of {} is required{suffix}", self.config.keys.users),
-        );
+        let exporter = self.exporter.as_ref().filter(|_| self.config.users.is_empty());
+        let users = exporter.map_or(self.config.keys, java::Http::keys).users;
+        let mut response = text(StatusCode::UNAUTHORIZED, &format!("a user of {users} is required{suffix}"));
         let challenge = HeaderValue::from_static("Basic realm=\"corelog\", charset=\"UTF-8\"");
         response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
         response
@@ -159,6 +183,7 @@ impl Server {
         lifecycle: Lifecycle,
         lag: lag::Monitor,
         reporter: Reporter,
+        filter: filter::Source,
     ) -> Server {
         Server {
             observer,
@@ -166,6 +191,7 @@ impl Server {
             lifecycle,
             lag,
             reporter: RefCell::new(reporter),
+            filter: RefCell::new(filter),
             history: Mutex::default(),
             was_replicated: Cell::new(false),
             latest_beans: Mutex::default(),
@@ -183,7 +209,14 @@ impl Server {
         runtime.block_on(async {
             for (listener, endpoint) in endpoints {
                 let listener = tokio::net::TcpListener::from_std(listener)?;
-                let tls = endpoint.tls.clone().or_else(|| endpoint.local.as_ref()?.tls.clone());
+                let exporter =
+                    endpoint.agent.iter().chain(&endpoint.exporter).find(|it| it.rules().is_some());
+                let of_exporter = exporter.and_then(|it| it.tls.clone());
+                if let Some(tls) = &of_exporter {
+                    tasks.spawn_local(java::reload_on_change(Arc::clone(tls)));
+                }
+                let tls =
+                    endpoint.tls.clone().or(of_exporter).or_else(|| endpoint.local.as_ref()?.tls.clone());
                 let plane = Rc::clone(&plane);
                 let route = async move |request, peer| match &endpoint.agent {
                     Some(agent) => plane.serve_agent(&endpoint, agent, request, peer).await,
@@ -228,7 +261,10 @@ impl Server {
                 let user = authorization.and_then(|header| endpoint.config.users.find(header));
                 console.serve(request, peer, user).await.map(Full::new)
             }
-            (Ok(()), None) => self.response(endpoint, request).await,
+            (Ok(()), None) => match endpoint.rejection_for_agents(&request, &peer).await {
+                Some(rejection) => rejection,
+                None => self.response(endpoint, request).await,
+            },
             (Err(denial), Some(_)) => endpoint.deny(
                 &denial,
                 peer.address,
@@ -242,7 +278,7 @@ impl Server {
         let path = request.uri().path().to_owned();
         let is_get = matches!(*request.method(), Method::GET | Method::HEAD);
         match path.trim_end_matches('/') {
-            "/metrics" if is_get => match &endpoint.rules {
+            "/metrics" if is_get => match endpoint.exporter.as_ref().and_then(java::Http::rules) {
                 Some(rules) => self.export(endpoint, rules, true, request.headers()).await,
                 None => self.metrics(endpoint).await,
             },
@@ -263,7 +299,9 @@ impl Server {
                 text(StatusCode::NOT_FOUND, "there are /metrics, /live and /ready")
             }
             _ => match below("/jolokia", &path) {
-                Some(rest) => self.jolokia_response(endpoint, rest, request).await,
+                Some(rest) => {
+                    self.jolokia_response(endpoint, rest, jolokia::Options::default(), request).await
+                }
                 None => text(StatusCode::NOT_FOUND, ROUTES),
             },
         }
@@ -274,15 +312,16 @@ impl Server {
         &self,
         endpoint: &Endpoint,
         rest: &str,
+        defaults: jolokia::Options,
         request: Request<Incoming>,
     ) -> HttpResponse {
         match *request.method() {
             // Telegraf posts to `/jolokia/read`; the path of a POST is ignored.
-            Method::POST => self.jolokia_body(endpoint, request).await,
+            Method::POST => self.jolokia_body(endpoint, defaults, request).await,
             Method::GET | Method::HEAD => {
-                let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default());
+                let call = jolokia::of_get(rest, request.uri().query().unwrap_or_default(), defaults);
                 let capacity = endpoint.capacity().await;
-                json(&self.jolokia(vec![call]).await[0], capacity)
+                respond(StatusCode::OK, JSON, self.jolokia(vec![call], false).await, capacity)
             }
             _ => text(StatusCode::NOT_FOUND, ROUTES),
         }
@@ -344,21 +383,31 @@ impl Server {
         View::take(&self.observer, &self.facts, self.lifecycle.state(), parts, history.last()).await
     }
 
-    async fn jolokia_body(&self, endpoint: &Endpoint, request: Request<Incoming>) -> HttpResponse {
+    async fn jolokia_body(
+        &self,
+        endpoint: &Endpoint,
+        defaults: jolokia::Options,
+        request: Request<Incoming>,
+    ) -> HttpResponse {
         let query = request.uri().query().unwrap_or_default().to_owned();
         let Ok(body) = Limited::new(request.into_body(), BODY_SIZE_MAX).collect().await else {
             return text(StatusCode::PAYLOAD_TOO_LARGE, "a body of at most a mebibyte");
         };
         let capacity = endpoint.capacity().await;
-        match jolokia::of_body(&body.to_bytes(), &query) {
-            Ok((calls, true)) => json(&Value::Array(self.jolokia(calls).await), capacity),
-            Ok((calls, false)) => json(&self.jolokia(calls).await[0], capacity),
+        match jolokia::of_body(&body.to_bytes(), &query, defaults) {
+            Ok((calls, is_bulk)) => {
+                respond(StatusCode::OK, JSON, self.jolokia(calls, is_bulk).await, capacity)
+            }
             Err(rejection) => json(&jolokia::error_response(None, &rejection), capacity),
         }
     }
 
-    /// Serves all requests from one view.
-    async fn jolokia(&self, calls: Vec<Result<jolokia::Call, jolokia::RequestError>>) -> Vec<Value> {
+    /// Serves all requests from one view, and returns the body.
+    async fn jolokia(
+        &self,
+        calls: Vec<Result<jolokia::Call, jolokia::RequestError>>,
+        is_bulk: bool,
+    ) -> String {
         // Topic counters are always included, since this view may be stored as the baseline for later topic
         // rates.
         let first = Parts { topics: true, ..Parts::default() };
@@ -366,31 +415,34 @@ impl Server {
         let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
         let view = self.take_view(&history, parts).await.map(|view| View { lag, ..view });
-        let (mut responses, mut size) = (Vec::new(), 0);
-        for operation in calls {
+        let filter = view.as_ref().map(|view| self.filter.borrow_mut().filter(view)).unwrap_or_default();
+        let count = view.as_ref().map_or(0, |view| view.topics.len() + view.partitions.len());
+        let size_max = BULK_SIZE_MAX + count * BULK_ALLOWANCE_SIZE;
+        let mut body = String::from(if is_bulk { "[" } else { "" });
+        for (index, operation) in calls.into_iter().enumerate() {
             let reject = |operation, class, why| jolokia::error_response(operation, &(500, class, why));
             let response = match (&view, operation) {
                 (_, Err(rejection)) => jolokia::error_response(None, &rejection),
-                (Ok(_), Ok(operation)) if size > BULK_VALUES_MAX => reject(
+                (Ok(_), Ok(operation)) if body.len() > size_max => reject(
                     Some(&operation),
                     "java.lang.IllegalStateException",
                     "too much asked for at once".to_owned(),
                 ),
-                (Ok(view), Ok(operation)) => operation.response(view, &history),
+                (Ok(view), Ok(operation)) => operation.response(view, &history, &filter),
                 (Err(Unresponsive(core)), Ok(operation)) => {
                     let why = format!("core {core} does not answer");
                     reject(Some(&operation), "java.util.concurrent.TimeoutException", why)
                 }
             };
-            size += jolokia::size_of(&response);
-            responses.push(response);
+            body += if index > 0 { "," } else { "" };
+            body += &response.to_string();
             // Lets liveness probes run in between.
             tokio::task::yield_now().await;
         }
         if let Ok(view) = view {
             history.keep(view);
         }
-        responses
+        body + if is_bulk { "]" } else { "" }
     }
 }
 

@@ -19,6 +19,8 @@ const TLS_HANDSHAKE: u8 = 22;
 pub struct Socket {
     stream: TcpStream,
     session: Option<Box<Session>>,
+    /// Whether the client has sent a certificate, which the handshake has verified.
+    pub has_certificate: bool,
 }
 
 /// Adapts the stream to the `Read` and `Write` traits that the TLS session uses.
@@ -29,15 +31,19 @@ impl Socket {
     /// plain HTTP.
     pub async fn accept(stream: TcpStream, tls: Option<&ListenerTls>) -> io::Result<Self> {
         let mut first = [0];
-        let Some(tls) = tls else { return Ok(Self { stream, session: None }) };
+        let Some(tls) = tls else { return Ok(Self { stream, session: None, has_certificate: false }) };
         if stream.peek(&mut first).await? == 0 || first != [TLS_HANDSHAKE] {
-            return Ok(Self { stream, session: None });
+            return Ok(Self { stream, session: None, has_certificate: false });
         }
         let client = stream.peer_addr()?;
-        let mut session = tls.context().accept().map_err(io::Error::other)?;
+        let context = tls.context();
+        let mut session = context.accept().map_err(io::Error::other)?;
         loop {
             match session.handshake(&mut NonBlocking(&stream)) {
-                Ok(()) => return Ok(Self { stream, session: Some(Box::new(session)) }),
+                Ok(()) => {
+                    let has_certificate = matches!(context.user(&session), Ok(Some(_)));
+                    return Ok(Self { stream, session: Some(Box::new(session)), has_certificate });
+                }
                 Err(error) if error.kind() != ErrorKind::WouldBlock => {
                     tls.on_failure(("client", client.to_string()), &error.to_string());
                     return Err(error);
@@ -59,7 +65,7 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Self { stream, session } = self.get_mut();
+        let Self { stream, session, .. } = self.get_mut();
         let Some(session) = session else { return Pin::new(stream).poll_read(cx, buffer) };
         while !session.has_plaintext() && !session.is_closed_by_peer() {
             let mut bytes = [0; READ_SIZE_MAX];
@@ -95,7 +101,7 @@ impl AsyncWrite for Socket {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, session } = self.get_mut();
+        let Self { stream, session, .. } = self.get_mut();
         while let Some(session) = session.as_mut().filter(|session| session.has_unsent()) {
             ready!(stream.poll_write_ready(cx))?;
             match session.flush(&mut NonBlocking(stream)) {
@@ -108,7 +114,7 @@ impl AsyncWrite for Socket {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.as_mut().poll_flush(cx))?;
-        let Self { stream, session } = self.get_mut();
+        let Self { stream, session, .. } = self.get_mut();
         if let Some(session) = session {
             session.close(&mut NonBlocking(stream));
         }

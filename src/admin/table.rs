@@ -71,11 +71,11 @@ static ROWS: &[Metric] = table! {
     /// Partitions of Produce requests that failed.
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_produces)).of_topics();
     /// Partitions of Produce requests that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_produces)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_produces)).of_topics().once_used();
     /// Partitions of Fetch requests that failed.
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_fetches)).of_topics();
     /// Partitions of Fetch requests that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_fetches)).of_topics().once_used();
     /// Bytes that this broker fetched from leaders as a follower.
     meter("kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec", "bytes", |v, out| one(out, sum(v, |core| core.report.replication.bytes_in)));
     /// Bytes that this broker sent to followers as a leader.
@@ -152,19 +152,19 @@ static ROWS: &[Metric] = table! {
     /// ShareFetch responses with records or an error, counted once for each topic.
     meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.share_fetches)).of_topics();
     /// ShareFetch responses with records or an error, counted once for each topic.
-    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.share_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.share_fetches)).of_topics().once_used();
     /// ShareFetch responses with an error, counted once for each topic.
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_share_fetches)).of_topics();
     /// ShareFetch responses with an error, counted once for each topic.
-    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_share_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_share_fetches)).of_topics().once_used();
     /// Requests with acknowledgements, counted once for each topic.
     meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareAcknowledgementRequestsPerSec", "requests", |v, out| all(v, out, |t| t.share_acknowledgements)).of_topics();
     /// Requests with acknowledgements, counted once for each topic.
-    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareAcknowledgementRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.share_acknowledgements)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=TotalShareAcknowledgementRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.share_acknowledgements)).of_topics().once_used();
     /// Requests with an acknowledgement that failed, counted once for each topic.
     meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareAcknowledgementRequestsPerSec", "requests", |v, out| all(v, out, |t| t.failed_share_acknowledgements)).of_topics();
     /// Requests with an acknowledgement that failed, counted once for each topic.
-    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareAcknowledgementRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_share_acknowledgements)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=FailedShareAcknowledgementRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_share_acknowledgements)).of_topics().once_used();
     /// Records that share consumers have acknowledged, by type.
     meter("kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec,ackType=*", "records", |v, out| {
         out(&["Accept"], of_shards(v, |s| s.share.acknowledged[1]).into());
@@ -186,7 +186,7 @@ static ROWS: &[Metric] = table! {
     meter("kafka.server:type=ShareSessionCache,name=ShareSessionEvictionsPerSec", "evictions", |v, out| one(out, of_shards(v, |s| s.share.sessions_evicted)));
     /// ShareFetch requests that waited for their whole maximum wait time, counted once for each shard they
     /// waited on.
-    meter("kafka.server:type=DelayedShareFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.fetches_expired)));
+    meter("kafka.server:type=DelayedShareFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.share.fetches_expired))).once_used();
     /// Share-partitions in memory.
     gauge("corelog.server:type=SharePartitions,name=Loaded", |v, out| one(out, of_shards(v, |s| s.share.partitions)));
     /// Records whose acquisition lock has timed out.

@@ -4,6 +4,7 @@
 //! listener.
 
 use super::Draft;
+use crate::admin::java::options::Options;
 use std::path::Path;
 use storage::meta_properties;
 
@@ -17,6 +18,7 @@ const SINGLE_BROKER_KEYS: [&str; 5] = [
     "share.coordinator.state.topic.replication.factor",
     "share.coordinator.state.topic.min.isr",
 ];
+const ADMIN_ADDRESS: &str = "0.0.0.0:9404";
 const DATA_DIR: &str = "/var/lib/kafka/data";
 const BITNAMI_DATA_DIR: &str = "/bitnami/kafka/data";
 /// Apache's image stores data there unless `log.dirs` is set. Corelog's image has neither directory, so an
@@ -58,8 +60,9 @@ pub fn apply(draft: &mut Draft) {
     // Metrics reveal topic names, so they are served on all interfaces only if the node has no TLS, SASL or
     // authorizer.
     let is_open = !draft.protocols().values().any(|it| it.ends_with("SSL") || it.starts_with("SASL"));
-    if is_open && draft.get("authorizer.class.name").is_none() {
-        draft.props.entry("corelog.admin.listener".to_owned()).or_insert_with(|| "0.0.0.0:9404".to_owned());
+    let is_confined = Options::read(&draft.variables, true).confines(ADMIN_ADDRESS);
+    if is_open && draft.get("authorizer.class.name").is_none() && !is_confined {
+        draft.props.entry("corelog.admin.listener".to_owned()).or_insert_with(|| ADMIN_ADDRESS.to_owned());
     }
 }
 

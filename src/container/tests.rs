@@ -98,6 +98,15 @@ fn environment_variables_map_to_config_keys_by_the_rules_of_each_docker_image() 
 }
 
 #[test]
+fn admin_listener_does_not_widen_the_address_of_the_jmx_exporter() {
+    let is_wide = |address: &str| {
+        let draft = Root::new().resolve(&format!("KAFKA_OPTS=-javaagent:exporter.jar={address}:rules.yml"));
+        draft.props.contains_key("corelog.admin.listener")
+    };
+    assert_eq!(["127.0.0.1:9404", "9404", "127.0.0.1:7071"].map(is_wide), [false, true, true]);
+}
+
+#[test]
 fn a_variable_beats_the_mounted_file_and_an_override_beats_both() {
     let root = Root::new();
     root.write("mnt/shared/config/server.properties", "a=file\nb=file\nc=file");

@@ -74,6 +74,8 @@ const SECTIONS: [(&str, &[Limit]); 6] = [
         ("Connections", "src/admin/connections.rs", "CONNECTIONS_MAX"),
         ("A request body", "src/admin/server.rs", "BODY_SIZE_MAX"),
         ("Jolokia requests in one body", "src/admin/jolokia.rs", "REQUESTS_MAX"),
+        ("The responses to one Jolokia body", "src/admin/server.rs", "BULK_SIZE_MAX"),
+        ("Their allowance beyond that, for each topic and each replica", "src/admin/server.rs", "BULK_ALLOWANCE_SIZE"),
         ("An MBean name or pattern", "src/admin/jolokia.rs", "BEAN_SIZE_MAX"),
         ("Slow requests kept of each of the last 15 minutes", "src/admin/console/day.rs", "RECENT_REQUESTS_COUNT_MAX"),
         ("Slow requests kept of each earlier minute, for a day", "src/admin/console/day.rs", "REQUESTS_COUNT_MAX"),

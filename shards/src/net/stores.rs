@@ -226,7 +226,7 @@ impl ListenerTls {
         self.log(Level::Info, "TLS handshake failed; closing the connection", fields);
     }
 
-    pub(super) fn replace(&self, context: Context) {
+    pub fn replace(&self, context: Context) {
         *lock(&self.context) = Arc::new(context);
         self.log(Level::Info, "reloaded the TLS stores", Vec::new());
         self.log_warnings();

@@ -5,6 +5,7 @@
 use super::rule::{Rule, WEIGHT_MAX};
 use super::yaml::{Node, Remark};
 use crate::admin::bean::Pattern;
+use crate::admin::jar::Version;
 
 /// The keys that are read, and those of the standalone exporter's connection, which an agent ignores.
 const KEYS: &str = "rules lowercaseOutputName lowercaseOutputLabelNames inferCounterTypeFromName \
@@ -12,19 +13,36 @@ const KEYS: &str = "rules lowercaseOutputName lowercaseOutputLabelNames inferCou
     includeObjectNameAttributes excludeObjectNameAttributes autoExcludeObjectNameAttributes \
     metricCustomizers httpServer startDelaySeconds username password ssl";
 const RULES_COUNT_MAX: usize = 2_000;
+/// The keys that select or name series, each with the first release that reads it.
+const NEWER_KEYS: [(&str, Version); 7] = [
+    ("includeObjectNames", Version(0, 20)),
+    ("excludeObjectNames", Version(0, 20)),
+    ("excludeObjectNameAttributes", Version(0, 20)),
+    ("includeObjectNameAttributes", Version(1, 1)),
+    ("metricCustomizers", Version(1, 2)),
+    ("inferCounterTypeFromName", Version(1, 4)),
+    ("excludeJvmMetrics", Version(1, 4)),
+];
+/// The first release that reads `cache` in a rule.
+pub const CACHES: Version = Version(0, 14);
+/// The first release that exports the attributes of an enum's type.
+pub const EXPORTS_ENUMS: Version = Version(0, 19);
+/// Stands for a jar whose version is unknown.
+pub const NEWEST: Version = Version(1, 6);
 
 /// The releases of the exporter that name series alike.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Release {
     /// Up to 0.14: names are as the rules give them.
     Before0_15,
-    /// A counter's name ends in `_total`.
+    /// A counter's `# HELP` and `# TYPE` lines have `_total`, and its series the name that the rule gives.
     From0_15,
-    /// No other name does, and series with equal labels get `_objectname`.
+    /// Only the name of a counter ends in `_total`, and series with equal labels get `_objectname`.
     From1_0,
 }
 
 pub struct Config {
+    pub version: Version,
     pub release: Release,
     pub has_lowercase_names: bool,
     pub has_lowercase_labels: bool,
@@ -55,25 +73,25 @@ pub struct Customizer {
 }
 
 impl Release {
-    /// From a name such as `jmx_prometheus_javaagent-0.20.0.jar`. Without a version it is the newest.
-    pub fn of_jar(jar: &str) -> Self {
-        let name = jar.rsplit('/').next().unwrap_or(jar);
-        let words = name.split(|c: char| !c.is_ascii_digit() && c != '.');
-        let mut versions = words.filter_map(|word| {
-            let mut numbers = word.trim_matches('.').split('.').map(str::parse::<u32>);
-            Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
-        });
-        match versions.next() {
-            Some((0, ..15)) => Self::Before0_15,
-            Some((0, _)) => Self::From0_15,
+    pub fn of(version: Version) -> Self {
+        match version {
+            Version(0, ..15) => Self::Before0_15,
+            Version(0, _) => Self::From0_15,
             _ => Self::From1_0,
         }
     }
 }
 
 impl Config {
-    pub fn read(root: &Node, release: Release) -> Result<Self, Remark> {
-        let mut notes = Vec::new();
+    pub fn read(root: &Node, version: Version) -> Result<Self, Remark> {
+        let (release, mut notes) = (Release::of(version), Vec::new());
+        let mut root = root.clone();
+        for (key, first) in NEWER_KEYS.into_iter().filter(|(_, first)| version < *first) {
+            let text = format!("{key} has no effect: exporter {version} ignores it, unlike {first}");
+            notes.extend(root.get(key).map(|node| node.remark(text)));
+            root.remove(key);
+        }
+        let root = &root;
         for (key, value) in root.unknown("the file", KEYS)? {
             notes.push(value.remark(match &**key {
                 "hostPort" | "jmxUrl" => format!("{key} has no effect: the rules apply to this node"),
@@ -88,13 +106,14 @@ impl Config {
             }
             Some(list) => {
                 let mut budget = WEIGHT_MAX;
-                let read = |rule: &Node| Rule::read(rule, release, &mut budget, &mut notes);
+                let read = |rule: &Node| Rule::read(rule, version, &mut budget, &mut notes);
                 list.items("rules")?.iter().map(read).collect::<Result<_, _>>()?
             }
         };
         let customizers = root.get("metricCustomizers").map(|list| list.items("metricCustomizers"));
         let customizers = customizers.transpose()?.unwrap_or_default().iter().map(Customizer::read);
         Ok(Self {
+            version,
             release,
             has_lowercase_names: root.flag("lowercaseOutputName")?,
             has_lowercase_labels: root.flag("lowercaseOutputLabelNames")?,

@@ -60,14 +60,16 @@ impl Families {
 
     /// `own` in the text format, with the series that it lacks.
     pub fn text(self, own: &str) -> String {
+        let release = self.release;
         let mut families = self.finished();
         let mut text = String::with_capacity(own.len());
-        let mut rest = own;
+        let (mut rest, mut own_names) = (own, HashSet::new());
         while !rest.is_empty() {
             let (block, after) = rest.split_at(rest.find("\n# HELP ").map_or(rest.len(), |at| at + 1));
             rest = after;
             text += block;
             for name in names_of(block) {
+                own_names.insert(name.clone());
                 let Some(family) = families.remove(&name) else { continue };
                 let lines = block.lines().filter_map(|line| line.strip_prefix(&name));
                 let present: HashSet<_> = lines.filter_map(labels_of_line).map(identity).collect();
@@ -76,15 +78,23 @@ impl Families {
             }
         }
         for (name, Family { kind, help, samples }) in &families {
+            let (mut declared, mut kind) = (name.clone(), *kind);
+            if kind == Kind::Counter && release == Release::From0_15 && !name.ends_with("_total") {
+                declared += "_total";
+                if families.contains_key(&declared) || own_names.contains(&declared) {
+                    (declared, kind) = (name.clone(), Kind::Untyped);
+                }
+            }
             let kind = match kind {
                 Kind::Counter => "counter",
                 Kind::Gauge => "gauge",
                 Kind::Untyped => "untyped",
             };
             if !help.is_empty() {
-                let _ = writeln!(text, "# HELP {name} {}", help.replace('\\', r"\\").replace('\n', r"\n"));
+                let _ =
+                    writeln!(text, "# HELP {declared} {}", help.replace('\\', r"\\").replace('\n', r"\n"));
             }
-            let _ = writeln!(text, "# TYPE {name} {kind}");
+            let _ = writeln!(text, "# TYPE {declared} {kind}");
             samples.iter().for_each(|sample| sample.write(name, &mut text));
         }
         text
@@ -94,10 +104,7 @@ impl Families {
     fn finished(self) -> BTreeMap<String, Family> {
         let mut finished: BTreeMap<String, Family> = BTreeMap::new();
         for (mut name, mut family) in self.by_name {
-            if family.kind == Kind::Counter
-                && self.release != Release::Before0_15
-                && !name.ends_with("_total")
-            {
+            if family.kind == Kind::Counter && self.release == Release::From1_0 {
                 name += "_total";
             }
             let mut seen = HashSet::new();

@@ -16,11 +16,12 @@ mod tests;
 mod unmatched;
 mod yaml;
 
+use crate::admin::jar::Jar;
 use crate::admin::mbeans::{MBean, Snapshot};
 use crate::admin::prometheus::{self, Families, Family, line};
 use crate::admin::table::TABLE;
 use crate::log;
-use config::{Config, Release};
+use config::{Config, NEWEST};
 use http_server::HttpServer;
 use metadata::config::Props;
 use scrape::{Cache, Error, Scrape};
@@ -38,6 +39,7 @@ const FAILED_SCRAPE: &str = "jmx_scrape_error 1\n";
 #[derive(Clone)]
 pub struct Exporter {
     file: String,
+    is_version_known: bool,
     server: Arc<HttpServer>,
     first_config: Arc<Config>,
     rules: Arc<Mutex<Rules>>,
@@ -56,11 +58,12 @@ struct Rules {
     last_error: Option<Error>,
 }
 
-/// `jar` is the agent's file, whose name has the exporter's version. An error starts with `FILE:LINE`.
+/// `jar` is the path of the agent's file. An error starts with `FILE:LINE`.
 pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
     let stamp = stamp_of(file);
     let root = read(file)?;
-    let config = Arc::new(Config::read(&root, Release::of_jar(jar)).map_err(|it| located(file, &it))?);
+    let version = Jar::open(jar).version("io.prometheus.jmx");
+    let config = Arc::new(Config::read(&root, version.unwrap_or(NEWEST)).map_err(|it| located(file, &it))?);
     let server = Arc::new(HttpServer::read(&root).map_err(|it| located(file, &it))?);
     let rules = Rules {
         file: file.to_owned(),
@@ -71,7 +74,21 @@ pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
         failed_reloads_count: 0,
         last_error: None,
     };
-    Ok(Exporter { file: file.to_owned(), server, first_config: config, rules: Arc::new(Mutex::new(rules)) })
+    Ok(Exporter {
+        file: file.to_owned(),
+        is_version_known: version.is_some(),
+        server,
+        first_config: config,
+        rules: Arc::new(Mutex::new(rules)),
+    })
+}
+
+/// Whether a file, valid or not, asks for a password or TLS.
+pub fn restricts_access(file: &str) -> bool {
+    match read(file) {
+        Ok(root) => !HttpServer::read(&root).is_ok_and(|it| it.user.is_none() && it.tls.is_none()),
+        Err(_) => read_text(file).is_ok_and(|text| text.contains("httpServer")),
+    }
 }
 
 /// How long a scrape may take. `client_timeout` is the header in which Prometheus says after how many seconds
@@ -102,11 +119,17 @@ impl Exporter {
         self.server.tls.clone()
     }
 
-    /// The rules that will match nothing and the keys without effect, each as `FILE:LINE: text`.
+    /// The rules that will match nothing and the keys without effect, each as `FILE:LINE: text`, after
+    /// what had to be assumed.
     pub fn notes(&self) -> Vec<String> {
         let mut notes = [self.first_config.notes.clone(), unmatched::find(&self.first_config)].concat();
         notes.sort();
-        notes.iter().map(|note| located(&self.file, note)).collect()
+        let assumed = (!self.is_version_known).then(|| {
+            "the jar's version is unknown; assuming 1.x. If it was 0.x, some series gain or lose _total: \
+             put the version into the jar's name"
+                .to_owned()
+        });
+        assumed.into_iter().chain(notes.iter().map(|note| located(&self.file, note))).collect()
     }
 
     /// The body of a scrape. `own` is what the port serves without rules, and is kept whole. The rules stop
@@ -155,9 +178,9 @@ impl Rules {
         if std::mem::replace(&mut self.stamp, stamp) == stamp {
             return;
         }
-        let release = self.config.release;
+        let version = self.config.version;
         match read(&self.file)
-            .and_then(|it| Config::read(&it, release).map_err(|it| located(&self.file, &it)))
+            .and_then(|it| Config::read(&it, version).map_err(|it| located(&self.file, &it)))
         {
             Ok(config) => {
                 (self.config, self.cache) = (Arc::new(config), Cache::default());
@@ -216,6 +239,10 @@ fn stamp_of(file: &str) -> Option<(SystemTime, u64)> {
 }
 
 fn read(file: &str) -> Result<Node, String> {
+    yaml::parse(&read_text(file)?).map_err(|it| located(file, &it))
+}
+
+fn read_text(file: &str) -> Result<String, String> {
     // Opening a pipe would block.
     if !std::fs::metadata(file).map_err(|error| format!("{file}: {error}"))?.is_file() {
         return Err(format!("{file}: not a file"));
@@ -223,9 +250,7 @@ fn read(file: &str) -> Result<Node, String> {
     let mut bytes = Vec::new();
     let opened = std::fs::File::open(file);
     match opened.and_then(|it| it.take(FILE_SIZE_MAX as u64 + 1).read_to_end(&mut bytes)) {
-        Ok(..=FILE_SIZE_MAX) => {
-            yaml::parse(&String::from_utf8_lossy(&bytes)).map_err(|it| located(file, &it))
-        }
+        Ok(..=FILE_SIZE_MAX) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
         Ok(_) => Err(format!("{file}: larger than 1 MiB")),
         Err(error) => Err(format!("{file}: {error}")),
     }

@@ -2,9 +2,10 @@
 //!
 //! A rule's pattern is searched for in `domain<key=value, key=value><composite>attribute: value`.
 
-use super::config::{Config, Release};
+use super::config::{CACHES, Config, Release};
 use super::template::Template;
 use super::yaml::{Node, Remark};
+use crate::admin::jar::Version;
 use crate::admin::prometheus::label;
 use fancy_regex::{CompileError, Expr, Regex, RegexBuilder};
 use metadata::config::java::parse_double;
@@ -99,7 +100,7 @@ impl Rule {
     /// `budget` is what the earlier rules have left of [`WEIGHT_MAX`].
     pub fn read(
         node: &Node,
-        release: Release,
+        version: Version,
         budget: &mut usize,
         notes: &mut Vec<Remark>,
     ) -> Result<Self, Remark> {
@@ -118,7 +119,7 @@ impl Rule {
         let type_name = node.text_of("type")?.unwrap_or("UNTYPED");
         if !TYPES.split(' ').any(|known| known == type_name) {
             let remark = (line_of("type"), "type must be GAUGE, COUNTER or UNTYPED".to_owned());
-            if release != Release::From1_0 {
+            if Release::of(version) != Release::From1_0 {
                 return Err(remark);
             }
             notes.push(remark);
@@ -148,7 +149,7 @@ impl Rule {
         if templates.map(Template::size).sum::<usize>() > REPLACEMENTS_SIZE_MAX {
             return Err(node.remark("the rule's name, labels, help and value are too long"));
         }
-        let hides_value = node.flag("cache")?;
+        let hides_value = node.flag("cache")? && version >= CACHES;
         Ok(Self {
             line: node.line,
             pattern: pattern.map(str::to_owned),

@@ -5,7 +5,7 @@
 //!
 //! Bounds: the cache holds the attributes of the last scrape, or of the last few if they have timed out.
 
-use super::config::{Attributes, Config};
+use super::config::{Attributes, Config, EXPORTS_ENUMS};
 use super::families::Families;
 use super::rule::{Outcome, Subject};
 use crate::admin::bean::Pattern;
@@ -113,6 +113,7 @@ impl<'a> Scrape<'a> {
                         add(attribute.name, item, USAGE_DESCRIPTION, (bytes.to_string(), Some(bytes as f64)));
                     }
                 }
+                Datum::TimeUnit(_) if config.version < EXPORTS_ENUMS => {}
                 value => add("", attribute.name, attribute.description, printed(value)),
             }
         }

@@ -5,7 +5,7 @@ use crate::admin::mbeans::{Attribute, Datum};
 use base64::Engine;
 use expect_test::{Expect, expect};
 
-const JAR: &str = "jmx_prometheus_javaagent-1.0.1.jar";
+const JAR: &str = "jmx_prometheus_javaagent-1.6.0.jar";
 
 /// A rule file that is removed with this value.
 struct File(String);
@@ -161,7 +161,7 @@ fn total_suffix_and_equal_labels_follow_the_release_of_the_jar() {
         rules,
         expect![[r#"
         # TYPE count_total counter
-        count_total 10.0
+        count 10.0
         # TYPE state_total untyped
         state_total 3.0
     "#]],
@@ -176,6 +176,44 @@ fn total_suffix_and_equal_labels_follow_the_release_of_the_jar() {
         # TYPE state untyped
         state 3.0
     "##]],
+    );
+}
+
+#[test]
+fn counter_of_exporter_0_20_declares_no_name_twice() {
+    check(
+        "0.20.0",
+        "rules: [{pattern: <>Count, name: a, type: COUNTER}, {pattern: State, name: a_total, type: GAUGE}]",
+        expect![[r#"
+        # TYPE a untyped
+        a 10.0
+        # TYPE a_total gauge
+        a_total 3.0
+    "#]],
+    );
+}
+
+#[test]
+fn keys_and_enums_that_an_old_exporter_does_not_know_have_no_effect() {
+    let rules = "excludeObjectNames: ['*:name=BrokerState,*']
+rules:
+- {pattern: 'State><>Value: (.+)', name: state, labels: {a: $1}, cache: true}
+- {pattern: RateUnit, name: unit, value: 1}";
+    check(
+        "0.12.0",
+        rules,
+        expect![[r#"
+        # TYPE state untyped
+        state{a="3"} 3.0
+    "#]],
+    );
+    check(
+        "0.20.0",
+        rules,
+        expect![[r#"
+        # TYPE unit untyped
+        unit 1.0
+    "#]],
     );
 }
 
@@ -316,7 +354,7 @@ fn failing_rule_loses_only_its_own_series() {
 
 #[test]
 fn scrape_stops_at_its_deadline() {
-    let config = Config::read(&yaml::parse("").unwrap(), Release::From1_0).unwrap();
+    let config = Config::read(&yaml::parse("").unwrap(), NEWEST).unwrap();
     let mut cache = Cache::default();
     let error = Scrape::run(&config, &mut cache, &beans(3), Instant::now() - Duration::from_millis(1)).error;
     assert_eq!((error, cache.count()), (Some(Error::TimedOut), 0));
@@ -324,7 +362,7 @@ fn scrape_stops_at_its_deadline() {
 
 #[test]
 fn cache_forgets_old_attributes_while_scrapes_time_out() {
-    let config = Config::read(&yaml::parse("").unwrap(), Release::From1_0).unwrap();
+    let config = Config::read(&yaml::parse("").unwrap(), NEWEST).unwrap();
     let (mut cache, beans) = (Cache::default(), beans(3));
     Scrape::run(&config, &mut cache, &beans, Instant::now() + SCRAPE_TIMEOUT);
     let counts = [(); 10].map(|()| {
@@ -362,7 +400,7 @@ fn small_file_that_would_take_much_memory_is_rejected() {
     "#]]
     .assert_eq(&errors.map(|rules| error(&rules) + "\n").concat());
     let (rule, mut budget) = (yaml::parse("pattern: a{200}").unwrap(), 400);
-    let mut read = || rule::Rule::read(&rule, Release::From1_0, &mut budget, &mut Vec::new()).is_ok();
+    let mut read = || rule::Rule::read(&rule, NEWEST, &mut budget, &mut Vec::new()).is_ok();
     assert_eq!([read(), read()], [true, false]);
 }
 

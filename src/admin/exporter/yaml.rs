@@ -172,6 +172,12 @@ impl Node {
         entry.map(|(_, value)| value).filter(|value| !value.is_null())
     }
 
+    pub fn remove(&mut self, key: &str) {
+        if let Value::Mapping(entries) = &mut self.value {
+            entries.retain(|(other, _)| other != key);
+        }
+    }
+
     pub fn text_of(&self, key: &str) -> Result<Option<&str>, Remark> {
         self.get(key).map(|value| value.text(key)).transpose()
     }

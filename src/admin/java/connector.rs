@@ -7,7 +7,8 @@ use super::passwords::Passwords;
 use super::stores::{self, CIPHER_SUITES, CLIENT_AUTH, PROTOCOLS, Tls};
 use metadata::config::Props;
 use shards::ListenerTls;
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 pub const NAME: &str = "jmx";
@@ -32,14 +33,18 @@ pub struct Connector {
 /// The registry's address, and the connector or why it cannot be served. `None` if the options name no port.
 pub fn read(config: &Config) -> Option<(String, Result<Connector, String>)> {
     let (options, port) = (&config.options, format!("{REMOTE}.port"));
-    let file = options.properties.get("com.sun.management.config.file").cloned();
-    let file = file.or_else(|| default_file(options, "management.properties"));
+    // Without such an option, the JVM does not start its agent.
+    if !options.properties.keys().any(|name| name.starts_with("com.sun.management")) {
+        return None;
+    }
+    let named = options.properties.get("com.sun.management.config.file");
+    let file = named.cloned().or_else(|| default_file(options, "management.properties"));
     let (mut properties, error) = match file.map(|file| stores::read_properties(&file)).transpose() {
         Ok(properties) => (properties.unwrap_or_default(), None),
         Err(error) => (Props::new(), Some(error)),
     };
     properties.extend(options.properties.clone());
-    if !properties.contains_key(&port) && error.is_none() {
+    if !properties.contains_key(&port) && (error.is_none() || named.is_none()) {
         return None;
     }
     let registry = address_of(&properties, &port).and_then(|it| it.ok_or_else(String::new));
@@ -111,8 +116,21 @@ fn address_of(properties: &Props, port: &str) -> Result<Option<String>, String> 
     Ok(number.map_err(|_| format!("{port} is not a port number"))?.map(|number| address(host, number)))
 }
 
-/// The JDK's own file, if `JAVA_HOME` names a JDK that has it.
+/// The file of the JDK that Kafka's script runs. One that cannot be examined counts as present, so that the
+/// port stays closed.
 fn default_file(options: &Options, name: &str) -> Option<String> {
-    let path = format!("{}/conf/management/{name}", options.variables.get("JAVA_HOME")?);
-    Path::new(&path).exists().then_some(path)
+    let named = options.variables.get("JAVA_HOME").filter(|it| !it.is_empty()).map(PathBuf::from);
+    let is_program =
+        |path: &PathBuf| path.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
+    let java = match &named {
+        Some(home) => Some(home.join("bin/java")),
+        None => {
+            options.variables.get("PATH")?.split(':').map(|it| Path::new(it).join("java")).find(is_program)
+        }
+    };
+    // `/usr/bin/java` is a link into the JDK.
+    let home = java.and_then(|it| Some(it.canonicalize().ok()?.parent()?.parent()?.to_owned())).or(named)?;
+    // The last two are those of Java 8.
+    let paths = ["conf", "jre/lib", "lib"].map(|folder| home.join(folder).join("management").join(name));
+    paths.iter().find(|path| path.try_exists().unwrap_or(true)).map(|path| path.display().to_string())
 }

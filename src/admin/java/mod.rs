@@ -4,6 +4,8 @@
 //! Invariants:
 //! - no Java option stops the start: a port whose options cannot be honoured stays closed;
 //! - a Java port never takes a route away from one of Corelog's own listeners, or weakens its security;
+//! - where such a listener has the agent's port, its metrics need the password and TLS that the agent asks
+//!   for;
 //! - no message quotes a password.
 
 pub mod connector;
@@ -28,6 +30,8 @@ use passwords::Passwords;
 use shards::ListenerTls;
 use std::fmt::Write;
 use std::sync::Arc;
+
+pub use stores::reload_on_change;
 
 pub const ENABLE: &str = "corelog.java.ports.enable";
 pub const ALLOW_INSECURE: &str = "corelog.java.ports.allow.insecure";
@@ -55,6 +59,9 @@ pub enum State {
     Off,
     /// Closed for this reason.
     Closed(String),
+    /// Closed for this reason. The listener that has the port cannot add the agent's security, and so serves
+    /// no metrics.
+    Locked(String, &'static Keys),
     Jmx(Connector),
     Http(Http, Sharing),
 }
@@ -63,7 +70,8 @@ pub enum State {
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Sharing {
     None,
-    /// This listener has the port, and keeps its address and its security. It adds the series of the rules.
+    /// This listener has the port, and keeps its address and its security. It adds the series of the rules,
+    /// and for its metrics the agent's password or TLS if it has none itself.
     Within(&'static Keys),
     /// The agent takes the admin listener's port on all addresses. Local clients keep that listener's routes.
     AroundAdmin,
@@ -75,16 +83,27 @@ pub struct Http {
     pub routes: Routes,
     pub users: Users,
     pub tls: Option<Arc<ListenerTls>>,
-    /// Whether a client certificate is required.
-    checks_clients: bool,
+    pub certificates: Certificates,
+}
+
+/// What a client's certificate means to an agent.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Certificates {
+    Ignored,
+    /// The handshake fails without one.
+    Required,
+    InPlaceOfPassword,
 }
 
 #[derive(Clone)]
 pub enum Routes {
     Exporter(Exporter),
-    /// `context` has no slash at its end.
     Jolokia {
+        /// Has no slash at its end.
         context: String,
+        defaults: crate::admin::jolokia::Options,
+        /// What had to be assumed.
+        note: Option<String>,
     },
 }
 
@@ -131,7 +150,7 @@ impl Config {
         for agent in &self.options.agents {
             let (name, (address, http)) = match agent.kind {
                 AgentKind::Exporter => (EXPORTER.name, self.read_exporter(agent)),
-                AgentKind::Jolokia => (JOLOKIA.name, jolokia::read(&agent.arguments, &self.options)),
+                AgentKind::Jolokia => (JOLOKIA.name, jolokia::read(agent, &self.options)),
             };
             let state = match ports
                 .iter()
@@ -140,7 +159,12 @@ impl Config {
                 Some(other) => Err(format!("the {} listener has this port", other.name)),
                 None => http.and_then(|http| self.place(http, &address, own)),
             };
-            ports.push(Port { name, address, state: state.unwrap_or_else(State::Closed) });
+            let is_exposed = |it: &&Listener| it.users.is_empty() && !it.is_loopback();
+            let state = state.unwrap_or_else(|reason| match owner(own, &address).filter(is_exposed) {
+                Some(owner) if self.restricts_access(agent) => State::Locked(reason, owner.keys),
+                _ => State::Closed(reason),
+            });
+            ports.push(Port { name, address, state });
         }
         if !self.is_enabled {
             ports.iter_mut().for_each(|port| port.state = State::Off);
@@ -165,10 +189,22 @@ impl Config {
             let mut tls = exporter.tls().map(stores::Tls::new);
             tls.iter_mut().for_each(|tls| tls.set_stores(&self.options.properties));
             let checks_clients = tls.as_ref().is_some_and(stores::Tls::checks_clients);
+            let certificates = if checks_clients { Certificates::Required } else { Certificates::Ignored };
             let tls = tls.map(|tls| tls.load(EXPORTER.name, &self.options.properties)).transpose()?;
-            Ok(Http { routes: Routes::Exporter(exporter), users: Users::default(), tls, checks_clients })
+            Ok(Http { routes: Routes::Exporter(exporter), users: Users::default(), tls, certificates })
         });
         (address, http)
+    }
+
+    /// Whether the agent asks for a password or TLS. Jolokia's invalid options may do so too.
+    fn restricts_access(&self, agent: &Agent) -> bool {
+        match agent.kind {
+            AgentKind::Exporter => options::exporter_arguments(&agent.arguments)
+                .is_some_and(|(_, file)| exporter::restricts_access(file)),
+            AgentKind::Jolokia => {
+                !jolokia::read(agent, &self.options).1.is_ok_and(|it| it.security() == Security::default())
+            }
+        }
     }
 
     fn place(&self, http: Http, address: &str, own: &[Listener]) -> Result<State, String> {
@@ -181,9 +217,10 @@ impl Config {
             && ["localhost", "127.0.0.1"].contains(&owner.host())
             && listener::is_wildcard(address)
             && !(security.has_tls && owner.tls.is_some());
+        let can_add = owner.tls.is_none() || http.certificates == Certificates::Ignored;
         if can_widen && self.check_security(security, own).is_ok() {
             Ok(State::Http(http, Sharing::AroundAdmin))
-        } else if matches!(http.routes, Routes::Exporter(_)) && security == Security::default() {
+        } else if matches!(http.routes, Routes::Exporter(_)) && can_add {
             Ok(State::Http(http, Sharing::Within(owner.keys)))
         } else {
             Err(format!("{} has this port, and keeps its own routes, users and TLS", owner.keys.address))
@@ -216,24 +253,49 @@ impl Port {
         match &self.state {
             State::Jmx(connector) => Vec::from_iter(connector.warning.clone()),
             State::Http(Http { routes: Routes::Exporter(exporter), .. }, _) => exporter.notes(),
+            State::Http(Http { routes: Routes::Jolokia { note, .. }, .. }, _) => Vec::from_iter(note.clone()),
             _ => Vec::new(),
         }
     }
 
     /// What `config check` says of the port.
-    fn verdict(&self) -> String {
+    fn verdict(&self, own: &[Listener]) -> String {
         match &self.state {
             State::Off => format!("stays closed: {ENABLE} is false"),
             State::Closed(reason) => format!("stays closed: {reason}"),
+            State::Locked(reason, keys) => format!("stays closed: {reason}; {}", locked_text(keys)),
             State::Jmx(connector) => {
                 let second = connector.address.as_ref().map(|address| format!(" with {address}"));
                 let security = Security::of_connector(connector).text();
                 format!("opens{}, read-only, {security}", second.unwrap_or_default())
             }
-            State::Http(_, Sharing::Within(keys)) => {
-                format!("is served by {}, with that listener's address, users and TLS", keys.address)
+            State::Http(http, Sharing::Within(keys)) => {
+                let of_owner = owner(own, &self.address).map(Security::of_listener).unwrap_or_default();
+                let Security { has_login, has_tls } = http.security();
+                let both = Security {
+                    has_login: has_login || of_owner.has_login,
+                    has_tls: has_tls || of_owner.has_tls,
+                };
+                let users =
+                    if has_login && of_owner.has_login { "; only that listener's users apply" } else { "" };
+                format!("is served by {}, at that listener's address, {}{users}", keys.address, both.text())
             }
             State::Http(http, _) => format!("opens, {}", http.security().text()),
+        }
+    }
+
+    /// What clients get on this port that the verdict does not cover.
+    fn other_service(&self, own: &[Listener]) -> Option<String> {
+        let owner = owner(own, &self.address)?;
+        let (key, security) = (owner.keys.address, Security::of_listener(owner).text());
+        match &self.state {
+            State::Off | State::Closed(_) => {
+                Some(format!("{key} serves metrics at {}, {security}", owner.address))
+            }
+            State::Http(_, Sharing::AroundAdmin) => {
+                Some(format!("{key} also serves clients from 127.0.0.1 on this port, {security}"))
+            }
+            _ => None,
         }
     }
 }
@@ -245,7 +307,7 @@ impl Http {
 
     fn security(&self) -> Security {
         let has_users = matches!(&self.routes, Routes::Exporter(exporter) if exporter.has_users());
-        let has_login = has_users || !self.users.is_empty() || self.checks_clients;
+        let has_login = has_users || !self.users.is_empty() || self.certificates != Certificates::Ignored;
         Security { has_login, has_tls: self.tls.is_some() }
     }
 }
@@ -256,6 +318,10 @@ impl Security {
             has_login: connector.passwords.is_some() || connector.checks_clients,
             has_tls: connector.needs_tls,
         }
+    }
+
+    fn of_listener(listener: &Listener) -> Self {
+        Self { has_login: !listener.users.is_empty(), has_tls: listener.tls.is_some() }
     }
 
     fn text(self) -> &'static str {
@@ -271,7 +337,8 @@ impl Security {
 /// The section of `config check`; empty if the options name no port.
 pub fn report(settings: &Settings) -> String {
     let mut report = String::new();
-    for mut port in settings.java.ports(&settings.http_listeners()) {
+    let own = settings.http_listeners();
+    for mut port in settings.java.ports(&own) {
         let is_taken = |host: &Option<String>, number| {
             let address = u16::try_from(number).map(|it| options::address(host.as_deref().unwrap_or(""), it));
             port.is_open() && address.is_ok_and(|address| listener::overlap(&address, &port.address))
@@ -284,11 +351,17 @@ pub fn report(settings: &Settings) -> String {
             name if name == JOLOKIA.name => "Jolokia agent",
             _ => "JMX exporter agent",
         };
-        let line = format!("{}: {}", format!("{title} {}", port.address).trim_end(), port.verdict());
+        let line = format!("{}: {}", format!("{title} {}", port.address).trim_end(), port.verdict(&own));
         let _ = writeln!(report, "  {}", output::visible(&line));
-        port.notes().iter().for_each(|note| _ = writeln!(report, "    {}", output::visible(note)));
+        for note in port.other_service(&own).into_iter().chain(port.notes()) {
+            let _ = writeln!(report, "    {}", output::visible(&note));
+        }
     }
     if report.is_empty() { report } else { format!("Ports that the Java options name:\n{report}") }
+}
+
+fn locked_text(keys: &Keys) -> String {
+    format!("{} serves no metrics on this port, since the agent restricts access to it", keys.address)
 }
 
 fn owner<'a>(own: &'a [Listener], address: &str) -> Option<&'a Listener> {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: `Debug` shows no option, since options hold passwords.
 
+use crate::admin::listener::{is_wildcard, overlap};
 use crate::environment::is_service_link;
 use metadata::config::Props;
 use std::fmt;
@@ -17,7 +18,7 @@ pub struct Options {
     /// The `-D` options.
     pub properties: Props,
     pub agents: Vec<Agent>,
-    /// `JAVA_HOME`, and the `JOLOKIA_*` variables that Jolokia 2 reads.
+    /// Those that locate the JDK and the classes, and the `JOLOKIA_*` variables that Jolokia 2 reads.
     pub variables: Props,
     /// Whether the JVM would read further options from a file.
     pub has_file: bool,
@@ -27,6 +28,7 @@ pub struct Options {
 #[derive(Clone)]
 pub struct Agent {
     pub kind: AgentKind,
+    /// The path.
     pub jar: String,
     pub arguments: String,
 }
@@ -69,10 +71,18 @@ impl Options {
             options.has_file |= word.starts_with('@') || word.starts_with("-XX:VMOptionsFile=");
             options.agents.extend(Agent::parse(&word));
         }
-        let is_read = |name: &str| name == "JAVA_HOME" || name.starts_with("JOLOKIA_");
-        let read = variables.iter().filter(|(name, _)| is_read(name));
+        let is_read =
+            |name: &str| ["JAVA_HOME", "PATH", "CLASSPATH"].contains(&name) || name.starts_with("JOLOKIA_");
+        let read = variables.iter().filter(|(name, value)| is_read(name) && !is_service_link(name, value));
         options.variables = read.map(|(name, value)| (name.clone(), value.clone())).collect();
         options
+    }
+
+    /// Whether the JMX exporter has the port of `address`, on one of the host's addresses only.
+    pub fn confines(&self, address: &str) -> bool {
+        let exporters = self.agents.iter().filter(|agent| agent.kind == AgentKind::Exporter);
+        let mut all = exporters.filter_map(|agent| exporter_arguments(&agent.arguments));
+        all.any(|(own, _)| overlap(&own, address) && !is_wildcard(&own))
     }
 }
 
@@ -80,17 +90,17 @@ impl Agent {
     /// `None` unless the option loads one of the two agents. The jar need not exist, and is often renamed.
     pub fn parse(option: &str) -> Option<Self> {
         let agent = option.strip_prefix("-javaagent:")?;
-        let (path, arguments) = agent.split_once('=').unwrap_or((agent, ""));
-        let (jar, path) = (path.rsplit('/').next()?.to_owned(), path.to_ascii_lowercase());
+        let (jar, arguments) = agent.split_once('=').unwrap_or((agent, ""));
+        let path = jar.to_ascii_lowercase();
         let is_exporter = |name: &str| name.contains("prometheus") || name.contains("exporter");
         let has_rule_file = [".yml", ".yaml", ".json"].iter().any(|end| arguments.ends_with(end));
         let kind = match exporter_arguments(arguments) {
             Some(_) if has_rule_file || is_exporter(&path) => AgentKind::Exporter,
             _ if path.contains("jolokia") => AgentKind::Jolokia,
-            _ if is_exporter(&jar.to_ascii_lowercase()) => AgentKind::Exporter,
+            _ if is_exporter(path.rsplit('/').next()?) => AgentKind::Exporter,
             _ => return None,
         };
-        Some(Self { kind, jar, arguments: arguments.to_owned() })
+        Some(Self { kind, jar: jar.to_owned(), arguments: arguments.to_owned() })
     }
 }
 

@@ -14,6 +14,8 @@ use std::os::unix::fs::MetadataExt;
 
 /// The users of the access file that a JDK is installed with.
 const DEFAULT_ROLES: [&str; 2] = ["monitorRole", "controlRole"];
+/// Java's `\s`, within a line.
+const SPACES: [char; 5] = [' ', '\t', '\x0b', '\x0c', '\r'];
 
 #[derive(Clone, Debug)]
 pub enum Passwords {
@@ -79,14 +81,16 @@ impl Entry {
     }
 }
 
-/// A line is `USER PASSWORD` or `USER SALT HASH [ALGORITHM]`. Java ignores lines of other lengths.
+/// A line is `USER PASSWORD` or `USER SALT HASH [ALGORITHM]`. Java ignores lines of other lengths,
+/// and finds no user in an indented line.
 fn entries(path: &str) -> Result<Vec<Entry>, String> {
     let mut entries = Vec::new();
     for (line, number) in String::from_utf8_lossy(&stores::read(path)?).lines().zip(1..) {
         let invalid = |what: &str| format!("{path}: line {number}: {what}");
         let decode = |text| STANDARD.decode(text).map_err(|_| invalid("the salt or the hash is not Base64"));
-        let (user, hash, expected) = match Vec::from_iter(line.split_whitespace())[..] {
-            [first, ..] if first.starts_with('#') => continue,
+        let words = line.split(SPACES).filter(|word| !word.is_empty());
+        let (user, hash, expected) = match Vec::from_iter(words)[..] {
+            _ if line.starts_with(SPACES) || line.starts_with('#') => continue,
             [user, password] => (user, None, password.into()),
             [user, salt, hash, ref rest @ ..] if rest.len() <= 1 => {
                 let algorithm = match &*rest.first().unwrap_or(&"SHA3-512").to_ascii_uppercase() {

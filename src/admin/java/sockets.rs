@@ -1,8 +1,7 @@
 //! Binds the Java ports, and logs why one stays closed.
 
 use super::connector::Connector;
-use super::{Http, Port, Routes, Sharing, State};
-use crate::admin::exporter::Exporter;
+use super::{Http, Port, Sharing, State};
 use crate::admin::listener::{self, Keys, Listener};
 use crate::admin::server::Endpoint;
 use crate::log;
@@ -17,18 +16,6 @@ pub struct Jmx {
     pub connector: Connector,
     /// For the ids of remote objects.
     pub seed: Secret,
-}
-
-/// The exporter whose rules one of Corelog's own listeners adds to its metrics.
-pub fn rules_of(ports: &[Port], keys: &'static Keys) -> Option<Exporter> {
-    ports.iter().find_map(|port| match &port.state {
-        State::Http(Http { routes: Routes::Exporter(rules), .. }, Sharing::Within(owner))
-            if *owner == keys =>
-        {
-            Some(rules.clone())
-        }
-        _ => None,
-    })
 }
 
 /// Binds the agent that takes the admin listener's port on all addresses, if there is one.
@@ -53,6 +40,9 @@ pub fn open(ports: Vec<Port>, endpoints: &mut Vec<(TcpListener, Endpoint)>) -> O
                 ],
             ),
             State::Closed(reason) => log_closed(port.name, &port.address, reason),
+            State::Locked(reason, keys) => {
+                log_closed(port.name, &port.address, &format!("{reason}; {}", super::locked_text(keys)));
+            }
             State::Http(http, Sharing::None) => endpoints.extend(open_agent(&port, http)),
             State::Http(_, Sharing::Within(keys)) => {
                 log_shared(&port, keys, endpoints.iter().find_map(|(_, it)| it.listener_of(keys)));

@@ -1,13 +1,16 @@
 //! Reads the files that Java options name, and loads the TLS of a Java port with the code for Kafka's
-//! listeners. As in a JVM, the stores are read once.
+//! listeners. As in a JVM, only the exporter's stores are read again.
 
 use crate::log;
 use metadata::config::{Props, properties};
 use shards::{ListenerTls, Notice};
 use std::io::Read;
+use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 const FILE_SIZE_MAX: u64 = 1 << 20;
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Kafka's key for each of Java's system properties.
 const STORE_KEYS: [(&str, &str); 6] = [
@@ -54,6 +57,11 @@ impl Tls {
         self.props.get(CLIENT_AUTH).is_some_and(|value| value == "required")
     }
 
+    /// A certificate that a client does send is still verified.
+    pub fn admit_clients_without_certificate(&mut self) {
+        self.props.insert(CLIENT_AUTH.to_owned(), "requested".to_owned());
+    }
+
     /// `properties` are the JVM's, which may limit protocols and cipher suites.
     pub fn load(mut self, listener: &str, properties: &Props) -> Result<Arc<ListenerTls>, String> {
         for (key, option) in
@@ -80,6 +88,38 @@ impl Tls {
     }
 }
 
+/// Loads the stores again whenever their files change, until the process ends.
+pub async fn reload_on_change(tls: Arc<ListenerTls>) {
+    let mut stamps = None;
+    loop {
+        let tls = Arc::clone(&tls);
+        let checked = tokio::task::spawn_blocking(move || maybe_reload(&tls, stamps.as_deref()));
+        stamps = checked.await.ok();
+        tokio::time::sleep(RELOAD_INTERVAL).await;
+    }
+}
+
+/// A file's time and size.
+type Stamp = Option<(SystemTime, u64)>;
+
+/// Returns the stamps for the next call.
+fn maybe_reload(tls: &ListenerTls, before: Option<&[Stamp]>) -> Vec<Stamp> {
+    let context = tls.context();
+    let settings = context.settings();
+    let stamp = |path: &Path| path.metadata().and_then(|it| Ok((it.modified()?, it.len()))).ok();
+    let stamps: Vec<Stamp> = settings.files().map(stamp).collect();
+    if before.is_some_and(|before| before != stamps) {
+        match tls::Context::load(settings).and_then(|it| it.accept().map(|_| it)) {
+            Ok(context) => tls.replace(context),
+            Err(why) => log::error(
+                "cannot reload the TLS stores; keeping the previous ones",
+                &[("listener", &tls.name), ("why", &why)],
+            ),
+        }
+    }
+    stamps
+}
+
 /// Reads a regular file. A pipe could block the admin thread for ever.
 pub fn read(path: &str) -> Result<Vec<u8>, String> {
     let read = || {
@@ -104,4 +144,30 @@ pub fn read_properties(path: &str) -> Result<Props, String> {
 pub fn switch(option: &str, value: Option<&str>, default: bool) -> Result<bool, String> {
     let Some(value) = value else { return Ok(default) };
     value.trim().to_ascii_lowercase().parse().map_err(|_| format!("{option} must be true or false"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changed_key_store_is_reloaded_unless_it_is_invalid() {
+        let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("protocol/security/tls/tests/data");
+        let file = std::env::temp_dir().join(format!("corelog-java-reload-{}.pem", std::process::id()));
+        std::fs::copy(data.join("server.pem"), &file).unwrap();
+        let mut tls = Tls::default();
+        tls.set("ssl.keystore.location", "keyStore", file.to_str());
+        tls.set("ssl.keystore.type", "keyStoreType", Some("PEM"));
+        tls.set("ssl.truststore.location", "trustStore", data.join("ca.crt").to_str());
+        tls.set("ssl.truststore.type", "trustStoreType", Some("PEM"));
+        let tls = tls.load("jmx-exporter", &Props::new()).unwrap();
+        let (first, stamps) = (tls.context().server_trust_pem(), maybe_reload(&tls, None));
+        std::fs::write(&file, "half").unwrap();
+        let stamps = maybe_reload(&tls, Some(&stamps));
+        assert_eq!(tls.context().server_trust_pem(), first);
+        std::fs::copy(data.join("renewed.pem"), &file).unwrap();
+        maybe_reload(&tls, Some(&stamps));
+        std::fs::remove_file(&file).unwrap();
+        assert_ne!(tls.context().server_trust_pem(), first);
+    }
 }

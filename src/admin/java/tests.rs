@@ -1,6 +1,8 @@
 //! Which ports open for which options, as `config check` reports it.
 
 use super::*;
+use crate::admin::jar::tests::archive;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/protocol/security/tls/tests/data");
@@ -17,13 +19,17 @@ impl Files {
         let stores =
             format!("javax.net.ssl.keyStore={DATA}/server.p12\njavax.net.ssl.keyStorePassword=secret");
         for (name, text) in [
-            ("passwords", &*format!("# users\nplain hunter2\nhashed {HASHED}\nunlisted hunter2\n")),
-            ("access", "plain readonly\nhashed readwrite \\\n create a.* unregister\n"),
+            (
+                "passwords",
+                &*format!("# users\nplain hunter2\nhashed {HASHED}\nunlisted hunter2\n indented hunter2\n"),
+            ),
+            ("access", "plain readonly\nindented readonly\nhashed readwrite \\\n create a.* unregister\n"),
             ("stores", &stores),
             ("management", "com.sun.management.jmxremote.port=7\ncom.sun.management.jmxremote.host=::1"),
             ("jolokia", "port=5\nuser=a\npassword=hunter2"),
             ("rules.yml", "rules: []"),
             ("invalid.yml", "rules:\n- pattern: ("),
+            ("plugin.yml", "httpServer: {authentication: {plugin: {class: a.B}}}"),
             ("secured.yml", "httpServer: {authentication: {basic: {username: a, password: hunter2}}}"),
         ] {
             std::fs::write(files.0.join(name), text).unwrap();
@@ -114,6 +120,64 @@ fn jolokia_options_are_honoured_or_keep_the_port_closed() {
 }
 
 #[test]
+fn jmx_port_has_the_defaults_of_the_jdk_that_kafkas_script_runs() {
+    let files = Files::new("jdk");
+    for (jdk, folder, host) in [("new", "conf", "127.0.0.2"), ("old", "jre/lib", "127.0.0.3")] {
+        let [bin, management] = ["bin", &format!("{folder}/management")].map(|it| files.0.join(jdk).join(it));
+        [&bin, &management].into_iter().for_each(|it| std::fs::create_dir_all(it).unwrap());
+        std::fs::write(bin.join("java"), "").unwrap();
+        std::fs::set_permissions(bin.join("java"), PermissionsExt::from_mode(0o755)).unwrap();
+        let line = format!("{}.host={host}", options::REMOTE);
+        std::fs::write(management.join("management.properties"), line).unwrap();
+    }
+    std::fs::create_dir(files.0.join("bin")).unwrap();
+    symlink("../new/bin/java", files.0.join("bin/java")).unwrap();
+    for (variables, host) in [
+        ("PATH=DIR:DIR/bin:DIR/old/bin", "127.0.0.2"),
+        ("PATH=DIR/old/bin|JAVA_HOME=", "127.0.0.3"),
+        ("PATH=DIR/old/bin|JAVA_HOME=DIR", "127.0.0.2"),
+        ("PATH=DIR", "0.0.0.0"),
+    ] {
+        files.check("", &format!("JMX_PORT=1|{variables}"), &format!("{host}:1: opens"));
+    }
+}
+
+#[test]
+fn version_of_jolokia_decides_whether_the_environment_overrides_its_file() {
+    let files = Files::new("precedence");
+    for (jar, rest, expected) in [
+        ("2.6.0.jar", "=config=DIR/jolokia|JOLOKIA_PORT=6", "localhost:6: opens"),
+        ("2.6.0.jar", "=config=DIR/jolokia -Djolokia.port=7|JOLOKIA_PORT=6", "localhost:7: opens"),
+        ("2.6.0.jar", "=config=DIR/jolokia,port=8 -Djolokia.port=7", "localhost:8: opens"),
+        ("2.6.0.jar", "=config=DIR/jolokia|JOLOKIA_PORT=tcp://a:6|JOLOKIA_HO_ST=*", "localhost:5: opens"),
+        ("1.7.2.jar", "=config=DIR/jolokia -Djolokia.port=7 -Djolokia.host=*", "localhost:5: opens"),
+        ("1.7.2.jar", "|JOLOKIA_USER=a|JOLOKIA_PASSWORD=hunter2", "opens, with authentication"),
+        ("1.7.2.jar", "|JOLOKIA_POLICY_LOCATION=a", "closed: policyLocation"),
+        ("jvm.jar", "=config=DIR/jolokia -Djolokia.port=7", "closed: the config file and the environment"),
+        ("jvm.jar", "", "the jar's version is unknown; assuming 2.4"),
+    ] {
+        files.check("", &format!("KAFKA_OPTS=-javaagent:jolokia-{jar}{rest}"), expected);
+    }
+}
+
+#[test]
+fn agent_jars_are_read_for_their_version_and_jolokias_policy() {
+    let files = Files::new("jars");
+    let manifest = ("META-INF/MANIFEST.MF", "Implementation-Version: 0.12.0");
+    std::fs::write(files.0.join("exporter.jar"), archive(&[manifest])).unwrap();
+    std::fs::write(files.0.join("jolokia.jar"), archive(&[("jolokia-access.xml", "<restrict/>")])).unwrap();
+    std::fs::write(files.0.join("newer.yml"), "excludeObjectNames: []").unwrap();
+    for (agent, expected) in [
+        ("DIR/exporter.jar=1:DIR/newer.yml", "TLS\n    DIR/newer.yml:1: excludeObjectNames has no effect"),
+        ("/absent/exporter.jar=1:DIR/newer.yml", "the jar's version is unknown; assuming 1.x"),
+        ("DIR/jolokia.jar", "closed: jolokia-access.xml on the class path"),
+        ("/absent/jolokia.jar|CLASSPATH=/absent:DIR/jolokia.jar", "closed: jolokia-access.xml"),
+    ] {
+        files.check("", &format!("KAFKA_OPTS=-javaagent:{agent}"), expected);
+    }
+}
+
+#[test]
 fn exporter_shares_our_ports_without_changing_their_security() {
     let files = Files::new("exporter");
     for (config, arguments, expected) in [
@@ -125,7 +189,18 @@ fn exporter_shares_our_ports_without_changing_their_security() {
         ("", "localhost:9404:DIR/rules.yml", "is served by corelog.admin.listener"),
         ("corelog.admin.users=a:b", "9404:DIR/rules.yml", "is served by corelog.admin.listener"),
         ("corelog.metrics.listener=0.0.0.0:1", "1:DIR/rules.yml", "is served by corelog.metrics.listener"),
-        ("corelog.metrics.listener=0.0.0.0:1", "1:DIR/secured.yml", "closed: corelog.metrics.listener has"),
+        ("corelog.metrics.listener=0.0.0.0:1", "1:DIR/secured.yml", "address, with authentication, without"),
+        (
+            "corelog.metrics.listener=0.0.0.0:1",
+            "1:DIR/plugin.yml",
+            "corelog.metrics.listener serves no metrics",
+        ),
+        (
+            "corelog.metrics.listener=0.0.0.0:1",
+            "1:DIR/invalid.yml",
+            "metrics at 0.0.0.0:1, without authentication",
+        ),
+        ("", "9404:DIR/secured.yml", "from 127.0.0.1 on this port, without authentication"),
         ("", "1:DIR/rules.yml|JMX_PORT=1", "closed: the jmx listener has this port"),
     ] {
         files.check(
@@ -170,7 +245,7 @@ fn jmx_login_needs_the_current_password_and_an_access_entry() {
     let passwords = Passwords::Files { passwords: path.clone(), access: Some(access) };
     let admits = |user| ["hunter2", "hunter3", ""].map(|password| passwords.check(user, password).is_ok());
     assert_eq!([admits("plain"), admits("hashed")], [[true, false, false]; 2]);
-    assert_eq!([admits("unlisted"), admits("absent"), admits("#")], [[false; 3]; 3]);
+    assert_eq!([admits("unlisted"), admits("absent"), admits("#"), admits("indented")], [[false; 3]; 4]);
     std::fs::write(&path, "plain hunter3").unwrap();
     assert_eq!(admits("plain"), [false, true, false]);
     std::fs::remove_file(&path).unwrap();

@@ -4,12 +4,14 @@
 //! values have the Java classes that they have in Kafka.
 
 mod classes;
+pub mod filter;
 
 use crate::admin::bean::{self, KeyOrder};
 use crate::admin::history::{Baseline, History, QUANTILES, count_of};
-use crate::admin::metric::{Kind, Metric, Value, parts_of};
+use crate::admin::metric::{Kind, Metric, Presence, Value, parts_of};
 use crate::admin::table::TABLE;
 use crate::admin::view::View;
+use filter::Filter;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -61,11 +63,12 @@ impl Snapshot {
     }
 
     /// Yields after each metric, so that liveness probes run in between.
-    pub async fn take(view: &View, history: &History) -> Self {
+    pub async fn take(view: &View, history: &History, filter: &Filter) -> Self {
         let mut snapshot = Self { beans: Vec::new(), indexes: HashMap::new() };
         for metric in TABLE.iter() {
             let (class, description) = (classes::of(metric), classes::description(metric));
-            read(metric, view, history, |_, _| true, &mut |domain, keys, attributes| {
+            let is_wanted = |domain: &str, keys: &[(&str, &str)]| filter.allows(domain, keys);
+            read(metric, view, history, is_wanted, &mut |domain, keys, attributes| {
                 let attributes = attributes.into_iter().map(|(name, value)| Attribute {
                     name,
                     description,
@@ -126,13 +129,19 @@ pub fn read(
     is_wanted: impl Fn(&str, &[(&str, &str)]) -> bool,
     out: &mut impl FnMut(&str, &[(&str, &str)], Attributes),
 ) {
+    if !metric.has_beans(view) {
+        return;
+    }
     let window = history.window_of(metric, view);
     let is_meter = matches!(metric.kind, Kind::Meter(_) | Kind::Timer(_));
     let rates = RATES.iter().filter(|_| is_meter).map(|(minutes, name)| {
-        (*name, history.values_before(metric, view, Duration::from_secs(60 * minutes)))
+        (*name, history.counts_before(metric, view, Duration::from_secs(60 * minutes)))
     });
     let rates: Vec<(&str, Baseline)> = rates.collect();
     metric.values(view, &mut |stars, value| {
+        if metric.presence == Presence::OnceUsed && count_of(value) == 0 {
+            return;
+        }
         let (domain, keys) = parts_of(metric.bean);
         let mut stars_left = stars.iter().copied();
         let keys: Vec<(&str, &str)> = keys

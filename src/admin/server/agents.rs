@@ -3,8 +3,9 @@
 
 use super::{Endpoint, HttpResponse, Server, respond, text, unresponsive_error};
 use crate::admin::access::{Access, Denial};
+use crate::admin::connections::Certified;
 use crate::admin::exporter::{Exporter, scrape_timeout};
-use crate::admin::java::{Http, Routes};
+use crate::admin::java::{Certificates, Http, Routes};
 use crate::admin::mbeans::Snapshot;
 use crate::admin::view::{Parts, Unresponsive, View};
 use crate::admin::{prometheus, rmi};
@@ -29,15 +30,27 @@ pub struct Latest {
 }
 
 impl Http {
+    pub(super) fn rules(&self) -> Option<&Exporter> {
+        match &self.routes {
+            Routes::Exporter(exporter) => Some(exporter),
+            Routes::Jolokia { .. } => None,
+        }
+    }
+
     /// Whether the agent has this path on a port that it shares.
     fn serves(&self, path: &str) -> bool {
         match &self.routes {
             Routes::Exporter(_) => path.trim_end_matches('/') == "/metrics",
-            Routes::Jolokia { context } => !context.is_empty() && super::below(context, path).is_some(),
+            Routes::Jolokia { context, .. } => !context.is_empty() && super::below(context, path).is_some(),
         }
     }
 
     async fn check(&self, request: &Request<Incoming>, peer: &Peer) -> Result<(), Denial> {
+        if self.certificates == Certificates::InPlaceOfPassword
+            && request.extensions().get::<Certified>().is_some()
+        {
+            return Ok(());
+        }
         let authorization = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
         Access::Monitoring.check(&self.users, self.tls.is_some() && !peer.has_tls, authorization)?;
         match &self.routes {
@@ -47,6 +60,33 @@ impl Http {
             }
             _ => Ok(()),
         }
+    }
+}
+
+impl Endpoint {
+    /// The response to a client that one of our own listeners admits, but not an agent that names its port.
+    /// The listener's users take the place of the agent's.
+    pub(super) async fn rejection_for_agents(
+        &self,
+        request: &Request<Incoming>,
+        peer: &Peer,
+    ) -> Option<HttpResponse> {
+        if Access::of(request.uri().path()) == Access::Probe {
+            return None;
+        }
+        if self.is_locked {
+            return Some(text(
+                StatusCode::FORBIDDEN,
+                "a Java agent restricts this port; see `corelog config check`",
+            ));
+        }
+        let exporter = self.exporter.as_ref()?;
+        let denial = if self.config.users.is_empty() {
+            exporter.check(request, peer).await.err()?
+        } else {
+            (exporter.tls.is_some() && !peer.has_tls).then_some(Denial::NeedsTls)?
+        };
+        Some(self.deny(&denial, peer.address, ""))
     }
 }
 
@@ -74,8 +114,8 @@ impl Server {
             }
             (Err(_), _) if is_local => self.serve(endpoint, request, peer).await,
             (Err(denial), _) => endpoint.deny(&denial, peer.address, ""),
-            (Ok(()), Routes::Jolokia { context }) => match super::below(context, &path) {
-                Some(rest) => self.jolokia_response(endpoint, rest, request).await,
+            (Ok(()), Routes::Jolokia { context, defaults, .. }) => match super::below(context, &path) {
+                Some(rest) => self.jolokia_response(endpoint, rest, *defaults, request).await,
                 None => text(StatusCode::NOT_FOUND, &format!("there is {context}/")),
             },
             (Ok(()), Routes::Exporter(_)) if !is_get => text(StatusCode::METHOD_NOT_ALLOWED, "use GET"),
@@ -133,7 +173,8 @@ impl Server {
         let lag = self.lag(parts).await;
         let mut history = self.history.lock().await;
         let view = View { lag, ..self.take_view(&history, parts).await? };
-        let snapshot = Arc::new(Snapshot::take(&view, &history).await);
+        let filter = self.filter.borrow_mut().filter(&view);
+        let snapshot = Arc::new(Snapshot::take(&view, &history, &filter).await);
         history.keep(view);
         let (owned, expires_at) = (Arc::clone(&snapshot), Instant::now() + SNAPSHOT_LIFETIME);
         let timer = tokio::task::spawn_local(async move {

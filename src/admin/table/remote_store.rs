@@ -11,67 +11,67 @@ use crate::admin::view::View;
 
 pub static ROWS: &[Metric] = table! {
     /// Bytes of segments copied to remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_copy_bytes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_copy_bytes)).of_topics().with_tiered_storage();
     /// Bytes of segments copied to remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_copy_bytes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_copy_bytes)).of_topics().once_used();
     /// Copies of segments to remote storage that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_copies)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_copies)).of_topics().with_tiered_storage();
     /// Copies of segments to remote storage that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_copies)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_copies)).of_topics().once_used();
     /// Copies of segments to remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_copies)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_copies)).of_topics().with_tiered_storage();
     /// Copies of segments to remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_copies)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_copies)).of_topics().once_used();
     /// Deletions of remote segments that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_deletes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_deletes)).of_topics().with_tiered_storage();
     /// Deletions of remote segments that were started.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_deletes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_deletes)).of_topics().once_used();
     /// Deletions of remote segments that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_deletes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_deletes)).of_topics().with_tiered_storage();
     /// Deletions of remote segments that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_deletes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_deletes)).of_topics().once_used();
     /// Bytes of record batches read from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_fetch_bytes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec", "bytes", |v, out| all(v, out, |t| t.remote_fetch_bytes)).of_topics().with_tiered_storage();
     /// Bytes of record batches read from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_fetch_bytes)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec,topic=*", "bytes", |v, out| each(v, out, |t| t.remote_fetch_bytes)).of_topics().once_used();
     /// Reads of one partition from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_fetches)).of_topics().with_tiered_storage();
     /// Reads of one partition from remote storage.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_fetches)).of_topics().once_used();
     /// Reads from remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_fetches)).of_topics().with_tiered_storage();
     /// Reads from remote storage that failed.
-    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_fetches)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_fetches)).of_topics().once_used();
     /// Attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_rebuilds)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec", "requests", |v, out| all(v, out, |t| t.remote_rebuilds)).of_topics().with_tiered_storage();
     /// Attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_rebuilds)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateRequestsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.remote_rebuilds)).of_topics().once_used();
     /// Failed attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_rebuilds)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec", "requests", |v, out| all(v, out, |t| t.failed_remote_rebuilds)).of_topics().with_tiered_storage();
     /// Failed attempts of followers to start from the remote tier.
-    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_rebuilds)).of_topics();
+    meter("kafka.server:type=BrokerTopicMetrics,name=BuildRemoteLogAuxStateErrorsPerSec,topic=*", "requests", |v, out| each(v, out, |t| t.failed_remote_rebuilds)).of_topics().once_used();
     /// Bytes of closed segments that are not copied to remote storage yet.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes", |v, out| remote_all(v, out, |r| r.copy_lag.bytes)).of_partitions();
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes", |v, out| remote_all(v, out, |r| r.copy_lag.bytes)).of_partitions().with_tiered_storage();
     /// Bytes of closed segments that are not copied to remote storage yet.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes,topic=*", |v, out| remote_each(v, out, |r| r.copy_lag.bytes)).of_partitions();
     /// Closed segments that are not copied to remote storage yet.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments", |v, out| remote_all(v, out, |r| r.copy_lag.segments)).of_partitions();
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments", |v, out| remote_all(v, out, |r| r.copy_lag.segments)).of_partitions().with_tiered_storage();
     /// Closed segments that are not copied to remote storage yet.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments,topic=*", |v, out| remote_each(v, out, |r| r.copy_lag.segments)).of_partitions();
     /// Bytes of remote segments that are due for deletion.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes", |v, out| remote_all(v, out, |r| r.delete_lag.bytes)).of_partitions();
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes", |v, out| remote_all(v, out, |r| r.delete_lag.bytes)).of_partitions().with_tiered_storage();
     /// Bytes of remote segments that are due for deletion.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes,topic=*", |v, out| remote_each(v, out, |r| r.delete_lag.bytes)).of_partitions();
     /// Remote segments that are due for deletion.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments", |v, out| remote_all(v, out, |r| r.delete_lag.segments)).of_partitions();
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments", |v, out| remote_all(v, out, |r| r.delete_lag.segments)).of_partitions().with_tiered_storage();
     /// Remote segments that are due for deletion.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments,topic=*", |v, out| remote_each(v, out, |r| r.delete_lag.segments)).of_partitions();
     /// Remote segments of the partitions that this broker leads.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount", |v, out| remote_all(v, out, |r| r.segments)).of_partitions();
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount", |v, out| remote_all(v, out, |r| r.segments)).of_partitions().with_tiered_storage();
     /// Remote segments of the partitions that this broker leads.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount,topic=*", |v, out| remote_each(v, out, |r| r.segments)).of_partitions();
     /// Bytes in remote storage of the partitions that this broker leads.
-    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes", |v, out| remote_all(v, out, |r| r.size_bytes)).of_partitions();
+    gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes", |v, out| remote_all(v, out, |r| r.size_bytes)).of_partitions().with_tiered_storage();
     /// Bytes in remote storage of the partitions that this broker leads.
     gauge("kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes,topic=*", |v, out| remote_each(v, out, |r| r.size_bytes)).of_partitions();
     /// The size of a tiered partition in both tiers, as a percentage of `retention.bytes`; 0 without a limit.
@@ -81,11 +81,11 @@ pub static ROWS: &[Metric] = table! {
     /// Remote reads that are pending.
     gauge("kafka.log.remote:type=RemoteStorageThreadPool,name=RemoteLogReaderTaskQueueSize", |v, out| of_store(v, out, |m| &m.pending_reads));
     /// Partitions of fetches that got no remote records within `remote.fetch.max.wait.ms`.
-    meter("kafka.server:type=DelayedRemoteFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_fetches)));
+    meter("kafka.server:type=DelayedRemoteFetchMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_fetches))).with_tiered_storage();
     /// Searches for a timestamp in remote storage that timed out.
-    meter("kafka.server:type=DelayedRemoteListOffsetsMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_searches)));
+    meter("kafka.server:type=DelayedRemoteListOffsetsMetrics,name=ExpiresPerSec", "requests", |v, out| one(out, of_shards(v, |s| s.remote_reads.expired_searches))).with_tiered_storage();
     /// Tiered partitions that this broker leads and whose remote log metadata is not read to its end yet.
-    gauge("corelog.remote:type=Metadata,name=LoadingPartitions", |v, out| remote_all(v, out, |r| u64::from(!r.is_loaded))).of_partitions();
+    gauge("corelog.remote:type=Metadata,name=LoadingPartitions", |v, out| remote_all(v, out, |r| u64::from(!r.is_loaded))).of_partitions().with_tiered_storage();
 
     // The remote store.
     /// Requests to the bucket or folder of tiered storage; every attempt counts.

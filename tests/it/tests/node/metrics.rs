@@ -2,7 +2,7 @@
 
 use bodies::otlp::{gauge, metrics_data, sum};
 use client::{Connection, FetchOptions, ProduceOptions};
-use it::http::{call, get};
+use it::http::{call, encode, get, send};
 use it::node::Node;
 use it::scrape::Scrape;
 use protocol::client::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
@@ -12,6 +12,8 @@ use protocol::client::incremental_alter_configs::{
 use protocol::client::push_telemetry::PushTelemetryRequest;
 use protocol::records::BatchBuilder;
 use protocol::{Offset, Timestamp, Uuid};
+use serde_json::{Value, json};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 const ADMIN: &str = "corelog.admin.listener";
@@ -302,6 +304,43 @@ fn jolokia_serves_kafkas_mbeans() {
     );
     let build = [("version", env!("CARGO_PKG_VERSION"))];
     assert_eq!(Scrape::of(admin).value("corelog_build_info", &build), 1.0);
+}
+
+fn search(admin: SocketAddr, pattern: &str) -> Vec<String> {
+    let response: Value = serde_json::from_str(&get(admin, &format!("/jolokia/search/{pattern}"))).unwrap();
+    serde_json::from_value(response["value"].clone()).unwrap()
+}
+
+#[test]
+fn mbeans_that_kafka_would_not_have_are_absent_and_their_series_stay() {
+    let (mut node, admin) = Node::with_admin("absent", &[("metrics.jmx.exclude", "kafka.log:type=Log,.*")]);
+    create_topic(&mut node, "t", 1);
+    connect(&node).produce("t", 0, &batch(3), &ProduceOptions::default()).expect("the produce succeeds");
+    assert_eq!(search(admin, "*:type=BrokerTopicMetrics,topic=t,*").len(), 5);
+    for pattern in ["*:name=*RemoteCopy*,*", "*:type=DelayedRemote*,*", "kafka.log:type=Log,*"] {
+        assert_eq!(search(admin, pattern), [""; 0], "{pattern}");
+    }
+    let scrape = Scrape::of(admin);
+    for name in ["remotecopybytes", "totalsharefetchrequests", "failedproducerequests"] {
+        assert_eq!(
+            scrape.value(&format!("kafka_server_brokertopicmetrics_{name}_total"), &[("topic", "t")]),
+            0.0
+        );
+    }
+    assert_eq!(scrape.sum("kafka_log_log_logendoffset", &[("topic", "t")]), 3.0);
+    node.tool("configs --alter --broker-defaults --add-config metrics.jmx.exclude=none");
+    node.wait_until("the dynamic filter applies", |_| search(admin, "kafka.log:type=Log,*").len() == 4);
+}
+
+#[test]
+fn jolokia_answers_a_bulk_request_that_grows_with_the_partitions() {
+    let (mut node, admin) = Node::with_admin("bulk", &[]);
+    create_topic(&mut node, "t", 100);
+    // Each of these has 2,000 values.
+    let body = Value::from(vec![json!({ "type": "read", "mbean": "kafka.*:partition=*,*" }); 110]);
+    let request = encode("POST", "/jolokia/", &[("host", "localhost")], &body.to_string());
+    let response = send(admin, &request, Duration::from_secs(60)).expect("a response");
+    assert_eq!(response.body.matches("\"status\":200").count(), 110);
 }
 
 #[test]

@@ -123,24 +123,70 @@ fn java_ports_that_are_taken_or_less_secure_stay_closed_and_the_node_starts() {
 }
 
 #[test]
-fn jolokia_with_client_certificates_admits_no_other_client() {
-    let [jmx, jolokia] = local();
+fn listener_on_the_exporters_port_needs_the_exporters_password_and_tls() {
+    let stores = format!("{{filename: {}, password: secret}}", data("server.p12"));
+    for (section, statuses) in [
+        (BASIC.to_owned(), [401, 200]),
+        (format!("httpServer: {{ssl: {{keyStore: {stores}}}}}"), [403, 403]),
+        ("httpServer: {authentication: {plugin: {class: a.B}}}".to_owned(), [403, 403]),
+    ] {
+        let [jmx, admin] = local();
+        let agents = format!("-javaagent:/exporter.jar={}:FILE -javaagent:/jolokia.jar=port=0", admin.port());
+        let listener = format!("0.0.0.0:{}", admin.port());
+        let _node =
+            start(&[("corelog.admin.listener", &listener)], jmx, &agents, &format!("{RULES}{section}"));
+        for path in ["/metrics", "/jolokia/version"] {
+            assert_eq!([&[][..], &LOGIN].map(|it| request(admin, path, it).0), statuses, "{section} {path}");
+        }
+        assert_eq!(request(admin, "/live", &[]).0, 200);
+        assert_eq!(is_served(&format!("https://{admin}/metrics"), None, &[]), section.contains("ssl"));
+    }
+}
+
+fn is_served(url: &str, key_store: Option<String>, headers: &[(&str, &str)]) -> bool {
+    let ca = data("ca.crt");
+    let settings = ::tls::Settings::of_client(&|key| match key {
+        "ssl.truststore.location" => Some(ca.as_str()),
+        "ssl.keystore.location" => key_store.as_deref(),
+        _ => None,
+    });
+    ::tls::http::Client::new(&settings.unwrap()).unwrap().get(url, headers).is_ok_and(|it| it.status == 200)
+}
+
+#[test]
+fn jolokia_admits_a_client_certificate_or_the_password_as_auth_match_says() {
     let [certificate, key, ca] = ["server.crt", "server.key", "ca.crt"].map(data);
-    let agent = format!(
-        "-javaagent:/jolokia.jar=port={},protocol=https,serverCert={certificate},serverKey={key},\
-         useSslClientAuthentication=true,caCert={ca}",
-        jolokia.port()
-    );
-    let _node = start(&[], jmx, &agent, "");
-    let is_served = |key_store: Option<String>| {
-        let settings = ::tls::Settings::of_client(&|key| match key {
-            "ssl.truststore.location" => Some(ca.as_str()),
-            "ssl.keystore.location" => key_store.as_deref(),
-            _ => None,
-        });
-        let client = ::tls::http::Client::new(&settings.unwrap()).unwrap();
-        client.get(&format!("https://{jolokia}/jolokia/version"), &[]).is_ok_and(|it| it.status == 200)
+    // Clients with nothing, with the password, with a certificate, and with both.
+    for (more, expected) in [
+        ("", [false, false, true, true]),
+        (",user=a,password=b", [false, true, true, true]),
+        (",user=a,password=b,authMatch=all", [false, false, false, true]),
+    ] {
+        let [jmx, jolokia] = local();
+        let agent = format!(
+            "-javaagent:/jolokia.jar=port={},protocol=https,serverCert={certificate},serverKey={key},\
+             useSslClientAuthentication=true,caCert={ca}{more}",
+            jolokia.port()
+        );
+        let _node = start(&[], jmx, &agent, "");
+        let url = format!("https://{jolokia}/jolokia/version");
+        let served = [(false, &[][..]), (false, &LOGIN), (true, &[]), (true, &LOGIN)]
+            .map(|(has_key, headers)| is_served(&url, has_key.then(|| data("client.pem")), headers));
+        assert_eq!(served, expected, "{more}");
+        assert_eq!(request(jolokia, "/jolokia/version", &LOGIN).0, 403);
+    }
+}
+
+#[test]
+fn version_of_jolokia_decides_the_order_of_keys() {
+    let [jmx, old, new, unsorted] = local();
+    let agents = [("2.4.3", old, ""), ("2.5.0", new, ""), ("1.7.2", unsorted, ",canonicalNaming=false")]
+        .map(|(version, at, more)| format!("-javaagent:/jolokia-{version}.jar=port={}{more}", at.port()));
+    let mut node = start(&[], jmx, &agents.join(" "), "");
+    node.wait_until("the last port is open", |_| TcpStream::connect(unsorted).is_ok());
+    let is_sorted = |at, query: &str| {
+        get(at, &format!("/jolokia/search/kafka.server:name=BrokerSt*,*{query}")).contains("State,type=Kafka")
     };
-    assert!(is_served(Some(data("client.pem"))) && !is_served(None));
-    assert_eq!(request(jolokia, "/jolokia/version", &[]).0, 403);
+    assert_eq!([old, new, unsorted].map(|at| is_sorted(at, "")), [true, false, false]);
+    assert!(is_sorted(new, "?canonicalNaming=true"));
 }
