@@ -1,4 +1,4 @@
-//! `corelog config check FILE`: validates a config file without starting a node or reading a log directory.
+//! `corelog config check FILE`: validates a config file without starting a node or reading a log.
 //!
 //! Lists, each with its line, the keys that are rejected, unknown, probably mistaken or without effect.
 //!
@@ -11,7 +11,7 @@ use metadata::config::keys;
 use std::fmt::Write as _;
 
 /// Keys that Kafka 4.0 removed.
-const REMOVED_KEYS: [&str; 20] = [
+const REMOVED_KEYS: [&str; 22] = [
     "auto.include.jmx.reporter",
     "broker.id.generation.enable",
     "control.plane.listener.name",
@@ -24,6 +24,8 @@ const REMOVED_KEYS: [&str; 20] = [
     "log.message.format.version",
     "log.message.timestamp.difference.max.ms",
     "metadata.log.dir.id",
+    "metrics.jmx.blacklist",
+    "metrics.jmx.whitelist",
     "offsets.commit.required.acks",
     "password.encoder.cipher.algorithm",
     "password.encoder.iterations",
@@ -78,6 +80,7 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
     );
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
     report += &crate::admin::java::report(settings);
+    report.extend(crate::migrate::defaults_notice(&settings.config));
     if let Some(cause) = crate::services::cruise_control::config_error(settings) {
         let _ =
             writeln!(report, "Cruise Control's reporter would be disabled:\n  {}", output::visible(&cause));
@@ -174,6 +177,33 @@ mod tests {
     fn a_repeated_key_is_still_listed_as_having_no_effect() {
         let (report, _) = check("num.io.threads=4\nnum.io.threads=16\n", &[]);
         assert!(report.contains("No effect in Corelog (ignored):\n  line 7: num.io.threads"), "{report}");
+    }
+
+    #[test]
+    fn config_check_knows_kafkas_filter_of_mbeans() {
+        assert_eq!(check("metrics.jmx.exclude=kafka.log:.*\nmetrics.jmx.include=.*\n", &[]).1, 0);
+    }
+
+    #[test]
+    fn config_check_names_the_changed_timestamp_default_on_a_directory_of_kafka_3() {
+        const KEY: &str = "log.message.timestamp.after.max.ms";
+        let dir = std::env::temp_dir().join(format!("corelog-kafka-3-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let names_key = |level: i16, more: &str| {
+            let checkpoint = crate::bootstrap::Checkpoint {
+                levels: &[("metadata.version".to_owned(), level)],
+                users: &[],
+                kraft_version: 0,
+                voters: &[],
+                listener: "",
+                now: protocol::Timestamp(0),
+            };
+            std::fs::write(dir.join("bootstrap.checkpoint"), checkpoint.encode().unwrap()).unwrap();
+            check(&format!("log.dirs={}\n{more}", dir.display()), &[]).0.contains(&format!("set {KEY}="))
+        };
+        let named = [names_key(14, ""), names_key(14, &format!("{KEY}=1")), names_key(25, "")];
+        std::fs::remove_dir_all(&dir).unwrap();
+        assert_eq!(named, [true, false, false]);
     }
 
     #[test]

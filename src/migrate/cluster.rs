@@ -101,9 +101,17 @@ fn judge_quorum(survey: &Survey, report: &mut Report) {
 fn judge_topic(survey: &Survey, topic: &Topic, config: &TopicConfig, report: &mut Report) {
     const RESTART: &str = "rolling-restart";
     const WAIT: &str = "Wait until `corelog topics --describe --under-replicated-partitions` prints nothing.";
-    let (name, is_moving) = (topic.name.as_str(), survey.moving.contains(&topic.name));
+    let name = topic.name.as_str();
     for partition in &topic.partitions {
-        let (replicas, isr) = (partition.replicas.len(), partition.isr.len());
+        let adding = survey.moving.get(&(topic.name.clone(), partition.index));
+        if adding.is_some() {
+            report
+                .warning(RESTART, "Partitions are being reassigned", "Let the reassignment finish first.")
+                .topic(name);
+        }
+        // A replica that a reassignment adds counts only once it is in sync.
+        let counts = |id: &&i32| partition.isr.contains(id) || adding.is_none_or(|it| !it.contains(id));
+        let (replicas, isr) = (partition.replicas.iter().filter(counts).count(), partition.isr.len());
         let is_down = |id: &&i32| survey.nodes.get(id).is_none_or(|node| !node.is_broker);
         for id in partition.replicas.iter().filter(is_down) {
             let remedy = "Start them, or move their replicas to other brokers.";
@@ -113,10 +121,10 @@ fn judge_topic(survey: &Survey, topic: &Topic, config: &TopicConfig, report: &mu
         }
         if partition.leader < 0 {
             report.blocker(RESTART, "Partitions have no leader", "Start their replicas first.").topic(name);
-        } else if isr < replicas && isr <= config.min_isr && !is_moving {
+        } else if isr < replicas && isr <= config.min_isr {
             let message = "Partitions are under-replicated and have no in-sync replica to spare, so a restart stops them";
             report.blocker(RESTART, message, WAIT).topic(name);
-        } else if isr < replicas && !is_moving {
+        } else if isr < replicas {
             report.warning(RESTART, "Partitions are under-replicated", WAIT).topic(name);
         }
         if replicas == 1 {
@@ -134,10 +142,5 @@ fn judge_topic(survey: &Survey, topic: &Topic, config: &TopicConfig, report: &mu
                 "unclean.leader.election.enable is true, so a restart at the wrong time can lose records";
             report.warning(RESTART, message, "Set it to false for the migration.").topic(name);
         }
-    }
-    if is_moving {
-        report
-            .warning(RESTART, "Partitions are being reassigned", "Let the reassignment finish first.")
-            .topic(name);
     }
 }

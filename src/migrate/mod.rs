@@ -20,7 +20,7 @@ mod tests;
 mod upgrade;
 mod workload;
 
-pub use upgrade::takeover_notice;
+pub use upgrade::{defaults_notice, takeover_notice};
 
 use crate::{cli, help, output};
 use kafka_client::cluster::Cluster;

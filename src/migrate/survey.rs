@@ -6,7 +6,7 @@ use super::configs::Configs;
 use super::report::Report;
 use super::{client, describe, upgrade};
 use kafka_client::admin::configs::{DEFAULT, Resource};
-use kafka_client::admin::offsets::PartitionName;
+use kafka_client::admin::offsets::{MAX_TIMESTAMP, PartitionName};
 use kafka_client::admin::{quorum, replicas};
 use kafka_client::cluster::{Cluster, Route, Topic, checked};
 use kafka_client::failure::Exception;
@@ -26,6 +26,8 @@ use std::time::Duration;
 pub const TOPICS_PER_REQUEST: usize = 200;
 /// A firewall often hides the controller listener.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long partitions with a future timestamp are watched for another.
+const WATCH_TIME: Duration = Duration::from_secs(3);
 /// Only a broker that uses ZooKeeper serves LeaderAndIsr.
 const LEADER_AND_ISR: i16 = 4;
 /// The source of a config that is set on the topic.
@@ -48,10 +50,12 @@ pub struct Survey {
     pub fenced: Vec<i32>,
     pub topics: Vec<Topic>,
     pub topic_configs: BTreeMap<String, TopicConfig>,
-    /// The topics with a reassignment in progress.
-    pub moving: BTreeSet<String>,
+    /// For each partition with a reassignment in progress, the replicas that it adds.
+    pub moving: BTreeMap<PartitionName, Vec<i32>>,
     /// The topics with a record whose timestamp Kafka 4.4's default would reject now.
     pub stamped_ahead: BTreeSet<String>,
+    /// Those of them that got another such record during the check.
+    pub stamping_ahead: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -111,7 +115,7 @@ impl Survey {
         survey.read_topic_configs(cluster, report);
         survey.find_future_timestamps(cluster, report);
         match cluster.reassignments(None) {
-            Ok(moves) => survey.moving = moves.into_keys().map(|(topic, _)| topic).collect(),
+            Ok(moves) => survey.moving = moves.into_iter().map(|(name, it)| (name, it.adding)).collect(),
             Err(exception) => failed(report, &exception, DESCRIBE_CLUSTER, "Reassignments in progress", None),
         }
         Ok(survey)
@@ -295,6 +299,7 @@ impl Survey {
         let is_affected =
             |it: &&Topic| self.topic_configs.get(&it.name).is_some_and(|it| it.loses_future_timestamps);
         let affected: Vec<&Topic> = self.topics.iter().filter(is_affected).collect();
+        let mut ahead = Vec::new();
         for topics in affected.chunks(TOPICS_PER_REQUEST) {
             let wanted: Vec<_> =
                 topics.iter().flat_map(|it| partitions(it)).map(|name| (name, limit)).collect();
@@ -303,14 +308,30 @@ impl Survey {
                 topics.iter().for_each(|topic| report.unseen("timestamps", what, AGAIN).topic(&topic.name));
                 continue;
             };
-            for ((topic, _), offset) in offsets {
+            for (name, offset) in offsets {
                 match offset {
                     Ok(..0) => {}
-                    Ok(_) => _ = self.stamped_ahead.insert(topic),
-                    Err(_) => report.unseen("timestamps", what, AGAIN).topic(&topic),
+                    Ok(_) => ahead.push((name, MAX_TIMESTAMP)),
+                    Err(_) => report.unseen("timestamps", what, AGAIN).topic(&name.0),
                 }
             }
         }
+        if !ahead.is_empty() {
+            self.stamped_ahead = ahead.iter().map(|((topic, _), _)| topic.clone()).collect();
+            self.watch_timestamps(cluster, &ahead);
+        }
+    }
+
+    /// The record with the largest timestamp changes while a producer stamps ahead.
+    fn watch_timestamps(&mut self, cluster: &mut Cluster, wanted: &[(PartitionName, i64)]) {
+        let mut largest = || -> BTreeMap<PartitionName, i64> {
+            let offsets = cluster.available_offsets(wanted).into_iter().flatten();
+            offsets.filter_map(|(name, offset)| Some((name, offset.ok()?))).collect()
+        };
+        let before = largest();
+        std::thread::sleep(WATCH_TIME);
+        let newer = largest().into_iter().filter(|(name, now)| before.get(name).is_some_and(|it| it < now));
+        self.stamping_ahead = newer.map(|((topic, _), _)| topic).collect();
     }
 }
 

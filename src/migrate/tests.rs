@@ -14,8 +14,12 @@ use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
 use protocol::client::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,
 };
+use protocol::client::list_offsets::{
+    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+};
 use protocol::{ApiKey, Uuid};
 use serde_json::{Value, json};
+use std::sync::atomic::{AtomicI64, Ordering};
 
 const KAFKA_3_9: i16 = 21;
 const KAFKA_4_4: i16 = 33;
@@ -198,14 +202,20 @@ fn feature_levels_outside_kafka_4_4_are_blockers() {
 fn a_takeover_of_kafka_3_is_called_an_upgrade() {
     let configs = "default:log.message.timestamp.after.max.ms=9223372036854775807 default:num.partitions=1 \
                    default:group.consumer.heartbeat.interval.ms=9 log.message.timestamp.difference.max.ms=5 \
+                   default:remote.log.manager.copier.thread.pool.size=-1 \
                    delegation.token.master.key zookeeper.metadata.migration.enable=true";
     let mut survey = cluster(KAFKA_3_9, configs);
     add_topic(&mut survey, "tiny", &[1, 2], &[1, 2], &[("segment.bytes", "1024", 1)]);
-    survey.stamped_ahead.insert("safe".to_owned());
+    survey.stamped_ahead.extend(["safe", "tiny"].map(str::to_owned));
+    survey.stamping_ahead.insert("safe".to_owned());
     let report = judged(&survey);
-    for words in ["Kafka 3.9, so a takeover is also an upgrade", "KIP-1030", "difference.max.ms"] {
+    for words in ["Kafka 3.9, so a takeover is also an upgrade", "difference.max.ms"] {
         find(&report, "warnings", words);
     }
+    assert_eq!(find(&report, "warnings", "future timestamp")["topics"], json!(["tiny"]));
+    assert!(report["warnings"].to_string().contains("set log.message.timestamp.after.max.ms="));
+    let invalid = find(&report, "notes", "remote.log.manager.copier.thread.pool.size from '-1'");
+    assert!(invalid["remedy"].as_str().unwrap().starts_with("Do not set"), "{invalid}");
     assert_eq!(find(&report, "warnings", "segment.bytes")["topics"], json!(["tiny"]));
     assert_eq!(find(&report, "blockers", "future timestamp")["topics"], json!(["safe"]));
     find(&report, "blockers", "delegation.token.master.key");
@@ -214,6 +224,9 @@ fn a_takeover_of_kafka_3_is_called_an_upgrade() {
     assert_eq!(
         super::takeover_notice(MetadataVersion(KAFKA_3_9)).iter().filter(|it| it.contains("KIP-")).count(),
         2
+    );
+    assert!(
+        super::takeover_notice(MetadataVersion(14)).concat().contains("log.message.timestamp.after.max.ms")
     );
     assert!(super::takeover_notice(MetadataVersion(KAFKA_3_9 + 1)).is_empty());
 }
@@ -237,8 +250,8 @@ fn topics_that_make_a_rolling_restart_unsafe_are_named() {
     add_topic(&mut survey, "at-min", &[1, 2, 3], &[1, 2], &two);
     add_topic(&mut survey, "offline", &[4, 5], &[], &[]);
     add_topic(&mut survey, "unclean", &[1, 2], &[1, 2], &[("unclean.leader.election.enable", "true", 3)]);
-    add_topic(&mut survey, "moving", &[1, 2, 3], &[1, 2], &two);
-    survey.moving.insert("moving".to_owned());
+    add_topic(&mut survey, "moving", &[1, 2, 3], &[1, 2], &[]);
+    survey.moving.insert(("moving".to_owned(), 0), vec![3]);
     survey.voters_behind.push(8);
     let report = judged(&survey);
     for (section, words, topic) in [
@@ -254,6 +267,57 @@ fn topics_that_make_a_rolling_restart_unsafe_are_named() {
     }
     assert_eq!(find(&report, "blockers", "are down")["nodes"], json!([4, 5]));
     assert_eq!(find(&report, "blockers", "voters")["nodes"], json!([8]));
+}
+
+#[test]
+fn a_reassignment_excuses_only_the_replicas_that_it_adds() {
+    for (replicas, isr, moved, section, words) in [
+        (&[1, 2][..], &[1][..], 1, "blockers", "to spare"),
+        (&[1, 2, 3], &[1], 0, "blockers", "to spare"),
+        (&[1, 2, 3], &[1, 2], 1, "warnings", "under-replicated"),
+        (&[1, 3], &[1], 0, "warnings", "replication factor of 1"),
+    ] {
+        let mut survey = cluster(KAFKA_4_4, "");
+        add_topic(&mut survey, "t", replicas, isr, &[]);
+        survey.moving.insert(("t".to_owned(), moved), vec![3]);
+        assert_eq!(find(&judged(&survey), section, words)["topics"], json!(["t"]));
+    }
+}
+
+#[test]
+fn a_future_timestamp_is_a_blocker_only_while_such_records_arrive() {
+    let is_blocker = |step: i64| {
+        let offset = AtomicI64::new(0);
+        let script = move |request: &StubRequest<'_>| match request.key {
+            ApiKey::ApiVersions => {
+                // ListOffsets, Metadata, ApiVersions and DescribeConfigs.
+                let api = |(api_key, max_version)| ApiVersion { api_key, min_version: 0, max_version };
+                let api_keys = [(2, 7), (3, 12), (18, 3), (32, 4)].map(api).into();
+                request.reply(&ApiVersionsResponse { api_keys, ..Default::default() })
+            }
+            ApiKey::DescribeConfigs => {
+                let resources = request.read::<DescribeConfigsRequest<'_>>().resources;
+                let results = resources.into_iter().map(|it| DescribeConfigsResult {
+                    resource_name: it.resource_name,
+                    ..Default::default()
+                });
+                request.reply(&DescribeConfigsResponse { results: results.collect(), ..Default::default() })
+            }
+            ApiKey::ListOffsets => {
+                let offset = offset.fetch_add(step, Ordering::Relaxed);
+                let partitions = vec![ListOffsetsPartitionResponse { offset, ..Default::default() }];
+                let topics = vec![ListOffsetsTopicResponse { name: "t".into(), partitions }];
+                request.reply(&ListOffsetsResponse { topics, ..Default::default() })
+            }
+            _ => Reply::Default,
+        };
+        let options = Options { bootstrap_server: brokers(1, &[0], script).join(","), ..Options::default() };
+        let mut report = Report::default();
+        examine(&options, &mut report).unwrap();
+        let report = report.to_json();
+        ["blockers", "warnings"].map(|section| report[section].to_string().contains("future timestamp"))
+    };
+    assert_eq!([is_blocker(0), is_blocker(1)], [[false, true], [true, false]]);
 }
 
 /// Names with their counts and rates.

@@ -7,8 +7,11 @@ use super::report::{Report, list};
 use super::survey::{Node, Survey};
 use metadata::config::key::{Class, DefaultValue};
 use metadata::config::keys;
+use metadata::config::static_config::StaticConfig;
 use metadata::config::value::Value;
-use metadata::features::MetadataVersion;
+use metadata::features::{METADATA_VERSION, MetadataVersion};
+use metadata::records::Record;
+use std::path::Path;
 
 /// The first level of Kafka 4.0.
 pub const KAFKA_4: MetadataVersion = MetadataVersion(22);
@@ -49,9 +52,36 @@ pub fn takeover_notice(level: MetadataVersion) -> Vec<String> {
     vec![
         format!("metadata.version is {level}, so Kafka 3 may have run here"),
         OLD_CLIENTS.to_owned(),
-        FUTURE_RECORDS.to_owned(),
-        "`corelog migrate check` finds both on the running cluster".to_owned(),
+        timestamp_notice(),
+        "`corelog migrate check` finds both on the running cluster, and the other defaults that change"
+            .to_owned(),
     ]
+}
+
+/// What `config check` says of a node that Kafka 3 has formatted. Only the metadata log tells whether it has
+/// been upgraded since.
+pub fn defaults_notice(config: &StaticConfig) -> Option<String> {
+    let file = Path::new(&config.node.metadata_log_dir).join("bootstrap.checkpoint");
+    let is_affected = config.node.is_broker && !config.originals().contains_key(TIMESTAMP_AHEAD);
+    if !is_affected || !file.is_file() {
+        return None;
+    }
+    let bytes = std::fs::read(file).ok()?;
+    let is_of_kafka_3 = raft::snapshot::read(&bytes).ok()?.records.into_iter().any(|frame| {
+        matches!(Record::decode(frame), Ok(Record::FeatureLevel { name, level })
+            if name == METADATA_VERSION && level < KAFKA_4.0)
+    });
+    is_of_kafka_3.then(|| {
+        format!(
+            "Kafka 3 has formatted this node. If it still runs here, a takeover changes defaults:\n  {}\n  \
+             `corelog migrate check` lists the others\n",
+            timestamp_notice()
+        )
+    })
+}
+
+fn timestamp_notice() -> String {
+    format!("{FUTURE_RECORDS}; to keep Kafka 3's default, set {TIMESTAMP_AHEAD}={}", i64::MAX)
 }
 
 pub fn judge_node(id: i32, node: &Node, report: &mut Report) {
@@ -78,13 +108,19 @@ fn judge_defaults(id: i32, configs: &Configs, report: &mut Report) {
     let changed = configs.defaults.iter().filter_map(|(name, theirs)| {
         let key = keys::BROKER.get(name).filter(|key| key.class == Class::Honoured && !key.is_secret())?;
         let DefaultValue::Text(ours) = key.default else { return None };
-        let is_same = Value::parse(key, theirs).is_ok_and(|value| value.to_text() == ours);
-        (!is_same && name != TIMESTAMP_AHEAD).then(|| format!("{name} from '{theirs}' to '{ours}'"))
+        let value = Value::parse(key, theirs).ok().map(|value| value.to_text());
+        let is_changed = value.as_deref() != Some(ours) && name != TIMESTAMP_AHEAD;
+        is_changed.then(|| (value.is_some(), format!("{name} from '{theirs}' to '{ours}'")))
     });
-    let changed = list(changed);
-    if !changed.is_empty() {
-        let remedy = "To keep a value, set it in server.properties.";
-        report.note("defaults", format!("Defaults that these nodes use change: {changed}"), remedy).node(id);
+    let (valid, invalid): (Vec<_>, Vec<_>) = changed.partition(|(is_valid, _)| *is_valid);
+    for (changes, what, remedy) in [
+        (valid, "use change", "To keep a value, set it in server.properties."),
+        (invalid, "use are invalid in 4.4, and change", "Do not set the old values: a node would not start."),
+    ] {
+        if !changes.is_empty() {
+            let changes = list(changes.into_iter().map(|(_, text)| text));
+            report.note("defaults", format!("Defaults that these nodes {what}: {changes}"), remedy).node(id);
+        }
     }
 }
 
@@ -116,12 +152,20 @@ fn judge_kafka_3(id: i32, node: &Node, configs: &Configs, report: &mut Report) {
 
 pub fn judge_topics(survey: &Survey, report: &mut Report) {
     for topic in &survey.stamped_ahead {
-        let message = format!("Topics have records with a future timestamp. {FUTURE_RECORDS}");
-        let remedy = format!(
-            "Correct the producers' timestamps, or set message.timestamp.after.max.ms={} on the topics.",
-            i64::MAX
-        );
-        report.blocker("timestamps", message, &remedy).topic(topic);
+        let allow = format!("set message.timestamp.after.max.ms={} on the topics", i64::MAX);
+        if survey.stamping_ahead.contains(topic) {
+            let message = format!("Topics are getting records with a future timestamp. {FUTURE_RECORDS}");
+            let remedy = format!("Correct the producers' timestamps, or {allow}.");
+            report.blocker("timestamps", message, &remedy).topic(topic);
+        } else {
+            let message = format!(
+                "Topics have records with a future timestamp, but got no later one during this check. {FUTURE_RECORDS}"
+            );
+            let remedy = format!(
+                "Stored records stay readable. If a producer still writes such records, correct it, or {allow}."
+            );
+            report.warning("timestamps", message, &remedy).topic(topic);
+        }
     }
     for (topic, config) in &survey.topic_configs {
         for (name, text) in &config.own {

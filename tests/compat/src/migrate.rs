@@ -183,7 +183,7 @@ fn with_problems(kafka: &Kafka, shared: &Folder, report: &mut Report) {
     ];
     let of_kafka_3 = [
         ("Blockers", "Produce v2"),
-        ("Blockers", "Topics: ahead"),
+        ("Warnings", "Topics: ahead"),
         ("Warnings", "also an upgrade to 4.4"),
         ("Warnings", "segment.bytes"),
         ("Warnings", "log.message.timestamp.difference.max.ms"),
