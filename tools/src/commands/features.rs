@@ -13,6 +13,7 @@ use protocol::client::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::client::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::time::{Duration, Instant};
 
 const UNSAFE: Opt = Opt::flag(&["unsafe"], "Go ahead even if metadata may be lost.");
 const DRY_RUN: Opt = Opt::flag(&["dry-run"], "Validate the change without applying it.");
@@ -40,7 +41,7 @@ pub static TOOL: Tool = Tool {
         },
         Command {
             name: "upgrade",
-            help: "Raise feature levels.",
+            help: "Raise feature levels. Most raises of metadata.version, and that of kraft.version, cannot be undone.",
             options: &[METADATA, RELEASE, FEATURE, DRY_RUN],
         },
         Command {
@@ -90,6 +91,11 @@ const ORDER: [&str; 6] = [
     "share.version",
     "streams.version",
 ];
+
+/// Ends the controller's error while it has not heard from every voter since its election or their start.
+const VOTERS_PENDING: &str = "Not all voters have told the leader yet that they support it.";
+const VOTERS_TIMEOUT: Duration = Duration::from_secs(15);
+const VOTERS_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The first unstable `metadata.version`, which has a name too.
 const NEWEST: MetadataVersion = MetadataVersion(MetadataVersion::LATEST.0 + 1);
@@ -187,22 +193,50 @@ fn shown(name: &str, level: i16) -> String {
     if is_known { version.to_string() } else { format!("UNKNOWN {level}") }
 }
 
-fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
-    let node: Option<i32> = options.number("node-id")?;
-    if let Some(id) = node.filter(|id| *id < 0) {
-        return Err(Exception::argument(format!("Invalid node id {id}: must be non-negative.")).into());
-    }
+fn describe_features(
+    cluster: &mut Cluster,
+    route: Route<'_>,
+) -> Result<ApiVersionsResponse<'static>, Exception> {
     let request = ApiVersionsRequest {
         client_software_name: "corelog".into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
         ..Default::default()
     };
-    let response: ApiVersionsResponse<'static> = cluster
-        .call("describeFeatures", node.map_or(Route::Any, Route::Broker), |connection| {
-            let response = connection.call_highest(&request)?;
-            checked(response.error_code, None).map(|()| response.into_owned())
-        })
-        .map_err(Exception::executed)?;
+    cluster.call("describeFeatures", route, |connection| {
+        let response = connection.call_highest(&request)?;
+        checked(response.error_code, None).map(|()| response.into_owned())
+    })
+}
+
+/// What to say of a raise that cannot be undone. `before` has the levels before it.
+fn irreversible(name: &str, level: i16, before: &ApiVersionsResponse<'_>) -> Option<String> {
+    let known = before.finalized_features.iter().find(|known| known.name == name);
+    let from = known.map_or(0, |known| known.max_version_level);
+    let lowest = match name {
+        KRAFT_VERSION => level,
+        METADATA_VERSION => {
+            let is_reachable =
+                |lower: &i16| !MetadataVersion(level).metadata_changed_since(MetadataVersion(*lower));
+            (from..=level).find(is_reachable)?
+        }
+        _ => return None,
+    };
+    let [from_name, to_name, lowest_name] = [from, level, lowest].map(|level| shown(name, level));
+    (lowest > from).then(|| {
+        format!(
+            "Raising {name} from {from_name} to {to_name} cannot be undone: no downgrade goes below {lowest_name}, \
+             and a release without that level cannot run in this cluster."
+        )
+    })
+}
+
+fn describe(options: &Options, cluster: &mut Cluster, streams: &mut Streams<'_>) -> Outcome {
+    let node: Option<i32> = options.number("node-id")?;
+    if let Some(id) = node.filter(|id| *id < 0) {
+        return Err(Exception::argument(format!("Invalid node id {id}: must be non-negative.")).into());
+    }
+    let response =
+        describe_features(cluster, node.map_or(Route::Any, Route::Broker)).map_err(Exception::executed)?;
     let epoch = response.finalized_features_epoch;
     let epoch = if epoch >= 0 { epoch.to_string() } else { "-".to_owned() };
     let mut supported = response.supported_features;
@@ -316,8 +350,9 @@ fn update(
             .collect(),
         validate_only: is_dry,
     };
+    let before = (verb == "upgrade").then(|| describe_features(cluster, Route::Any));
     // From version 2 on the response has only a top-level error.
-    let failed: Result<BTreeMap<String, Exception>, Exception> =
+    let mut send = || -> Result<BTreeMap<String, Exception>, Exception> {
         cluster.call("updateFeatures", Route::Controller, |connection| {
             let response = connection.call_highest(&request)?;
             if let Err(exception) = entry_result(response.error_code, response.error_message.as_deref())? {
@@ -330,7 +365,21 @@ fn update(
                 }
             }
             Ok(failed)
-        });
+        })
+    };
+    let deadline = Instant::now() + VOTERS_TIMEOUT;
+    let failed = loop {
+        let failed = match &before {
+            Some(Err(exception)) => Err(exception.clone()),
+            _ => send(),
+        };
+        let is_early =
+            failed.iter().flat_map(BTreeMap::values).any(|it| it.message().ends_with(VOTERS_PENDING));
+        if !is_early || Instant::now() > deadline {
+            break failed;
+        }
+        std::thread::sleep(VOTERS_BACKOFF);
+    };
     let failed = failed
         .unwrap_or_else(|exception| updates.keys().map(|name| (name.clone(), exception.clone())).collect());
     for (name, level) in updates {
@@ -343,6 +392,12 @@ fn update(
             let is = if is_dry { "can be" } else { "was" };
             let to = if is_off { String::new() } else { format!(" to {level}") };
             writeln!(streams.out, "{name} {is} {verb}d{to}.")?;
+            // Standard output has only Kafka's lines.
+            if let Some(Ok(before)) = &before
+                && let Some(notice) = irreversible(name, *level, before)
+            {
+                writeln!(streams.err, "{notice}")?;
+            }
         }
     }
     if failed.is_empty() {
@@ -350,4 +405,66 @@ fn update(
     }
     let why = format!("{} out of {} operation(s) failed.", failed.len(), updates.len());
     Err(Exception::terse(why).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::run_line;
+    use kafka_client::stub::{self, Reply};
+    use protocol::client::api_versions::{ApiVersion, FinalizedFeatureKey};
+    use protocol::client::update_features::UpdateFeaturesResponse;
+    use protocol::{ApiKey, ErrorCode};
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    /// On a cluster at 4.0-IV3, whose first `early_count` updates come before the voters are known.
+    fn upgrade(arguments: &str, early_count: usize) -> (u8, String, String) {
+        let count = AtomicUsize::new(0);
+        let servers = stub::brokers(1, &[0], move |request| match request.key {
+            ApiKey::ApiVersions => {
+                let api = |(api_key, max_version)| ApiVersion { api_key, min_version: 0, max_version };
+                let name = METADATA_VERSION.into();
+                request.reply(&ApiVersionsResponse {
+                    api_keys: [(3, 12), (18, 3), (57, 2)].map(api).into(),
+                    finalized_features: vec![FinalizedFeatureKey {
+                        name,
+                        max_version_level: 25,
+                        min_version_level: 25,
+                    }],
+                    ..Default::default()
+                })
+            }
+            ApiKey::UpdateFeatures if count.fetch_add(1, Ordering::Relaxed) < early_count => {
+                request.reply(&UpdateFeaturesResponse {
+                    error_code: ErrorCode::InvalidUpdateVersion.code(),
+                    error_message: Some(VOTERS_PENDING.into()),
+                    ..Default::default()
+                })
+            }
+            ApiKey::UpdateFeatures => request.reply(&UpdateFeaturesResponse::default()),
+            _ => Reply::Default,
+        });
+        run_line("features", &format!("--bootstrap-server {} upgrade {arguments}", servers[0]))
+    }
+
+    #[test]
+    fn features_upgrade_names_only_the_raises_that_cannot_be_undone() {
+        let (code, out, err) =
+            upgrade("--feature metadata.version=31 --feature group.version=1 --dry-run", 0);
+        assert_eq!(
+            (code, &*out),
+            (0, "group.version can be upgraded to 1.\nmetadata.version can be upgraded to 31.\n")
+        );
+        let notice =
+            "metadata.version from 4.0-IV3 to 4.4-IV0 cannot be undone: no downgrade goes below 4.3-IV0,";
+        assert!(err.contains(notice) && err.lines().count() == 1, "{err}");
+        assert_eq!(upgrade("--feature metadata.version=29", 0).2, "");
+    }
+
+    #[test]
+    fn features_upgrade_waits_until_the_leader_knows_the_voters() {
+        let (code, out, err) = upgrade("--feature kraft.version=1", 2);
+        assert_eq!((code, &*out), (0, "kraft.version was upgraded to 1.\n"));
+        assert!(err.contains("kraft.version from 0 to 1 cannot be undone"), "{err}");
+    }
 }
