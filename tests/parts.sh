@@ -29,8 +29,8 @@ RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* qu
   tools:ours tools:cluster container:all strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
   kafka-tests:own-cluster kafka-tests:own-produce-fetch kafka-tests:own-transactions kafka-tests:own-quorum
   kafka-tests:own-requests kafka-tests:own-groups-848 kafka-tests:tools system:upgrade system:transactions"
-# The weekly workflow runs all other long parts. These need a Debian host or a quiet one, and a release makes the
-# builds of packages:pgo itself.
+# The weekly workflow runs all other long parts. These need a Debian host, or compare rates, which a shared host distorts.
+# A release makes the builds of packages:pgo itself.
 NOT_WEEKLY="appliance:* bench:* quotas:* packages:debian packages:pgo"
 # The broker under test. TESTED_BINARY names one that is already built, such as that of the packages.
 BINARY=$(realpath -sm "${TESTED_BINARY:-target/release/corelog}")
@@ -279,10 +279,10 @@ long_part() {
   esac
   case $1:$2 in
     sim:node) count SIM_SEEDS 1500 5000; lives --test node -- seeds:: coordinators:: settings::;;
-    sim:groups) count GROUPS_SEEDS 3000 10000; lives --test group_lives;;
-    sim:transactions) count TRANSACTIONS_SEEDS 1000 1000; lives --test transaction_lives;;
-    sim:crashes) count CRASHES_SEEDS 50 50; count DAMAGES_SEEDS 50 50; lives --test crashes;;
-    sim:directories) DIRECTORIES=all lives --test directories;;
+    sim:groups) count GROUPS_SEEDS 3000 10000; lives --test node group_lives::;;
+    sim:transactions) count TRANSACTIONS_SEEDS 1000 1000; lives --test node transaction_lives::;;
+    sim:crashes) count CRASHES_SEEDS 50 50; count DAMAGES_SEEDS 50 50; lives --test node crashes::;;
+    sim:directories) DIRECTORIES=all lives --test node directories::;;
     sim:cluster)
       # With fewer than 500 rough seeds, the rarest events need not occur.
       count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
@@ -301,7 +301,7 @@ long_part() {
       cargo_test --profile lives -p planner && lives --test cluster balancing::;;
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
-    it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test group_crash;;
+    it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
     it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing:: --skip slow_requests::;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;

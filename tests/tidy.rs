@@ -15,6 +15,8 @@ mod format;
 mod keys;
 #[path = "tidy/notices.rs"]
 mod notices;
+#[path = "tidy/parts.rs"]
+mod parts;
 #[path = "tidy/wording.rs"]
 mod wording;
 
