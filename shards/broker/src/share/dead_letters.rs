@@ -17,7 +17,9 @@ use metadata::config::broker_config::BrokerConfig;
 use protocol::client::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::compress::{Scratch, decompress};
-use protocol::records::{self, BatchBuilder, Header, MixedBatch, MixedBatches, Records, ValidateRules};
+use protocol::records::{
+    self, BatchBuilder, Header, Headers, MixedBatch, MixedBatches, Records, ValidateRules,
+};
 use protocol::{BrokerId, ErrorCode, Mono, Offset, PartitionIndex};
 use storage::ReadRange;
 use storage::batch::BatchInfo;
@@ -49,10 +51,12 @@ const LONG_OUTAGE_BACKOFF_MS: i64 = 5_000;
 const SOURCE_TIMEOUT_MS: i64 = 120_000;
 /// How long an outage may hold up deliveries once the backlog is full. It outlasts a leader election.
 const STALL_MS_MAX: i64 = 15_000;
-/// The decompressed size limit of a source batch. Records beyond it get dead letters without key and value.
+/// The decompressed size limit of a source batch. Records beyond it get dead letters without a copy.
 const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
-/// An upper bound on the bytes of a letter besides key, value, group id and topic name.
+/// An upper bound on the bytes of a letter besides the copied record, group id and topic name.
 const LETTER_OVERHEAD_BYTES: usize = 320;
+/// The same for a copied header, besides its key and value.
+const HEADER_OVERHEAD_BYTES: usize = 10;
 
 /// The letters of a share-partition that are in flight, or wait for a retry.
 pub struct DeadLetters {
@@ -451,6 +455,7 @@ impl LetterWriter {
                         batch.base_offset().plus(record.offset_delta.into()),
                         record.key,
                         record.value,
+                        Some(record.headers()),
                     );
                 }
             }
@@ -458,23 +463,29 @@ impl LetterWriter {
                 for record in
                     message.records(DECOMPRESSED_BYTES_MAX, scratch, &mut unpacked).into_iter().flatten()
                 {
-                    self.on_record(record.offset, record.key, record.value);
+                    self.on_record(record.offset, record.key, record.value, None);
                 }
             }
         }
     }
 
-    fn on_record(&mut self, offset: Offset, key: Option<&[u8]>, value: Option<&[u8]>) {
+    fn on_record(
+        &mut self,
+        offset: Offset,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: Option<Headers<'_>>,
+    ) {
         self.write_bare_below(offset);
         if let Some(letter) = self.next().filter(|letter| letter.offset == offset) {
-            self.write(letter, key, value);
+            self.write(letter, key, value, headers);
         }
     }
 
-    /// Writes letters without key and value: their records are not wanted, or are gone.
+    /// Writes letters without a copy: their records are not wanted, or are gone.
     fn write_bare_below(&mut self, end: Offset) {
         while let Some(letter) = self.next().filter(|letter| letter.offset < end) {
-            self.write(letter, None, None);
+            self.write(letter, None, None, None);
         }
     }
 
@@ -482,7 +493,13 @@ impl LetterWriter {
         self.letters.get(self.done_count).copied().filter(|_| !self.is_full)
     }
 
-    fn write(&mut self, letter: DeadLetter, key: Option<&[u8]>, value: Option<&[u8]>) {
+    fn write(
+        &mut self,
+        letter: DeadLetter,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        copied: Option<Headers<'_>>,
+    ) {
         // A compacted topic rejects a whole batch for one record without a key.
         let own_key = self
             .rules
@@ -490,14 +507,17 @@ impl LetterWriter {
             .then(|| format!("{}:{}:{}:{}", self.group, self.topic, self.partition, letter.offset));
         let own_key = own_key.as_deref().map(str::as_bytes);
         let content_size: usize = [key.or(own_key), value].into_iter().flatten().map(<[u8]>::len).sum();
-        let size = content_size + self.group.len() + self.topic.len() + LETTER_OVERHEAD_BYTES;
+        let header_size =
+            |it: Header<'_>| it.key.len() + it.value.map_or(0, <[u8]>::len) + HEADER_OVERHEAD_BYTES;
+        let headers_size: usize = copied.into_iter().flatten().map(header_size).sum();
+        let size = content_size + headers_size + self.group.len() + self.topic.len() + LETTER_OVERHEAD_BYTES;
         let fits = self.builder.size() + size <= self.rules.batch_size_max.min(1 << 30);
         if !fits && !self.builder.is_empty() {
             self.is_full = true;
             return;
         }
         // A record that is too large for the topic still gets a letter that points to it.
-        let (key, value) = if fits { (key, value) } else { (None, None) };
+        let (key, value, copied) = if fits { (key, value, copied) } else { (None, None, None) };
         // Compaction would remove a letter without a value as a tombstone.
         let value = value.or((key.is_none() && own_key.is_some()).then_some(&[][..]));
         let key = key.or(own_key);
@@ -516,6 +536,9 @@ impl LetterWriter {
         ];
         let headers =
             headers.map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
+        // These replace the record's own headers of the same names, as in Kafka (KAFKA-21197).
+        let kept = copied.into_iter().flatten().filter(|it| headers.iter().all(|own| own.key != it.key));
+        let headers = Vec::from_iter(kept.chain(headers));
         self.builder.append(self.rules.now, key, value, headers);
         self.done_count += 1;
     }

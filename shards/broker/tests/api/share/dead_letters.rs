@@ -6,6 +6,7 @@ use protocol::client::create_topics::CreateTopicsRequest;
 use protocol::client::produce::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
 use protocol::client::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use protocol::compress::{Codec, Compression};
+use protocol::records::Header;
 use sim::rig::clients::{decode, encode};
 use sim::rig::records::{broker, partition_in};
 
@@ -68,6 +69,28 @@ fn rejected_records_and_records_at_the_delivery_limit_are_dead_lettered() {
         [0, 4].map(|it| format!("k{it} 7 t 0 {it} g 2 Offset delivery count exceeded the threshold."));
     assert_eq!(written(&mut rig)[1..], exhausted);
     assert_eq!(stored(&mut rig), "0 0-0:4x2 1-2:4x1 3-3:2x1 4-4:4x2");
+}
+
+#[test]
+fn a_copied_record_keeps_its_headers_unless_they_collide_or_do_not_fit() {
+    let mut rig = started(&[]);
+    configure(&mut rig, "errors.deadletterqueue.topic.name", "dlq.g");
+    configure(&mut rig, "errors.deadletterqueue.copy.record.enable", "true");
+    create_topic(&mut rig);
+    rig.apply(&[config(Resource::topic("dlq.g"), "max.message.bytes", "2000")]);
+    let mut batch = BatchBuilder::new(Offset(0)).compression(Compression::new(Codec::Lz4));
+    let headers = [("a", Some("1")), ("__dlq.errors.topic", Some("old")), ("b", None), ("a", Some("2"))];
+    let headers = headers.map(|(key, value)| Header { key: key.as_bytes(), value: value.map(str::as_bytes) });
+    batch.append(rig.now().wall, Some(b"k"), Some(b"v"), headers);
+    batch.append(rig.now().wall, Some(b"k"), Some(b"v"), [Header { key: b"a", value: Some(&[0; 3_000]) }]);
+    produce_with(&mut rig, 0, batch, 0, 0);
+    let mut member = Member::new(&mut rig, "a");
+    assert_eq!(member.fetch(&mut rig), "0-1");
+    assert_eq!(member.acknowledge(&mut rig, &[(0, 1, &[REJECT])]), 0);
+    assert_eq!(
+        written(&mut rig),
+        ["k 1 1 - 2 t 0 0 g 1 Offset rejected by client.", "- 0 t 0 1 g 1 Offset rejected by client."]
+    );
 }
 
 #[test]

@@ -17,7 +17,7 @@ struct Convention {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Writer {
-    /// KIP-1191. It copies no headers, and the key and value only on request.
+    /// KIP-1191. It copies the record only on request, and Kafka 4.4.0 never its headers.
     ShareGroup,
     /// KIP-298.
     Connect,
