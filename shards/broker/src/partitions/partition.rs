@@ -228,6 +228,15 @@ impl Partition {
         if self.is_rolling_back {
             return Some(error_response(ErrorCode::KafkaStorageError, None));
         }
+        // The log append time is taken where the order is fixed, so that it never decreases along the log.
+        let restamped;
+        let info = if info.append_time {
+            records::set_max_timestamp(&mut records, TimestampType::LogAppendTime, now.wall);
+            restamped = BatchInfo { max_timestamp: now.wall, ..*info };
+            &restamped
+        } else {
+            info
+        };
         let placement = match self.log.plan_append(now, epoch, Origin::Client, &mut records, info) {
             Ok(placement) => placement,
             Err(AppendError::Duplicate(seen)) => {
