@@ -9,12 +9,15 @@
 //!   above the one last confirmed.
 //! - `ongoing` and `unreplicated` are in the order of first offsets.
 
+mod displaced;
+
 use std::collections::VecDeque;
 
 use protocol::{Map, Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use crate::batch::{BatchInfo, Marker, NO_SEQUENCE, add_sequence, sub_sequence};
 use crate::txn_index::AbortedTxn;
+use displaced::Displaced;
 
 /// The last epoch of a producer id.
 const EPOCH_MAX: ProducerEpoch = ProducerEpoch(i16::MAX);
@@ -239,6 +242,7 @@ pub struct Producers {
     undo: VecDeque<Undo>,
     entries_max: usize,
     dropped_count: u64,
+    pub(crate) displaced: Displaced,
 }
 
 impl Producers {
@@ -253,6 +257,7 @@ impl Producers {
             undo: VecDeque::new(),
             entries_max,
             dropped_count: 0,
+            displaced: Displaced::default(),
         }
     }
 
@@ -380,7 +385,8 @@ impl Producers {
                 follows(entry.last_sequence(), info.base_sequence)
             };
             if !in_order {
-                return Err(ProducerError::OutOfOrderSequence);
+                let seen = self.displaced.find(info);
+                return Err(seen.map_or(ProducerError::OutOfOrderSequence, ProducerError::Duplicate));
             }
         }
         if entry.txn_first.is_some() && !info.transactional {
@@ -440,6 +446,7 @@ impl Producers {
             }
             None => {
                 entry.set_epoch(info.producer_epoch);
+                self.displaced.before_push(id, &entry);
                 entry.push(BatchMetadata::new(info, last));
                 entry.last_timestamp = info.max_timestamp;
                 if info.transactional && entry.txn_first.is_none() {
@@ -502,6 +509,7 @@ impl Producers {
                 None => self.entries.remove(&undo.producer_id),
             };
         }
+        self.displaced.roll_back(end);
         self.end = end;
     }
 
@@ -525,6 +533,8 @@ impl Producers {
     /// harmless.
     pub fn expire(&mut self, now: Timestamp, after_ms: i64) {
         self.entries.retain(|_, entry| !entry.expired(now, after_ms));
+        self.displaced.expire(now);
+        self.displaced.retain(|id| self.entries.contains_key(id));
     }
 
     fn complete(&mut self, first: Offset, last: Offset) -> Option<OngoingTxn> {
@@ -572,6 +582,7 @@ impl Producers {
                 || entry.last_timestamp.0 > border
                 || undo.iter().any(|planned| planned.producer_id == id)
         });
+        self.displaced.retain(|id| self.entries.contains_key(id));
         self.dropped_count += (before - self.entries.len()) as u64;
     }
 }

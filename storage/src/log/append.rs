@@ -128,7 +128,9 @@ impl Log {
             let is_seamless = last.0 - self.planned_end.0 <= i64::from(i32::MAX);
             self.roll_to(now, if is_seamless { self.planned_end } else { base })
         };
-        self.epochs.assign(epoch, base);
+        if self.epochs.assign(epoch, base) {
+            self.producers.displaced.epoch_start = base;
+        }
         let interval = self.config.index_interval_bytes;
         let segment = self.segments.back_mut().expect("a log always has a segment");
         let position = segment.tip.size;

@@ -442,7 +442,9 @@ impl Log {
 
     /// Starts a leader epoch at the log end.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) {
-        self.epochs.assign(epoch, self.planned_end);
+        if self.epochs.assign(epoch, self.planned_end) {
+            self.producers.displaced.epoch_start = self.planned_end;
+        }
     }
 
     /// Drops an epoch in which this replica led without appending, also from the checkpoint file. Call it
