@@ -453,6 +453,12 @@ impl Machine for Shard {
             self.deliver(now, effects);
             self.resume_woken_fetches(now, effects);
         }
+        if self.partitions.replication.held.deadline() <= now.mono {
+            let (replicas, mut turn) = self.replicas(now, effects);
+            replicas.check_held(&mut turn);
+            self.deliver(now, effects);
+            self.resume_woken_fetches(now, effects);
+        }
         // This loops because a rejected requester may retry at once.
         while self.coordinators.has_writes()
             || self.partitions.verifications.has_unsent()
@@ -526,6 +532,7 @@ impl Machine for Shard {
             .timers
             .deadline()
             .min(self.replicas.deadline())
+            .min(self.partitions.replication.held.deadline())
             .min(self.links.deadline())
             .min(self.requests.deadline())
     }

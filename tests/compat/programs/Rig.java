@@ -65,11 +65,7 @@ final class Rig {
     static Thread feed(int count, double seconds, IntFunction<ProducerRecord<String, String>> input) {
         Thread feeder = new Thread(() -> {
             long began = System.nanoTime();
-            Properties p = client();
-            // While a response of the old leader is pending, this client sends any number of later batches to the new one. After five,
-            // no broker recognises the retry, which then fails until it expires.
-            p.put("max.in.flight.requests.per.connection", "1");
-            try (KafkaProducer<String, String> producer = new KafkaProducer<>(p, new StringSerializer(), new StringSerializer())) {
+            try (KafkaProducer<String, String> producer = new KafkaProducer<>(client(), new StringSerializer(), new StringSerializer())) {
                 for (int i = 0; i < count && !isToldToEnd; fed = ++i) {
                     long ahead = (long) (seconds * 1e9 * i / count) - (System.nanoTime() - began);
                     if (ahead > 5_000_000) pause(ahead / 1_000_000);

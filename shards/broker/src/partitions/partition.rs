@@ -9,6 +9,8 @@
 //!   data after a missing batch, not even in the next segment.
 //! - No batch that was planned after a failed write is kept or acknowledged.
 
+mod expiry;
+pub mod held;
 mod progress;
 
 use std::collections::VecDeque;
@@ -434,40 +436,11 @@ impl Partition {
         Some(self.expiry_timer_at)
     }
 
-    /// Fails the Produce requests that were not replicated in time. Their batches stay in the log. A request
-    /// that waits for a local write or sync does not time out.
-    pub fn expire_produces(&mut self, now: Mono, responses: &mut Responses) {
-        if self.expiry_timer_at != Mono::NEVER && now < self.expiry_timer_at {
-            // Another timer has superseded this timer.
-            return;
-        }
-        self.expiry_timer_at = Mono::NEVER;
-        let (hw, end) = (self.hw(), self.safe_end());
-        let mut produces = std::mem::take(&mut self.produces[1]);
-        produces.retain(|produce| {
-            let is_over = produce.deadline <= now && produce.end > hw && produce.end <= end;
-            if is_over {
-                responses.push((produce.requester, self.unreplicated(produce, ErrorCode::RequestTimedOut)));
-            }
-            !is_over
-        });
-        self.produces[1] = produces;
-    }
-
     /// Whether the batch satisfies `acks` and `flush.messages`.
     fn can_acknowledge(&self, produce: &Produce) -> bool {
         produce.end <= self.log.end()
             && ((produce.acks == Acks::Leader && !self.isr.is_suspended) || produce.end <= self.hw())
             && produce.end.0 - self.log.synced_end().0 < self.log.config().flush_messages
-    }
-
-    /// The error response for a batch that is in the log but not sufficiently replicated.
-    fn unreplicated(&self, produce: &Produce, code: ErrorCode) -> ShardResponse {
-        let mut response = self.appended_at(produce);
-        if let ShardResponse::Produce { error, .. } | ShardResponse::WriteMarker(error, _) = &mut response {
-            *error = code;
-        }
-        response
     }
 
     fn appended_at(&self, produce: &Produce) -> ShardResponse {
@@ -645,15 +618,8 @@ impl Partition {
     pub fn advance(&mut self, responses: &mut Responses) {
         match self.role {
             // The high watermark does not advance, so the replicas that left the ISR last have all committed
-            // records (KIP-966).
-            Role::Leader(_) if self.is_under_min_isr() && !bugs::is_injected("KIP-966") => {
-                for produce in std::mem::take(&mut self.produces[1]) {
-                    responses.push((
-                        produce.requester,
-                        self.unreplicated(&produce, ErrorCode::NotEnoughReplicasAfterAppend),
-                    ));
-                }
-            }
+            // records (KIP-966). Pending Produces wait for the ISR to grow, since their batches stay.
+            Role::Leader(_) if self.is_under_min_isr() && !bugs::is_injected("KIP-966") => {}
             Role::Leader(_) => {
                 let end = self.isr.replicated(self.safe_end());
                 if self.hw() < end {
@@ -683,9 +649,9 @@ impl Partition {
         if end.0 - synced.0 < self.log.config().flush_messages { end } else { synced }
     }
 
-    /// Changes the role or the leader epoch. Pending requests fail if this broker no longer leads. Only a
-    /// follower truncates or replicates, so subscribers receive [`PartitionChange::Resigned`] before either
-    /// happens.
+    /// Changes the role or the leader epoch. Pending requests that are not [held](held) fail if this broker
+    /// no longer leads. Only a follower truncates or replicates, so subscribers receive
+    /// [`PartitionChange::Resigned`] before either happens.
     pub fn become_role(&mut self, role: Role, responses: &mut Responses, fired: &mut Vec<Fired>) {
         if self.role == role || self.role == Role::Offline {
             return;

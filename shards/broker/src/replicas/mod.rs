@@ -1,5 +1,5 @@
 //! A shard's replication requests: Fetch to leaders (`source`, `fetcher`, `session`), AlterPartition to
-//! the controller (`alter`), and the queries of emptied replicas (`log_sizes`).
+//! the controller (`alter`), and the queries of emptied replicas (`log_sizes`) and replaced leaders (`held`).
 //!
 //! This module decides when to send and retry, and `partitions` applies the responses. Only dirty partitions
 //! are visited, at the end of a pass, so that the changes of one pass share a request.
@@ -11,6 +11,7 @@
 
 mod alter;
 mod fetcher;
+mod held;
 mod log_sizes;
 mod pace;
 mod session;
@@ -28,6 +29,7 @@ use crate::report::CoreReport;
 use crate::turn::Turn;
 
 use alter::AlterPartitionSender;
+use held::EpochQueries;
 use log_sizes::LogSizes;
 use source::Source;
 
@@ -37,6 +39,7 @@ pub struct Replicas {
     leaders: Map<PartitionKey, BrokerId>,
     alterations: AlterPartitionSender,
     log_sizes: LogSizes,
+    epoch_queries: EpochQueries,
     /// The fetchers and proposals must be checked at the end of the pass.
     is_dirty: bool,
     deadline: Option<Mono>,
@@ -63,7 +66,9 @@ impl Replicas {
     }
 
     pub fn on_response(&mut self, turn: &mut Turn<'_>, token: Token, result: &Result<Bytes, PeerError>) {
-        if turn.partitions.are_closing() {
+        if self.epoch_queries.on_response(turn, token, result.as_deref().ok())
+            || turn.partitions.are_closing()
+        {
             return;
         }
         self.is_dirty = true;
@@ -75,6 +80,12 @@ impl Replicas {
                 }
             }
         }
+    }
+
+    /// Completes held Produces, or queries the new leaders about them.
+    #[cold]
+    pub fn check_held(&mut self, turn: &mut Turn<'_>) {
+        self.epoch_queries.send(turn);
     }
 
     /// Sends the requests that are ready at the end of a pass.

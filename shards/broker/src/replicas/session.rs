@@ -114,6 +114,6 @@ impl Session {
     }
 }
 
-fn replica_state(node: &Node) -> ReplicaState {
+pub(super) fn replica_state(node: &Node) -> ReplicaState {
     ReplicaState { replica_id: node.identity.id.0, replica_epoch: node.broker_epoch.0 }
 }

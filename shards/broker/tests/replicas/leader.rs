@@ -281,11 +281,11 @@ fn nothing_is_committed_under_min_isr() {
     let before = produce(&mut rig, 0);
     rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
     let after = produce(&mut rig, 0);
-    assert_eq!((code(&mut rig, before), code(&mut rig, after)), (Some(20), Some(19)));
+    assert_eq!((code(&mut rig, before), code(&mut rig, after)), (None, Some(19)));
     write(&mut rig, "a");
     assert_eq!(reach(&mut rig, 2, 2), 0, "to be proposed is not enough");
     rig.apply(&[set("min.insync.replicas", "1")]);
-    assert_eq!(row(&mut rig, &fetch(0)).high_watermark, 2);
+    assert_eq!((row(&mut rig, &fetch(0)).high_watermark, code(&mut rig, before)), (2, Some(0)));
 }
 
 #[test]
@@ -312,6 +312,9 @@ fn pending_requests_get_the_new_leader_after_a_leader_change() {
     let mut rig = leader();
     let (sent, deletion) = (produce(&mut rig, 0), delete_records(&mut rig, 0));
     rig.apply(&[partition_in(6, 1, 0, &[1, 2, 3], &[1, 2, 3], 2)]);
+    assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
+    // The new leader does not report whether it has the batch.
+    rig.pass(10_500);
     let response = rig.take_response(sent).expect("it is answered");
     let (entry, at) = (&response.responses[0].partition_responses[0], &response.node_endpoints[0]);
     assert_eq!(
@@ -322,7 +325,6 @@ fn pending_requests_get_the_new_leader_after_a_leader_change() {
         (at.node_id, &*at.host, at.port, at.rack.as_deref()),
         (2, "plain-2.example", 9092, Some("r2"))
     );
-    assert_eq!(deleted(&mut rig, deletion), Some((6, -1)));
     assert!(rig.request(18, &fetch_of(3, 0)).node_endpoints.is_empty(), "a follower has the metadata");
     let mut of_consumer = fetch_of(-1, 0);
     of_consumer.topics[0].partitions[0].current_leader_epoch = 0;

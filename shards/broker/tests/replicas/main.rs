@@ -8,6 +8,7 @@ mod follower;
 mod heavy;
 mod leader;
 mod leaders_hole;
+mod pipelining;
 mod repair;
 mod resigning;
 mod script;

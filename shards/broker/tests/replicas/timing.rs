@@ -104,7 +104,7 @@ fn wait_for_followers_is_remote_time_also_if_a_leader_change_ends_it() {
     let sent = produce(&mut rig, 0);
     rig.pass(500);
     let change =
-        PartitionChange { leader: Some(BrokerId(2)), ..PartitionChange::of(uuid(1), PartitionIndex(0)) };
+        PartitionChange { leader: Some(BrokerId::NONE), ..PartitionChange::of(uuid(1), PartitionIndex(0)) };
     rig.apply(&[Record::PartitionChange(Box::new(change))]);
     assert_eq!(code(&mut rig, sent), Some(6));
     assert_eq!(described(&rig), ["Produce [0, 0, 500, 0, 0, 0] unknown"]);

@@ -265,14 +265,22 @@ fn operation_that_a_hung_disk_completes_from_its_cache_does_not_end_the_stall() 
 fn probation_grows_with_a_relapse_and_ends_when_the_partition_needs_the_replica() {
     let mut scenario = Scenario::new(1, &[]);
     let (victim, all) = (scenario.victim(), partitions_of(KEPT));
+    // Each shard and log dir has its own probation. With a hung disk, chance decides which of them relapses.
+    let stall_shards = |scenario: &Scenario| {
+        scenario.simulation.on(|cluster| {
+            let until = cluster.queue.now() + 8_000 * MS;
+            let node = cluster.hosts[victim].node.as_mut().expect("it runs");
+            (0..node.shards()).for_each(|shard| node.freeze(shard, until));
+        });
+    };
     for probation_ms in [5_000, 10_000] {
-        scenario.hang([victim], DATA, 8_000);
+        stall_shards(&scenario);
         scenario.simulation.pass(8_000 + probation_ms - 500);
         assert_eq!(scenario.in_sync_count(victim), 0);
         scenario.simulation.pass(3_500);
         assert_eq!(scenario.in_sync_count(victim), all);
     }
-    scenario.hang([victim], DATA, 8_000);
+    stall_shards(&scenario);
     scenario.simulation.pass(9_000);
     scenario.simulation.inflict((victim + 1) % 3, FaultKind::Stop, 10_000);
     scenario.simulation.pass(6_000);

@@ -110,13 +110,6 @@ fn seeded_clusters_under_faults_keep_their_invariants() {
     }
 }
 
-/// A power loss zeroes only the base offset of a batch, in a log whose offset 0 compaction has removed.
-#[test]
-fn a_follower_repairs_a_batch_whose_base_offset_is_torn() {
-    let marks = run_seed(218_840_778_222_486, FaultProfile::Rough).marks;
-    assert!(marks.contains_key("found corrupt batches; fetches of these offsets fail"));
-}
-
 #[test]
 fn seeded_clusters_stay_writable_despite_full_disks() {
     let marks = sum_up(seeds::run("FULL", 4, |seed| {

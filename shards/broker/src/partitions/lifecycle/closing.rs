@@ -88,6 +88,7 @@ impl Partitions {
             return None;
         };
         let no_leader = Role::Follower(BrokerId::NONE, LeaderEpoch::NONE);
+        partition.hold_produces(ErrorCode::NotLeaderOrFollower, &mut self.replication.held);
         partition.become_role(no_leader, &mut self.responses, &mut self.fired);
         let finish = partition.log.close();
         entry.state = ReplicaState::Closing(partition);
@@ -153,11 +154,12 @@ impl Partitions {
         self.close_next(node, effects);
     }
 
-    /// Notifies all cores, once, that this shard's logs are closed.
-    pub(super) fn maybe_closed(&mut self, node: &mut Node) {
+    /// Notifies all cores, once, that this shard's logs are closed and it holds no Produce.
+    pub(in crate::partitions) fn maybe_closed(&mut self, node: &mut Node) {
         if self.lifecycle.queue.stage == Stage::Closing
             && self.entries.is_empty()
             && self.lifecycle.strays_in_flight == 0
+            && self.replication.held.is_empty()
         {
             self.lifecycle.queue.stage = Stage::Closed;
             for core in 0..=self.identity.quorum().0 {

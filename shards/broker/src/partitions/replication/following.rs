@@ -33,7 +33,7 @@ use crate::partitions::partition::{Partition, Role};
 
 /// No log reaches this offset. A fetch from it acknowledges nothing, and returns the end offset of its last
 /// fetched epoch.
-pub(super) const BEYOND: Offset = Offset(1 << 62);
+pub const BEYOND: Offset = Offset(1 << 62);
 
 /// Records smaller than the response's size divided by this are copied out of it: a write that waits for a
 /// slow disk would otherwise pin a large receive buffer for a few bytes.

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use protocol::Map;
 
+use super::partition::held::HeldProduces;
 use super::serial_jobs::SerialJobs;
 use crate::messages::ids::{PartitionKey, Token};
 use crate::messages::job::JobQueue;
@@ -28,6 +29,7 @@ pub struct Replication {
     pub dirty: Vec<PartitionKey>,
     /// Leaders with a new ISR proposal, also taken at the end of the pass.
     pub proposed: Vec<PartitionKey>,
+    pub held: HeldProduces,
     pub slow: slow::SlowReplicas,
     pub throttles: throttle::Throttles,
     pub(super) corrupt_leaders: corrupt_leaders::CorruptLeaders,
@@ -44,6 +46,7 @@ impl Replication {
         Self {
             dirty: Vec::new(),
             proposed: Vec::new(),
+            held: HeldProduces::default(),
             slow: slow::SlowReplicas::new(identity),
             corrupt_leaders: Default::default(),
             throttles: throttle::Throttles::new(Arc::clone(identity)),

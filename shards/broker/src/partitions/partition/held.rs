@@ -1,0 +1,214 @@
+//! The Produces that a replaced leader holds until it knows whether the new leader has their batches.
+//!
+//! Kafka has written one request of a connection when it loses the leadership, and Corelog up to 64. An error
+//! for those that were replicated would make a producer without idempotence store each of them twice.
+//! `replicas/held.rs` queries the new leader. The local log plays no part, so it may be truncated, closed or
+//! deleted meanwhile.
+//!
+//! Invariants:
+//! - A batch is acknowledged only if one response of a leader shows that its log has the batch's leader epoch
+//!   up to the batch's end, and that its high watermark has passed that end.
+//! - Every held Produce gets a response in bounded time, and before the shard reports its logs closed.
+
+use std::collections::BTreeMap;
+
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Mono, Offset};
+use raft::bugs;
+use storage::names::DirName;
+
+use super::{Partition, Produce};
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, RequesterKind};
+use crate::messages::log::Level;
+use crate::messages::partition::ShardResponse;
+use crate::messages::trace::Progress;
+use crate::node::Node;
+use crate::partitions::Partitions;
+
+/// The longest wait for a response of the new leader. A frozen one is replaced within the default
+/// `broker.session.timeout.ms`.
+const SILENCE_MS_MAX: i64 = 10_000;
+/// The longest wait for its high watermark, unless the request times out earlier. A retry would wait as long.
+const HOLD_MS_MAX: i64 = 30_000;
+/// The longest that held Produces delay a shutdown.
+const SHUTDOWN_MS_MAX: i64 = 3_000;
+/// The pause between queries grows with the time since the last change of leader.
+const PAUSE_MS_MIN: i64 = 5;
+const PAUSE_MS_MAX: i64 = 200;
+
+#[derive(Default)]
+pub struct HeldProduces {
+    partitions: BTreeMap<PartitionKey, Held>,
+    check_at: Option<Mono>,
+    last_held_at: Mono,
+}
+
+struct Held {
+    /// Never empty. Each has the leader epoch of its batch.
+    produces: Vec<(LeaderEpoch, Produce)>,
+    /// For the batches that are not acknowledged.
+    error: ErrorCode,
+    /// When all fail unless a leader has responded. `None` before the first check.
+    until: Option<Mono>,
+}
+
+/// Asks a partition's leader where the epoch `epoch` ends in its log.
+#[derive(Clone, Copy)]
+pub struct EpochQuery {
+    pub leader: BrokerId,
+    pub leader_epoch: LeaderEpoch,
+    /// This broker is still a replica of the partition.
+    pub is_replica: bool,
+    pub epoch: LeaderEpoch,
+}
+
+/// A leader's log at one moment.
+pub struct LeaderLog {
+    /// Its largest leader epoch that is not above the requested one, and that epoch's end offset.
+    pub epoch_end: (LeaderEpoch, Offset),
+    pub log_start: Offset,
+    pub hw: Offset,
+}
+
+impl HeldProduces {
+    /// When [`Partitions::check_held`] is due.
+    #[inline]
+    #[must_use]
+    pub fn deadline(&self) -> Mono {
+        self.check_at.unwrap_or(Mono::NEVER)
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.partitions.is_empty()
+    }
+}
+
+impl Partition {
+    /// Takes the clients' pending Produces that a follower may have fetched, before this broker ceases to
+    /// lead. Markers are left to fail: writing one twice does no harm.
+    pub(in crate::partitions) fn hold_produces(&mut self, error: ErrorCode, all: &mut HeldProduces) {
+        if self.assignment.replica_count < 2 || bugs::is_injected("KAFKA-9198") {
+            return;
+        }
+        for queue in &mut self.produces {
+            for produce in std::mem::take(queue) {
+                let is_held = !produce.is_marker
+                    && produce.end <= self.log.end()
+                    && matches!(produce.requester.kind, RequesterKind::Client { .. });
+                let epoch = self.log.epochs().epoch_for(Offset(produce.end.0 - 1));
+                let Some(epoch) = epoch.filter(|_| is_held) else {
+                    queue.push_back(produce);
+                    continue;
+                };
+                let new = || Held { produces: Vec::new(), error, until: None };
+                let held = all.partitions.entry(self.key).or_insert_with(new);
+                held.produces.push((epoch, produce));
+                (held.error, held.until) = (error, None);
+                all.check_at = Some(Mono(0));
+            }
+        }
+    }
+}
+
+impl Partitions {
+    /// Fails the held Produces that no leader will report on. Returns the queries for the others.
+    pub fn check_held(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        effects: &mut Effects,
+    ) -> Vec<(PartitionKey, EpochQuery)> {
+        let own = self.identity.id;
+        let is_closing = self.are_closing();
+        let mut queries = Vec::new();
+        for key in Vec::from_iter(self.replication.held.partitions.keys().copied()) {
+            let all = &mut self.replication.held;
+            let Some(held) = all.partitions.get_mut(&key) else { continue };
+            if held.until.is_none() {
+                (held.until, all.last_held_at) = (Some(now.after_ms(SILENCE_MS_MAX)), now);
+                for (_, produce) in &mut held.produces {
+                    produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
+                }
+            }
+            if is_closing {
+                held.until = held.until.min(Some(now.after_ms(SHUTDOWN_MS_MAX)));
+            }
+            let epoch = held.produces[0].0;
+            let is_over = held.until <= Some(now);
+            // This broker may have been elected again.
+            let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
+                let epoch_end = log.end_offset_for_epoch(epoch)?;
+                Some(LeaderLog { epoch_end, log_start: log.log_start(), hw: log.high_watermark() })
+            });
+            match (node.image.partition(key.topic, key.partition).filter(|_| !is_over), own_log) {
+                (Some(_), Some(log)) => self.on_leader_log(now, node, key, epoch, &log),
+                (Some(image), None) if image.has_leader() && image.leader != own => {
+                    let (leader, leader_epoch) = (image.leader, image.leader_epoch);
+                    let is_replica = image.replicas.contains(&own);
+                    queries.push((key, EpochQuery { leader, leader_epoch, is_replica, epoch }));
+                }
+                // The log has failed or is closed, and the metadata has yet to name the successor.
+                (Some(image), None) if image.leader == own && image.isr.len() > 1 => {}
+                _ => self.fail_held(now, node, key, effects),
+            }
+        }
+        let all = &mut self.replication.held;
+        let pause_ms = (now.since(all.last_held_at).as_millis() as i64 / 8).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
+        all.check_at = (!all.is_empty()).then(|| now.after_ms(pause_ms));
+        queries
+    }
+
+    /// Decides the held Produces of the leader epoch `epoch` by what a later leader reports about it.
+    pub fn on_leader_log(
+        &mut self,
+        now: Mono,
+        node: &mut Node,
+        key: PartitionKey,
+        epoch: LeaderEpoch,
+        log: &LeaderLog,
+    ) {
+        let is_closing = self.are_closing();
+        let Some(held) = self.replication.held.partitions.get_mut(&key) else { return };
+        held.produces.retain(|(own_epoch, produce)| {
+            // A leader claims that any epoch older than its log ends at its log start offset.
+            let has_survived =
+                log.epoch_end.0 == epoch && produce.end <= log.epoch_end.1 && log.log_start < produce.end;
+            let response = match has_survived {
+                _ if *own_epoch != epoch => return true,
+                true if produce.end <= log.hw => ShardResponse::Produce {
+                    error: ErrorCode::None,
+                    base_offset: produce.base,
+                    log_append_time: produce.log_append_time,
+                    log_start: log.log_start,
+                    details: None,
+                    progress: Progress { written_at: produce.written_at, ..Progress::NONE },
+                },
+                true if now < produce.deadline => return true,
+                _ => produce.fail(held.error),
+            };
+            self.responses.push((produce.requester, response));
+            false
+        });
+        if held.produces.is_empty() {
+            self.replication.held.partitions.remove(&key);
+            self.maybe_closed(node);
+        } else if !is_closing {
+            held.until = held.until.map(|_| now.after_ms(SILENCE_MS_MAX));
+        }
+    }
+
+    fn fail_held(&mut self, now: Mono, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
+        let Some(Held { produces, error, .. }) = self.replication.held.partitions.remove(&key) else {
+            return;
+        };
+        if let Some(name) = node.topic(key.topic).map(|topic| DirName::current(&topic.name, key.partition)) {
+            let what = "no new leader confirmed the pending produces; their retries may be duplicates";
+            node.log_limiter.log(now, effects, Level::Info, what, || {
+                vec![("partition", name), ("count", produces.len().to_string())]
+            });
+        }
+        self.responses.extend(produces.iter().map(|(_, produce)| (produce.requester, produce.fail(error))));
+        self.maybe_closed(node);
+    }
+}

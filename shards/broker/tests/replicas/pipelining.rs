@@ -1,0 +1,219 @@
+//! Pipelined Produces that wait for a follower while the ISR shrinks or the leader is replaced.
+
+use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+use protocol::client::fetch::{
+    EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
+};
+use protocol::client::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::compress::{Codec, Compression};
+use protocol::records::{BatchBuilder, Batches};
+use protocol::{ApiKey, Offset, ProducerEpoch, ProducerId};
+use sim::assemble::Shape;
+use sim::rig::Rig;
+use sim::rig::clients::{ConnRef, PLAIN, decode, encode};
+use sim::rig::records::{partition_in, uuid};
+
+use crate::script::{Pair, Produced, broker_of, code, isr, log, of, send, set};
+
+const ALL: [i32; 3] = [1, 2, 3];
+
+fn send_over(
+    rig: &mut Rig,
+    conn: ConnRef,
+    timeout_ms: i32,
+    mut batch: BatchBuilder,
+    size: usize,
+) -> Produced {
+    batch.append(rig.now().wall, None, Some(&vec![0; size]), []);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    rig.send_over(conn, 11, &ProduceRequest { acks: -1, timeout_ms, topic_data, transactional_id: None })
+}
+
+/// Sends Produces without idempotence over one connection.
+fn pipeline(rig: &mut Rig, count: usize, timeout_ms: i32) -> Vec<Produced> {
+    let conn = rig.connect(0, PLAIN);
+    (0..count).map(|_| send_over(rig, conn, timeout_ms, BatchBuilder::new(Offset(0)), 1)).collect()
+}
+
+/// `error@offset` of the responses that have arrived since the last call.
+fn responses(rig: &mut Rig, sent: &[Produced]) -> String {
+    let rows = sent.iter().filter_map(|sent| rig.take_response(*sent));
+    let rows = rows.map(|mut response| response.responses.remove(0).partition_responses.remove(0));
+    rows.map(|row| format!("{}@{}", row.error_code, row.base_offset)).collect::<Vec<_>>().join(" ")
+}
+
+/// Broker 1 leads, and broker 3 is in the ISR but never fetches.
+fn behind_a_paused_follower() -> Pair {
+    let mut pair = Pair::new(&[]);
+    pair.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 1)]);
+    pair.pass(100);
+    pair
+}
+
+/// Broker 1 had three Produces pending in epoch 5 when broker 2 was elected.
+fn replaced(timeout_ms: i32) -> (Rig, Vec<Produced>) {
+    let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);
+    let sent = pipeline(&mut rig, 3, timeout_ms);
+    rig.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 2)]);
+    (rig, sent)
+}
+
+/// Responds to the replaced leader's next query. Its replica fetcher gets no response.
+fn report(rig: &mut Rig, (epoch, end_offset): (i32, i64), log_start_offset: i64, high_watermark: i64) {
+    rig.pass(250);
+    let call = loop {
+        let call = rig.call().expect("a query");
+        if call.key == ApiKey::ApiVersions {
+            let api_keys =
+                vec![ApiVersion { api_key: ApiKey::Fetch.code(), min_version: 4, max_version: 18 }];
+            rig.reply(
+                &call,
+                Some(&encode(call.version, &ApiVersionsResponse { api_keys, ..Default::default() })),
+            );
+        } else if decode::<FetchRequest<'_>>(&call.body, call.version).session_epoch == -1 {
+            break call;
+        }
+    };
+    let diverging_epoch = EpochEndOffset { epoch, end_offset };
+    let partitions =
+        vec![PartitionData { diverging_epoch, log_start_offset, high_watermark, ..Default::default() }];
+    let responses = vec![FetchableTopicResponse { topic_id: uuid(1), partitions, ..Default::default() }];
+    rig.reply(&call, Some(&encode(call.version, &FetchResponse { responses, ..Default::default() })));
+}
+
+#[test]
+fn produces_wait_under_min_isr_and_time_out_one_after_the_other() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    let sent = pipeline(&mut rig, 4, 1_000);
+    rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
+    for (ms, expected) in [(900, ""), (200, "7@0"), (800, ""), (200, "7@1")] {
+        rig.pass(ms);
+        assert_eq!(responses(&mut rig, &sent), expected);
+    }
+    rig.apply(&[set("min.insync.replicas", "1")]);
+    assert_eq!(responses(&mut rig, &sent), "0@2 0@3");
+}
+
+#[test]
+fn a_replaced_leader_acknowledges_the_batches_that_its_successor_commits() {
+    // An election, and a reassignment that removes the leader.
+    for replicas in [&ALL[..], &[2, 3]] {
+        let mut pair = behind_a_paused_follower();
+        let mut sent = pipeline(&mut pair.one, 3, 30_000);
+        pair.pass(100);
+        pair.disconnect();
+        sent.extend(pipeline(&mut pair.one, 1, 30_000));
+        pair.apply(&[partition_in(7, 1, 0, replicas, replicas, 2)]);
+        pair.pass(12_000);
+        assert_eq!(responses(&mut pair.one, &sent), "6@-1", "only the last was not replicated");
+        pair.apply(&[isr(&[2])]);
+        pair.pass(300);
+        assert_eq!(responses(&mut pair.one, &sent), "0@0 0@1 0@2");
+    }
+}
+
+#[test]
+fn a_replaced_leader_acknowledges_nothing_without_proof() {
+    for (epoch_end, log_start, hw, expected) in [
+        ((5, 3), 0, 0, ""),
+        ((5, 3), 0, 2, "0@0 0@1"),
+        ((5, 1), 0, 9, "0@0 6@-1 6@-1"),
+        // The records at these offsets are of another epoch.
+        ((4, 3), 0, 9, "6@-1 6@-1 6@-1"),
+        // The leader's log starts after the epoch, so it may never have had it.
+        ((5, 3), 3, 9, "6@-1 6@-1 6@-1"),
+        ((-1, -1), 0, 9, "6@-1 6@-1 6@-1"),
+    ] {
+        let (mut rig, sent) = replaced(30_000);
+        report(&mut rig, epoch_end, log_start, hw);
+        assert_eq!(responses(&mut rig, &sent), expected, "{epoch_end:?} {log_start} {hw}");
+    }
+}
+
+#[test]
+fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
+    const FAILED: &str = "6@-1 6@-1 6@-1";
+    let (mut rig, sent) = replaced(400);
+    for expected in ["", FAILED] {
+        report(&mut rig, (5, 3), 0, 0);
+        assert_eq!(responses(&mut rig, &sent), expected);
+    }
+
+    let (mut rig, sent) = replaced(30_000);
+    for (ms, expected) in [(9_500, ""), (1_000, FAILED)] {
+        rig.pass(ms);
+        assert_eq!(responses(&mut rig, &sent), expected);
+    }
+    assert_eq!(rig.lines("no new leader confirmed the pending produces"), 1);
+
+    let (mut rig, sent) = replaced(30_000);
+    rig.apply(&[partition_in(7, 1, 0, &ALL, &[], -1)]);
+    rig.pass(10);
+    assert_eq!(responses(&mut rig, &sent), FAILED);
+}
+
+#[test]
+fn a_leader_that_is_elected_again_acknowledges_the_produces_that_it_holds() {
+    let (mut rig, sent) = replaced(30_000);
+    rig.apply(&[partition_in(7, 1, 0, &ALL, &[1], 1)]);
+    rig.pass(10);
+    assert_eq!(responses(&mut rig, &sent), "0@0 0@1 0@2");
+}
+
+#[test]
+fn a_shutdown_waits_briefly_for_held_produces() {
+    let (mut rig, sent) = replaced(30_000);
+    rig.close();
+    report(&mut rig, (5, 3), 0, 2);
+    assert_eq!(responses(&mut rig, &sent), "0@0 0@1");
+    assert!(rig.read(".kafka_cleanshutdown").is_none());
+    rig.pass(3_000);
+    assert_eq!(responses(&mut rig, &sent), "6@-1");
+    assert!(rig.read(".kafka_cleanshutdown").is_some());
+}
+
+/// The old leader is frozen, so its responses never come.
+#[test]
+fn a_new_leader_recognises_the_retries_that_later_batches_have_overtaken() {
+    for is_transactional in [false, true] {
+        let mut pair = Pair::new(&[("transaction.partition.verification.enable", "false")]);
+        let numbered = |rig: &mut Rig, sequences: std::ops::Range<i32>| {
+            let batch =
+                |it| of(7).producer(ProducerId(7), ProducerEpoch(0), it).transactional(is_transactional);
+            Vec::from_iter(sequences.map(|it| send(rig, 0, -1, batch(it), &["v"])))
+        };
+        numbered(&mut pair.one, 0..6);
+        pair.pass(100);
+        pair.elect(2, 6);
+        numbered(&mut pair.two, 6..30);
+        let retries = numbered(&mut pair.two, 0..7);
+        assert_eq!(responses(&mut pair.two, &retries), "45@-1 0@1 0@2 0@3 0@4 0@5 45@-1");
+        assert_eq!(Batches::new(&log(&pair.two)).count(), 30);
+    }
+}
+
+/// The first batch is validated in a job, with or without recompression, and the second overtakes it.
+#[test]
+fn log_append_time_is_taken_in_the_order_of_the_log() {
+    for compression in ["producer", "lz4"] {
+        let mut rig = broker_of(1, Shape::with(&[]), &[1], 1);
+        rig.apply(&[set("message.timestamp.type", "LogAppendTime"), set("compression.type", compression)]);
+        rig.hold().jobs = true;
+        let conn = rig.connect(0, PLAIN);
+        let gzip = BatchBuilder::new(Offset(0)).compression(Compression::new(Codec::Gzip));
+        let first = send_over(&mut rig, conn, 30_000, gzip, 900_000);
+        rig.pass(50);
+        let second = pipeline(&mut rig, 1, 30_000)[0];
+        assert_eq!((code(&mut rig, first), code(&mut rig, second)), (None, Some(0)));
+        rig.pass(50);
+        rig.run_jobs();
+        let row =
+            rig.take_response(first).expect("a response").responses.remove(0).partition_responses.remove(0);
+        let bytes = log(&rig);
+        let batches = Batches::new(&bytes).map_while(Result::ok).filter(|batch| batch.check_crc().is_ok());
+        let times = Vec::from_iter(batches.map(|batch| batch.max_timestamp().0));
+        assert_eq!((row.base_offset, row.log_append_time_ms), (1, times[1]));
+        assert!(times[0] < times[1], "{times:?}");
+    }
+}
