@@ -156,6 +156,21 @@ impl Client {
             .await;
     }
 
+    /// Has `broker` reassign partition 0, and then elect the preferred leaders.
+    pub async fn replace_leader(mut self, broker: i32, name: &'static str, replicas: Vec<i32>) {
+        let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(replicas) }];
+        let topics = vec![ReassignableTopic { name: name.into(), partitions }];
+        self.request(
+            broker,
+            0,
+            &AlterPartitionReassignmentsRequest { topics, ..Default::default() },
+            |_, _| (),
+        )
+        .await;
+        let election = ElectLeadersRequest { topic_partitions: None, ..Default::default() };
+        self.request(broker, 2, &election, |_, _| ()).await;
+    }
+
     async fn move_replica(&mut self) {
         let (name, partition) = self.any_partition();
         let topics = vec![AlterReplicaLogDirTopic { name: name.into(), partitions: vec![partition] }];
