@@ -25,6 +25,7 @@ mod refill;
 pub mod replace;
 mod replay;
 pub mod scrub;
+pub mod sizes;
 pub mod strays;
 pub mod truncate;
 pub mod unsynced;

@@ -22,6 +22,7 @@ mod node_connection;
 pub mod pattern;
 pub mod producer;
 pub mod providers;
+mod retention;
 pub mod share_consumer;
 pub mod signals;
 pub mod sockets;

@@ -3,21 +3,28 @@
 //! It uses Corelog's tags of DescribeLogDirs and AlterReplicaLogDirs. Kafka ignores them, and lists no
 //! strays.
 //!
-//! Invariant: a stray is redundant only if its topic id is known, its partition has a full ISR, and the
-//! leader has all its offsets in the same leader epoch, and no hole among them. Any other may be the only
-//! copy, for example after a lost quorum.
+//! Invariant: a stray is safe to delete only if its topic id is known, its partition has a full ISR, the
+//! leader has its last offset in the same leader epoch, and each of its records is either in the leader's log
+//! or past the topic's current retention. Any other may be the only copy, for example after a lost quorum or
+//! a mistaken `retention.ms`.
 
-use crate::admin::offsets::{self, LATEST, PartitionName};
+use crate::admin::configs::Resource;
+use crate::admin::offsets::{self, EARLIEST, EARLIEST_LOCAL, LATEST, PartitionName};
+use crate::balance::Admin;
 use crate::cluster::{Cluster, Partition, Route, Topic, checked};
 use crate::failure::Exception;
+use crate::retention::Retention;
 use protocol::client::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
-use protocol::client::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use protocol::client::describe_log_dirs::{
+    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResponse,
+};
 use protocol::client::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use protocol::enums::IsolationLevel;
 use protocol::{ErrorCode, Uuid};
 use std::fmt;
+use std::ops::Range;
 use storage::names::DirName;
 
 /// The recovery of a quorum adds twice this to the leader epoch of every partition that it knows.
@@ -45,6 +52,9 @@ pub struct End {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Redundant,
+    Expired,
+    /// The leader has the records that have not expired.
+    PartlyExpired,
     UnknownTopic,
     UnknownPartition,
     AddedAfterRecovery,
@@ -52,7 +62,19 @@ pub enum Verdict {
     Unreadable,
     BeyondLeader,
     LeaderHasHole,
+    BelowLeader,
+    Differs,
+    NotComparable,
     LeaderUnavailable,
+}
+
+/// The leader's log, which has a stray's last offset and no hole below it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct LeaderLog {
+    start: i64,
+    /// The offsets from `start` to here are in remote storage.
+    local_start: i64,
+    size_bytes: u64,
 }
 
 /// `None` if the broker does not report strays.
@@ -93,7 +115,9 @@ impl Stray {
 
     /// `topics` are all that the user may describe.
     pub fn judge(&self, cluster: &mut Cluster, topics: &[Topic]) -> Verdict {
-        self.judge_by(topics, |name, now, end| compare(cluster, name, now.leader, end).ok().flatten())
+        self.judge_by(topics, |name, now, end| {
+            self.compare(cluster, &name, now.leader, end).unwrap_or_else(|verdict| verdict)
+        })
     }
 
     /// Succeeds if it is already gone.
@@ -109,7 +133,7 @@ impl Stray {
     fn judge_by(
         &self,
         topics: &[Topic],
-        compare: impl FnOnce(PartitionName, &Partition, End) -> Option<Verdict>,
+        compare: impl FnOnce(PartitionName, &Partition, End) -> Verdict,
     ) -> Verdict {
         let topic = topics.iter().find(|topic| topic.id == self.topic_id && topic.id != Uuid::ZERO);
         let Some(topic) = topic else { return Verdict::UnknownTopic };
@@ -125,7 +149,49 @@ impl Stray {
             return Verdict::NotFullyReplicated;
         }
         let Some(end) = self.end else { return Verdict::Unreadable };
-        compare((topic.name.clone(), now.index), now, end).unwrap_or(Verdict::LeaderUnavailable)
+        compare((topic.name.clone(), now.index), now, end)
+    }
+
+    /// Replicas have the same batches, so equal sizes between two offsets show that compaction or corruption
+    /// has removed none. An error is a verdict that keeps the stray.
+    fn compare(
+        &self,
+        cluster: &mut Cluster,
+        name: &PartitionName,
+        leader: i32,
+        end: End,
+    ) -> Result<Verdict, Verdict> {
+        let log = leader_log(cluster, name, leader, end).unwrap_or(Err(Verdict::LeaderUnavailable))?;
+        let own = measure(cluster, self.broker, &self.name, log.start..end.offset)?;
+        let local = own.first_offset.max(log.local_start)..end.offset;
+        if !local.is_empty() {
+            let own_bytes = match log.local_start > log.start {
+                true => measure(cluster, self.broker, &self.name, local.clone())?.measured_bytes,
+                false => own.measured_bytes,
+            };
+            if measure(cluster, leader, &offsets::shown(name), local)?.measured_bytes != own_bytes {
+                return Err(Verdict::Differs);
+            }
+        }
+        if own.earlier_bytes == 0 {
+            return Ok(Verdict::Redundant);
+        }
+        // Without the topic's configs, nothing is known to have expired.
+        let retention = Retention::total(&cluster.configs(Resource::Topic, &name.0).unwrap_or_default());
+        let is_too_old = retention.ms.is_some_and(|ms| i128::from(own.earlier_age_ms) > i128::from(ms));
+        let is_too_much = retention.bytes.is_some_and(|bytes| log.size_bytes >= bytes);
+        match (is_too_old || is_too_much, own.measured_bytes) {
+            (false, _) => Err(Verdict::BelowLeader),
+            (true, 0) => Ok(Verdict::Expired),
+            (true, _) => Ok(Verdict::PartlyExpired),
+        }
+    }
+}
+
+impl Verdict {
+    #[must_use]
+    pub fn is_safe_to_delete(self) -> bool {
+        matches!(self, Self::Redundant | Self::Expired | Self::PartlyExpired)
     }
 }
 
@@ -142,6 +208,10 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Redundant => "fully replicated elsewhere",
+            Self::Expired => "expired under the topic's current retention",
+            Self::PartlyExpired => {
+                "partly expired under the topic's current retention; the leader has the rest"
+            }
             Self::UnknownTopic => "unknown topic id",
             Self::UnknownPartition => "unknown partition",
             Self::AddedAfterRecovery => "partition was added after a lost quorum",
@@ -149,18 +219,23 @@ impl fmt::Display for Verdict {
             Self::Unreadable => "end offset is unreadable",
             Self::BeyondLeader => "has offsets beyond the leader's",
             Self::LeaderHasHole => "leader has a hole at its offsets",
-            Self::LeaderUnavailable => "leader does not respond",
+            Self::BelowLeader => {
+                "has records below the leader's log start that are not known to have expired"
+            }
+            Self::Differs => "differs from the leader's log, as after compaction",
+            Self::NotComparable => "cannot be compared with the leader's log",
+            Self::LeaderUnavailable => "leader or broker does not respond",
         })
     }
 }
 
-/// Compares a stray with the leader's log. `None` if the leader returns an error.
-fn compare(
+/// Fails with the verdict if the leader's offsets or holes decide it.
+fn leader_log(
     cluster: &mut Cluster,
-    name: PartitionName,
+    name: &PartitionName,
     leader: i32,
     end: End,
-) -> Result<Option<Verdict>, Exception> {
+) -> Result<Result<LeaderLog, Verdict>, Exception> {
     let partition = OffsetForLeaderPartition {
         partition: name.1,
         current_leader_epoch: -1,
@@ -170,25 +245,54 @@ fn compare(
     let described = DescribableLogDirTopic { topic: name.0.clone().into(), partitions: vec![name.1] };
     let holes =
         DescribeLogDirsRequest { topics: Some(vec![described]), include_holes: true, ..Default::default() };
-    let (request, latest) = (OffsetForLeaderEpochRequest { replica_id: -1, topics }, [(name, LATEST)]);
+    let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
     cluster.call("listOffsets", Route::Live(leader), |connection| {
-        let rows = offsets::list(connection, &latest, IsolationLevel::ReadUncommitted)?;
-        let [(_, 0, high_watermark)] = rows[..] else { return Ok(None) };
+        let mut found = [LATEST, EARLIEST, EARLIEST_LOCAL];
+        for at in &mut found {
+            let rows = offsets::list(connection, &[(name.clone(), *at)], IsolationLevel::ReadUncommitted)?;
+            let [(_, 0, offset @ 0..)] = rows[..] else { return Ok(Err(Verdict::LeaderUnavailable)) };
+            *at = offset;
+        }
+        let [high_watermark, start, local_start] = found;
         let response = connection.call_highest(&request)?;
         let row = response.topics.first().and_then(|topic| topic.partitions.first());
         let epoch_end = row.filter(|row| row.error_code == 0);
         let epoch_end = epoch_end.map(|row| End { offset: row.end_offset, leader_epoch: row.leader_epoch });
-        let Some(epoch_end) = epoch_end else { return Ok(None) };
+        let Some(epoch_end) = epoch_end else { return Ok(Err(Verdict::LeaderUnavailable)) };
         if !end.is_within(high_watermark, epoch_end) {
-            return Ok(Some(Verdict::BeyondLeader));
+            return Ok(Err(Verdict::BeyondLeader));
         }
         let dirs = connection.call_highest(&holes)?.results;
         let mut logs = dirs.iter().flat_map(|dir| &dir.topics).flat_map(|topic| &topic.partitions);
-        Ok(logs.find(|log| !log.is_future_key).map(|log| {
-            let has_hole = (0..end.offset).contains(&log.first_hole_offset);
-            if has_hole { Verdict::LeaderHasHole } else { Verdict::Redundant }
-        }))
+        Ok(match logs.find(|log| !log.is_future_key) {
+            None => Err(Verdict::LeaderUnavailable),
+            Some(log) if (0..end.offset).contains(&log.first_hole_offset) => Err(Verdict::LeaderHasHole),
+            Some(log) => {
+                Ok(LeaderLog { start, local_start, size_bytes: log.partition_size.max(0).unsigned_abs() })
+            }
+        })
     })
+}
+
+/// The bytes of a partition directory below and within `offsets`.
+fn measure(
+    cluster: &mut Cluster,
+    broker: i32,
+    dir_name: &str,
+    offsets: Range<i64>,
+) -> Result<DescribeLogDirsResponse<'static>, Verdict> {
+    let request = DescribeLogDirsRequest {
+        topics: Some(Vec::new()),
+        measured_log: Some(dir_name.into()),
+        measured_start: offsets.start,
+        measured_end: offsets.end,
+        ..Default::default()
+    };
+    let response = cluster.call("describeLogDirs", Route::Live(broker), |connection| {
+        Ok(connection.call_highest(&request)?.into_owned())
+    });
+    let response = response.map_err(|_| Verdict::LeaderUnavailable)?;
+    if response.measured_bytes < 0 { Err(Verdict::NotComparable) } else { Ok(response) }
 }
 
 #[cfg(test)]
@@ -197,20 +301,23 @@ mod tests {
     use crate::stub::{self, Reply, StubRequest};
     use protocol::ApiKey;
     use protocol::client::api_versions::{ApiVersion, ApiVersionsResponse};
+    use protocol::client::describe_configs::{
+        DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult,
+    };
     use protocol::client::describe_log_dirs::{
-        DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
+        DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
     };
     use protocol::client::list_offsets::{
-        ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+        ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
     };
     use protocol::client::offset_for_leader_epoch::{
         EpochEndOffset, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
     };
 
-    const SAME: Option<Verdict> = Some(Verdict::Redundant);
+    const SAME: Verdict = Verdict::Redundant;
     const END: End = End { offset: 10, leader_epoch: 2 };
 
-    fn verdict(change: impl FnOnce(&mut Stray, &mut Partition), compared: Option<Verdict>) -> Verdict {
+    fn verdict(change: impl FnOnce(&mut Stray, &mut Partition), compared: Verdict) -> Verdict {
         let (id, name) = (Uuid([1; 16]), format!("t-3.{:032x}-stray", 1));
         let mut stray =
             Stray { broker: 4, log_dir: "/d".into(), name, topic_id: id, size_bytes: 1, end: Some(END) };
@@ -232,8 +339,7 @@ mod tests {
     #[test]
     fn a_stray_is_redundant_only_if_a_full_isr_has_its_records() {
         assert_eq!(verdict(|_, _| {}, SAME), Verdict::Redundant);
-        assert_eq!(verdict(|_, _| {}, Some(Verdict::BeyondLeader)), Verdict::BeyondLeader);
-        assert_eq!(verdict(|_, _| {}, None), Verdict::LeaderUnavailable);
+        assert_eq!(verdict(|_, _| {}, Verdict::BeyondLeader), Verdict::BeyondLeader);
         assert_eq!(verdict(|it, _| it.topic_id = Uuid([2; 16]), SAME), Verdict::UnknownTopic);
         assert_eq!(verdict(|it, _| it.end = None, SAME), Verdict::Unreadable);
         assert_eq!(verdict(|_, now| now.index = 2, SAME), Verdict::UnknownPartition);
@@ -247,23 +353,78 @@ mod tests {
         assert_eq!(verdict(|_, now| now.leader_epoch = 100_000, SAME), Verdict::Redundant);
     }
 
-    #[test]
-    fn a_stray_is_kept_if_the_leader_has_a_hole_below_its_end() {
-        for (hole, expected) in [
-            (Some(-1), SAME),
-            (Some(0), Some(Verdict::LeaderHasHole)),
-            (Some(9), Some(Verdict::LeaderHasHole)),
-            (Some(10), SAME),
-            (None, None),
-        ] {
-            let servers = stub::brokers(1, &[0], move |request| leader(request, hole));
-            let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
-            assert_eq!(compare(&mut cluster, ("t".into(), 0), 0, END).unwrap(), expected, "{hole:?}");
-        }
+    /// A stray that ends at `END` and is a second old, and a leader's log that ends at 20. Records
+    /// have one byte.
+    #[derive(Clone, Copy)]
+    struct Case {
+        first: i64,
+        start: i64,
+        local_start: i64,
+        /// Without it, the leader lists no log.
+        hole: Option<i64>,
+        /// The leader lacks this offset.
+        compacted: Option<i64>,
+        policy: &'static str,
+        retention: (&'static str, &'static str),
+        measures: bool,
     }
 
-    /// Its log ends at 20 in the epoch of `END`. Without `hole`, it lists no log.
-    fn leader(request: &StubRequest<'_>, hole: Option<i64>) -> Reply {
+    const WHOLE: Case = Case {
+        first: 0,
+        start: 0,
+        local_start: 0,
+        hole: Some(-1),
+        compacted: None,
+        policy: "delete",
+        retention: ("retention.ms", "5000"),
+        measures: true,
+    };
+
+    #[track_caller]
+    fn check(case: Case, expected: Verdict) {
+        let servers = stub::brokers(1, &[0], move |request| leader(request, case));
+        let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
+        let (log_dir, name) = ("/d".into(), "s".into());
+        let stray = Stray { broker: 0, log_dir, name, topic_id: Uuid::ZERO, size_bytes: 1, end: Some(END) };
+        let verdict = stray.compare(&mut cluster, &("t".into(), 0), 0, END);
+        assert_eq!(verdict, if expected.is_safe_to_delete() { Ok(expected) } else { Err(expected) });
+    }
+
+    #[test]
+    fn a_stray_is_kept_if_the_leader_has_a_hole_below_its_end() {
+        check(WHOLE, SAME);
+        check(Case { hole: Some(0), ..WHOLE }, Verdict::LeaderHasHole);
+        check(Case { hole: Some(9), ..WHOLE }, Verdict::LeaderHasHole);
+        check(Case { hole: Some(10), ..WHOLE }, SAME);
+        check(Case { hole: None, ..WHOLE }, Verdict::LeaderUnavailable);
+    }
+
+    #[test]
+    fn a_stray_is_replicated_only_if_the_leader_has_every_record() {
+        check(Case { start: 1, ..WHOLE }, Verdict::BelowLeader);
+        check(Case { start: 20, ..WHOLE }, Verdict::BelowLeader);
+        check(Case { first: 4, start: 4, ..WHOLE }, SAME);
+        check(Case { first: 4, compacted: Some(3), ..WHOLE }, SAME);
+        check(Case { compacted: Some(9), ..WHOLE }, Verdict::Differs);
+        check(Case { compacted: Some(10), ..WHOLE }, SAME);
+        check(Case { local_start: 6, ..WHOLE }, SAME);
+        check(Case { local_start: 15, ..WHOLE }, SAME);
+        check(Case { measures: false, ..WHOLE }, Verdict::NotComparable);
+    }
+
+    #[test]
+    fn records_of_a_stray_expire_only_under_the_current_retention() {
+        let old = Case { start: 12, retention: ("retention.ms", "999"), ..WHOLE };
+        check(old, Verdict::Expired);
+        check(Case { start: 4, ..old }, Verdict::PartlyExpired);
+        check(Case { start: 4, compacted: Some(5), ..old }, Verdict::Differs);
+        check(Case { policy: "compact", ..old }, Verdict::BelowLeader);
+        check(Case { retention: ("retention.ms", "-1"), ..old }, Verdict::BelowLeader);
+        check(Case { retention: ("retention.bytes", "8"), ..old }, Verdict::Expired);
+        check(Case { retention: ("retention.bytes", "9"), ..old }, Verdict::BelowLeader);
+    }
+
+    fn leader(request: &StubRequest<'_>, case: Case) -> Reply {
         match request.key {
             ApiKey::ApiVersions => {
                 let keys = [
@@ -271,6 +432,7 @@ mod tests {
                     ApiKey::ListOffsets,
                     ApiKey::OffsetForLeaderEpoch,
                     ApiKey::DescribeLogDirs,
+                    ApiKey::DescribeConfigs,
                 ];
                 let served = |key: ApiKey| ApiVersion {
                     api_key: key.code(),
@@ -281,7 +443,13 @@ mod tests {
                     .reply(&ApiVersionsResponse { api_keys: keys.map(served).into(), ..Default::default() })
             }
             ApiKey::ListOffsets => {
-                let partitions = vec![ListOffsetsPartitionResponse { offset: 20, ..Default::default() }];
+                let offset = match request.read::<ListOffsetsRequest<'_>>().topics[0].partitions[0].timestamp
+                {
+                    LATEST => 20,
+                    EARLIEST => case.start,
+                    _ => case.start.max(case.local_start),
+                };
+                let partitions = vec![ListOffsetsPartitionResponse { offset, ..Default::default() }];
                 let topics = vec![ListOffsetsTopicResponse { name: "t".into(), partitions }];
                 request.reply(&ListOffsetsResponse { topics, ..Default::default() })
             }
@@ -295,16 +463,44 @@ mod tests {
                 request.reply(&OffsetForLeaderEpochResponse { topics, ..Default::default() })
             }
             ApiKey::DescribeLogDirs => {
-                assert!(request.read::<DescribeLogDirsRequest<'_>>().include_holes);
-                let log = hole.map(|first_hole_offset| DescribeLogDirsPartition {
+                let asked = request.read::<DescribeLogDirsRequest<'_>>();
+                if asked.measured_log.is_some() && case.measures {
+                    return request.reply(&measured(&asked, case));
+                }
+                let log = case.hole.map(|first_hole_offset| DescribeLogDirsPartition {
                     first_hole_offset,
+                    partition_size: 20 - case.start,
                     ..Default::default()
                 });
                 let topics = vec![DescribeLogDirsTopic { name: "t".into(), partitions: Vec::from_iter(log) }];
                 let results = vec![DescribeLogDirsResult { topics, ..Default::default() }];
                 request.reply(&DescribeLogDirsResponse { results, ..Default::default() })
             }
+            ApiKey::DescribeConfigs => {
+                let entries = [("cleanup.policy", case.policy), case.retention];
+                let configs = entries.map(|(name, value)| DescribeConfigsResourceResult {
+                    name: name.into(),
+                    value: Some(value.into()),
+                    ..Default::default()
+                });
+                let results = vec![DescribeConfigsResult { configs: configs.into(), ..Default::default() }];
+                request.reply(&DescribeConfigsResponse { results, ..Default::default() })
+            }
             _ => Reply::Default,
+        }
+    }
+
+    fn measured(request: &DescribeLogDirsRequest<'_>, case: Case) -> DescribeLogDirsResponse<'static> {
+        let is_stray = request.measured_log.as_deref() != Some("t-0");
+        let offsets = if is_stray { case.first..END.offset } else { case.start.max(case.local_start)..20 };
+        let kept = offsets.filter(|offset| is_stray || Some(*offset) != case.compacted);
+        let below = |limit: i64| kept.clone().filter(|offset| *offset < limit).count() as i64;
+        DescribeLogDirsResponse {
+            measured_bytes: (below(request.measured_end) - below(request.measured_start)).max(0),
+            first_offset: case.first,
+            earlier_bytes: below(request.measured_start),
+            earlier_age_ms: 1000,
+            ..Default::default()
         }
     }
 

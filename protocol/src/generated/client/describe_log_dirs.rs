@@ -7,7 +7,7 @@ use crate::api::ApiKey;
 use crate::message::{Message, Request};
 use crate::wire::{
     DecodeError, EncodeError, Reader, Tags, own, put_array, put_array_opt, put_bool, put_i16, put_i32,
-    put_i64, put_string, put_uuid,
+    put_i64, put_string, put_string_opt, put_uuid,
 };
 use std::borrow::Cow;
 
@@ -23,6 +23,14 @@ pub struct DescribeLogDirsRequest<'a> {
     pub is_from_node: bool,
     /// From version 2.
     pub include_holes: bool,
+    /// From version 2.
+    pub include_deleted: bool,
+    /// From version 2.
+    pub measured_log: Option<Cow<'a, str>>,
+    /// From version 2.
+    pub measured_start: i64,
+    /// From version 2.
+    pub measured_end: i64,
 }
 impl Default for DescribeLogDirsRequest<'_> {
     fn default() -> Self {
@@ -32,6 +40,10 @@ impl Default for DescribeLogDirsRequest<'_> {
             include_stray_ends: false,
             is_from_node: false,
             include_holes: false,
+            include_deleted: false,
+            measured_log: None,
+            measured_start: 0,
+            measured_end: 0,
         }
     }
 }
@@ -52,6 +64,10 @@ impl<'a> DescribeLogDirsRequest<'a> {
                     10001 => x.include_stray_ends = r.bool()?,
                     10002 => x.is_from_node = r.bool()?,
                     10003 => x.include_holes = r.bool()?,
+                    10004 => x.include_deleted = r.bool()?,
+                    10005 => x.measured_log = r.string_opt(true)?,
+                    10006 => x.measured_start = r.i64()?,
+                    10007 => x.measured_end = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -92,6 +108,27 @@ impl<'a> DescribeLogDirsRequest<'a> {
                     Ok(())
                 })?;
             }
+            if self.include_deleted {
+                tags.put(out, 10004, |out| {
+                    put_bool(out, self.include_deleted);
+                    Ok(())
+                })?;
+            }
+            if self.measured_log.is_some() {
+                tags.put(out, 10005, |out| put_string_opt(out, self.measured_log.as_deref(), true))?;
+            }
+            if self.measured_start != 0 {
+                tags.put(out, 10006, |out| {
+                    put_i64(out, self.measured_start);
+                    Ok(())
+                })?;
+            }
+            if self.measured_end != 0 {
+                tags.put(out, 10007, |out| {
+                    put_i64(out, self.measured_end);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -103,6 +140,10 @@ impl<'a> DescribeLogDirsRequest<'a> {
             include_stray_ends: self.include_stray_ends,
             is_from_node: self.is_from_node,
             include_holes: self.include_holes,
+            include_deleted: self.include_deleted,
+            measured_log: self.measured_log.map(own),
+            measured_start: self.measured_start,
+            measured_end: self.measured_end,
         }
     }
 }
@@ -161,12 +202,33 @@ impl<'a> Request<'a> for DescribeLogDirsRequest<'a> {
     type Response<'r> = DescribeLogDirsResponse<'r>;
 }
 /// `DescribeLogDirsResponse`, API key 35, versions 1 to 5, flexible from 2.
-#[derive(Clone, Debug, PartialEq, Default)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct DescribeLogDirsResponse<'a> {
     pub throttle_time_ms: i32,
     /// From version 3.
     pub error_code: i16,
     pub results: Vec<DescribeLogDirsResult<'a>>,
+    /// From version 2.
+    pub measured_bytes: i64,
+    /// From version 2.
+    pub first_offset: i64,
+    /// From version 2.
+    pub earlier_bytes: i64,
+    /// From version 2.
+    pub earlier_age_ms: i64,
+}
+impl Default for DescribeLogDirsResponse<'_> {
+    fn default() -> Self {
+        Self {
+            throttle_time_ms: 0,
+            error_code: 0,
+            results: Vec::new(),
+            measured_bytes: -1,
+            first_offset: -1,
+            earlier_bytes: -1,
+            earlier_age_ms: -1,
+        }
+    }
 }
 impl<'a> DescribeLogDirsResponse<'a> {
     /// Decodes version `v`.
@@ -182,7 +244,16 @@ impl<'a> DescribeLogDirsResponse<'a> {
         }
         x.results = r.array(flex, 5, |r| DescribeLogDirsResult::decode(r, v))?;
         if flex {
-            r.tags(|_, _| Ok(false))?;
+            r.tags(|r, tag| {
+                match tag {
+                    10000 => x.measured_bytes = r.i64()?,
+                    10001 => x.first_offset = r.i64()?,
+                    10002 => x.earlier_bytes = r.i64()?,
+                    10003 => x.earlier_age_ms = r.i64()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         }
         Ok(x)
     }
@@ -198,7 +269,31 @@ impl<'a> DescribeLogDirsResponse<'a> {
         }
         put_array(out, &self.results, flex, |out, x| x.encode(out, v))?;
         if flex {
-            out.push(0);
+            let tags = Tags::begin(out);
+            if self.measured_bytes != -1 {
+                tags.put(out, 10000, |out| {
+                    put_i64(out, self.measured_bytes);
+                    Ok(())
+                })?;
+            }
+            if self.first_offset != -1 {
+                tags.put(out, 10001, |out| {
+                    put_i64(out, self.first_offset);
+                    Ok(())
+                })?;
+            }
+            if self.earlier_bytes != -1 {
+                tags.put(out, 10002, |out| {
+                    put_i64(out, self.earlier_bytes);
+                    Ok(())
+                })?;
+            }
+            if self.earlier_age_ms != -1 {
+                tags.put(out, 10003, |out| {
+                    put_i64(out, self.earlier_age_ms);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -208,6 +303,10 @@ impl<'a> DescribeLogDirsResponse<'a> {
             throttle_time_ms: self.throttle_time_ms,
             error_code: self.error_code,
             results: self.results.into_iter().map(DescribeLogDirsResult::into_owned).collect(),
+            measured_bytes: self.measured_bytes,
+            first_offset: self.first_offset,
+            earlier_bytes: self.earlier_bytes,
+            earlier_age_ms: self.earlier_age_ms,
         }
     }
 }
@@ -225,6 +324,8 @@ pub struct DescribeLogDirsResult<'a> {
     pub is_cordoned: bool,
     /// From version 2.
     pub strays: Option<Vec<DescribeLogDirsStray<'a>>>,
+    /// From version 2.
+    pub deleted_bytes: i64,
 }
 impl Default for DescribeLogDirsResult<'_> {
     fn default() -> Self {
@@ -236,6 +337,7 @@ impl Default for DescribeLogDirsResult<'_> {
             usable_bytes: -1,
             is_cordoned: false,
             strays: None,
+            deleted_bytes: -1,
         }
     }
 }
@@ -260,6 +362,7 @@ impl<'a> DescribeLogDirsResult<'a> {
             r.tags(|r, tag| {
                 match tag {
                     10000 => x.strays = r.array_opt(true, 38, |r| DescribeLogDirsStray::decode(r, v))?,
+                    10001 => x.deleted_bytes = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -289,6 +392,12 @@ impl<'a> DescribeLogDirsResult<'a> {
                     put_array_opt(out, self.strays.as_deref(), true, |out, x| x.encode(out, v))
                 })?;
             }
+            if self.deleted_bytes != -1 {
+                tags.put(out, 10001, |out| {
+                    put_i64(out, self.deleted_bytes);
+                    Ok(())
+                })?;
+            }
         }
         Ok(())
     }
@@ -302,6 +411,7 @@ impl<'a> DescribeLogDirsResult<'a> {
             usable_bytes: self.usable_bytes,
             is_cordoned: self.is_cordoned,
             strays: self.strays.map(|x| x.into_iter().map(DescribeLogDirsStray::into_owned).collect()),
+            deleted_bytes: self.deleted_bytes,
         }
     }
 }

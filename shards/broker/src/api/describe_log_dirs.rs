@@ -10,13 +10,17 @@
 //! it shares a connection with replica fetches, and so lacks the space of the log dirs.
 //!
 //! With Corelog's tag `IncludeStrays`, the response lists each log dir's strays instead of its partitions.
-//! With `IncludeHoles`, a partition that has a hole also has its offset.
+//! With `IncludeHoles`, a partition that has a hole also has its offset. With `IncludeDeleted`, each log dir
+//! has the bytes that await deletion instead of its partitions. With `MeasuredLog`, the response has only the
+//! bytes of that directory below and between two offsets, by which a stray is compared with its leader's log.
 //!
 //! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 
 use bytes::BytesMut;
 use protocol::client::describe_log_dirs::{
@@ -25,10 +29,12 @@ use protocol::client::describe_log_dirs::{
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
-use protocol::{ErrorCode, Offset, PartitionIndex, Uuid};
+use protocol::{ErrorCode, Offset, PartitionIndex, Timestamp, Uuid};
 use storage::Disk;
 use storage::jobs::dir::probe_sync;
+use storage::jobs::sizes::{self, Segments};
 use storage::jobs::strays::{self, Stray};
+use storage::names::DirName;
 
 use super::{Cx, Outcome};
 use crate::api::gather::{Finish, Gather};
@@ -53,8 +59,13 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         return cx.respond(DescribeLogDirsResponse { error_code, ..Default::default() });
     }
-    if request.include_strays && cx.client.allows_cluster(cx.node, AclOperation::Describe) {
-        return list_strays(cx, request.include_stray_ends);
+    let reads_files = request.include_strays || request.include_deleted || request.measured_log.is_some();
+    if reads_files && cx.client.allows_cluster(cx.node, AclOperation::Describe) {
+        return match request.measured_log.as_deref() {
+            Some(name) => measure(cx, name, Offset(request.measured_start)..Offset(request.measured_end)),
+            None if request.include_strays => list_strays(cx, request.include_stray_ends),
+            None => count_deleted(cx),
+        };
     }
     // The set removes duplicate partitions.
     let wanted = request.topics.as_ref().map(|topics| {
@@ -151,6 +162,68 @@ fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
         DescribeLogDirsResponse { throttle_time_ms, results: results.collect(), ..Default::default() }
             .encode(out, version)
     })
+}
+
+fn count_deleted(cx: &mut Cx<'_>) -> Outcome {
+    let (dirs, throttle_time_ms) = (dirs(cx), cx.client.throttle_ms());
+    cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
+        let results = dirs.iter().map(|dir| {
+            match dir.is_online.then(|| sizes::deleted_bytes(disk, &dir.path).ok()).flatten() {
+                Some(bytes) => {
+                    DescribeLogDirsResult { error_code: 0, deleted_bytes: long(bytes), ..offline(dir) }
+                }
+                None => offline(dir),
+            }
+        });
+        DescribeLogDirsResponse { throttle_time_ms, results: results.collect(), ..Default::default() }
+            .encode(out, version)
+    })
+}
+
+/// `name` is a partition directory in any online log dir.
+fn measure(cx: &mut Cx<'_>, name: &str, offsets: Range<Offset>) -> Outcome {
+    let (dirs, throttle_time_ms, name) = (dirs(cx), cx.client.throttle_ms(), name.to_owned());
+    let failure =
+        |error: ErrorCode| DescribeLogDirsResponse { error_code: error.code(), ..Default::default() };
+    if name.contains('/') || DirName::parse(&name).is_none() {
+        return cx.respond(failure(ErrorCode::InvalidRequest));
+    }
+    let now = cx.node.identity.shared.retention_hold.apply(cx.now).wall;
+    let age_at = strays::is_stray(&name).then_some(now);
+    cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
+        let online = dirs.iter().filter(|dir| dir.is_online);
+        let mut results = online.map(|dir| measured(disk, &dir.path.join(&name), &offsets, age_at));
+        let found = results.find(|it| !it.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound));
+        let response = match found {
+            Some(Ok(response)) => response,
+            Some(Err(_)) => failure(ErrorCode::KafkaStorageError),
+            None => failure(ErrorCode::ReplicaNotAvailable),
+        };
+        DescribeLogDirsResponse { throttle_time_ms, ..response }.encode(out, version)
+    })
+}
+
+/// With `age_at`, it also has the age of the newest record below `offsets` at that time.
+fn measured(
+    disk: &dyn Disk,
+    dir: &Path,
+    offsets: &Range<Offset>,
+    age_at: Option<Timestamp>,
+) -> io::Result<DescribeLogDirsResponse<'static>> {
+    let segments = Segments::list(disk, dir)?;
+    let earlier_bytes = segments.bytes_below(offsets.start)?;
+    let newest = if age_at.is_some() { segments.max_timestamp_below(offsets.start)? } else { None };
+    Ok(DescribeLogDirsResponse {
+        measured_bytes: long(segments.bytes_below(offsets.end)?.saturating_sub(earlier_bytes)),
+        first_offset: segments.first_offset().map_or(-1, |offset| offset.0),
+        earlier_bytes: long(earlier_bytes),
+        earlier_age_ms: age_at.zip(newest).map_or(-1, |(now, newest)| now.0.saturating_sub(newest.0).max(0)),
+        ..Default::default()
+    })
+}
+
+fn long(bytes: u64) -> i64 {
+    bytes.try_into().unwrap_or(i64::MAX)
 }
 
 fn offline<'a>(dir: &Dir) -> DescribeLogDirsResult<'a> {

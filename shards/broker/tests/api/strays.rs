@@ -2,7 +2,9 @@
 
 use protocol::ErrorCode;
 use protocol::client::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
-use protocol::client::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsStray};
+use protocol::client::describe_log_dirs::{
+    DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsStray,
+};
 use sim::rig::Rig;
 use sim::rig::records::uuid;
 use storage::Disk;
@@ -91,4 +93,46 @@ fn describe_log_dirs_reports_the_first_hole_only_on_request() {
     rig.write(&format!("t-0/{SEGMENT}"), &batches);
     rig.restart();
     assert_eq!([true, false].map(|is_asked| first_hole(&mut rig, is_asked)), [1, -1]);
+}
+
+fn measure(rig: &mut Rig, name: &str, start: i64, end: i64) -> DescribeLogDirsResponse<'static> {
+    let request = DescribeLogDirsRequest {
+        measured_log: Some(name.to_owned().into()),
+        measured_start: start,
+        measured_end: end,
+        ..Default::default()
+    };
+    rig.request(5, &request)
+}
+
+#[test]
+fn describe_log_dirs_measures_a_range_of_a_stray_or_a_log_despite_a_stale_index() {
+    let mut rig = with_stray();
+    let batch_bytes = rig.read(&format!("t-0/{SEGMENT}")).unwrap().len() as i32 / 3;
+    for position in [0, 5, batch_bytes, 2 * batch_bytes, 1 << 20] {
+        let entry = [1_i32.to_be_bytes(), i32::to_be_bytes(position)].concat();
+        rig.write(&format!("{STRAY}/00000000000000000000.index"), &entry);
+        for name in [STRAY, "t-0"] {
+            for (start, end, counts) in [(0, 3, [0, 3]), (1, 2, [1, 1]), (2, 9, [2, 1]), (7, 3, [3, 0])] {
+                let found = measure(&mut rig, name, start, end);
+                let expected = counts.map(|count| i64::from(count * batch_bytes));
+                assert_eq!([found.earlier_bytes, found.measured_bytes], expected, "{name} from {start}");
+                assert_eq!(found.earlier_age_ms >= 0, name == STRAY && start > 0);
+            }
+        }
+    }
+    assert_eq!(measure(&mut rig, "../t-0", 0, 1).error_code, ErrorCode::InvalidRequest.code());
+    assert_eq!(measure(&mut rig, "t-1", 0, 1).error_code, ErrorCode::ReplicaNotAvailable.code());
+}
+
+#[test]
+fn describe_log_dirs_counts_deleted_replicas_and_segments_but_no_stray() {
+    let mut rig = with_stray();
+    let deleted = STRAY.replace("stray", "delete");
+    rig.disk().create_dir(&rig.path(&deleted)).unwrap();
+    rig.write(&format!("{deleted}/{SEGMENT}"), &[0; 100]);
+    rig.write(&format!("t-0/{SEGMENT}.deleted"), &[0; 20]);
+    rig.write(&format!("{STRAY}/{SEGMENT}.deleted"), &[0; 3]);
+    let request = DescribeLogDirsRequest { include_deleted: true, ..Default::default() };
+    assert_eq!(rig.request(5, &request).results[0].deleted_bytes, 120);
 }

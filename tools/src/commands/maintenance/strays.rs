@@ -1,4 +1,4 @@
-//! `corelog cluster strays`: lists stray directories, and deletes those that are redundant or named.
+//! `corelog cluster strays`: lists stray directories, and deletes those that are safe to delete or named.
 
 use super::tool;
 use crate::cli::numbers::size;
@@ -13,8 +13,9 @@ use kafka_client::strays::{self, Stray, Verdict};
 pub static TOOL: Tool = tool(
     "cluster strays",
     "List the partition directories that brokers have set aside as strays.\n\
-     With --execute it deletes those whose partition is fully replicated elsewhere. Any other may be the only copy \
-     of its records, and is deleted only by --name. The exit code is 1 if a request failed.",
+     With --execute it deletes those whose records are all replicated elsewhere or past the topic's current \
+     retention. Any other may be the only copy of its records, and is deleted only by --name. \
+     The exit code is 1 if a request failed.",
     &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --execute"],
     &[
         BOOTSTRAP_SERVER,
@@ -64,7 +65,7 @@ fn run(options: &Options, streams: &mut Streams<'_>) -> Outcome {
         }
         let verdict = stray.judge(&mut cluster, &topics);
         has_failed |= verdict == Verdict::LeaderUnavailable;
-        let mut is_chosen = verdict == Verdict::Redundant || !names.is_empty();
+        let mut is_chosen = verdict.is_safe_to_delete() || !names.is_empty();
         if is_chosen
             && options.has("execute")
             && let Err(error) = stray.delete(&mut cluster)

@@ -226,7 +226,7 @@ impl Fake {
             total_bytes,
             usable_bytes: total_bytes / 10 * if is_full { 1 } else { 9 },
             is_cordoned: self.is_cordoned(broker),
-            strays: None,
+            ..Default::default()
         }
     }
 }
