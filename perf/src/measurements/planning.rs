@@ -85,7 +85,7 @@ impl Case {
             path: path.into(),
             total_bytes: 1 << 46,
             usable_bytes: 1 << 45,
-            cordoned: false,
+            ..LogDir::default()
         };
         let broker = |id: usize| Broker {
             id: id as i32,

@@ -148,6 +148,9 @@ impl Active {
         if let balance::State::Waiting(what) = &status.state {
             status.problems.insert(0, format!("waiting for {what}"));
         }
+        if status.state == balance::State::Done {
+            status.problems.extend_from_slice(&status.imbalances);
+        }
         let state =
             if self.is_cancelling && !self.is_moving() { State::Off } else { state_of(&status, &node.image) };
         report::current().update(state, status);
@@ -161,7 +164,8 @@ fn state_of(status: &Status, image: &Image) -> State {
             || image.partitions().any(|(.., partition)| partition.isr.len() < partition.replicas.len())
     };
     match status.state {
-        balance::State::Done => State::Balanced,
+        balance::State::Done if status.imbalances.is_empty() => State::Balanced,
+        balance::State::Done => State::Waiting,
         balance::State::Moving if status.in_flight.iter().all(|it| it.stall.is_none()) => State::Moving,
         balance::State::Waiting(_) | balance::State::AwaitingStop(_) => State::Waiting,
         balance::State::Incomplete if is_unhealthy() => State::Waiting,

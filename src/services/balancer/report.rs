@@ -20,7 +20,7 @@ pub enum State {
     Standby,
     Balanced,
     Moving,
-    /// For a healthy cluster, a command or another tool's reassignment.
+    /// For a healthy cluster, a command, another tool's reassignment, or a move that is worth it.
     Waiting,
     /// It needs an operator.
     Stalled,

@@ -50,6 +50,10 @@ pub struct LogDir {
     pub usable_bytes: u64,
     /// It gets no replicas (KIP-1066). A broker whose dirs are all cordoned is not evened out.
     pub cordoned: bool,
+    /// The used space that is no replica's and is not about to be freed, such as strays or another program's.
+    pub other_bytes: u64,
+    /// Its volume also holds another log dir, so a move between the two would not change how full it is.
+    pub shares_volume: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,6 +77,11 @@ pub struct Partition {
     pub removing: Vec<BrokerId>,
     /// What each replica writes, if it has been measured.
     pub bytes_per_second: Option<u64>,
+    /// What a burst adds to that. A plan shows it, and no move is made for it.
+    pub burst_bytes_per_second: u64,
+    /// The part of a replica that retention does not give back by itself. `None` is all of it. Bytes are
+    /// levelled by this, and space is counted by the whole size.
+    pub retained_bytes: Option<u64>,
     /// It has moved recently. It does not move for load, and is the last choice for evening out counts.
     pub pinned: bool,
 }

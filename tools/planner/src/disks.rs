@@ -54,6 +54,17 @@ impl<'a> Disk<'a> {
         self.used_bytes - self.limit_bytes(limit)
     }
 
+    /// The used share of the volume with `added_bytes` more. It is 0 if that is unknown or not this log
+    /// dir's own.
+    pub fn fill_with(&self, added_bytes: u64) -> f64 {
+        match self.dir.total_bytes {
+            total @ 1.. if !self.dir.shares_volume => {
+                (self.used_bytes + i128::from(added_bytes)) as f64 / total as f64
+            }
+            _ => 0.0,
+        }
+    }
+
     pub fn percent(&self) -> Option<u8> {
         let total = i128::from(self.dir.total_bytes);
         (total > 0).then(|| ((self.used_bytes * 100 + total - 1) / total).clamp(0, 100) as u8)
@@ -65,4 +76,9 @@ impl<'a> Disk<'a> {
             Limit::Max => self.max_bytes,
         }
     }
+}
+
+/// How full the fullest is. Levelling bytes takes no disk past that.
+pub(crate) fn fill_max<'a, 'd: 'a>(disks: impl IntoIterator<Item = &'a Disk<'d>>) -> f64 {
+    disks.into_iter().map(|disk| disk.fill_with(0)).fold(0.0, f64::max)
 }

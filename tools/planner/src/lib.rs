@@ -11,6 +11,8 @@
 //!   unless it is lost or its broker is emptied (see `racks`);
 //! - only active brokers that stay get replicas, and only in log dirs without a cordon;
 //! - no new replica list names a cordoned or unregistered broker;
+//! - bytes are levelled by how full the disks are, less what retention gives back, and that leaves no disk
+//!   fuller than the fullest was;
 //! - a partition that is offline or has a move in flight is left alone;
 //! - every stage gets closer to one goal at no cost to a more urgent one, so planning ends, and the plan for
 //!   the result of a complete plan is empty.
@@ -36,7 +38,7 @@ mod tests;
 pub use cluster::{
     Broker, BrokerId, BrokerState, Cluster, FutureReplica, Goals, LogDir, Partition, Replica, Scope, Topic,
 };
-pub use plan::{Load, Move, Obstacle, Plan, Problem, Reason, Warning};
+pub use plan::{DirLoad, Load, Move, Obstacle, Plan, Problem, Reason, Warning};
 
 use even::{Spread, Unit};
 use model::Model;
@@ -53,6 +55,24 @@ const STEPS_COUNT_MAX: u64 = 25_000_000;
 /// The time is about proportional to replicas times brokers, and bounded for a large cluster.
 pub fn plan(cluster: &Cluster, goals: &Goals) -> Plan {
     plan_with_work(cluster, goals).0
+}
+
+/// The plan without its `later` moves, and with the result of the others. It is partial if more would follow.
+pub fn plan_first_stage(cluster: &Cluster, goals: &Goals) -> Plan {
+    let mut model = Model::new(cluster, goals);
+    let mut plan = Plan { before: model.loads(false), ..Plan::default() };
+    (plan.problems, plan.warnings) = plan_stage(&mut model, goals).into_problems(&model);
+    plan.moves = model.finish_stage();
+    (plan.after, plan.elections) = (model.loads(true), model.elections_count());
+    if !plan.moves.is_empty() {
+        let left = plan_stage(&mut model, goals).into_problems(&model);
+        plan.is_partial = !model.finish_stage().is_empty();
+        if !plan.is_partial {
+            (plan.problems, plan.warnings) = left;
+        }
+    }
+    plan.warnings.extend(spelling::warnings(cluster, goals, &plan.after));
+    plan
 }
 
 /// Also returns the number of steps that it has considered.
@@ -115,7 +135,7 @@ fn plan_stage(model: &mut Model, goals: &Goals) -> Findings {
     if may_add_moves && evens_counts {
         spread.report_obstacles(&mut findings);
     }
-    log_dirs::level(model, goals, may_add_moves);
+    findings.warnings.extend(log_dirs::level(model, goals, may_add_moves));
     if !is_repairing {
         let mut spread = Spread::new(model, Unit::Leaders);
         spread.even_out();

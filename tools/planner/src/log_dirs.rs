@@ -2,24 +2,28 @@
 //!
 //! As between brokers, it first chooses better log dirs for the replicas that the stage copies anyway. It
 //! adds moves only if a log dir is above the margin, and keeps them only if they relieve one.
+//!
+//! Invariant: no move leaves a log dir fuller than its broker's fullest was.
 
 use std::collections::BTreeSet;
 
 use crate::cluster::Goals;
-use crate::disks::{Disk, Limit};
-use crate::measure::Measure;
+use crate::disks::{self, Disk, Limit};
+use crate::measure::{self, Measure};
 use crate::model::Model;
 use crate::placement::Slot;
-use crate::plan::Reason;
+use crate::plan::{Reason, Warning};
 
-/// For each log dir, the sizes and partitions of the replicas that may move.
+/// For each log dir, the retained bytes and partitions of the replicas that may move.
 type Movable = Vec<BTreeSet<(u64, usize)>>;
 
 /// A broker does not copy a replica to a log dir that would have less left.
 const FREE_BYTES_MIN: i128 = 64 << 20;
 
-pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) {
-    let Some(margin_percent) = goals.load_margin_percent else { return };
+/// Adds moves only if `may_add_moves`, and then returns the log dir that stays furthest above the margin.
+pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) -> Option<Warning> {
+    let margin_percent = goals.load_margin_percent?;
+    let mut worst = None;
     let is_levelling = goals.unfinished.contains(&Reason::LogDirs);
     let mut replicas = vec![Vec::new(); model.nodes.len()];
     for (partition, placement) in model.placements.iter().enumerate() {
@@ -33,15 +37,16 @@ pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) {
     for (node, replicas) in replicas.into_iter().enumerate().filter(|(_, replicas)| !replicas.is_empty()) {
         let capacity = |disk: &Disk| if disk.dir.cordoned { 0.0 } else { disk.dir.total_bytes as f64 };
         let capacities: Vec<f64> = model.nodes[node].disks.iter().map(capacity).collect();
-        let mut sums = vec![0.0; capacities.len()];
+        let other_bytes = model.nodes[node].disks.iter().map(|disk| disk.dir.other_bytes as f64).collect();
+        let mut sums = measure::uneven_other_bytes(other_bytes, &capacities);
         let [mut copies, mut others] = [(); 2].map(|()| vec![BTreeSet::new(); capacities.len()]);
         for (partition, disk, is_copy) in replicas {
             let placement = &model.placements[partition];
-            sums[disk] += placement.size_bytes as f64;
+            sums[disk] += placement.retained_bytes as f64;
             if is_copy {
-                copies[disk].insert((placement.size_bytes, partition));
+                copies[disk].insert((placement.retained_bytes, partition));
             } else if placement.is_healthy() && !placement.pinned && placement.copy_obstacle().is_none() {
-                others[disk].insert((placement.size_bytes, partition));
+                others[disk].insert((placement.retained_bytes, partition));
             }
         }
         let mut measure = Measure::new(Reason::LogDirs, sums, &capacities, margin_percent);
@@ -50,6 +55,7 @@ pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) {
         if !may_add_moves || !(is_levelling || measure.is_above_margin(&before)) {
             continue;
         }
+        let unmoved = measure.clone();
         let moved = shift(model, node, &mut measure, others);
         let is_kept = is_levelling || measure.has_relieved(&before);
         for (partition, previous) in moved {
@@ -60,16 +66,24 @@ pub(crate) fn level(model: &mut Model, goals: &Goals, may_add_moves: bool) {
                 placement.reason.get_or_insert(Reason::LogDirs);
             }
         }
+        let measure = if is_kept { measure } else { unmoved };
+        let above = (0..capacities.len()).filter(|&disk| measure.excess(disk) > measure.margin);
+        worst = worst.max(above.map(|disk| (measure.percent_above(disk), node, disk)).max());
     }
+    let (percent, node, disk) = worst?;
+    let node = &model.nodes[node];
+    Some(Warning::DirStaysAboveMargin { broker: node.id, path: node.disks[disk].dir.path.clone(), percent })
 }
 
 /// Moves each replica once at most, always the one that gains most. Returns the slots that they had.
 fn shift(model: &mut Model, node: usize, measure: &mut Measure, mut movable: Movable) -> Vec<(usize, Slot)> {
     let mut moved = Vec::new();
-    while let Some((replica @ (_, partition), from, to)) = best_move(model, node, measure, &movable) {
+    while let Some((replica @ (retained_bytes, partition), from, to)) =
+        best_move(model, node, measure, &movable)
+    {
         movable[from].remove(&replica);
         let size_bytes = model.placements[partition].size_bytes;
-        measure.shift(from, to, size_bytes as f64);
+        measure.shift(from, to, retained_bytes as f64);
         let slot = Slot { node, disk: Some(to), size_bytes, in_sync: true, offline: false };
         moved.push((partition, model.replace(partition, node, slot)));
     }
@@ -83,6 +97,7 @@ fn best_move(
     movable: &Movable,
 ) -> Option<((u64, usize), usize, usize)> {
     let disks = &model.nodes[node].disks;
+    let fill_max = disks::fill_max(disks);
     let mut best = None;
     for from in (0..disks.len()).filter(|&from| measure.excess(from) > measure.aim()) {
         for (to, disk) in disks.iter().enumerate().filter(|(to, _)| measure.excess(*to) < 0.0) {
@@ -95,11 +110,11 @@ fn best_move(
             model.add_work(2);
             // A replica that is a tiny part of the gap is not worth a move, unless all are that small.
             let size_min = measure.gap(from, to) / (4 * movable[from].len()).max(20) as f64;
-            for &replica @ (size_bytes, _) in nearest.into_iter().flatten() {
-                let size = size_bytes as f64;
+            for &replica @ (retained_bytes, partition) in nearest.into_iter().flatten() {
+                let (size, size_bytes) = (retained_bytes as f64, model.placements[partition].size_bytes);
+                let fits = size_bytes <= free_bytes && disk.fill_with(size_bytes) <= fill_max;
                 let gain = measure.gain(from, -size) + measure.gain(to, size);
-                if size >= size_min && size_bytes <= free_bytes && gain > best.map_or(1e-9, |(gain, _)| gain)
-                {
+                if size >= size_min && fits && gain > best.map_or(1e-9, |(gain, _)| gain) {
                     best = Some((gain, (replica, from, to)));
                 }
             }

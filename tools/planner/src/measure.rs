@@ -5,6 +5,7 @@
 
 use crate::plan::Reason;
 
+#[derive(Clone)]
 pub(crate) struct Measure {
     pub goal: Reason,
     pub margin: f64,
@@ -19,6 +20,20 @@ pub(crate) struct Measure {
 /// A smaller excess is never above the margin, so a cluster that is nearly empty or idle is left alone.
 const BYTES_MIN: f64 = 65_536.0;
 const BYTES_PER_SECOND_MIN: f64 = 1024.0;
+
+/// Other data that takes the same share of every disk, give or take this much, decides nothing.
+const OTHER_SHARE_SPREAD_MAX: f64 = 0.01;
+
+/// What the disks hold before any replica is counted. Other data that is alike on all of them is left out,
+/// since it would only hide the differences between their replicas.
+pub(crate) fn uneven_other_bytes(mut other_bytes: Vec<f64>, capacities: &[f64]) -> Vec<f64> {
+    let shares =
+        other_bytes.iter().zip(capacities).filter(|(_, it)| **it > 0.0).map(|(other, it)| other / it);
+    if shares.clone().fold(0.0, f64::max) - shares.fold(f64::MAX, f64::min) <= OTHER_SHARE_SPREAD_MAX {
+        other_bytes.fill(0.0);
+    }
+    other_bytes
+}
 
 impl Measure {
     /// Shares are proportional to `capacities`, which is 0 for those that take no part.

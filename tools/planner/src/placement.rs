@@ -18,7 +18,10 @@ pub(crate) struct Placement {
     pub index: i32,
     /// What a new replica copies.
     pub size_bytes: u64,
+    /// At most `size_bytes`.
+    pub retained_bytes: u64,
     pub bytes_per_second: u64,
+    pub burst_bytes_per_second: u64,
     pub origin: Vec<Slot>,
     /// As long as `origin`, and never empty. A node that is in both has the same position in both.
     pub slots: Vec<Slot>,
@@ -47,7 +50,7 @@ impl Placement {
     /// What one replica, or the leader, adds to the load that `goal` levels.
     #[inline]
     pub fn amount(&self, goal: Reason) -> u64 {
-        if goal == Reason::Bytes { self.size_bytes } else { self.bytes_per_second }
+        if goal == Reason::Bytes { self.retained_bytes } else { self.bytes_per_second }
     }
 
     pub fn is_changed(&self) -> bool {

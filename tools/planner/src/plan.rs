@@ -82,6 +82,8 @@ pub enum Warning {
     LoneRack { broker: BrokerId, rack: String },
     /// The broker that is furthest above the margin after the plan, in percent above the mean.
     StaysAboveMargin { broker: BrokerId, goal: Reason, percent: u32 },
+    /// Likewise for log dirs, against the mean of their broker's.
+    DirStaysAboveMargin { broker: BrokerId, path: String, percent: u32 },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -114,6 +116,22 @@ pub struct Load {
     pub leader_bytes_per_second: Option<u64>,
     /// Of its fullest log dir, rounded up.
     pub disk_percent: Option<u8>,
+    /// In the order of the broker's `dirs`.
+    pub dirs: Vec<DirLoad>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DirLoad {
+    pub replicas: usize,
+    pub bytes: u64,
+    /// Of its volume, with all other data on it. Rounded up.
+    pub percent: Option<u8>,
+}
+
+impl Warning {
+    pub fn is_above_margin(&self) -> bool {
+        matches!(self, Self::StaysAboveMargin { .. } | Self::DirStaysAboveMargin { .. })
+    }
 }
 
 impl Plan {
@@ -245,6 +263,12 @@ impl fmt::Display for Warning {
             Self::StaysAboveMargin { broker, goal, percent } => write!(
                 f,
                 "broker {broker} stays {percent}% above the mean: no further move is worth it to {goal}"
+            ),
+            Self::DirStaysAboveMargin { broker, path, percent } => write!(
+                f,
+                "{} on broker {broker} stays {percent}% above the mean of its log dirs: no further move is \
+                 worth it to level them",
+                path.escape_debug()
             ),
         }
     }

@@ -6,12 +6,14 @@ use crate::admin::topics::Reassignment;
 use crate::admin::{entry_result, quorum, replicas};
 use crate::cluster::{Cluster, Route, Topic, checked};
 use crate::failure::Exception;
+use crate::retention;
 use protocol::ApiKey;
 use protocol::client::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 use protocol::client::describe_cluster::DescribeClusterRequest;
-use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
+use protocol::client::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use protocol::client::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use protocol::client::metadata::MetadataRequest;
 use protocol::client::unregister_broker::UnregisterBrokerRequest;
 use protocol::enums::{AclOperation, IsolationLevel};
@@ -51,6 +53,10 @@ pub trait Admin {
     fn topic_names(&mut self) -> Result<Vec<String>, Exception>;
     fn list_reassignments(&mut self) -> Result<BTreeMap<PartitionName, Reassignment>, Exception>;
     fn log_dirs(&mut self, broker: i32) -> Result<DescribeLogDirsResponse<'static>, Exception>;
+    /// DescribeLogDirs with Corelog's tag: by path, the deleted replicas and segments that still take space.
+    fn deleted_bytes(&mut self, _broker: i32) -> Result<BTreeMap<String, u64>, Exception> {
+        Ok(BTreeMap::new())
+    }
     /// ListOffsets to the leader of these partitions, each with a timestamp. Omits those that have an error.
     fn list_offsets(
         &mut self,
@@ -61,6 +67,10 @@ pub trait Admin {
     fn denials(&mut self) -> Result<Denials, Exception>;
     /// DescribeConfigs. A hidden value is `None`.
     fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception>;
+    /// DescribeConfigs, for at least the keys that decide retention. May omit the topics that have an error.
+    fn retention_configs(&mut self, topics: &[&str]) -> Result<BTreeMap<String, Configs>, Exception> {
+        topics.iter().map(|&name| Ok((name.to_owned(), self.configs(Resource::Topic, name)?))).collect()
+    }
     /// IncrementalAlterConfigs.
     fn alter(&mut self, resource: Resource, name: &str, changes: &[Change]) -> Result<(), Exception>;
     /// AlterPartitionReassignments that may not change a replication factor. `None` cancels. Returns the
@@ -86,6 +96,8 @@ pub fn is_transient(error: &Exception) -> bool {
 
 /// A broker that has died is not fenced at once, and must not hold a step up until the lease expires.
 const LOG_DIRS_TIMEOUT: Duration = Duration::from_secs(8);
+/// Every broker is asked in one step, and a plan can do without the response.
+const DELETED_TIMEOUT: Duration = Duration::from_secs(2);
 const PREFERRED: i8 = 0;
 
 impl Denials {
@@ -142,6 +154,18 @@ impl Admin for Cluster {
         self.with_timeout(timeout, |cluster| replicas::describe_log_dirs(cluster, broker))
     }
 
+    fn deleted_bytes(&mut self, broker: i32) -> Result<BTreeMap<String, u64>, Exception> {
+        let request =
+            DescribeLogDirsRequest { topics: Some(Vec::new()), include_deleted: true, ..Default::default() };
+        self.with_timeout(self.timeout().min(DELETED_TIMEOUT), |cluster| {
+            cluster.call("describeLogDirs", Route::Live(broker), |connection| {
+                let dirs = connection.call_highest(&request)?.results.into_iter();
+                let known = dirs.filter(|dir| dir.deleted_bytes >= 0);
+                Ok(known.map(|dir| (dir.log_dir.into_owned(), dir.deleted_bytes.unsigned_abs())).collect())
+            })
+        })
+    }
+
     fn list_offsets(
         &mut self,
         leader: i32,
@@ -187,6 +211,23 @@ impl Admin for Cluster {
     fn configs(&mut self, resource: Resource, name: &str) -> Result<Configs, Exception> {
         let entries = self.describe_configs(resource, name, false)?;
         Ok(entries.into_iter().map(|entry| (entry.name, entry.value)).collect())
+    }
+
+    fn retention_configs(&mut self, topics: &[&str]) -> Result<BTreeMap<String, Configs>, Exception> {
+        let resources = topics.iter().map(|&name| DescribeConfigsResource {
+            resource_type: Resource::Topic as i8,
+            resource_name: name.into(),
+            configuration_keys: Some(retention::KEYS.map(Into::into).into()),
+        });
+        let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
+        self.call("describeConfigs", Route::Any, |connection| {
+            let results = connection.call_highest(&request)?.results;
+            let described = results.into_iter().filter(|result| result.error_code == 0).map(|result| {
+                let configs = result.configs.into_iter().map(|it| (it.name.into(), it.value.map(Into::into)));
+                (result.resource_name.into_owned(), configs.collect())
+            });
+            Ok(described.collect())
+        })
     }
 
     fn alter(&mut self, resource: Resource, name: &str, changes: &[Change]) -> Result<(), Exception> {

@@ -9,6 +9,7 @@ use super::moves::{self, Phase};
 use super::progress::Progress;
 use super::queue::{self, Queue};
 use super::record::{Record, RecordedMove};
+use super::saved::SavedPlan;
 use super::snapshot::Snapshot;
 use super::status::{Event, Stall, State, Status};
 use super::throttle;
@@ -45,7 +46,8 @@ pub struct Settings {
     pub cancel_after_ms: u64,
     /// Recorded with each decommission that this driver begins. It has no dot and no slash.
     pub owner: Option<String>,
-    /// Steps measure traffic over this time. Without it, that of [`Driver::measure`] stays as it is.
+    /// Steps measure traffic and sizes over this time. Without it, the traffic of [`Driver::measure`] stays
+    /// as it is, and a size counts at once.
     pub traffic_window_ms: Option<u64>,
 }
 
@@ -54,6 +56,8 @@ pub struct Driver {
     /// May change between steps.
     pub settings: Settings,
     task: Task,
+    /// Takes the place of the planner.
+    saved: Option<SavedPlan>,
     lease: Lease,
     history: History,
     /// Kept when a step fails, for the next status.
@@ -130,19 +134,49 @@ impl Driver {
             Task::Cancel(_) => Priority::Forced,
         };
         let (lease, history) = (Lease::new(name, priority), History::default());
-        Self { settings, task, lease, history, events: Vec::new(), run: Run::default() }
+        Self { settings, task, saved: None, lease, history, events: Vec::new(), run: Run::default() }
+    }
+
+    /// From now on a balance makes only the moves of this plan. A step fails if the plan is outdated before
+    /// its first move.
+    pub fn follow(&mut self, saved: SavedPlan) {
+        self.saved = Some(saved);
     }
 
     /// Takes a sample of the traffic. A rate is known after [`super::INTERVALS_COUNT`] intervals between
-    /// samples. Returns whether any partition has grown since the last sample.
-    pub fn measure(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot, now_ms: u64) -> bool {
-        self.history.traffic.sample(admin, snapshot, now_ms)
+    /// samples.
+    pub fn measure(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot, now_ms: u64) {
+        let has_window = self.settings.traffic_window_ms.is_some();
+        self.history.traffic.sample(admin, snapshot, !has_window, now_ms);
+    }
+
+    /// The partitions whose rate leaves out a burst.
+    #[must_use]
+    pub fn bursts_count(&self) -> usize {
+        self.history.traffic.bursts_count()
+    }
+
+    /// Takes a sample of what fills the disks, if one is due and a plan has a use for it.
+    pub fn maybe_measure_space(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot, now_ms: u64) {
+        let plans = self.saved.is_none() && !matches!(self.task, Task::Cancel(_));
+        if plans
+            && self.settings.goals.load_margin_percent.is_some()
+            && self.history.space.is_due(snapshot, self.settings.traffic_window_ms, now_ms)
+        {
+            self.history.space.sample(admin, snapshot, now_ms);
+        }
     }
 
     /// The moves that a run would start from this state.
     #[must_use]
     pub fn plan(&self, snapshot: &Snapshot, denials: &Denials) -> Plan {
-        planner::plan(&self.history.describe(snapshot, denials, 0), &self.goals(snapshot))
+        planner::plan(&self.history.describe(snapshot, denials, false, 0), &self.goals(snapshot))
+    }
+
+    /// As `plan`, without the moves that wait for others. This is what can be saved.
+    #[must_use]
+    pub fn plan_first_stage(&self, snapshot: &Snapshot, denials: &Denials) -> Plan {
+        planner::plan_first_stage(&self.history.describe(snapshot, denials, false, 0), &self.goals(snapshot))
     }
 
     /// Call this about once a second until the state is final, also after an error that `is_transient`.
@@ -156,11 +190,12 @@ impl Driver {
             Claim::Lost => (State::Incomplete, vec![SUPERSEDED.to_owned()]),
         };
         let counts = self.run.progress.status(self.run.queue.pending(), now_ms);
+        let imbalances = self.run.queue.imbalances();
         if state.is_final() {
             self.run = Run::default();
             self.history.on_run_ended(now_ms);
         }
-        Ok(Status { state, problems, events: take(&mut self.events), ..counts })
+        Ok(Status { state, problems, imbalances, events: take(&mut self.events), ..counts })
     }
 
     /// Gives up the lease, so that the next driver need not wait for it to expire. Moves in flight go on.
@@ -278,6 +313,10 @@ impl Driver {
             self.lease.release(admin)?;
             return Ok(None);
         }
+        // Another run may have moved replicas while this one waited for the lease.
+        if let Some(saved) = self.saved.as_ref().filter(|_| self.run.progress.is_at_start()) {
+            saved.check(&snapshot, self.settings.goals.disk_percent_max)?;
+        }
         self.history.update(&snapshot, now_ms);
         self.run.began_degraded.get_or_insert(self.history.is_degraded());
         self.events.extend(self.run.brokers.maybe_warn_of_voters(admin, &self.task)?);
@@ -290,6 +329,7 @@ impl Driver {
         if self.settings.traffic_window_ms.is_some_and(|ms| self.history.traffic.is_due(ms, now_ms)) {
             self.measure(admin, &snapshot, now_ms);
         }
+        self.maybe_measure_space(admin, &snapshot, now_ms);
         Ok(Some(snapshot))
     }
 
@@ -392,8 +432,13 @@ impl Driver {
         let goals = self.goals(snapshot);
         let (damaged, healthy) = decommission::by_health(&self.task, snapshot);
         let is_hidden = !snapshot.hidden_topics.is_empty();
+        let has_window = self.settings.traffic_window_ms.is_some();
         let plan = |goals: &Goals| {
-            let cluster = self.history.describe(snapshot, &self.run.denials, now_ms);
+            if let Some(saved) = &self.saved {
+                let moves = saved.remaining(snapshot, goals.disk_percent_max).startable;
+                return Plan { moves, ..Plan::default() };
+            }
+            let cluster = self.history.describe(snapshot, &self.run.denials, has_window, now_ms);
             let cluster = self.history.deletions.anticipate(cluster, goals.disk_percent_max, now_ms);
             let whole = planner::plan(&cluster, goals);
             if damaged.is_empty() || !(is_hidden || queue::cannot_empty(&whole.problems, &healthy)) {
@@ -525,6 +570,9 @@ impl Driver {
     fn conclude(&self, snapshot: &Snapshot, now_ms: u64) -> (State, Vec<String>) {
         let mut problems = self.run.queue.problems();
         problems.extend(snapshot.hidden_topics_problem());
+        if let Some(saved) = &self.saved {
+            problems.extend(saved.remaining(snapshot, self.settings.goals.disk_percent_max).obstacles);
+        }
         let state = match (&self.task, self.awaited(snapshot, now_ms)) {
             (Task::Cancel(_), _) if snapshot.record.moves.is_empty() => return (State::Done, Vec::new()),
             (Task::Cancel(_), _) => State::Incomplete,

@@ -3,6 +3,7 @@
 use super::admin::Denials;
 use super::deletions::Deletions;
 use super::snapshot::Snapshot;
+use super::space::Space;
 use super::traffic::Traffic;
 use crate::admin::offsets::PartitionName;
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ const PINNED_MS: u64 = 3_600_000;
 #[derive(Debug, Default)]
 pub(super) struct History {
     pub deletions: Deletions,
+    pub space: Space,
     pub traffic: Traffic,
     /// When each broker that is down was first seen so.
     outages: BTreeMap<i32, u64>,
@@ -51,15 +53,24 @@ impl History {
         since_ms.map_or(0, |since_ms| now_ms.saturating_sub(*since_ms))
     }
 
-    pub(super) fn describe(&self, snapshot: &Snapshot, denials: &Denials, now_ms: u64) -> planner::Cluster {
+    pub(super) fn describe(
+        &self,
+        snapshot: &Snapshot,
+        denials: &Denials,
+        has_window: bool,
+        now_ms: u64,
+    ) -> planner::Cluster {
         let mut cluster = snapshot.describe_for_driver(|id| self.down_ms(id, now_ms));
         for (topic, listed) in cluster.topics.iter_mut().zip(&snapshot.topics) {
             topic.forbidden = denials.topics.contains(&topic.name);
             for partition in &mut topic.partitions {
                 partition.bytes_per_second = self.traffic.bytes_per_second(listed.id, partition.index);
+                partition.burst_bytes_per_second =
+                    self.traffic.burst_bytes_per_second(listed.id, partition.index);
                 partition.pinned = self.moved_ms.contains_key(&(topic.name.clone(), partition.index));
             }
         }
+        self.space.describe(&mut cluster, snapshot, has_window);
         cluster
     }
 }

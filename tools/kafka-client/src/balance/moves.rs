@@ -194,7 +194,7 @@ fn future_replicas(planned: &Move, snapshot: &Snapshot) -> impl Iterator<Item = 
     planned.dirs.iter().filter(move |(id, path)| future_path(*id) == Some(path)).map(|(id, _)| *id)
 }
 
-fn path_of(snapshot: &Snapshot, broker: i32, log: Option<Log>) -> Option<&String> {
+pub(super) fn path_of(snapshot: &Snapshot, broker: i32, log: Option<Log>) -> Option<&String> {
     Some(&snapshot.dirs(broker).get(log?.dir)?.path)
 }
 

@@ -7,7 +7,7 @@ use super::record::RecordedMove;
 use super::snapshot::Snapshot;
 use super::status::Stall;
 use crate::admin::offsets::{PartitionName, shown};
-use planner::{Goals, Move, Obstacle, Plan, Problem, Reason};
+use planner::{Goals, Move, Obstacle, Plan, Problem, Reason, Warning};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Sizes and free space change, so a plan is replaced at this age.
@@ -27,6 +27,7 @@ const WAIVED_ROUNDS_MAX: usize = 4;
 pub(super) struct Queue {
     pending: Vec<Move>,
     problems: Vec<Problem>,
+    warnings: Vec<Warning>,
     /// The planned moves that have failed too often.
     given_up: Vec<PartitionName>,
     basis: Option<Basis>,
@@ -67,7 +68,7 @@ impl Queue {
         plan: impl FnOnce(&Goals) -> Plan,
     ) {
         self.pending.retain(|planned| applies(planned, snapshot));
-        let active_brokers = snapshot.brokers.keys().copied().filter(|id| is_active(*id, snapshot)).collect();
+        let active_brokers = snapshot.brokers.keys().copied().filter(|id| snapshot.is_active(*id)).collect();
         let basis = Basis { goals, active_brokers };
         let is_used_up = self.pending.is_empty() && snapshot.visible_moves().next().is_none();
         let is_old = now_ms.saturating_sub(self.planned_ms) >= PLAN_AGE_MS_MAX;
@@ -75,9 +76,11 @@ impl Queue {
             // Or the run would end half way, as soon as the margin is kept.
             let mut unfinished = std::mem::take(&mut self.later_reasons);
             unfinished.extend(self.pending.iter().map(|planned| planned.reason));
-            let Plan { moves, later, problems, .. } = plan(&Goals { unfinished, ..basis.goals.clone() });
+            let Plan { moves, later, problems, warnings, .. } =
+                plan(&Goals { unfinished, ..basis.goals.clone() });
             self.later_reasons = later.iter().map(|planned| planned.reason).collect();
             (self.pending, self.problems, self.given_up) = (moves, problems, Vec::new());
+            self.warnings = warnings;
             (self.basis, self.planned_ms) = (Some(basis), now_ms);
         }
         self.pending.retain(|planned| {
@@ -139,7 +142,7 @@ impl Queue {
     /// The partitions whose preferred replica could lead and does not. The metadata decides, so that no
     /// election is lost in a crash.
     pub(super) fn elections(&self, snapshot: &Snapshot) -> Vec<PartitionName> {
-        let may_lead = |id: &i32| is_active(*id, snapshot) && !snapshot.record.leaving.contains(id);
+        let may_lead = |id: &i32| snapshot.is_active(*id) && !snapshot.record.leaving.contains(id);
         let pending: BTreeSet<PartitionName> = self.pending.iter().map(name).collect();
         let names = snapshot.topics.iter().flat_map(|topic| {
             let partitions = topic.partitions.iter().filter(|now| {
@@ -193,6 +196,10 @@ impl Queue {
         self.problems.iter().map(Problem::to_string).chain(given_up).collect()
     }
 
+    pub(super) fn imbalances(&self) -> Vec<String> {
+        self.warnings.iter().filter(|it| it.is_above_margin()).map(Warning::to_string).collect()
+    }
+
     pub(super) fn cannot_empty(&self, brokers: &[i32]) -> bool {
         cannot_empty(&self.problems, brokers)
     }
@@ -213,10 +220,6 @@ pub(super) fn cannot_empty(problems: &[Problem], brokers: &[i32]) -> bool {
         matches!(problem, Problem::Unreachable { goal: Reason::Decommission(id), obstacle, .. }
             if brokers.contains(id) && *obstacle != Obstacle::Reassigning)
     })
-}
-
-fn is_active(broker: i32, snapshot: &Snapshot) -> bool {
-    snapshot.is_up(broker) && !snapshot.record.drains.contains_key(&broker)
 }
 
 fn applies(planned: &Move, snapshot: &Snapshot) -> bool {

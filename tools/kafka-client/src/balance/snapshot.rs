@@ -28,7 +28,7 @@ pub struct Snapshot {
 #[derive(Debug, Default)]
 struct Disks {
     dirs: Vec<LogDir>,
-    has_failed_dir: bool,
+    failed_dirs: Vec<String>,
     /// By topic, then by partition and whether it is a future replica.
     logs: BTreeMap<String, BTreeMap<(i32, bool), Log>>,
 }
@@ -158,6 +158,36 @@ impl Snapshot {
         })
     }
 
+    /// As a plan shows it.
+    #[must_use]
+    pub fn broker_state(&self, id: i32) -> &'static str {
+        match (self.is_up(id), self.record.leaving.contains(&id)) {
+            _ if !self.brokers.contains_key(&id) => "unregistered",
+            (false, false) => "down",
+            (false, true) => "down and leaving",
+            (true, true) => "leaving",
+            (true, false) if self.is_active(id) => "up",
+            (true, false) => "drained",
+        }
+    }
+
+    /// Whether it is unfenced, and has responded with an online log dir.
+    #[must_use]
+    pub fn is_up(&self, broker: i32) -> bool {
+        self.disks.contains_key(&broker)
+    }
+
+    /// The online log dirs of a broker that is up.
+    #[must_use]
+    pub fn dirs(&self, broker: i32) -> &[LogDir] {
+        self.disks.get(&broker).map_or(&[], |disks| &disks.dirs)
+    }
+
+    #[must_use]
+    pub fn failed_dirs(&self, broker: i32) -> &[String] {
+        self.disks.get(&broker).map_or(&[], |disks| &disks.failed_dirs)
+    }
+
     pub(super) fn topic(&self, name: &str) -> Option<&Topic> {
         self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok().map(|at| &self.topics[at])
     }
@@ -172,8 +202,8 @@ impl Snapshot {
         self.record.moves.iter().filter(|recorded| !self.hidden_topics.contains(&recorded.planned.topic))
     }
 
-    pub(super) fn is_up(&self, broker: i32) -> bool {
-        self.disks.contains_key(&broker)
+    pub(super) fn is_active(&self, broker: i32) -> bool {
+        self.is_up(broker) && !self.record.drains.contains_key(&broker)
     }
 
     /// Also true if it is not registered.
@@ -187,11 +217,22 @@ impl Snapshot {
 
     /// Whether it runs with some of its log dirs.
     pub(super) fn has_failed_dir(&self, broker: i32) -> bool {
-        self.disks.get(&broker).is_some_and(|disks| disks.has_failed_dir)
+        !self.failed_dirs(broker).is_empty()
     }
 
-    pub(super) fn dirs(&self, broker: i32) -> &[LogDir] {
-        self.disks.get(&broker).map_or(&[], |disks| &disks.dirs)
+    /// For each of `dirs`, the size of its logs, also of future replicas and hidden topics.
+    pub(super) fn log_bytes(&self, broker: i32) -> Vec<u64> {
+        let mut sums = vec![0_u64; self.dirs(broker).len()];
+        let topics = self.disks.get(&broker).into_iter().flat_map(|disks| disks.logs.values());
+        for log in topics.flat_map(BTreeMap::values) {
+            sums[log.dir] = sums[log.dir].saturating_add(log.size_bytes);
+        }
+        sums
+    }
+
+    pub(super) fn has_future_logs(&self) -> bool {
+        let topics = self.disks.values().flat_map(|disks| disks.logs.values());
+        topics.flat_map(BTreeMap::keys).any(|(_, is_future)| *is_future)
     }
 
     pub(super) fn log(&self, broker: i32, name: &PartitionName) -> Option<Log> {
@@ -259,14 +300,18 @@ impl Snapshot {
 impl Disks {
     fn of(response: &DescribeLogDirsResponse<'_>) -> Self {
         let bytes = |value: i64| u64::try_from(value).unwrap_or(0);
-        let has_failed_dir = response.results.iter().any(|result| result.error_code != 0);
-        let mut disks = Self { has_failed_dir, ..Self::default() };
+        let failed = response.results.iter().filter(|result| result.error_code != 0);
+        let mut disks = Self {
+            failed_dirs: failed.map(|result| result.log_dir.to_string()).collect(),
+            ..Self::default()
+        };
         for (dir, result) in response.results.iter().filter(|result| result.error_code == 0).enumerate() {
             disks.dirs.push(LogDir {
                 path: result.log_dir.to_string(),
                 total_bytes: bytes(result.total_bytes),
                 usable_bytes: bytes(result.usable_bytes),
                 cordoned: result.is_cordoned,
+                ..LogDir::default()
             });
             for topic in &result.topics {
                 let logs = topic.partitions.iter().map(|log| {

@@ -4,7 +4,8 @@
 //! of the end offset survives all that, and is then multiplied by the size of recent records.
 //!
 //! A partition's rate is the mean of its last intervals, in which the errors of sampling cancel. It leaves
-//! out bursts: intervals with over twice the rate that the partition has reached in all but one.
+//! out bursts: intervals with over twice the rate that the partition has reached in all but one. In a
+//! command's short window, bursts that recur are a producer's batches, and count.
 
 use super::admin::Admin;
 use super::snapshot::Snapshot;
@@ -32,6 +33,8 @@ struct Meter {
     /// Of the last intervals.
     rates: VecDeque<u64>,
     bytes_per_second: Option<u64>,
+    /// The rate leaves one out.
+    has_burst: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,8 +55,25 @@ impl Traffic {
         self.partitions.get(&(topic, index))?.bytes_per_second
     }
 
-    /// Returns whether any partition has grown. One whose leader does not respond gets a longer interval.
-    pub(super) fn sample(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot, now_ms: u64) -> bool {
+    /// What the rate lacks of the mean.
+    pub(super) fn burst_bytes_per_second(&self, topic: Uuid, index: i32) -> u64 {
+        let Some(meter) = self.partitions.get(&(topic, index)).filter(|it| it.has_burst) else { return 0 };
+        let mean = meter.rates.iter().copied().fold(0, u64::saturating_add) / meter.rates.len() as u64;
+        mean.saturating_sub(meter.bytes_per_second.unwrap_or(0))
+    }
+
+    pub(super) fn bursts_count(&self) -> usize {
+        self.partitions.values().filter(|meter| meter.has_burst).count()
+    }
+
+    /// A partition whose leader does not respond gets a longer interval.
+    pub(super) fn sample(
+        &mut self,
+        admin: &mut dyn Admin,
+        snapshot: &Snapshot,
+        counts_recurring: bool,
+        now_ms: u64,
+    ) {
         let topics: BTreeSet<Uuid> = snapshot.topics.iter().map(|topic| topic.id).collect();
         self.partitions.retain(|(topic, _), _| topics.contains(topic));
         self.sampled_ms = Some(now_ms);
@@ -63,7 +83,6 @@ impl Traffic {
                 by_leader.entry(now.leader).or_default().push((topic.id, (topic.name.clone(), now.index)));
             }
         }
-        let mut has_grown = false;
         for (leader, led) in by_leader {
             let at = |timestamp| Vec::from_iter(led.iter().map(|(_, name)| (name.clone(), timestamp)));
             let Ok(ends) = admin.list_offsets(leader, &at(LATEST)) else { continue };
@@ -74,36 +93,37 @@ impl Traffic {
                 {
                     let sample =
                         Sample { at_ms: now_ms, leader, local_start, end, size_bytes: log.size_bytes };
-                    has_grown |= self.partitions.entry((*topic, name.1)).or_default().add(sample);
+                    self.partitions.entry((*topic, name.1)).or_default().add(sample, counts_recurring);
                 }
             }
         }
-        has_grown
     }
 }
 
 impl Meter {
-    /// Returns whether the partition has grown.
-    fn add(&mut self, now: Sample) -> bool {
-        let Some(last) = self.last.replace(now).filter(|last| last.at_ms < now.at_ms) else { return false };
+    fn add(&mut self, now: Sample, counts_recurring: bool) {
+        let Some(last) = self.last.replace(now).filter(|last| last.at_ms < now.at_ms) else { return };
         let bytes = self.written_bytes(last, now);
         let is_settled = self.rates.len() == INTERVALS_COUNT;
         self.rates.push_front((bytes * 1000.0 / (now.at_ms - last.at_ms) as f64) as u64);
         self.rates.truncate(INTERVALS_COUNT);
-        let lasting = self.lasting_rate();
+        let lasting = self.lasting_rate(counts_recurring);
         let is_close =
             |(old, new): (u64, u64)| old.abs_diff(new) <= old.saturating_mul(TOLERANCE_PERCENT) / 100;
         if !(is_settled && self.bytes_per_second.zip(lasting).is_some_and(is_close)) {
             self.bytes_per_second = lasting;
         }
-        now.end > last.end
     }
 
-    fn lasting_rate(&self) -> Option<u64> {
+    fn lasting_rate(&mut self, counts_recurring: bool) -> Option<u64> {
         let mut rates = Vec::from(self.rates.clone());
         rates.sort_unstable_by(|a, b| b.cmp(a));
         let burst = rates.get(INTERVALS_COUNT - 2)?.saturating_mul(2);
-        rates.retain(|rate| *rate <= burst);
+        let earlier = self.rates.iter().skip(1).chain([&0]);
+        let bursts_count =
+            self.rates.iter().zip(earlier).filter(|(it, last)| **it > burst && **last <= burst).count();
+        self.has_burst = bursts_count == 1 || (bursts_count > 1 && !counts_recurring);
+        rates.retain(|rate| !self.has_burst || *rate <= burst);
         Some(rates.iter().copied().fold(0, u64::saturating_add) / rates.len() as u64)
     }
 
@@ -133,7 +153,7 @@ mod tests {
     fn rate(samples: &[(i32, i64, i64, u64)]) -> Option<u64> {
         let mut meter = Meter::default();
         for (second, &(leader, local_start, end, size_bytes)) in (0..).zip(samples) {
-            meter.add(Sample { at_ms: second * 1000, leader, local_start, end, size_bytes });
+            meter.add(Sample { at_ms: second * 1000, leader, local_start, end, size_bytes }, true);
         }
         meter.bytes_per_second
     }
@@ -149,6 +169,13 @@ mod tests {
         assert_eq!(growing(&[0, 10, 10, 20, 30, 40]), Some(800), "one pause");
         assert_eq!(growing(&[0, 10, 900, 1800, 2700, 2710]), Some(1000), "a burst");
         assert_eq!(growing(&[0, 10, 20, 30, 40, 40, 40]), Some(0), "the end");
+    }
+
+    #[test]
+    fn a_producer_that_writes_every_few_intervals_has_its_mean_rate() {
+        assert_eq!(growing(&[0, 25, 25, 25, 50, 50]), Some(1000));
+        assert_eq!(growing(&[0, 0, 0, 25, 25, 50]), Some(1000));
+        assert_eq!(growing(&[0, 0, 10, 25, 25, 50]), Some(1000), "a batch that a sample splits");
     }
 
     #[test]

@@ -36,7 +36,7 @@ pub fn partition(index: i32, brokers: &[BrokerId], size_bytes: u64) -> Partition
 }
 
 pub fn dir(path: &str, used_bytes: u64, total_bytes: u64) -> LogDir {
-    LogDir { path: path.into(), total_bytes, usable_bytes: total_bytes - used_bytes, cordoned: false }
+    LogDir { path: path.into(), total_bytes, usable_bytes: total_bytes - used_bytes, ..LogDir::default() }
 }
 
 pub fn partitions(cluster: &Cluster) -> impl Iterator<Item = &Partition> {

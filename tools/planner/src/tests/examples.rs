@@ -321,6 +321,16 @@ fn leaders_traffic_is_levelled_without_a_copy() {
 }
 
 #[test]
+fn burst_is_shown_and_moves_nothing() {
+    let mut cluster = cluster("--", &[(&[0], 1), (&[0], 1), (&[1], 1), (&[1], 1)]);
+    for partition in &mut cluster.topics[0].partitions[..2] {
+        (partition.bytes_per_second, partition.burst_bytes_per_second) = (Some(0), MIB);
+    }
+    let plan = plan(&cluster, &Goals::default());
+    assert_eq!((plan.before[0].bytes_per_second, plan.moves), (Some(2 * MIB), vec![]));
+}
+
+#[test]
 fn plan_shows_the_leaders_as_they_are_and_the_elections_to_come() {
     let mut cluster = cluster("--", &[(&[0, 1], 1), (&[1, 0], 1)]);
     cluster.topics[0].partitions[1].leader = Some(0);

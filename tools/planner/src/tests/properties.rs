@@ -7,13 +7,17 @@ use super::optimum::least_bytes;
 use super::rules::{assert_within_one, balance, carry_out, find, ids, rack_squares, racks_count};
 use crate::{
     BrokerId, BrokerState, Cluster, FutureReplica, Goals, Move, Plan, Problem, Reason, Replica, Scope, plan,
+    plan_first_stage,
 };
 
 #[test]
 fn plans_keep_the_rules_and_reach_or_report_each_goal() {
     for_seeds(200, |rng| {
         let (mut cluster, goals) = troubled(rng);
+        let first = plan_first_stage(&cluster, &goals);
         let plan = balance(&mut cluster, &goals);
+        assert_eq!((&first.moves, first.is_partial), (&plan.moves, !plan.later.is_empty()));
+        assert!(first.is_partial || first == plan);
         for load in &plan.after {
             let id = load.broker;
             let left = partitions(&cluster).filter(|p| ids(p).contains(&id) && !p.removing.contains(&id));
@@ -173,6 +177,7 @@ fn extreme_loads_are_planned_without_a_panic_and_in_any_order_alike() {
         for dir in cluster.brokers.iter_mut().flat_map(|broker| &mut broker.dirs) {
             dir.total_bytes = extreme(rng);
             dir.usable_bytes = dir.total_bytes;
+            dir.other_bytes = extreme(rng);
         }
         for partition in partitions_mut(&mut cluster) {
             let size_bytes = extreme(rng);

@@ -134,7 +134,7 @@ mod tests {
             path: path.into(),
             total_bytes,
             usable_bytes: total_bytes,
-            cordoned: false,
+            ..LogDir::default()
         };
         cluster.brokers[3].dirs = vec![dir("/small", 10), dir("/large", 1000)];
         let dirs = log_dirs(&fill(&cluster, 4, vec![]).moves);

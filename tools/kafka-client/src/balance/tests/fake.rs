@@ -31,6 +31,12 @@ pub struct Fake {
     pub moving: BTreeMap<PartitionName, (Reassignment, i64)>,
     pub now_ms: u64,
     pub partition_bytes: i64,
+    /// By index, in place of `partition_bytes`.
+    pub sizes: BTreeMap<i32, i64>,
+    /// By broker, the other data and the deleted logs of a disk whose free space follows its replicas.
+    pub own_disks: BTreeMap<i32, (i64, i64)>,
+    /// By index, how many of the 1000 records are past `retention.ms`.
+    pub expired_counts: BTreeMap<i32, i64>,
     pub copied_per_tick: i64,
     pub full_brokers: BTreeSet<i32>,
     /// By broker and path.
@@ -203,7 +209,8 @@ impl Fake {
                 _ => false,
             };
             let copy = self.moving.get(&name).filter(|(moved, _)| moved.adding.contains(&broker));
-            let partition_size = copy.map_or(self.partition_bytes, |(_, copied)| *copied);
+            let size_bytes = self.sizes.get(&name.1).copied().unwrap_or(self.partition_bytes);
+            let partition_size = copy.map_or(size_bytes, |(_, copied)| *copied);
             Some(DescribeLogDirsPartition {
                 partition_index: name.1,
                 partition_size,
@@ -219,12 +226,18 @@ impl Fake {
         let is_full = path != "/spare" && self.full_brokers.contains(&broker);
         // All brokers have the same space.
         let total_bytes = if self.spare_brokers.contains(&broker) { 500 * MIB } else { 1000 * MIB };
+        let topics: Vec<_> = topics.filter(|topic| !topic.partitions.is_empty()).collect();
+        let log_bytes: i64 = topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition_size).sum();
+        let usable_bytes = match self.own_disks.get(&broker) {
+            Some((other_bytes, deleted_bytes)) => total_bytes - log_bytes - other_bytes - deleted_bytes,
+            None => total_bytes / 10 * if is_full { 1 } else { 9 },
+        };
         DescribeLogDirsResult {
             error_code: 0,
             log_dir: path.into(),
-            topics: topics.filter(|topic| !topic.partitions.is_empty()).collect(),
+            topics,
             total_bytes,
-            usable_bytes: total_bytes / 10 * if is_full { 1 } else { 9 },
+            usable_bytes,
             is_cordoned: self.is_cordoned(broker),
             ..Default::default()
         }
@@ -271,6 +284,10 @@ impl Admin for Fake {
         })
     }
 
+    fn deleted_bytes(&mut self, broker: i32) -> Result<BTreeMap<String, u64>, Exception> {
+        Ok(self.own_disks.get(&broker).map(|it| ("/data".to_owned(), it.1 as u64)).into_iter().collect())
+    }
+
     fn list_offsets(
         &mut self,
         _: i32,
@@ -279,7 +296,12 @@ impl Admin for Fake {
         self.respond(|fake| {
             let offset = |(name, timestamp): &(PartitionName, i64)| {
                 let start = fake.ends.get(&name.1).filter(|_| name.0 == "a.b").copied().unwrap_or(0);
-                (name.clone(), if *timestamp == LATEST { start + 1000 } else { start })
+                let skipped_count = match *timestamp {
+                    LATEST => 1000,
+                    1.. => fake.expired_counts.get(&name.1).copied().unwrap_or(0),
+                    _ => 0,
+                };
+                (name.clone(), start + skipped_count)
             };
             partitions.iter().map(offset).collect()
         })

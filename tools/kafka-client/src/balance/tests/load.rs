@@ -61,3 +61,64 @@ fn a_replica_that_has_moved_does_not_move_back_when_the_traffic_turns() {
     pass(&mut fake, &mut driver, 60);
     assert!(first.len() == 4 && first.iter().all(|index| moved(&fake).contains(index)));
 }
+
+/// The partitions of each of the two brokers have these sizes, on a disk with other data and deleted logs.
+fn filled(mibs: [i64; 2], disks: [(i64, i64); 2]) -> Fake {
+    let (mut fake, _) = skewed(0);
+    fake.sizes = (0..8).map(|index| (index, mibs[index as usize / 4] * MIB)).collect();
+    fake.own_disks = (1..).zip(disks.map(|(other, deleted)| (other * MIB, deleted * MIB))).collect();
+    fake.set(Resource::Topic, "a.b", "cleanup.policy", "delete");
+    fake
+}
+
+fn copies(mut fake: Fake) -> usize {
+    assert_eq!(run(&mut fake, Task::Balance).state, State::Done);
+    fake.copy_count
+}
+
+#[test]
+fn levelling_counts_other_data_but_no_log_that_awaits_deletion() {
+    assert_eq!(copies(filled([50, 10], [(0, 0); 2])), 4);
+    let status = run(&mut filled([22, 18], [(0, 300), (0, 0)]), Task::Balance);
+    assert_eq!((status.completed_count, status.imbalances), (0, vec![]));
+    assert_eq!(copies(filled([50, 10], [(0, 0), (160, 0)])), 0, "equally full, and not one volume");
+    let mut fake = filled([50, 10], [(0, 0), (500, 0)]);
+    let status = run(&mut fake, Task::Balance);
+    assert!(
+        fake.copy_count == 0 && status.imbalances[0].starts_with("broker 2 stays 46% above"),
+        "{status:?}"
+    );
+}
+
+#[test]
+fn brokers_on_one_volume_are_levelled_by_their_replicas() {
+    assert_eq!(copies(filled([50, 10], [(340, 0), (500, 0)])), 4);
+}
+
+#[test]
+fn levelling_ignores_what_retention_gives_back() {
+    for (limit, expected) in [(10 * MIB, 0), (50 * MIB, 4)] {
+        let mut fake = filled([50, 10], [(0, 0); 2]);
+        fake.set(Resource::Topic, "a.b", "retention.bytes", &limit.to_string());
+        assert_eq!(copies(fake), expected);
+    }
+    for (expired_count, expected) in [(800, 0), (0, 4)] {
+        let mut fake = filled([50, 10], [(0, 0); 2]);
+        fake.set(Resource::Topic, "a.b", "retention.ms", "60000");
+        fake.expired_counts = (0..4).map(|index| (index, expired_count)).collect();
+        assert_eq!(copies(fake), expected);
+    }
+}
+
+#[test]
+fn the_balancer_levels_a_size_only_when_it_has_lasted_for_a_window() {
+    let (mut fake, mut driver) = (filled([50, 10], [(0, 0); 2]), skewed(0).1);
+    for (mib, seconds) in [(50, 9), (10, 3), (50, 8), (10, 3)] {
+        fake.sizes.extend((0..4).map(|index| (index, mib * MIB)));
+        pass(&mut fake, &mut driver, seconds);
+    }
+    assert_eq!(fake.write_count, 0);
+    fake.sizes.extend((0..4).map(|index| (index, 50 * MIB)));
+    pass(&mut fake, &mut driver, 60);
+    assert_eq!(fake.copy_count, 4);
+}

@@ -4,6 +4,7 @@ mod fake;
 mod load;
 mod precedence;
 mod repair;
+mod saved;
 
 use super::throttle::{LISTS, RATES};
 use super::*;

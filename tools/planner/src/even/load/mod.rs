@@ -6,7 +6,8 @@
 //!
 //! Invariants:
 //! - no trade makes the counts less even, per topic or in all, so evening out never undoes one;
-//! - each trade lowers the sum of the measures' costs, so no state comes back.
+//! - each trade lowers the sum of the measures' costs, so no state comes back;
+//! - no trade for bytes leaves a disk fuller than the fullest was.
 
 mod rings;
 mod swaps;
@@ -14,7 +15,8 @@ mod units;
 
 use super::{Spread, Step, Unit};
 use crate::cluster::Goals;
-use crate::measure::Measure;
+use crate::disks;
+use crate::measure::{self, Measure};
 use crate::placement::{Placement, Slot};
 use crate::plan::{Reason, Warning};
 use units::Units;
@@ -28,6 +30,8 @@ struct Levels<'s, 'm, 'a> {
     /// The steps that were taken, each with the slot that undoes it and the goal that it serves.
     taken: Vec<(Step, Slot, Reason)>,
     work_end: u64,
+    /// Of the members' disks, before the first trade.
+    fill_max: f64,
 }
 
 /// A broker to relieve, and the index of the measure in which it is too high.
@@ -56,8 +60,16 @@ impl Spread<'_, '_> {
         };
         let measures: Vec<Measure> = kinds.iter().map(measure).collect();
         let units = Units::new(self, &measures);
-        let mut levels =
-            Levels { spread: self, measures, units, may_add_moves: false, taken: Vec::new(), work_end: 0 };
+        let fill_max = disks::fill_max(self.members.iter().flat_map(|&node| &self.model.nodes[node].disks));
+        let mut levels = Levels {
+            spread: self,
+            measures,
+            units,
+            may_add_moves: false,
+            taken: Vec::new(),
+            work_end: 0,
+            fill_max,
+        };
         if levels.spread.model.placements.iter().any(Placement::is_changed) {
             levels.run();
         }
@@ -76,6 +88,12 @@ impl Spread<'_, '_> {
     /// By node, now or at the start of the stage.
     fn sums(&self, goal: Reason, at_start: bool) -> Vec<f64> {
         let mut sums = vec![0.0; self.held.len()];
+        if self.shares_by_size(goal) {
+            for (sum, node) in sums.iter_mut().zip(&self.model.nodes) {
+                *sum = node.disks.iter().map(|disk| disk.dir.other_bytes as f64).sum();
+            }
+            sums = measure::uneven_other_bytes(sums, &self.capacities(goal));
+        }
         for placement in &self.model.placements {
             let (slots, leader) =
                 if at_start { (&placement.origin, 0) } else { (&placement.slots, placement.leader) };
@@ -86,9 +104,14 @@ impl Spread<'_, '_> {
     }
 
     /// Bytes are shared by the size of the disks if all are known. Anything else is shared equally.
+    fn shares_by_size(&self, goal: Reason) -> bool {
+        goal == Reason::Bytes
+            && self.members.iter().all(|&it| self.model.nodes[it].capacity_bytes().is_some())
+    }
+
     fn capacities(&self, goal: Reason) -> Vec<f64> {
         let capacity = |node: usize| self.model.nodes[node].capacity_bytes();
-        let by_size = goal == Reason::Bytes && self.members.iter().all(|&node| capacity(node).is_some());
+        let by_size = self.shares_by_size(goal);
         let mut capacities = vec![0.0; self.held.len()];
         for &node in &self.members {
             capacities[node] = capacity(node).filter(|_| by_size).unwrap_or(1.0);
@@ -247,7 +270,7 @@ impl Levels<'_, '_, '_> {
 
     /// Takes all steps or none: they may compete for space.
     fn take(&mut self, peak: Peak, path: &[Step]) -> bool {
-        let start = self.taken.len();
+        let (start, before) = (self.taken.len(), self.fills(path));
         for &step in path {
             if !self.permits(step) {
                 self.undo(start);
@@ -257,7 +280,20 @@ impl Levels<'_, '_, '_> {
             let previous = self.put(step.partition, step.from, slot);
             self.taken.push((step, previous, self.measures[peak.measure].goal));
         }
+        let is_too_full = |(after, before): (f64, f64)| after > self.fill_max.max(before);
+        if self.measures[peak.measure].goal == Reason::Bytes
+            && self.fills(path).into_iter().zip(before).any(is_too_full)
+        {
+            self.undo(start);
+            return false;
+        }
         true
+    }
+
+    /// Of the disks that the path may add to.
+    fn fills(&self, path: &[Step]) -> Vec<f64> {
+        let disks = path.iter().flat_map(|step| &self.spread.model.nodes[step.to].disks);
+        disks.map(|disk| disk.fill_with(0)).collect()
     }
 
     /// Keeps the first `count` of the steps that were taken.

@@ -7,10 +7,13 @@ use super::{MILLISECONDS, tool, within};
 use crate::cli::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Opt, Options};
 use crate::cli::{EarlyExit, Outcome};
 use crate::{Streams, Tool};
-use kafka_client::balance::{Admin, Driver, INTERVALS_COUNT, MinIsrCheck, Settings, Snapshot, Task};
+use kafka_client::balance::{
+    Admin, Driver, INTERVALS_COUNT, MinIsrCheck, SavedPlan, Settings, Snapshot, Task,
+};
 use kafka_client::calendar;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
+use planner::Move;
 use std::time::{Duration, Instant};
 
 const THROTTLE: Opt = Opt::number(
@@ -49,11 +52,23 @@ pub static BALANCE: Tool = tool(
     "Repair failed disks, full disks and rack placement, even out replicas and leaders, and level load.\n\
      Prints the plan, and changes nothing without --execute. After Ctrl-C or a crash, run it again to continue. \
      The exit code is 1 if a goal cannot be reached, 2 after --timeout and 130 after Ctrl-C.",
-    &["--bootstrap-server localhost:9092", "--bootstrap-server localhost:9092 --execute"],
+    &[
+        "--bootstrap-server localhost:9092",
+        "--bootstrap-server localhost:9092 --execute",
+        "--bootstrap-server localhost:9092 --save-plan plan.json",
+        "--bootstrap-server localhost:9092 --execute --plan plan.json",
+    ],
     &[
         BOOTSTRAP_SERVER,
         COMMAND_CONFIG,
-        Opt::flag(&["execute"], "Carry the plan out."),
+        Opt::flag(&["execute"], "Move replicas. Without --plan, it plans anew, also while it runs."),
+        Opt::text(&["save-plan"], "file", "Save the plan that is printed, for --plan."),
+        Opt::text(
+            &["plan"],
+            "file",
+            "Check this saved plan, and with --execute make exactly its moves. Fails if assignments, brokers or \
+             log dirs have changed, or a move no longer fits.",
+        ),
         Opt::flag(
             &["cancel"],
             "Cancel the moves in flight and remove their throttles. Moves of other tools go on.",
@@ -111,8 +126,12 @@ pub static DECOMMISSION: Tool = tool(
 
 fn run_balance(options: &Options, streams: &mut Streams<'_>) -> Outcome {
     options.require(&["bootstrap-server"])?;
-    options.exclude("cancel", &["execute"])?;
+    options.exclude("cancel", &["execute", "plan", "save-plan"])?;
+    options.exclude("save-plan", &["execute", "plan"])?;
     options.exclude("no-load", &["load-margin", "measure"])?;
+    if let Some(path) = options.value("plan") {
+        return follow(path, options, streams);
+    }
     match (options.has("cancel"), options.has("execute")) {
         (true, _) => execute(Task::Cancel(Vec::new()), options, streams),
         (_, true) => execute(Task::Balance, options, streams),
@@ -142,46 +161,108 @@ fn preview(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome 
     let snapshot = measure(&mut driver, &mut cluster, window, streams)?;
     check_brokers(&task, &snapshot)?;
     let denials = cluster.denials()?;
-    let plan = driver.plan(&snapshot, &denials);
-    output::moves(&plan, streams)?;
+    let path = options.has_if_known("save-plan").then(|| options.value("save-plan")).flatten();
+    let plan = match path {
+        Some(_) => driver.plan_first_stage(&snapshot, &denials),
+        None => driver.plan(&snapshot, &denials),
+    };
+    output::moves(&plan.moves, streams)?;
     output::load(&plan, &snapshot, streams)?;
-    let mut min_isr = MinIsrCheck::default();
-    for planned in plan.moves.iter().chain(&plan.later) {
-        match min_isr.warning(&mut cluster, planned) {
-            Ok(Some(warning)) => streams.note(&format!("{warning}.\n")),
-            Err(error) if !error.is("UnknownTopicOrPartition") => return Err(error.into()),
-            _ => {}
-        }
-    }
+    warn_of_min_isr(&mut cluster, plan.moves.iter().chain(&plan.later), streams)?;
     let mut problems = output::problems_of(&plan, &snapshot);
     let has_work = !plan.moves.is_empty() || plan.elections > 0 || !snapshot.record.moves.is_empty();
     problems.extend(denials.problem().filter(|_| task != Task::Balance || has_work));
     output::problems(&problems, streams);
-    if task == Task::Balance && has_work {
-        writeln!(streams.out, "Nothing was changed. Add --execute to carry this out.")?;
+    if let Some(path) = path {
+        SavedPlan::new(cluster.id()?, &snapshot, &plan, driver.settings.goals.disk_percent_max)?
+            .save(path)?;
+        writeln!(streams.out, "Nothing was changed. To make these moves, use --execute --plan {path:?}.")?;
+    } else if task == Task::Balance && has_work {
+        writeln!(
+            streams.out,
+            "Nothing was changed. --execute plans anew and moves replicas; --save-plan FILE keeps a plan to \
+             run as it is."
+        )?;
     }
     Ok(u8::from(!problems.is_empty()))
 }
 
 fn execute(task: Task, options: &Options, streams: &mut Streams<'_>) -> Outcome {
-    let (mut driver, window) = (driver(&task, options)?, window(&task, options)?);
+    let (driver, window) = (driver(&task, options)?, window(&task, options)?);
+    let mut run = prepare(driver, options)?;
+    let snapshot = measure(&mut run.driver, &mut run.cluster, window, streams)?;
+    check_brokers(&task, &snapshot)?;
+    run.success = output::success(&task, &snapshot);
+    if !matches!(task, Task::Cancel(_)) {
+        let plan = run.driver.plan(&snapshot, &run.cluster.denials()?);
+        output::load(&plan, &snapshot, streams)?;
+        run.printer.on_warned(&plan.warnings);
+        run.printer.problems(&output::problems_of(&plan, &snapshot), streams);
+    }
+    run.claims_balance = task == Task::Balance;
+    run.finish(streams)
+}
+
+/// Checks a saved plan and prints the moves that are left of it, and with `--execute` makes them.
+fn follow(path: &str, options: &Options, streams: &mut Streams<'_>) -> Outcome {
+    let (mut driver, saved) = (driver(&Task::Balance, options)?, SavedPlan::load(path)?);
+    if !options.has("disk-limit") {
+        driver.settings.set_disk_limit(saved.disk_percent_max);
+    }
+    for name in ["load-margin", "measure", "no-load", "allow-rack-loss"].iter().filter(|it| options.has(it)) {
+        streams.note(&format!("--{name} has no effect on a saved plan.\n"));
+    }
+    let mut run = prepare(driver, options)?;
+    let id = run.cluster.id()?;
+    if id != saved.cluster_id {
+        let why = format!("The plan is for cluster {:?}, and this is {id:?}.", saved.cluster_id);
+        return Err(Exception::terse(format!("{why} Nothing was changed.")).into());
+    }
+    let left = saved.check(&Snapshot::read(&mut run.cluster)?, run.driver.settings.goals.disk_percent_max)?;
+    output::moves(&left, streams)?;
+    writeln!(streams.out, "Moves in the plan: {}. Not started yet: {}.", saved.moves.len(), left.len())?;
+    if !options.has("execute") {
+        warn_of_min_isr(&mut run.cluster, &left, streams)?;
+        writeln!(streams.out, "Nothing was changed. The plan still applies; add --execute to carry it out.")?;
+        return Ok(0);
+    }
+    let sequel = if saved.is_partial { " It was partial, so plan again." } else { "" };
+    run.success = format!("The saved plan is carried out.{sequel}");
+    run.driver.follow(saved);
+    run.finish(streams)
+}
+
+fn prepare(driver: Driver, options: &Options) -> Result<run::Run, EarlyExit> {
     let timeout = within(options, "timeout", MILLISECONDS, 0..=LONG_MAX)?.map(Duration::from_millis);
     // The bootstrap server may be the broker that is stopped, so all brokers serve as such.
     let mut cluster = options.cluster()?;
     let servers: Vec<String> =
         cluster.nodes()?.iter().map(|node| format!("{}:{}", node.host, node.port)).collect();
-    let mut cluster = cluster.fork(&servers);
-    let mut printer = output::Printer::default();
-    let snapshot = measure(&mut driver, &mut cluster, window, streams)?;
-    check_brokers(&task, &snapshot)?;
-    if !matches!(task, Task::Cancel(_)) {
-        let plan = driver.plan(&snapshot, &cluster.denials()?);
-        output::load(&plan, &snapshot, streams)?;
-        printer.problems(&output::problems_of(&plan, &snapshot), streams);
+    Ok(run::Run {
+        cluster: cluster.fork(&servers),
+        driver,
+        success: String::new(),
+        claims_balance: false,
+        printer: output::Printer::default(),
+        timeout,
+        awaits_stop: !options.has_if_known("no-wait"),
+    })
+}
+
+fn warn_of_min_isr<'a>(
+    cluster: &mut Cluster,
+    moves: impl IntoIterator<Item = &'a Move>,
+    streams: &mut Streams<'_>,
+) -> Result<(), Exception> {
+    let mut min_isr = MinIsrCheck::default();
+    for planned in moves {
+        match min_isr.warning(cluster, planned) {
+            Ok(Some(warning)) => streams.note(&format!("{warning}.\n")),
+            Err(error) if !error.is("UnknownTopicOrPartition") => return Err(error),
+            _ => {}
+        }
     }
-    let awaits_stop = !options.has_if_known("no-wait");
-    let success = output::success(&task, &snapshot);
-    run::Run { cluster, driver, success, printer, timeout, awaits_stop }.finish(streams)
+    Ok(())
 }
 
 /// For how long traffic is measured.
@@ -193,7 +274,7 @@ fn window(task: &Task, options: &Options) -> Result<Duration, EarlyExit> {
     Ok(Duration::from_millis(ms.unwrap_or(MEASURE_MS_DEFAULT)))
 }
 
-/// Returns the last snapshot. An idle cluster is measured for one interval only.
+/// Returns the last snapshot.
 fn measure(
     driver: &mut Driver,
     cluster: &mut Cluster,
@@ -201,21 +282,22 @@ fn measure(
     streams: &mut Streams<'_>,
 ) -> Result<Snapshot, Exception> {
     let (start, mut snapshot) = (Instant::now(), Snapshot::read(cluster)?);
-    if window.is_zero() {
-        return Ok(snapshot);
-    }
-    driver.measure(cluster, &snapshot, 0);
-    for interval in 0..INTERVALS_COUNT {
-        std::thread::sleep(window / INTERVALS_COUNT as u32);
-        let now_ms = start.elapsed().as_millis() as u64;
-        snapshot = Snapshot::read(cluster)?;
-        let has_grown = driver.measure(cluster, &snapshot, now_ms);
-        match (interval, has_grown) {
-            (0, false) => break,
-            (0, true) => streams.note(&format!("Measuring traffic for {} s.\n", window.as_secs_f64())),
-            _ => {}
+    if !window.is_zero() {
+        streams.note(&format!("Measuring traffic for {} s.\n", window.as_secs_f64()));
+        driver.measure(cluster, &snapshot, start.elapsed().as_millis() as u64);
+        for _ in 0..INTERVALS_COUNT {
+            std::thread::sleep(window / INTERVALS_COUNT as u32);
+            snapshot = Snapshot::read(cluster)?;
+            driver.measure(cluster, &snapshot, start.elapsed().as_millis() as u64);
         }
     }
+    if let count @ 1.. = driver.bursts_count() {
+        streams.note(&format!(
+            "Partitions with a single burst of writes, which is shown but not levelled: {count}. A longer \
+             --measure levels bursts that recur.\n"
+        ));
+    }
+    driver.maybe_measure_space(cluster, &snapshot, 0);
     Ok(snapshot)
 }
 

@@ -4,21 +4,33 @@ use crate::Streams;
 use crate::cli::numbers::size;
 use crate::cli::{EarlyExit, table};
 use kafka_client::balance::{Event, Snapshot, State, Status, Task};
-use planner::{Load, Move, Obstacle, Plan, Problem, Reason};
+use planner::{DirLoad, Load, Move, Obstacle, Plan, Problem, Reason, Warning};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// In the table of brokers.
+const SIZE_COLUMN: usize = 3;
 
 /// Prints what is new in each status.
 #[derive(Default)]
 pub(super) struct Printer {
     state: State,
     problems: BTreeSet<String>,
+    warnings: BTreeSet<String>,
     progress_at: Option<Instant>,
 }
 
 impl Printer {
+    /// These have been printed with the plan.
+    pub(super) fn on_warned(&mut self, warnings: &[Warning]) {
+        self.warnings.extend(warnings.iter().map(Warning::to_string));
+    }
+
+    pub(super) fn has_warned(&self) -> bool {
+        !self.warnings.is_empty()
+    }
+
     pub(super) fn status(&mut self, status: &Status, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
         for event in &status.events {
             let line = format!("{}.\n", event.to_string().trim_end_matches('.'));
@@ -27,6 +39,12 @@ impl Printer {
                 | Event::Started(Move { reason: Reason::Leaders | Reason::LeaderTraffic, .. }) => {}
                 Event::Started(_) | Event::Unregistered(_) => write!(streams.out, "{line}")?,
                 Event::Stalled(..) | Event::Abandoned(..) | Event::Notice(_) => streams.note(&line),
+            }
+        }
+        for imbalance in status.imbalances.iter().filter(|_| status.state.is_final()) {
+            // A warning of the plan may have scrolled away.
+            if self.warnings.insert(imbalance.clone()) || status.completed_count > 0 {
+                streams.note(&format!("Warning: {imbalance}.\n"));
             }
         }
         let is_new = std::mem::replace(&mut self.state, status.state.clone()) != status.state;
@@ -69,8 +87,8 @@ impl Printer {
     }
 }
 
-pub(super) fn moves(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    if plan.moves.is_empty() {
+pub(super) fn moves(moves: &[Move], streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
+    if moves.is_empty() {
         return Ok(());
     }
     let row = |planned: &Move| {
@@ -79,15 +97,24 @@ pub(super) fn moves(plan: &Plan, streams: &mut Streams<'_>) -> Result<(), EarlyE
         let name = format!("{}-{}", planned.topic, planned.partition);
         vec![name, list(&planned.from), to.join(" "), size(planned.bytes), planned.reason.to_string()]
     };
-    let rows: Vec<_> = plan.moves.iter().map(row).collect();
+    let rows: Vec<_> = moves.iter().map(row).collect();
     table::print(&["PARTITION", "FROM", "TO", "COPIES", "REASON"], &rows, streams)?;
     Ok(writeln!(streams.out)?)
 }
 
-/// Each broker's load before and after the plan, and the plan's totals.
+/// The load of each broker and log dir before and after the plan, and the plan's totals.
 pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) -> Result<(), EarlyExit> {
-    let (head, rows) = load_table(plan);
-    table::print(head, &rows, streams)?;
+    let (head, mut rows) = load_table(plan);
+    for (row, load) in rows.iter_mut().zip(&plan.before) {
+        if !snapshot.is_up(load.broker) {
+            row[SIZE_COLUMN] = "-".to_owned();
+        }
+        row.push(snapshot.broker_state(load.broker).to_owned());
+    }
+    table::print(&[head, &["STATE"]].concat(), &rows, streams)?;
+    writeln!(streams.out)?;
+    let head = ["BROKER", "LOG-DIR", "REPLICAS", "SIZE", "DISK", "CAPACITY", "STATE"];
+    table::print(&head, &dir_rows(plan, snapshot), streams)?;
     writeln!(streams.out, "\nMoves planned: {}. To copy: {}.", plan.moves.len(), size(plan.bytes()))?;
     if !plan.later.is_empty() {
         writeln!(streams.out, "Moves expected after those, and counted above: {}.", plan.later.len())?;
@@ -105,6 +132,17 @@ pub(super) fn load(plan: &Plan, snapshot: &Snapshot, streams: &mut Streams<'_>) 
     for hint in plan.problems.iter().filter_map(hint).collect::<BTreeSet<_>>() {
         writeln!(streams.out, "{hint}")?;
     }
+    let is_dead = |id: &i32| !snapshot.is_up(*id) && !snapshot.record.leaving.contains(id);
+    let dead = plan.after.iter().filter(|load| load.replicas > 0).map(|load| load.broker).filter(is_dead);
+    let dead: Vec<i32> = dead.collect();
+    if !dead.is_empty() {
+        writeln!(
+            streams.out,
+            "{} down. If that is for good, `corelog cluster decommission --broker {}` rebuilds the replicas.",
+            brokers_are(&dead),
+            list(&dead)
+        )?;
+    }
     if let count @ 1.. = snapshot.record.moves.len() {
         writeln!(streams.out, "Moves that an earlier run has started, counted as finished: {count}.")?;
     }
@@ -120,16 +158,43 @@ fn load_table(plan: &Plan) -> (&'static [&'static str], Vec<Vec<String>>) {
     const HEAD: [&str; 8] =
         ["BROKER", "REPLICAS", "LEADERS", "SIZE", "DISK", "PREFERRED", "WRITES", "LEADER-WRITES"];
     let cells = |load: &Load| {
-        let disk = load.disk_percent.map_or("-".to_owned(), |percent| format!("{percent}%"));
         let counts = [load.broker.to_string(), load.replicas.to_string(), load.leading.to_string()];
         let rates = [load.bytes_per_second, load.leader_bytes_per_second].into_iter().flatten();
-        let others = [size(load.bytes), disk, load.leaders.to_string()];
+        let others = [size(load.bytes), percent(load.disk_percent), load.leaders.to_string()];
         counts.into_iter().chain(others).chain(rates.map(|rate| format!("{}/s", size(rate))))
     };
-    let change = |(before, after)| if before == after { before } else { format!("{before} -> {after}") };
     let row = |(before, after)| cells(before).zip(cells(after)).map(change).collect();
     let rows: Vec<Vec<String>> = plan.before.iter().zip(&plan.after).map(row).collect();
     (&HEAD[..rows.first().map_or(HEAD.len(), Vec::len)], rows)
+}
+
+fn dir_rows(plan: &Plan, snapshot: &Snapshot) -> Vec<Vec<String>> {
+    let cells = |load: &DirLoad| [load.replicas.to_string(), size(load.bytes), percent(load.percent)];
+    let mut rows = Vec::new();
+    for (before, after) in plan.before.iter().zip(&plan.after) {
+        let name = |path: &str| vec![before.broker.to_string(), path.escape_debug().to_string()];
+        for (dir, (before, after)) in
+            snapshot.dirs(before.broker).iter().zip(before.dirs.iter().zip(&after.dirs))
+        {
+            let mut row = name(&dir.path);
+            row.extend(cells(before).into_iter().zip(cells(after)).map(change));
+            row.push(if dir.total_bytes > 0 { size(dir.total_bytes) } else { "-".to_owned() });
+            row.push(if dir.cordoned { "cordoned" } else { "online" }.to_owned());
+            rows.push(row);
+        }
+        for path in snapshot.failed_dirs(before.broker) {
+            rows.push([name(path), ["-", "-", "-", "-", "failed"].map(str::to_owned).into()].concat());
+        }
+    }
+    rows
+}
+
+fn change((before, after): (String, String)) -> String {
+    if before == after { before } else { format!("{before} -> {after}") }
+}
+
+fn percent(percent: Option<u8>) -> String {
+    percent.map_or("-".to_owned(), |percent| format!("{percent}%"))
 }
 
 fn hint(problem: &Problem) -> Option<&'static str> {

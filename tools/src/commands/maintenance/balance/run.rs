@@ -21,6 +21,8 @@ pub(super) struct Run {
     pub driver: Driver,
     /// Printed when the task is done.
     pub success: String,
+    /// `success` is true only if there was no warning.
+    pub claims_balance: bool,
     pub printer: Printer,
     pub timeout: Option<Duration>,
     pub awaits_stop: bool,
@@ -77,6 +79,9 @@ impl Run {
                 return Some(("No move was completed.".to_owned(), 1));
             }
             State::Incomplete => return Some(("Not every goal was reached.".to_owned(), 1)),
+            State::Done if self.claims_balance && self.printer.has_warned() => {
+                "No further move is worth it. See the warnings above.".to_owned()
+            }
             State::Done => self.success.clone(),
             State::AwaitingStop(_) if !self.awaits_stop => {
                 "Run this again after the stop, to unregister.".to_owned()
