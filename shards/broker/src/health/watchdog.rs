@@ -12,7 +12,7 @@
 //!   the pending produces would fail although their batches stay in the leader's log.
 //! - No request fails before the metadata shows another leader (`handover`).
 //! - A shard is sent the suspension before the controller is sent the assignment.
-//! - No probation keeps a partition below `min.insync.replicas`.
+//! - No probation keeps a partition below `min.insync.replicas`, or at a single copy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -236,7 +236,8 @@ impl Watchdog {
             if partition.isr.contains(&own) {
                 return suspension.pending_until <= now;
             }
-            !units[suspension.unit].health.is_out() || partition.isr.len() < min_isr(node, *key, partition)
+            let is_needed = partition.isr.len() < min_isr(node, *key, partition).max(2);
+            is_needed || !units[suspension.unit].health.is_out()
         });
         let ended = ended.map(|(key, _)| key).collect();
         notify_owners(node, ended, false);

@@ -10,7 +10,7 @@ use sim::node::delays::DiskDelay;
 use sim::queue::MS;
 use sim::seeds;
 
-use crate::clients::{KEPT, partitions_of};
+use crate::clients::{KEPT, LOOSE, partitions_of};
 use crate::plan::{FaultKind, FaultProfile, Plan, pick};
 use crate::simulation::Simulation;
 
@@ -259,6 +259,26 @@ fn operation_that_a_hung_disk_completes_from_its_cache_does_not_end_the_stall() 
         }));
     }
     assert!(stuck_counts[0] > 0 && stuck_counts[1] == stuck_counts[0], "{stuck_counts:?}");
+}
+
+#[test]
+fn no_probation_keeps_a_partition_at_one_copy() {
+    let mut scenario = Scenario::new(1, &[]);
+    let victim = scenario.victim();
+    let smallest_isr = |scenario: &Scenario| {
+        scenario.simulation.on(|cluster| {
+            let loose = cluster.audit.image.partitions().filter(|(topic, ..)| &*topic.name == LOOSE);
+            loose.map(|(.., it)| it.isr.len()).min()
+        })
+    };
+    scenario.simulation.inflict((victim + 1) % 3, FaultKind::Stop, 30_000);
+    scenario.simulation.pass(10_000);
+    scenario.hang([victim], DATA, 12_000);
+    scenario.simulation.pass(11_900);
+    assert_eq!(smallest_isr(&scenario), Some(1));
+    scenario.simulation.pass(3_000);
+    assert_eq!(smallest_isr(&scenario), Some(2));
+    scenario.finish();
 }
 
 #[test]
