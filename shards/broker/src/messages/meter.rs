@@ -179,9 +179,14 @@ impl Meter {
         self.live(now).next().is_some()
     }
 
-    /// Retires the meter if it is idle.
-    pub(crate) fn maybe_retire(&self, now: Mono) {
-        if !self.is_used(now) {
+    /// For how long the meter has had no unexpired usage; `None` while it has some.
+    pub(crate) fn idle_ms(&self, now: Mono) -> Option<u64> {
+        ms(now).checked_sub(self.slots.iter().map(|sample| sample.expires_ms.load(Relaxed)).max()?)
+    }
+
+    /// Retires the meter if it has been idle for `idle_ms`.
+    pub(crate) fn maybe_retire(&self, now: Mono, idle_ms: u64) {
+        if self.idle_ms(now).is_some_and(|own| own >= idle_ms) {
             self.is_retired.store(true, Relaxed);
         }
     }

@@ -8,7 +8,7 @@
 //!
 //! All shards count an entity's usage in one [`Meter`], and each throttles without coordination. The shard
 //! that first sees an entity creates the meter and sends it to the others; no message follows until the
-//! entity has been idle for a window. If two shards create a meter at once, every shard keeps the later one
+//! meter is removed as idle. If two shards create a meter at once, every shard keeps the later one
 //! and moves the other's usage into it.
 
 use std::collections::BTreeSet;
@@ -30,6 +30,10 @@ const LIMITS_ENTRY_SIZE: usize = 400;
 /// The most meters. Further entities are not tracked until some expire; a client that invents client ids
 /// evades their quotas anyway.
 const USAGES_COUNT_MAX: usize = 100_000;
+/// As in Kafka, an idle entity keeps its meter, and so its MBean, for an hour.
+const IDLE_MS_MAX: u64 = 3_600_000;
+/// Beyond this many meters, those that have been idle longest go early. The metrics report 4,096.
+const KEPT_COUNT_MAX: usize = 3_000;
 
 /// The quota that applies to a client.
 #[derive(Clone, Debug)]
@@ -186,11 +190,12 @@ impl Quotas {
         wait_ms.min(longest) as i32
     }
 
-    /// The usage of each entity, in an order that holds while no entity comes or goes. `None` for an idle
-    /// one.
+    /// The usage of each entity, in an order that holds while no entity comes or goes. `None` for one that
+    /// has been idle for an hour.
     pub fn report(&self, now: Mono, from: usize) -> impl Iterator<Item = Option<QuotaReport>> {
         self.usages.iter().skip(from).map(move |((kind, payer), meter)| {
-            meter.is_used(now).then(|| report(*kind, payer, meter.limit(), Some(meter), now))
+            let is_kept = meter.idle_ms(now).is_none_or(|idle_ms| idle_ms < IDLE_MS_MAX);
+            is_kept.then(|| report(*kind, payer, meter.limit(), Some(meter), now))
         })
     }
 
@@ -220,14 +225,24 @@ impl Quotas {
     /// Whether the entity has or may get a meter. Removes idle meters once per window.
     fn has_capacity(&mut self, now: Mono, key: &(QuotaKind, QuotaKey)) -> bool {
         if self.forget_at <= now {
+            let idle_ms_max = self.idle_ms_max(now);
             self.usages.retain(|_, meter| {
-                meter.maybe_retire(now);
+                meter.maybe_retire(now, idle_ms_max);
                 !meter.is_retired()
             });
             self.forget_at = now.after_ms(self.window.longest_ms() as i64);
         }
         // Per-user meters are exempt from the limit: a client can invent client ids, but not users.
         self.usages.len() < USAGES_COUNT_MAX || key.1.client_id.is_empty() || self.usages.contains_key(key)
+    }
+
+    /// The idle time at which a meter is removed, so that at most [`KEPT_COUNT_MAX`] stay, or those in use.
+    fn idle_ms_max(&self, now: Mono) -> u64 {
+        if self.usages.len() <= KEPT_COUNT_MAX {
+            return IDLE_MS_MAX;
+        }
+        let mut all: Vec<Option<u64>> = self.usages.values().map(|meter| meter.idle_ms(now)).collect();
+        all.select_nth_unstable(KEPT_COUNT_MAX).1.unwrap_or(0).min(IDLE_MS_MAX)
     }
 
     /// The largest amount that the client can use at once without being throttled.
@@ -368,7 +383,7 @@ mod tests {
         quotas.adopt(at(0), &others.collect::<Vec<_>>());
         assert_eq!([charge(&mut quotas, 0, 0), charge(&mut quotas, 200, 0)], [12_000, 0]);
         assert_eq!((quotas.usages.len(), quotas.uncounted), (USAGES_COUNT_MAX, 1));
-        assert_eq!((charge(&mut quotas, 200, 11_000), quotas.usages.len()), (1000, 1));
+        assert_eq!((charge(&mut quotas, 200, 11_000), quotas.usages.len()), (1000, 201));
     }
 
     #[test]
@@ -462,19 +477,40 @@ mod tests {
     }
 
     #[test]
+    fn idle_quota_entity_is_reported_for_an_hour_unless_there_are_too_many() {
+        let mut shards = Shards::new(1);
+        let rate_of = |shards: &Shards, client_id: &str, ms| {
+            let mut rows = shards.quotas[0].report(at(ms), 0).flatten();
+            rows.find(|row| row.client_id == client_id).map(|row| row.rate)
+        };
+        assert_eq!(shards.charge(0, "pausing", 0, 1100.0), 1000);
+        shards.charge(0, "other", 60_000, 1.0);
+        assert_eq!(
+            [60_000, 3_600_000, 3_700_000].map(|ms| rate_of(&shards, "pausing", ms)),
+            [Some(0.0), Some(0.0), None]
+        );
+        assert_eq!(shards.charge(0, "pausing", 70_000, 1100.0), 1000, "the old usage has expired");
+
+        (1..KEPT_COUNT_MAX).for_each(|number| _ = shards.charge(0, &number.to_string(), 90_000, 1.0));
+        shards.charge(0, "1", 120_000, 1.0);
+        assert_eq!(["other", "pausing"].map(|it| rate_of(&shards, it, 120_000)), [None, Some(0.0)]);
+    }
+
+    #[test]
     fn a_meter_that_one_shard_has_dropped_is_replaced_on_all() {
         let mut shards = Shards::new(2);
         shards.charge(1, "other", 0, 1.0);
         shards.share(1, 0);
         shards.charge(0, "c", 1, 1.0);
         shards.share(0, 1);
-        // Shard 1 looks for idle meters just before that of `c` is idle, and shard 0 just after.
-        shards.charge(1, "other", 11_000, 1.0);
-        shards.share(1, 10_999);
-        shards.charge(0, "other", 11_001, 1.0);
+        // Shard 1 looks for idle meters just before that of `c` expires, and shard 0 just after.
+        shards.quotas[0].forget_at = at(IDLE_MS_MAX + 11_001);
+        shards.charge(1, "other", IDLE_MS_MAX + 11_000, 1.0);
+        shards.share(1, IDLE_MS_MAX + 10_999);
+        shards.charge(0, "other", IDLE_MS_MAX + 11_001, 1.0);
         assert_eq!(shards.quotas.iter().map(|quotas| quotas.usages.len()).collect::<Vec<_>>(), [1, 2]);
-        assert_eq!(shards.charge(1, "c", 11_002, 1000.0), 0);
-        assert_eq!(shards.share(1, 11_002), 1);
-        assert_eq!(shards.charge(0, "c", 11_002, 100.0), 1000);
+        assert_eq!(shards.charge(1, "c", IDLE_MS_MAX + 11_002, 1000.0), 0);
+        assert_eq!(shards.share(1, IDLE_MS_MAX + 11_002), 1);
+        assert_eq!(shards.charge(0, "c", IDLE_MS_MAX + 11_002, 100.0), 1000);
     }
 }
