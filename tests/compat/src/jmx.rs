@@ -52,7 +52,7 @@ pub fn run() -> u32 {
     drop(node);
 
     let tls = "registry.ssl=true ssl.need.client.auth=true";
-    let _node = start(registry, &format!("rmi.port={connector} {files} {tls} {both}"));
+    let node = start(registry, &format!("rmi.port={connector} {files} {tls} {both}"));
     let secured = |user: &str, stores: &str| {
         jmx_tool(registry, &["--jmx-ssl-enable", "true", "--jmx-auth-prop", user], stores)
     };
@@ -63,6 +63,14 @@ pub fn run() -> u32 {
     report.check("JmxTool without a client certificate", || {
         is_rejected(secured("monitor=hunter2", &trust), "Could not connect")
     });
+    drop(node);
+    crate::agents::check(&mut report);
+    report.close()
+}
+
+pub fn run_agents() -> u32 {
+    let mut report = Report::new("jmx");
+    crate::agents::check(&mut report);
     report.close()
 }
 

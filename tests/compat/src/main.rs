@@ -6,7 +6,8 @@
 //!   compat rejections idempotent producers while a broker lacks disk space or descriptors; needs root
 //!   compat consoles the calls of two user interfaces, each response compared with Apache Kafka 4.4.0's
 //!   compat dashboards a real Prometheus on a node and on Apache Kafka with the JMX exporter
-//!   compat jmx      JmxTool, JMXFetch, the standalone JMX exporter and the JDK's client on the JMX port
+//!   compat jmx      JmxTool, JMXFetch, the standalone JMX exporter and the JDK's client on the JMX port;
+//!                   `jmx agents` only compares the agents' ports with the real agents
 //!   compat quotas   a quota of 1 MB/s on four shards and on Apache Kafka at the same time
 //!   compat bench    `corelog bench` on Apache Kafka; with `--full` against Kafka's producer perf tool
 //!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
@@ -49,6 +50,7 @@
 //! `--full` runs every combination. The prerequisites are in `peer/README.md`. The tested binary is
 //! `CORELOG_BIN`, or else the `corelog` next to this program.
 
+mod agents;
 mod answers;
 mod bench;
 mod books;
@@ -110,6 +112,7 @@ fn main() -> ExitCode {
         ["consoles", only @ ..] => consoles::run(only),
         ["dashboards"] => dashboards::run(),
         ["jmx"] => jmx::run(),
+        ["jmx", "agents"] => jmx::run_agents(),
         ["quotas", only @ ..] => quotas::run(only),
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
