@@ -96,6 +96,17 @@ fn produces_wait_under_min_isr_and_time_out_one_after_the_other() {
 }
 
 #[test]
+fn a_pipeline_under_min_isr_blocks_its_connection_for_three_timeouts_at_most() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    let sent = pipeline(&mut rig, 6, 1_000);
+    rig.apply(&[set("min.insync.replicas", "2"), isr(&[1])]);
+    for (ms, expected) in [(2_900, "7@0 7@1"), (200, "7@2 7@3 7@4 7@5")] {
+        rig.pass(ms);
+        assert_eq!(responses(&mut rig, &sent), expected);
+    }
+}
+
+#[test]
 fn a_replaced_leader_acknowledges_the_batches_that_its_successor_commits() {
     // An election, and a reassignment that removes the leader.
     for replicas in [&ALL[..], &[2, 3]] {

@@ -10,6 +10,10 @@ use super::{Partition, Responses};
 use crate::messages::ids::RequesterKind;
 use crate::messages::partition::{Acks, ShardResponse};
 
+/// How many of its timeouts a Produce waits at most. Responses leave in order, so the connection's other
+/// partitions wait as long.
+const TIMEOUTS_MAX: i64 = 3;
+
 impl Partition {
     /// Fails the Produce requests that were not replicated in time. Their batches stay in the log. A request
     /// that waits for a local write or sync does not time out.
@@ -28,8 +32,10 @@ impl Partition {
                 (produce.requester.kind, produce.acks)
             {
                 let connection = (produce.requester.core, conn);
-                if timed_out.get(&connection).is_some_and(|earlier| *earlier != sequence) {
-                    produce.deadline = now.after_ms(i64::from(timeout_ms.max(0)));
+                let timeout_ms = i64::from(timeout_ms.max(0));
+                let latest = produce.written_at.min(now).after_ms(TIMEOUTS_MAX * timeout_ms);
+                if now < latest && timed_out.get(&connection).is_some_and(|earlier| *earlier != sequence) {
+                    produce.deadline = now.after_ms(timeout_ms).min(latest);
                     return true;
                 }
                 timed_out.extend(is_over.then_some((connection, sequence)));
