@@ -10,7 +10,7 @@ use bytes::Bytes;
 use protocol::Offset;
 
 use super::open::{OpenReport, OpenRules, open_log, remove_segment};
-use super::perform::ignore_missing;
+use super::perform::{ignore_missing, replace_with_reserve};
 use super::unsynced::never_retried;
 use super::walk::Walk;
 use crate::epochs::Epochs;
@@ -76,7 +76,8 @@ pub fn truncate_torn_tail(
     let Some(to) = torn_tail(&loaded, unsynced_from) else { return Ok((loaded, report)) };
     if !loaded.epochs_written {
         // Recovery has found epochs in segments that the next open does not read.
-        disk.write_atomic(&loaded.dir.join(names::LEADER_EPOCHS), &loaded.epochs.encode())?;
+        let (path, text) = (loaded.dir.join(names::LEADER_EPOCHS), loaded.epochs.encode());
+        replace_with_reserve(disk, &path, text.len() as u64, &|| disk.write_atomic(&path, &text))?;
     }
     let (left, _) = truncate_log(disk, &loaded.dir, to, options)?;
     let size = |log: &Loaded| log.segments.iter().map(|it| u64::from(it.tip.size)).sum::<u64>();
