@@ -378,6 +378,12 @@ fn repair(
     log_start::recover(disk, path, found)?;
     for file in unreadable {
         warn("checkpoint file is corrupt; rebuilding it", file.file_name());
+        if file == dir::Checkpoint::RecoveryPoint {
+            // An empty one would tell the next start that nothing is synced. The next checkpoint writes it.
+            disk.remove_file(&path.join(file.file_name()))?;
+            disk.sync_dir(path)?;
+            continue;
+        }
         let rows = found.log_starts.as_deref().filter(|_| file == dir::Checkpoint::LogStart);
         let rows = rows.unwrap_or_default();
         dir::write_checkpoint(

@@ -78,6 +78,8 @@ fn a_power_loss_truncates_only_above_a_known_recovery_point() {
         reboot(&mut rig);
         assert_eq!(rig.lines("found corrupt batches"), usize::from(batches == kept), "{checkpoint:?}");
         assert_eq!(fetch(&mut rig, from, 1 << 20), batches, "{checkpoint:?}");
+        let is_empty = rig.read(RECOVERY_POINTS).is_some_and(|text| text == b"0\n0\n");
+        assert!(!is_empty, "{checkpoint:?}: a second power loss would truncate synced records");
     }
 }
 
