@@ -104,7 +104,8 @@ fn query(server: SocketAddr, now: Instant) -> Result<Sample, Failure> {
         Err(Failure::RateLimited) => {
             Some(previous.map_or(LIMITED_INTERVAL_MIN, |it| it.saturating_mul(2).min(LIMITED_INTERVAL_MAX)))
         }
-        _ => previous,
+        Ok(_) => previous.map(|it| it / 2).filter(|it| *it >= LIMITED_INTERVAL_MIN),
+        Err(_) => previous,
     };
     if let Some(interval) = interval {
         if limits.len() >= LIMITS_MAX {
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn each_rate_kiss_doubles_the_interval_and_the_last_sample_stands_in() {
+    fn each_rate_kiss_doubles_the_interval_and_each_sample_halves_it() {
         let (server, start) = (serve_kisses(&["RATE", "RATE", "", "DENY"]), Instant::now());
         let limited = Some(Failure::RateLimited);
         for (seconds, expected) in [
@@ -218,8 +219,8 @@ mod tests {
             (128, limited),
             (383, limited),
             (384, None),
-            (639, None),
-            (640, Some(Failure::Denied)),
+            (511, None),
+            (512, Some(Failure::Denied)),
         ] {
             assert_eq!(query(server, start + Duration::from_secs(seconds)).err(), expected, "{seconds}");
         }
