@@ -41,12 +41,12 @@ impl Claims {
         for attachment in attachments {
             let mut claim = previous.remove(&key(attachment)).unwrap_or_default();
             let wanted = match attachment.profile.ipv4 {
-                Method::Static(address) => Some((address, Detection::default())),
-                _ => attachment.lease.as_ref().map(|lease| (lease.address, Detection::of_lease())),
+                Method::Static(address) => Some(address),
+                _ => attachment.lease.as_ref().map(|lease| lease.address),
             };
-            claim.ipv4 = wanted.map(|(address, detection)| {
+            claim.ipv4 = wanted.map(|address| {
                 let same = claim.ipv4.take().filter(|it| it.address == address);
-                same.unwrap_or(Ipv4Claim { address, detection, socket: None })
+                same.unwrap_or(Ipv4Claim { address, detection: Detection::default(), socket: None })
             });
             attachment.is_ipv4_withheld = claim.ipv4.as_ref().is_some_and(|it| it.detection.is_withheld());
             if let Method::Static(address) = attachment.profile.ipv6 {

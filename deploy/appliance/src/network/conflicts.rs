@@ -63,16 +63,6 @@ pub enum Request {
 }
 
 impl Detection {
-    /// For an address that the DHCP client has probed.
-    pub fn of_lease() -> Detection {
-        Detection {
-            phase: Phase::Held,
-            probes_count: PROBES_COUNT,
-            announcements_pending: ANNOUNCEMENTS_COUNT,
-            ..Detection::default()
-        }
-    }
-
     pub fn is_withheld(&self) -> bool {
         matches!(self.phase, Phase::Probing | Phase::Yielded { .. })
     }
@@ -275,7 +265,13 @@ mod tests {
     #[test]
     fn held_address_is_defended_and_its_conflict_reported_until_it_ends() {
         let mut lan = with_live_broker();
-        (lan.hosts[1], lan.links[1]) = (Detection::of_lease(), Link::Up);
+        lan.hosts[1] = Detection {
+            phase: Phase::Held,
+            probes_count: PROBES_COUNT,
+            announcements_pending: ANNOUNCEMENTS_COUNT,
+            ..Detection::default()
+        };
+        lan.links[1] = Link::Up;
         let announcements_count = lan.run(600)[0].matches('a').count();
         assert!((1..=60).contains(&announcements_count), "{announcements_count}");
         assert_eq!((lan.users(), lan.conflicts()), ([true; 2], [true; 2]));

@@ -9,9 +9,7 @@ use crate::os::{self, Context};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::IpAddr;
-use std::process::{Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::process::Stdio;
 use std::sync::mpsc::{Receiver, sync_channel};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -29,51 +27,26 @@ pub struct Client {
     pub process: Process,
     pub lease: Option<Lease>,
     changes: Receiver<Option<Lease>>,
-    has_declined: Arc<AtomicBool>,
 }
 
 impl Client {
     /// udhcpc retries for as long as it runs, with or without a link.
-    pub fn start(device: &str, hostname: &str, probes: bool) -> Result<Client, String> {
-        let mut command =
-            os::command("udhcpc", &["-f", "-t", "0", "-A", "10", "-s", "/usr/bin/lease", "-i", device]);
-        // udhcpc then declines an address that replies to ARP, and pauses for `-A` seconds (RFC 2131, 3.1).
-        command.args(probes.then_some("-a"));
+    pub fn start(device: &str, hostname: &str) -> Result<Client, String> {
+        let mut command = os::command("udhcpc", &["-f", "-A", "1", "-s", "/usr/bin/lease", "-i", device]);
         command.args(["ntpsrv", "search", "mtu", "staticroutes"].into_iter().flat_map(|name| ["-O", name]));
-        command.args(["-x", &format!("hostname:{hostname}")]);
-        Client::spawn(command)
-    }
-
-    fn spawn(mut command: Command) -> Result<Client, String> {
-        let mut process =
-            Process(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().context("udhcpc")?);
+        command.args(["-x", &format!("hostname:{hostname}")]).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut process = Process(command.spawn().context("udhcpc")?);
         let output = BufReader::new(process.0.stdout.take().expect("it is piped"));
         let (sender, changes) = sync_channel(8);
         let forward = move || read_changes(output).try_for_each(|change| sender.send(change).ok());
         std::thread::Builder::new().spawn(forward).context("udhcpc")?;
-        // udhcpc runs no script when it declines an offer; only its log tells.
-        let log = BufReader::new(process.0.stderr.take().expect("it is piped"));
-        let has_declined = Arc::new(AtomicBool::new(false));
-        let flag = has_declined.clone();
-        let follow = move || {
-            for line in log.split(b'\n').map_while(Result::ok) {
-                flag.fetch_or(line.ends_with(b"declining"), Ordering::Relaxed);
-            }
-        };
-        std::thread::Builder::new().spawn(follow).context("udhcpc")?;
-        Ok(Client { process, lease: None, changes, has_declined })
+        Ok(Client { process, lease: None, changes })
     }
 
     pub fn poll(&mut self) {
         if let Some(lease) = self.changes.try_iter().last() {
-            self.has_declined.fetch_and(lease.is_none(), Ordering::Relaxed);
             self.lease = lease;
         }
-    }
-
-    /// Whether an offered address has been in use by another host since the last lease.
-    pub fn has_declined(&self) -> bool {
-        self.has_declined.load(Ordering::Relaxed)
     }
 }
 
@@ -139,22 +112,6 @@ pub mod tests {
         assert_eq!(run_script("deconfig", &[]), [None]);
         assert_eq!(run_script("leasefail", &[]), []);
         assert_eq!(run_script("bound", &[("ip", "0.0.0.0")]), []);
-    }
-
-    #[test]
-    fn declined_offer_is_reported_until_there_is_a_lease() {
-        let script = "echo 'udhcpc: offered address is in use (got ARP reply), declining' >&2; \
-                      printf '%s\\0' ip=192.0.2.7 event=bound";
-        let mut client = Client::spawn(os::command("/bin/sh", &["-c", script])).unwrap();
-        let start = std::time::Instant::now();
-        while client.lease.is_none() {
-            assert!(start.elapsed().as_secs() < 60);
-            std::thread::sleep(std::time::Duration::from_millis(5));
-            if client.has_declined() {
-                client.poll();
-            }
-        }
-        assert!(!client.has_declined());
     }
 
     #[test]

@@ -116,7 +116,7 @@ impl Monitor {
         self.dhcp.retain(|device, _| devices.contains(&device));
         let hostname = settings.hostname.as_deref().unwrap_or(plan::HOSTNAME);
         for device in devices.into_iter().filter(|device| has_link(device)) {
-            let start = || (attribute(device, "ifindex"), Client::start(device, hostname, settings.probes));
+            let start = || (attribute(device, "ifindex"), Client::start(device, hostname));
             self.dhcp.entry(device.clone()).or_insert_with(start);
         }
     }
@@ -157,9 +157,6 @@ impl Monitor {
             attachments.iter().filter_map(|it| Some((&it.uplink, it.profile.bond?))).collect();
         lines.extend(bonds.into_iter().map(|(bond, mode)| describe_bond(bond, mode)));
         lines.extend(self.dhcp.iter().filter_map(|(device, (_, client))| match client {
-            Ok(client) if client.lease.is_none() && client.has_declined() => {
-                Some(format!("error: another host uses the address that DHCP offers on {device}"))
-            }
             Ok(client) => client.lease.is_none().then(|| format!("waiting for DHCP on {device}")),
             Err(error) => Some(format!("warning: {error}; retrying")),
         }));

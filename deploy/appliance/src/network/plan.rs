@@ -44,7 +44,7 @@ pub struct Attachment<'a> {
     /// The interface that has the addresses: the uplink, or a VLAN on it.
     pub device: String,
     pub lease: Option<Lease>,
-    /// Another host has the static address, or may have it.
+    /// Another host has the IPv4 address, or may have it.
     pub is_ipv4_withheld: bool,
     /// The number of the attempt, if the kernel is to check the static address for a duplicate.
     pub ipv6_probe: Option<u32>,
@@ -114,10 +114,11 @@ fn uplink_mtu(attachments: &[Attachment], uplink: &str) -> Option<u16> {
 
 impl Attachment<'_> {
     pub fn ipv4(&self) -> Option<Cidr> {
-        match self.profile.ipv4 {
-            Method::Static(address) => (!self.is_ipv4_withheld).then_some(address),
+        let address = match self.profile.ipv4 {
+            Method::Static(address) => Some(address),
             _ => self.lease.as_ref().map(|lease| lease.address),
-        }
+        };
+        address.filter(|_| !self.is_ipv4_withheld)
     }
 
     pub fn add_address(&self, address: Cidr) -> Action {
