@@ -102,7 +102,11 @@ pub fn unmarked_managed(root: &Path, machine: &Machine) -> BTreeSet<u32> {
         };
         // Of runs of equal length this takes the last, since drivers put their ordinary interrupts first.
         let longest = (0..irqs.len()).map(disjoint_from).max_by_key(ExactSizeIterator::len);
-        if let Some(run) = longest.filter(|run| run.len() > 1) {
+        let covers_all_cpus = |run: &std::ops::Range<usize>| {
+            let is_covered = |cpu: &usize| affinities[run.clone()].iter().any(|cpus| cpus.contains(cpu));
+            machine.cpus().iter().all(is_covered)
+        };
+        if let Some(run) = longest.filter(|run| run.len() > 1 && covers_all_cpus(run)) {
             managed.extend(&irqs[run]);
         }
     }
