@@ -179,7 +179,14 @@ impl Stray {
         // Without the topic's configs, nothing is known to have expired.
         let retention = Retention::total(&cluster.configs(Resource::Topic, &name.0).unwrap_or_default());
         let is_too_old = retention.ms.is_some_and(|ms| i128::from(own.earlier_age_ms) > i128::from(ms));
-        let is_too_much = retention.bytes.is_some_and(|bytes| log.size_bytes >= bytes);
+        let is_too_much = match retention.bytes.filter(|bytes| !is_too_old && log.size_bytes >= *bytes) {
+            // The leader's first segment may hold deleted records, which count in its size.
+            Some(bytes) => {
+                let deleted = measure(cluster, leader, &offsets::shown(name), log.start..log.start)?;
+                log.size_bytes.saturating_sub(deleted.earlier_bytes.max(0).unsigned_abs()) >= bytes
+            }
+            None => false,
+        };
         match (is_too_old || is_too_much, own.measured_bytes) {
             (false, _) => Err(Verdict::BelowLeader),
             (true, 0) => Ok(Verdict::Expired),
@@ -247,13 +254,15 @@ fn leader_log(
         DescribeLogDirsRequest { topics: Some(vec![described]), include_holes: true, ..Default::default() };
     let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
     cluster.call("listOffsets", Route::Live(leader), |connection| {
-        let mut found = [LATEST, EARLIEST, EARLIEST_LOCAL];
+        // In this order, a deletion between the requests cannot pass for records in remote storage.
+        let mut found = [LATEST, EARLIEST_LOCAL, EARLIEST];
         for at in &mut found {
             let rows = offsets::list(connection, &[(name.clone(), *at)], IsolationLevel::ReadUncommitted)?;
             let [(_, 0, offset @ 0..)] = rows[..] else { return Ok(Err(Verdict::LeaderUnavailable)) };
             *at = offset;
         }
-        let [high_watermark, start, local_start] = found;
+        let [high_watermark, local_start, start] = found;
+        let local_start = local_start.max(start);
         let response = connection.call_highest(&request)?;
         let row = response.topics.first().and_then(|topic| topic.partitions.first());
         let epoch_end = row.filter(|row| row.error_code == 0);
@@ -367,6 +376,8 @@ mod tests {
         policy: &'static str,
         retention: (&'static str, &'static str),
         measures: bool,
+        /// Of the leader's first segment, below its log start.
+        deleted_bytes: i64,
     }
 
     const WHOLE: Case = Case {
@@ -378,6 +389,7 @@ mod tests {
         policy: "delete",
         retention: ("retention.ms", "5000"),
         measures: true,
+        deleted_bytes: 0,
     };
 
     #[track_caller]
@@ -422,6 +434,7 @@ mod tests {
         check(Case { retention: ("retention.ms", "-1"), ..old }, Verdict::BelowLeader);
         check(Case { retention: ("retention.bytes", "8"), ..old }, Verdict::Expired);
         check(Case { retention: ("retention.bytes", "9"), ..old }, Verdict::BelowLeader);
+        check(Case { retention: ("retention.bytes", "9"), deleted_bytes: 12, ..old }, Verdict::BelowLeader);
     }
 
     fn leader(request: &StubRequest<'_>, case: Case) -> Reply {
@@ -469,7 +482,7 @@ mod tests {
                 }
                 let log = case.hole.map(|first_hole_offset| DescribeLogDirsPartition {
                     first_hole_offset,
-                    partition_size: 20 - case.start,
+                    partition_size: 20 - case.start + case.deleted_bytes,
                     ..Default::default()
                 });
                 let topics = vec![DescribeLogDirsTopic { name: "t".into(), partitions: Vec::from_iter(log) }];
@@ -498,7 +511,7 @@ mod tests {
         DescribeLogDirsResponse {
             measured_bytes: (below(request.measured_end) - below(request.measured_start)).max(0),
             first_offset: case.first,
-            earlier_bytes: below(request.measured_start),
+            earlier_bytes: below(request.measured_start) + if is_stray { 0 } else { case.deleted_bytes },
             earlier_age_ms: 1000,
             ..Default::default()
         }
