@@ -164,8 +164,17 @@ fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
     })
 }
 
+/// Takes a log dir that may hang for offline, since each job on it would keep a thread of the common pool.
+fn responsive_dirs(cx: &Cx<'_>) -> Vec<Dir> {
+    let mut all = dirs(cx);
+    for (dir, known) in all.iter_mut().zip(&cx.node.identity.dirs) {
+        dir.is_online &= !known.activity.is_suspect();
+    }
+    all
+}
+
 fn count_deleted(cx: &mut Cx<'_>) -> Outcome {
-    let (dirs, throttle_time_ms) = (dirs(cx), cx.client.throttle_ms());
+    let (dirs, throttle_time_ms) = (responsive_dirs(cx), cx.client.throttle_ms());
     cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
         let results = dirs.iter().map(|dir| {
             match dir.is_online.then(|| sizes::deleted_bytes(disk, &dir.path).ok()).flatten() {

@@ -118,7 +118,7 @@ impl Space {
         }
     }
 
-    /// A partition whose retention or leader does not respond keeps its earlier samples.
+    /// A partition whose retention or leader does not respond keeps its last figure, or else its size.
     fn sample_partitions(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot) {
         let ids: BTreeSet<Uuid> = snapshot.topics.iter().map(|topic| topic.id).collect();
         self.retained_bytes.retain(|(topic, _), _| ids.contains(topic));
@@ -136,10 +136,14 @@ impl Space {
             }
         }
         for (leader, all) in by_leader {
-            let Some(shares) = unexpired_shares(admin, leader, &all) else { continue };
+            let shares = unexpired_shares(admin, leader, &all);
             for Led { topic, name, size_bytes, retention } in all {
-                let bytes = shares.get(&name).map_or(size_bytes, |share| (size_bytes as f64 * share) as u64);
                 let samples = self.retained_bytes.entry((topic, name.1)).or_default();
+                let bytes = match &shares {
+                    Some(shares) => shares.get(&name).map(|share| (size_bytes as f64 * share) as u64),
+                    None => samples.front().copied(),
+                };
+                let bytes = bytes.unwrap_or(size_bytes);
                 push(samples, bytes.min(retention.bytes.unwrap_or(u64::MAX)));
             }
         }
