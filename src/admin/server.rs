@@ -258,6 +258,12 @@ impl Server {
         }
         match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
             (Ok(()), Some(console)) => {
+                if access != Access::SignIn
+                    && !peer.address.ip().to_canonical().is_loopback()
+                    && let Some(rejection) = endpoint.rejection_for_agents(&request, &peer).await
+                {
+                    return rejection;
+                }
                 let user = authorization.and_then(|header| endpoint.config.users.find(header));
                 console.serve(request, peer, user).await.map(Full::new)
             }

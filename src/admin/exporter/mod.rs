@@ -83,12 +83,21 @@ pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
     })
 }
 
-/// Whether a file, valid or not, asks for a password or TLS.
+/// Whether a file, valid or not, may ask for a password or TLS.
 pub fn restricts_access(file: &str) -> bool {
     match read(file) {
         Ok(root) => !HttpServer::read(&root).is_ok_and(|it| it.user.is_none() && it.tls.is_none()),
-        Err(_) => read_text(file).is_ok_and(|text| text.contains("httpServer")),
+        Err(_) => match read_text(file) {
+            Ok(text) => text.contains("httpServer"),
+            // A file that holds a password is the likeliest to be unreadable.
+            Err(_) => std::path::Path::new(file).try_exists().unwrap_or(true),
+        },
     }
+}
+
+/// Whether a file asks for TLS, whether or not its stores can be loaded.
+pub fn wants_tls(file: &str) -> bool {
+    read(file).is_ok_and(|root| root.get("httpServer").is_some_and(|it| it.get("ssl").is_some()))
 }
 
 /// How long a scrape may take. `client_timeout` is the header in which Prometheus says after how many seconds

@@ -159,7 +159,14 @@ impl Config {
                 Some(other) => Err(format!("the {} listener has this port", other.name)),
                 None => http.and_then(|http| self.place(http, &address, own)),
             };
-            let is_exposed = |it: &&Listener| it.users.is_empty() && !it.is_loopback();
+            let wants_tls = || {
+                let arguments = options::exporter_arguments(&agent.arguments);
+                matches!(agent.kind, AgentKind::Exporter)
+                    && arguments.is_some_and(|(_, file)| exporter::wants_tls(file))
+            };
+            let is_exposed = |it: &&Listener| {
+                !it.is_loopback() && (it.users.is_empty() || (it.tls.is_none() && wants_tls()))
+            };
             let state = state.unwrap_or_else(|reason| match owner(own, &address).filter(is_exposed) {
                 Some(owner) if self.restricts_access(agent) => State::Locked(reason, owner.keys),
                 _ => State::Closed(reason),

@@ -5,9 +5,10 @@ use crate::log;
 use metadata::config::{Props, properties};
 use shards::{ListenerTls, Notice};
 use std::io::Read;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 const FILE_SIZE_MAX: u64 = 1 << 20;
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
@@ -100,13 +101,14 @@ pub async fn reload_on_change(tls: Arc<ListenerTls>) {
 }
 
 /// A file's time and size.
-type Stamp = Option<(SystemTime, u64)>;
+/// The change time and the size. The change time also moves when an unreadable file gets its owner or mode.
+type Stamp = Option<(i64, i64, u64)>;
 
 /// Returns the stamps for the next call.
 fn maybe_reload(tls: &ListenerTls, before: Option<&[Stamp]>) -> Vec<Stamp> {
     let context = tls.context();
     let settings = context.settings();
-    let stamp = |path: &Path| path.metadata().and_then(|it| Ok((it.modified()?, it.len()))).ok();
+    let stamp = |path: &Path| path.metadata().map(|it| (it.ctime(), it.ctime_nsec(), it.len())).ok();
     let stamps: Vec<Stamp> = settings.files().map(stamp).collect();
     if before.is_some_and(|before| before != stamps) {
         match tls::Context::load(settings).and_then(|it| it.accept().map(|_| it)) {
