@@ -318,20 +318,34 @@ impl Survey {
         }
         if !ahead.is_empty() {
             self.stamped_ahead = ahead.iter().map(|((topic, _), _)| topic.clone()).collect();
-            self.watch_timestamps(cluster, &ahead);
+            self.watch_timestamps(cluster, &ahead, report);
         }
     }
 
     /// The record with the largest timestamp changes while a producer stamps ahead.
-    fn watch_timestamps(&mut self, cluster: &mut Cluster, wanted: &[(PartitionName, i64)]) {
+    fn watch_timestamps(
+        &mut self,
+        cluster: &mut Cluster,
+        wanted: &[(PartitionName, i64)],
+        report: &mut Report,
+    ) {
         let mut largest = || -> BTreeMap<PartitionName, i64> {
             let offsets = cluster.available_offsets(wanted).into_iter().flatten();
             offsets.filter_map(|(name, offset)| Some((name, offset.ok()?))).collect()
         };
         let before = largest();
         std::thread::sleep(WATCH_TIME);
-        let newer = largest().into_iter().filter(|(name, now)| before.get(name).is_some_and(|it| it < now));
-        self.stamping_ahead = newer.map(|((topic, _), _)| topic).collect();
+        let after = largest();
+        for (name, _) in wanted {
+            match before.get(name).zip(after.get(name)) {
+                Some((old, new)) => self.stamping_ahead.extend((old < new).then(|| name.0.clone())),
+                None => {
+                    self.stamped_ahead.remove(&name.0);
+                    let what = "Whether records with a future timestamp still arrive in these topics";
+                    report.unseen("timestamps", what, AGAIN).topic(&name.0);
+                }
+            }
+        }
     }
 }
 

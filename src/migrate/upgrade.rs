@@ -58,7 +58,7 @@ pub fn takeover_notice(level: MetadataVersion) -> Vec<String> {
     ]
 }
 
-/// What `config check` says of a node that Kafka 3 has formatted. Only the metadata log tells whether it has
+/// What `config check` says of a node that was formatted for Kafka 3. Only the metadata log tells whether it has
 /// been upgraded since.
 pub fn defaults_notice(config: &StaticConfig) -> Option<String> {
     let file = Path::new(&config.node.metadata_log_dir).join("bootstrap.checkpoint");
@@ -73,7 +73,7 @@ pub fn defaults_notice(config: &StaticConfig) -> Option<String> {
     });
     is_of_kafka_3.then(|| {
         format!(
-            "Kafka 3 has formatted this node. If it still runs here, a takeover changes defaults:\n  {}\n  \
+            "This node was formatted for Kafka 3. If Kafka 3 still runs here, a takeover changes defaults:\n  {}\n  \
              `corelog migrate check` lists the others\n",
             timestamp_notice()
         )
