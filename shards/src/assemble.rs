@@ -13,6 +13,7 @@ use broker::messages::log::LogLine;
 use broker::messages::trace::{Delay, Span, TurnEnd};
 use broker::node::identity::{self, LogDirError, Origin};
 pub use broker::node::retention_hold::RetentionHold;
+use broker::node::stalls::InlineWrite;
 use broker::quorum::tiered;
 use broker::report::{Report, ReportRequest};
 use broker::{Effects, Event, Quorum, Shard};
@@ -162,6 +163,10 @@ impl Machine for Core {
             Self::Shard(shard) => shard.on_delay(span, delay),
             Self::Quorum(quorum) => quorum.on_delay(span, delay),
         }
+    }
+
+    fn inline_write(&self) -> Arc<InlineWrite> {
+        if let Self::Shard(shard) = self { shard.inline_write() } else { Arc::default() }
     }
 
     fn report(&self, request: &ReportRequest) -> Option<Report> {

@@ -27,6 +27,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, Token};
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::log::LogLine;
+use broker::node::stalls::InlineWrite;
 use bytes::Bytes;
 use protocol::Mono;
 use storage::{Disk, FileRef};
@@ -72,6 +73,10 @@ impl Files {
 
     pub fn set_offload(&mut self, offload: Offload) {
         self.appends.offload = offload;
+    }
+
+    pub fn set_inline_write(&mut self, published: Arc<InlineWrite>) {
+        self.appends.inline_write = published;
     }
 
     /// The descriptor of a file that is open.

@@ -424,6 +424,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         let mut files = Files::new(setup.disk.clone(), self.background.clone(), setup.tuning.slowness, log);
         // The quorum's core sends the heartbeats and runs the watchdog, so no disk may block it.
         files.set_offload(if Some(core) == self.quorum { Offload::All } else { setup.offload() });
+        files.set_inline_write(machine.inline_write());
         let mut running = Loop::new(Parts {
             machine,
             backend,

@@ -67,6 +67,12 @@ impl Observer {
         }
     }
 
+    /// The clock of the cores' reports.
+    #[must_use]
+    pub fn now(&self) -> protocol::Mono {
+        crate::clock::mono()
+    }
+
     /// Sets or clears a logger's level on all cores. The numbers are those of [`crate::loggers`].
     pub fn set_log_level(&self, logger: u8, level: Option<u8>) {
         self.inboxes.iter().for_each(|inbox| inbox.put(Command::SetLogLevel { logger, level }));

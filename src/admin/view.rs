@@ -335,7 +335,7 @@ impl View {
         match report {
             Report::Alive | Report::Core(_) | Report::GroupEvents(_) => None,
             Report::Positions { .. } | Report::Brokers(_) => None,
-            Report::SlowRequests(_) => None,
+            Report::SlowRequests(_) | Report::PendingRequests { .. } | Report::OngoingStalls(_) => None,
             Report::Connections { rows, next } => {
                 let known = |text: String| if text.is_empty() { "unknown".to_owned() } else { text };
                 for row in rows {

@@ -31,7 +31,7 @@ List the slowest requests of the last day, each with its cause
 
 Usage: corelog slow-requests [--bootstrap-server HOST:PORT | --url URL] [OPTIONS]
 
-docs/slow-requests.md has the remedy for each cause. Times of day are UTC.
+Requests that are still waiting come first. docs/slow-requests.md has the remedy for each cause. Times of day are UTC.
 
 Options:
   --last PERIOD                 Such as 10m or 2h, extended to the start of a minute. Default: 24h
@@ -47,7 +47,7 @@ List the connected clients with their software, traffic and use of quotas
 
 Usage: corelog clients [--bootstrap-server HOST:PORT | --url URL] [OPTIONS]
 
-A row has the open connections of one client to one node. Rates cover the last seconds.
+A row has the open connections of one client to one node. Rates cover the last 11 to 22 seconds.
 
 Options:
   --sort COLUMN                 bytes (default), requests, quota or software
@@ -196,16 +196,23 @@ fn merge(options: &Options, figures: &Figures) -> Value {
         rows.sort_by(|one, other| of(other).total_cmp(&of(one)));
         rows
     };
+    let sum = |field: &str| figures.seen.values().filter_map(|node| node[field].as_u64()).sum::<u64>();
     let unseen = figures.unseen.iter().map(|(id, why)| json!({"nodeId": id, "reason": why}));
     let mut report = json!({
         "nodes": figures.seen.keys().collect::<Vec<_>>(),
         "unseen": unseen.collect::<Value>(),
-        "count": figures.seen.values().filter_map(|node| node["count"].as_u64()).sum::<u64>(),
+        "count": sum("count"),
     });
+    let limit = |default| options.limit.unwrap_or(if options.is_json { LIMIT_MAX } else { default });
     let (list, mut listed, limit) = match options.subject {
         Subject::SlowRequests => {
+            let waiting = descending(rows("waiting"), &|row| number(row, "delayMs"));
+            report["waiting"] = waiting.into_iter().take(limit(20)).collect();
+            report["waitingCount"] = sum("waitingCount").into();
+            report["silent"] = rows("silent").into();
+            report["stuck"] = rows("stuck").into();
             report["causes"] = descending(rows("causes"), &|row| number(row, "count")).into();
-            ("requests", descending(rows("requests"), &|row| number(row, "delayMs")), 20)
+            ("requests", descending(rows("requests"), &|row| number(row, "delayMs")), limit(20))
         }
         Subject::Clients => {
             let bytes = |row: &Value| number(row, "bytesInRate") + number(row, "bytesOutRate");
@@ -221,10 +228,10 @@ fn merge(options: &Options, figures: &Figures) -> Value {
                         .sort_by_cached_key(|row| [&row["software"], &row["version"]].map(Value::to_string));
                 }
             }
-            ("clients", loudest, 50)
+            ("clients", loudest, limit(50))
         }
     };
-    listed.truncate(options.limit.unwrap_or(if options.is_json { LIMIT_MAX } else { limit }));
+    listed.truncate(limit);
     report[list] = listed.into();
     report
 }
@@ -280,6 +287,35 @@ mod tests {
         let options = read(Subject::SlowRequests, "--cause disk --last 1h").unwrap();
         let text = table::slow_requests(&json!({"count": 0, "nodes": [1]}), &options);
         assert_eq!(text, "No slow requests with the cause disk on node 1 in this period.\n");
+    }
+
+    #[test]
+    fn waiting_requests_blocked_shards_and_the_watchdog_are_printed_although_no_request_has_ended() {
+        let node = json!({
+            "count": 0,
+            "waitingCount": 4,
+            "waiting": [{"api": "Produce", "delayMs": 3000, "cause": "follower", "culprit": "broker 2", "clientId": "app"}],
+            "silent": [
+                {"core": 0, "cause": "disk", "culprit": "write in /data", "blockedMs": 6000},
+                {"core": 2, "cause": "unknown", "culprit": "core 2 does not respond", "blockedMs": null},
+            ],
+            "stuck": [{"name": "log dir /data"}],
+        });
+        let options = read(Subject::SlowRequests, "--limit 5").unwrap();
+        let report = merge(&options, &Figures { seen: [(1, node)].into(), ..Figures::default() });
+        assert_eq!(
+            table::slow_requests(&report, &options),
+            "\
+Node 1: the watchdog reports that log dir /data is stuck. See docs/sick-nodes.md.
+Node 1: shard 0 has been blocked for 6000 ms (disk: write in /data). Its requests are waiting, and cannot be listed.
+Node 1: core 2 did not respond. Its requests may be waiting, and cannot be listed.
+
+NODE  API      WAITING-MS  CAUSE     CULPRIT   PARTITION  CLIENT-ID  PRINCIPAL  ADDRESS
+1     Produce  3000        follower  broker 2  -          app        -          -
+
+1 of 4 waiting requests on node 1.
+"
+        );
     }
 
     #[test]

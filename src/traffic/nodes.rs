@@ -18,6 +18,8 @@ const URL_DEFAULT: &str = "http://localhost:9404";
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
 /// For a broker's configs, once the cluster has responded. Each silent broker delays the command by this.
 const CONFIGS_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same for a broker that a console has already waited for in vain. The console may lack a route to it.
+const SILENT_CONFIGS_TIMEOUT: Duration = Duration::from_millis(300);
 /// Longer than a console waits for a peer.
 const PEERS_TIMEOUT: Duration = Duration::from_secs(10);
 const PEERS_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -50,12 +52,13 @@ pub fn read(options: &Options, route: &str) -> Result<Figures, String> {
         (cluster.id().map_err(unreachable)?, cluster.nodes().map_err(unreachable)?);
     // The named broker is the one most likely to be reachable.
     brokers.sort_by_key(|it| !servers.contains(&format!("{}:{}", it.host, it.port)));
-    cluster.set_timeout(CONFIGS_TIMEOUT);
     for broker in brokers {
         let id = i64::from(broker.id);
         if figures.seen.contains_key(&id) {
             continue;
         }
+        let is_silent = figures.unseen.get(&id).is_some_and(|why| why.ends_with("timed out"));
+        cluster.set_timeout(if is_silent { SILENT_CONFIGS_TIMEOUT } else { CONFIGS_TIMEOUT });
         let configs = cluster.describe_configs(Resource::Broker, &broker.id.to_string(), false);
         let configs = configs.map_err(|it| {
             if it.class.ends_with(".TimeoutException") {

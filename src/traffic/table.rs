@@ -19,6 +19,18 @@ const CAUSES: [Column; 5] = [
     ("CULPRIT", |row| text(&row["culprit"])),
 ];
 
+const WAITING: [Column; 9] = [
+    ("NODE", |row| text(&row["nodeId"])),
+    ("API", |row| text(&row["api"])),
+    ("WAITING-MS", |row| ms(&row["delayMs"])),
+    ("CAUSE", |row| text(&row["cause"])),
+    ("CULPRIT", |row| text(&row["culprit"])),
+    ("PARTITION", partition),
+    ("CLIENT-ID", |row| text(&row["clientId"])),
+    ("PRINCIPAL", |row| text(&row["principal"])),
+    ("ADDRESS", |row| text(&row["address"])),
+];
+
 const REQUESTS: [Column; 16] = [
     ("TIME", |row| kafka_client::calendar::log_time(row["time"].as_i64().unwrap_or_default())),
     ("NODE", |row| text(&row["nodeId"])),
@@ -26,7 +38,7 @@ const REQUESTS: [Column; 16] = [
     ("TOTAL-MS", |row| ms(&row["totalMs"])),
     ("CAUSE", |row| text(&row["cause"])),
     ("CULPRIT", |row| text(&row["culprit"])),
-    ("PARTITION", |row| row["topic"].as_str().map_or(NONE.into(), |it| format!("{it}-{}", row["partition"]))),
+    ("PARTITION", partition),
     ("CLIENT-ID", |row| text(&row["clientId"])),
     ("PRINCIPAL", |row| text(&row["principal"])),
     ("ADDRESS", |row| text(&row["address"])),
@@ -60,22 +72,58 @@ const CLIENTS: [Column; 14] = [
 const NONE: &str = "-";
 
 pub fn slow_requests(report: &Value, options: &Options) -> String {
-    if report["count"] == 0 {
+    let mut parts = vec![stalls(report)];
+    if number(report, "waitingCount") > 0.0 {
+        parts.push(
+            table(&WAITING, &report["waiting"])
+                + &footer(report, "waiting", "waitingCount", "waiting requests"),
+        );
+    }
+    if number(report, "count") > 0.0 {
+        parts.push(table(&CAUSES, &report["causes"]));
+        parts.push(
+            table(&REQUESTS, &report["requests"]) + &footer(report, "requests", "count", "slow requests"),
+        );
+    }
+    parts.retain(|part| !part.is_empty());
+    if parts.is_empty() {
         let cause = options.cause.map(|it| format!(" with the cause {it}")).unwrap_or_default();
         let period = if options.last_s.is_some() { " in this period" } else { "" };
         return format!("No slow requests{cause} on {}{period}.\n", nodes(report));
     }
-    let lists = [table(&CAUSES, &report["causes"]), table(&REQUESTS, &report["requests"])].join("\n");
-    lists + &footer(report, "requests", "slow requests")
+    parts.join("\n")
 }
 
 pub fn clients(report: &Value) -> String {
-    table(&CLIENTS, &report["clients"]) + &footer(report, "clients", "clients")
+    table(&CLIENTS, &report["clients"]) + &footer(report, "clients", "count", "clients")
 }
 
-fn footer(report: &Value, list: &str, things: &str) -> String {
+/// A line for each alert of a watchdog, and for each core that has not listed its requests.
+fn stalls(report: &Value) -> String {
+    let rows = |list: &str| report[list].as_array().into_iter().flatten();
+    let stuck = rows("stuck").map(|row| {
+        (row, format!("the watchdog reports that {} is stuck. See docs/sick-nodes.md.", text(&row["name"])))
+    });
+    let silent = rows("silent").map(|row| {
+        let [core, cause, culprit] = ["core", "cause", "culprit"].map(|field| text(&row[field]));
+        let what = match row["blockedMs"].as_f64() {
+            Some(ms) => {
+                format!("shard {core} has been blocked for {ms:.0} ms ({cause}: {culprit}). Its requests are")
+            }
+            None => format!("core {core} did not respond. Its requests may be"),
+        };
+        (row, what + " waiting, and cannot be listed.")
+    });
+    let mut lines = String::new();
+    for (row, sentence) in stuck.chain(silent) {
+        let _ = writeln!(lines, "Node {}: {}", text(&row["nodeId"]), visible(&sentence));
+    }
+    lines
+}
+
+fn footer(report: &Value, list: &str, count: &str, things: &str) -> String {
     let shown = report[list].as_array().map_or(0, Vec::len);
-    format!("\n{shown} of {} {things} on {}.\n", report["count"], nodes(report))
+    format!("\n{shown} of {} {things} on {}.\n", report[count], nodes(report))
 }
 
 fn nodes(report: &Value) -> String {
@@ -100,6 +148,10 @@ fn table(columns: &[Column], rows: &Value) -> String {
         text.push('\n');
     }
     text
+}
+
+fn partition(request: &Value) -> String {
+    request["topic"].as_str().map_or(NONE.into(), |topic| format!("{topic}-{}", request["partition"]))
 }
 
 fn client_id(client: &Value) -> String {

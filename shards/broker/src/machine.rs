@@ -3,6 +3,7 @@
 //!
 //! The shards and the quorum are both machines; the loop and the simulator know nothing else of them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::{Mono, Now};
@@ -10,6 +11,7 @@ use protocol::{Mono, Now};
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
 use crate::messages::trace::{Delay, Span, TurnEnd};
+use crate::node::stalls::InlineWrite;
 use crate::report::{Report, ReportRequest};
 
 /// A core's state machine. Only the event loop has mutable access to it.
@@ -43,6 +45,11 @@ pub trait Machine {
     /// Something has taken long. The loop says so before the machine can respond to a request that it
     /// delayed.
     fn on_delay(&self, _span: Span, _delay: Delay<'_>) {}
+
+    /// Where the loop publishes the inline write that it is in.
+    fn inline_write(&self) -> Arc<InlineWrite> {
+        Arc::default()
+    }
 
     /// Builds a report for the admin server; `None` if the request does not apply to this core.
     fn report(&self, _request: &ReportRequest) -> Option<Report> {

@@ -18,11 +18,14 @@ pub use crate::messages::quota::{QuotaKind, QuotaReport};
 use crate::messages::series::Series;
 pub use crate::messages::slow::{Cause, DiskOperation, NAME_SIZE_MAX, SlowRequest, Stage, Task, Times, Work};
 use crate::messages::telemetry::ClientAttributes;
+use crate::messages::trace::{Dependency, Span, Trace};
+pub use crate::messages::volume::Volume;
 use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RejectedCounts, ReplicationCounts, ShareCounts,
     TopicCounts,
 };
 pub use crate::node::group_events::GroupEvent;
+use crate::node::stalls::Stall;
 use crate::node::{Identity, Node};
 
 /// The most entries in one slice.
@@ -53,6 +56,10 @@ pub enum ReportRequest {
     Brokers,
     /// The worst requests of the last seconds whose `number` is above this one.
     SlowRequests(u64),
+    /// The requests that are slow at this time and have not ended.
+    PendingRequests(Mono),
+    /// The operations that the shard has in flight at this time for these partitions, and for checkpoints.
+    OngoingStalls(Mono, Vec<PartitionKey>),
     /// The open connections, starting after this one.
     Connections(Option<ConnId>),
     /// The usage of quotas, starting at this entity. It is the node's, so every shard reports the same.
@@ -97,6 +104,12 @@ pub enum Report {
     Brokers(Box<BrokersReport>),
     /// The first slice, by number.
     SlowRequests(Vec<Arc<SlowRequest>>),
+    /// `count` includes those that are not listed.
+    PendingRequests {
+        rows: Vec<PendingRequest>,
+        count: usize,
+    },
+    OngoingStalls(Vec<OngoingStall>),
     /// `next` is `None` in the last slice.
     Connections {
         rows: Vec<ConnectionReport>,
@@ -108,6 +121,22 @@ pub enum Report {
         next: Option<usize>,
     },
 }
+
+/// A slow request that has not ended, with what `connections/timing/pending.rs` needs to find its cause.
+pub struct PendingRequest {
+    pub(crate) request: SlowRequest,
+    pub(crate) trace: Trace,
+    /// When its response was complete, or the time of the report.
+    pub(crate) completed: Mono,
+    pub(crate) sending: Span,
+    /// The send buffer was full for most of the send time.
+    pub(crate) is_blocked: bool,
+    pub(crate) is_replica_fetch: bool,
+    pub(crate) dependency: Dependency,
+}
+
+/// An operation in flight, with its partition if it has one.
+pub type OngoingStall = (Option<PartitionKey>, Stall);
 
 /// An open connection of a client or of another node.
 #[derive(Clone, Debug)]
@@ -122,9 +151,8 @@ pub struct ConnectionReport {
     pub is_follower: bool,
     pub connected_at: Timestamp,
     /// This and the following are totals since `connected_at`.
-    pub requests: u64,
-    pub bytes_in: u64,
-    pub bytes_out: u64,
+    pub volume: Volume,
+    /// Includes the responses that have been unread for too long.
     pub slow_requests: u64,
     pub throttled_ms: u64,
     /// The quotas that apply to it, with the usage of their whole entities.

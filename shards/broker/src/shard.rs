@@ -31,6 +31,7 @@ use crate::messages::quota::QuotaKind;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
 use crate::messages::trace::{Delay, Span, TurnEnd};
+use crate::node::stalls::InlineWrite;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::checkpoints::Dirs;
@@ -415,7 +416,7 @@ impl Machine for Shard {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_partition_due(&mut turn, token);
                 }
-                Timer::CheckpointRetry(dir) => self.dirs.retry(&mut self.node, dir, effects),
+                Timer::CheckpointRetry(dir) => self.dirs.retry(now.mono, &mut self.node, dir, effects),
                 Timer::ShareWait(holder) => {
                     let (shares, mut turn) = self.shares(now, effects);
                     shares.on_wait_due(&mut turn, holder);
@@ -501,7 +502,14 @@ impl Machine for Shard {
         if let Report::Core(report) = &mut report {
             self.replicas.report(report);
         }
+        if let (Report::OngoingStalls(rows), ReportRequest::OngoingStalls(now, _)) = (&mut report, request) {
+            rows.extend(self.dirs.ongoing_stalls(node.core, *now));
+        }
         Some(report)
+    }
+
+    fn inline_write(&self) -> Arc<InlineWrite> {
+        self.node.identity.shared.stalls.inline_write(self.node.core)
     }
 
     fn on_turn(&mut self, began: Mono) {

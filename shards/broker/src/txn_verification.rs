@@ -137,6 +137,13 @@ impl<T> TxnVerifier<T> {
         self.queues.get(&key)?.items.front().map(|(_, item)| item)
     }
 
+    /// The oldest write of each producer of the partition.
+    pub fn firsts_of(&self, partition: PartitionKey) -> impl Iterator<Item = &T> {
+        let of = |producer| ProducerPartition { partition, producer: ProducerId(producer) };
+        let queues = self.queues.range(of(i64::MIN)..=of(i64::MAX));
+        queues.filter_map(|(_, queue)| queue.items.front()).map(|(_, item)| item)
+    }
+
     /// Records the request that verifies a queue. A request that adds the partition is retried on
     /// CONCURRENT_TRANSACTIONS.
     pub fn on_request_sent(

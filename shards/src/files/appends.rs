@@ -24,6 +24,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::Token;
 use broker::messages::io::{IoFailure, IoResult, io_failure};
 use broker::messages::trace::Span;
+use broker::node::stalls::InlineWrite;
 use bytes::Bytes;
 use protocol::{Map, Mono};
 use storage::FileRef;
@@ -131,6 +132,7 @@ enum Stop {
 pub(super) struct Appends {
     pub offload: Offload,
     pub background: Arc<Background>,
+    pub inline_write: Arc<InlineWrite>,
     /// The appends of this pass.
     new: Vec<Append>,
     backlogs: Map<usize, Backlog>,
@@ -174,6 +176,7 @@ impl Appends {
         Self {
             offload: Offload::None,
             background,
+            inline_write: Arc::default(),
             new: Vec::new(),
             backlogs: Map::default(),
             lanes: [(); 2].map(|()| Lane { allowance: ALLOWANCE, queue: VecDeque::new() }),
@@ -501,11 +504,14 @@ impl Appends {
         let (file, backend) = (&group[0].file, &mut *io.backend);
         let began = backend.mono();
         let sleeps = self.stalls.is_watching(began).then(|| sleep_count(backend));
-        let result = if can_refuse(file) {
+        let volume = disk::volume_of(file);
+        self.inline_write.set(volume.and_then(|volume| volume.activity.get()));
+        let result = if volume.is_some_and(Volume::can_refuse) {
             backend.try_pwritev(fd, &slices[..count], position)
         } else {
             backend.pwritev(fd, &slices[..count], position)
         };
+        self.inline_write.set(None);
         let now = backend.mono();
         if self.stalls.is_slow_inline(began, now) {
             let has_slept = sleeps.map(|before| sleep_count(backend) > before);

@@ -4,23 +4,28 @@
 //! Invariant: the clients that a viewer may not see are merged by software, without names or quotas.
 
 use super::query::Query;
-use super::readings::{self, Interval, round, silent};
+use super::readings::{self, INTERVAL_MIN, round, silent};
+use crate::settings::wall_clock;
 use console::call::Failure;
+use protocol::Mono;
 use serde_json::{Value, json};
 use shards::Observer;
 use shards::report::{ConnectionReport, QuotaReport, Report, ReportRequest};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
-/// Without an earlier reading, rates cover this time. A shorter one would miss clients that send in bursts.
-pub const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 const CLIENTS_COUNT_MAX: usize = 1000;
+/// The rates of a new connection cover at least this time.
+const PERIOD_S_MIN: f64 = 1.0;
 
-/// By address, listener and time of connection, which stay the same when a connection moves to another shard.
 #[derive(Default)]
-pub struct Connections(BTreeMap<(SocketAddr, String, i64), ConnectionReport>);
+pub struct Connections {
+    /// By address, listener and time of connection, which stay the same when a connection moves to another
+    /// shard.
+    rows: BTreeMap<(SocketAddr, String, i64), ConnectionReport>,
+    read_at: Mono,
+    read_at_ms: i64,
+}
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Key<'a> {
@@ -36,8 +41,8 @@ struct Client<'a> {
     connections: u64,
     /// Requests, bytes in and bytes out, since the connections were opened.
     totals: [u64; 3],
-    /// The same, since the previous reading.
-    new: [u64; 3],
+    /// The same per second, recently.
+    rates: [f64; 3],
     slow_requests: u64,
     throttled_ms: u64,
     /// By config key.
@@ -45,7 +50,13 @@ struct Client<'a> {
 }
 
 impl Connections {
-    pub fn read(observer: &Observer) -> Result<Self, Failure> {
+    /// Takes a new reading, unless the last one is recent.
+    pub fn refresh<'a>(slot: &'a mut Option<Self>, observer: &Observer) -> Result<&'a Self, Failure> {
+        let recent = slot.take().filter(|last| observer.now().since(last.read_at) < INTERVAL_MIN);
+        Ok(slot.insert(recent.map_or_else(|| Self::read(observer), Ok)?))
+    }
+
+    fn read(observer: &Observer) -> Result<Self, Failure> {
         let mut all = Self::default();
         for core in 0..observer.cores_count() {
             let mut from = None;
@@ -59,11 +70,12 @@ impl Connections {
                 from = next;
             }
         }
-        Ok(all)
+        Ok(Self { read_at: observer.now(), read_at_ms: wall_clock().0, ..all })
     }
 
     fn extend(&mut self, rows: impl IntoIterator<Item = ConnectionReport>) {
-        self.0.extend(rows.into_iter().map(|it| ((it.address, it.listener.clone(), it.connected_at.0), it)));
+        self.rows
+            .extend(rows.into_iter().map(|it| ((it.address, it.listener.clone(), it.connected_at.0), it)));
     }
 }
 
@@ -74,10 +86,9 @@ impl Client<'_> {
     }
 }
 
-pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Result<Value, Failure> {
-    let totals = |it: &ConnectionReport| [it.requests, it.bytes_in, it.bytes_out];
+pub fn list(connections: &Connections, query: &Query, node_id: i32) -> Result<Value, Failure> {
     let mut clients: BTreeMap<Key, Client> = BTreeMap::new();
-    for (id, it) in &interval.after.0 {
+    for it in connections.rows.values() {
         let is_shown = query.shows_client(&it.principal);
         let key = Key {
             names: is_shown.then(|| (&*it.client_id, &*it.principal, it.address.ip().to_canonical())),
@@ -85,13 +96,13 @@ pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Re
             version: &it.software_version,
             is_follower: it.is_follower,
         };
-        // An older connection without an earlier row was between two shards, and its increase is unknown.
-        let is_new = it.connected_at.0 >= interval.time_ms - interval.length.as_millis() as i64;
-        let before = interval.before.0.get(id).map_or(if is_new { [0; 3] } else { totals(it) }, totals);
+        let (recent, period) = it.volume.recent(connections.read_at);
+        let age_s = connections.read_at_ms.saturating_sub(it.connected_at.0) as f64 / 1000.0;
+        let period_s = period.as_secs_f64().min(age_s).max(PERIOD_S_MIN);
         let client = clients.entry(key).or_default();
-        for (index, total) in totals(it).into_iter().enumerate() {
-            client.totals[index] += total;
-            client.new[index] += total.saturating_sub(before[index]);
+        for (index, count) in recent.into_iter().enumerate() {
+            client.totals[index] += it.volume.totals[index];
+            client.rates[index] += count as f64 / period_s;
         }
         client.connections += 1;
         client.slow_requests += it.slow_requests;
@@ -102,11 +113,15 @@ pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Re
             .extend(it.quotas.iter().filter(|_| query.shows_all_clients).map(|it| (it.kind.key(), it)));
     }
     let mut clients: Vec<_> = clients.into_iter().collect();
-    clients.sort_by_key(|(_, it)| Reverse((it.new[1] + it.new[2], it.totals[1] + it.totals[2])));
+    let bytes = |it: &Client| (it.rates[1] + it.rates[2], it.totals[1] + it.totals[2]);
+    clients.sort_by(|(_, one), (_, other)| {
+        let [one, other] = [one, other].map(bytes);
+        other.0.total_cmp(&one.0).then(other.1.cmp(&one.1))
+    });
     // The sorts are stable, so the loudest of equals stay first.
     match query.call.param("sort").unwrap_or("bytes") {
         "bytes" => {}
-        "requests" => clients.sort_by_key(|(_, it)| Reverse(it.new[0])),
+        "requests" => clients.sort_by(|(_, one), (_, other)| other.rates[0].total_cmp(&one.rates[0])),
         "quota" => clients.sort_by(|(_, one), (_, other)| other.quota_used().total_cmp(&one.quota_used())),
         "software" => clients.sort_by_key(|(key, _)| (key.software, key.version)),
         _ => return Err(Failure::invalid("The sort must be bytes, requests, quota or software.")),
@@ -127,9 +142,9 @@ pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Re
             "requests": client.totals[0],
             "bytesIn": client.totals[1],
             "bytesOut": client.totals[2],
-            "requestRate": interval.per_second(client.new[0]),
-            "bytesInRate": interval.per_second(client.new[1]),
-            "bytesOutRate": interval.per_second(client.new[2]),
+            "requestRate": round(client.rates[0], 1),
+            "bytesInRate": round(client.rates[1], 1),
+            "bytesOutRate": round(client.rates[2], 1),
             "slowRequests": client.slow_requests,
             "throttledMs": client.throttled_ms,
             "quotas": quotas.collect::<Value>(),
@@ -142,52 +157,63 @@ pub fn list(interval: &Interval<Connections>, query: &Query, node_id: i32) -> Re
 mod tests {
     use super::*;
     use protocol::Timestamp;
-    use shards::report::QuotaKind;
-    use std::time::Instant;
+    use shards::report::{QuotaKind, Volume};
 
-    /// A connection for each port, whose client id is the port.
-    fn connections(ports: std::ops::Range<u16>, bytes_in: impl Fn(u16) -> u64) -> Connections {
-        let mut all = Connections::default();
-        all.extend(ports.map(|port| ConnectionReport {
-            client_id: format!("id-{port}"),
-            principal: format!("User:{}", port % 2),
-            address: ([192, 0, 2, 1], port).into(),
-            listener: "EXTERNAL".into(),
-            software_name: "librdkafka".into(),
-            software_version: "2.6".into(),
-            is_follower: false,
-            connected_at: Timestamp(0),
-            requests: 1,
-            bytes_in: bytes_in(port),
-            bytes_out: 0,
-            slow_requests: 0,
-            throttled_ms: 0,
-            quotas: Vec::new(),
+    const SENT_AT: Mono = Mono(100_000_000_000);
+
+    /// A connection for each port, whose client id is the port. Each has sent one request, 4 s ago.
+    fn connections(ports: std::ops::Range<u16>, bytes_in: impl Fn(u16) -> u32) -> Connections {
+        let mut all =
+            Connections { read_at: SENT_AT.after_ms(4000), read_at_ms: 60_000, ..Connections::default() };
+        all.extend(ports.map(|port| {
+            let mut volume = Volume::default();
+            volume.add(SENT_AT, bytes_in(port), 0);
+            ConnectionReport {
+                client_id: format!("id-{port}"),
+                principal: format!("User:{}", port % 2),
+                address: ([192, 0, 2, 1], port).into(),
+                listener: "EXTERNAL".into(),
+                software_name: "librdkafka".into(),
+                software_version: "2.6".into(),
+                is_follower: false,
+                connected_at: Timestamp(0),
+                volume,
+                slow_requests: 0,
+                throttled_ms: 0,
+                quotas: Vec::new(),
+            }
         }));
         all
     }
 
-    fn listed(before: Connections, after: Connections, grants: Value) -> Value {
-        let interval = Interval::ending_now(before, after, Instant::now() - FIRST_INTERVAL);
-        list(&interval, &Query::from_json(&Query::from_json(&grants).to_json()), 1).unwrap()
+    fn listed(connections: &Connections, grants: Value) -> Value {
+        list(connections, &Query::from_json(&Query::from_json(&grants).to_json()), 1).unwrap()
     }
 
     #[test]
     fn the_list_of_clients_is_bounded_and_starts_with_the_loudest() {
-        let after = connections(0..1201, |port| [5, 9, 1 << 30][usize::from(port.saturating_sub(1198))]);
-        let list = listed(connections(0..1200, |_| 5), after, json!({"showsAllClients": true}));
+        let all = connections(0..1201, |port| [5, 9, 1 << 30][usize::from(port.saturating_sub(1198))]);
+        let list = listed(&all, json!({"showsAllClients": true}));
         let rows = list["clients"].as_array().unwrap();
         assert_eq!((rows.len(), &list["count"]), (CLIENTS_COUNT_MAX, &json!(1201)));
-        assert_eq!([&rows[0]["clientId"], &rows[1]["clientId"]], ["id-1199", "id-1200"]);
-        assert_eq!(rows[1]["bytesInRate"], 0.0, "it was between two shards");
+        assert_eq!([&rows[0]["clientId"], &rows[1]["clientId"]], ["id-1200", "id-1199"]);
+    }
+
+    #[test]
+    fn a_client_has_a_rate_between_its_bursts_which_covers_no_time_before_it_connected() {
+        let mut all = connections(0..2, |_| 150_000);
+        all.rows.values_mut().next().unwrap().connected_at = Timestamp(55_000);
+        let list = listed(&all, json!({"showsAllClients": true}));
+        assert_eq!([0, 1].map(|row| list["clients"][row]["bytesInRate"].clone()), [30_000.0, 10_000.0]);
     }
 
     #[test]
     fn clients_are_sorted_before_the_list_is_truncated() {
         for sort in ["requests", "quota", "software"] {
-            let mut after = connections(0..1100, |port| u64::from(port.min(1)));
-            let quiet = after.0.values_mut().next().unwrap();
-            (quiet.client_id, quiet.software_name, quiet.requests) = ("producer-pay".into(), "a".into(), 9);
+            let mut all = connections(0..1100, |port| u32::from(port.min(1)));
+            let quiet = all.rows.values_mut().next().unwrap();
+            (quiet.client_id, quiet.software_name) = ("producer-pay".into(), "a".into());
+            quiet.volume.add(SENT_AT, 0, 0);
             quiet.quotas.push(QuotaReport {
                 kind: QuotaKind::Produce,
                 user: String::new(),
@@ -196,18 +222,14 @@ mod tests {
                 rate: 1.0,
                 throttle_ms: 5.0,
             });
-            let list = listed(
-                connections(0..1100, |_| 0),
-                after,
-                json!({"showsAllClients": true, "params": {"sort": sort}}),
-            );
+            let list = listed(&all, json!({"showsAllClients": true, "params": {"sort": sort}}));
             assert_eq!(list["clients"][0]["clientId"], "producer-(hidden)", "{sort}");
         }
     }
 
     #[test]
     fn the_clients_of_other_principals_are_merged_without_names() {
-        let list = listed(connections(0..3, |_| 1), connections(0..3, |_| 1), json!({"principal": "User:1"}));
+        let list = listed(&connections(0..3, |_| 1), json!({"principal": "User:1"}));
         let fields = |row: &Value| format!("{} {} {}", row["clientId"], row["host"], row["connections"]);
         let rows: Vec<String> = list["clients"].as_array().unwrap().iter().map(fields).collect();
         assert_eq!(rows, ["null null 2", r#""id-1" "192.0.2.1" 1"#]);

@@ -14,8 +14,8 @@ use crate::log;
 use crate::settings::wall_clock;
 use console::call::Failure;
 use serde_json::Value;
-use shards::Observer;
-use shards::report::{Cause, Report, ReportRequest, SlowRequest};
+use shards::report::{Cause, Report, ReportRequest, SlowRequest, WatchdogReport};
+use shards::{Observer, Pending};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,8 +30,9 @@ const REQUESTS_COUNT_MAX: usize = 10;
 const READ_INTERVAL_MS: i64 = 10_000;
 /// Enough for all that a core keeps. The bound ends a reading while new slow requests keep coming.
 const SLICES_COUNT_MAX: usize = 6;
-/// How long a viewer waits for the newest slow requests of all cores. A peer gives up after twice this time.
-const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a viewer waits for the newest slow requests of all cores. A peer gives up a second later.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+const WATCHDOG_TIMEOUT: Duration = Duration::from_millis(500);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// By `Cause::index`.
@@ -81,13 +82,32 @@ impl Recorder {
         recorder
     }
 
-    /// The slow requests of the minutes that overlap this period, which includes both ends. It may block.
-    pub fn slow(&self, since_ms: i64, until_ms: i64) -> Slow {
-        // The history matters most while a core does not respond, so that is no error.
+    /// The slow requests of the minutes that overlap this period, which includes both ends, and those that
+    /// are pending if it includes this minute. It may block.
+    pub fn slow(&self, since_ms: i64, until_ms: i64) -> (Slow, Pending) {
         let began_at = Instant::now();
-        let time_left = || REFRESH_TIMEOUT.saturating_sub(began_at.elapsed());
-        let _ = (0..self.observer.cores_count()).try_for_each(|core| self.read(core, time_left));
-        self.day().slow(since_ms, until_ms)
+        // These come first, so that a request that ends in between is not missed.
+        let pending = self.observer.pending_requests();
+        // The history matters most while a core does not respond, so that is no error.
+        let is_responding = |core: &usize| pending.silent.iter().all(|it| it.core != *core);
+        let late = pending.silent.iter().filter(|it| it.blocked_for.is_none()).map(|it| it.core);
+        for core in (0..self.observer.cores_count()).filter(is_responding).chain(late) {
+            let _ = self.read(core, || REFRESH_TIMEOUT.saturating_sub(began_at.elapsed()));
+        }
+        let is_current = minute_of(until_ms) >= minute_of(wall_clock().0);
+        (self.day().slow(since_ms, until_ms), if is_current { pending } else { Pending::default() })
+    }
+
+    /// What the watchdog has found stuck. It may block.
+    pub fn watchdog(&self) -> Option<WatchdogReport> {
+        let quorum = self.observer.cores_count() - 1;
+        match readings::query_within(&self.observer, quorum, ReportRequest::Core, WATCHDOG_TIMEOUT)
+            .ok()?
+            .report
+        {
+            Report::Core(report) => report.watchdog,
+            _ => None,
+        }
     }
 
     /// The `Minute`s of `tools/console/web/types/latency.d.ts`.

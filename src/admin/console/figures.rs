@@ -43,8 +43,7 @@ pub struct Figures {
     /// With their timestamps, oldest first. Apart from the readings, whose lock is held while a core is
     /// queried.
     samples: Mutex<VecDeque<(i64, Value)>>,
-    /// Apart from the other readings, which would otherwise wait for its first interval.
-    connections: Mutex<Option<Interval<Connections>>>,
+    connections: Mutex<Option<Connections>>,
     /// The alert state. It is kept when the readings are freed, so that the next console visit does not
     /// report the same events again.
     alerts: Arc<Mutex<Alerts>>,
@@ -82,7 +81,7 @@ impl Figures {
             "overview" => self.overview(&query.call),
             "problems" => Ok(json!({"problems": self.problems(query)?})),
             "history" => self.history(&query.call),
-            "slow-requests" => slow::list(&self.day, query, self.facts.node_id, wall_clock().0),
+            "slow-requests" => slow::list(&self.day, query, &self.facts, wall_clock().0),
             "clients" => self.clients(query),
             "cores" => self.cores(query),
             "topics" => self.topics(query),
@@ -104,7 +103,9 @@ impl Figures {
         let since_ms = now_ms - slow::WINDOW_MINUTES * 60_000;
         let p99 = |(time, it): &(i64, Value)| it["produce"]["p99"].as_f64().filter(|_| *time > since_ms);
         let p99_ms = self.samples().iter().filter_map(p99).fold(0.0, f64::max);
-        let slow = slow::problems(&self.day.slow(since_ms, now_ms), p99_ms, query, node_id, now_ms);
+        let (slow, pending) = self.day.slow(since_ms, i64::MAX);
+        let slow =
+            console::merge_slow_problems(slow::problems(&slow, &pending, p99_ms, query, node_id, now_ms));
         combine(self.alerts(PROBLEMS_TIMEOUT.saturating_sub(began_at.elapsed())), slow, node_id)
     }
 
@@ -139,9 +140,7 @@ impl Figures {
 
     fn clients(&self, query: &Query) -> Result<Value, Failure> {
         let slot = &mut *self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let interval =
-            Interval::refresh_over(slot, clients::FIRST_INTERVAL, || Connections::read(&self.observer))?;
-        clients::list(interval, query, self.facts.node_id)
+        clients::list(Connections::refresh(slot, &self.observer)?, query, self.facts.node_id)
     }
 
     fn lag(&self, query: &Query) -> Value {

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Just below the page's shortest polling interval.
-const INTERVAL_MIN: Duration = Duration::from_millis(900);
+pub const INTERVAL_MIN: Duration = Duration::from_millis(900);
 /// An older reading is not used as the baseline for rates.
 const INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// The delay between the two readings that a request takes if there is no baseline.
@@ -73,21 +73,12 @@ pub struct Replica {
 impl<T> Interval<T> {
     /// Takes a new reading, unless the last one is less than `INTERVAL_MIN` old.
     pub fn refresh(slot: &mut Option<Self>, read: impl Fn() -> Result<T, Failure>) -> Result<&Self, Failure> {
-        Self::refresh_over(slot, FIRST_INTERVAL, read)
-    }
-
-    /// Like [`Self::refresh`], with another delay between two readings that have no baseline.
-    pub fn refresh_over(
-        slot: &mut Option<Self>,
-        first_interval: Duration,
-        read: impl Fn() -> Result<T, Failure>,
-    ) -> Result<&Self, Failure> {
         let (before, began_at) = match slot.take() {
             Some(last) if last.ended_at.elapsed() < INTERVAL_MIN => return Ok(slot.insert(last)),
             Some(last) if last.ended_at.elapsed() < INTERVAL_MAX => (last.after, last.ended_at),
             _ => {
                 let (began_at, first) = (Instant::now(), read()?);
-                std::thread::sleep(first_interval.saturating_sub(began_at.elapsed()));
+                std::thread::sleep(FIRST_INTERVAL.saturating_sub(began_at.elapsed()));
                 (first, began_at)
             }
         };

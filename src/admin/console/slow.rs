@@ -1,15 +1,17 @@
-//! Shows the recorded slow requests to one viewer, as a list and as problems of the overview. The shards have
-//! decided the causes. `tools/console/web/types/latency.d.ts` defines the JSON.
+//! Shows the recorded and the pending slow requests to one viewer, as a list and as problems of the overview.
+//! The crate `broker` decides the causes. `tools/console/web/types/latency.d.ts` defines the JSON.
 //!
 //! Invariant: a topic or client that the viewer may not see is named nowhere, not even as a culprit.
 
 use super::day::{Recorder, Slow};
 use super::query::Query;
 use super::readings::round;
+use crate::admin::view::Facts;
 use console::call::Failure;
 use protocol::ApiKey;
 use serde_json::{Value, json};
-use shards::report::{Cause, SlowRequest, Stage, Work};
+use shards::Pending;
+use shards::report::{Cause, SlowRequest, Stage, WatchdogReport, Work};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,6 +25,8 @@ const PROBLEM_DELAY: Duration = Duration::from_millis(500);
 const REQUESTS_COUNT_DEFAULT: usize = 100;
 const REQUESTS_COUNT_MAX: usize = 1000;
 const CULPRITS_COUNT_MAX: usize = 3;
+/// These are the client's own doing, so they are no problem of the cluster. The alert leaves them out too.
+const CAUSES_OF_CLIENTS: [&str; 2] = ["quota", "client"];
 const MANUAL: &str = "slow-requests.md#causes";
 
 /// The slow requests of one cause.
@@ -31,9 +35,18 @@ struct Summary<'a> {
     count: u64,
     /// Those that were kept, slowest first. There may be none.
     worst: Vec<&'a SlowRequest>,
+    /// What has not ended, longest first: requests, and blocked shards in place of theirs.
+    waiting: Vec<Waiting<'a>>,
 }
 
-pub fn list(recorder: &Recorder, query: &Query, node_id: i32, now_ms: i64) -> Result<Value, Failure> {
+struct Waiting<'a> {
+    cause: &'a Cause,
+    delay: Duration,
+    /// `None` for a blocked shard.
+    api: Option<ApiKey>,
+}
+
+pub fn list(recorder: &Recorder, query: &Query, facts: &Facts, now_ms: i64) -> Result<Value, Failure> {
     let call = &query.call;
     let seconds = call.parsed::<u32>("seconds")?.map(|seconds| now_ms - 1000 * i64::from(seconds));
     let since_ms = call.parsed("since")?.or(seconds).unwrap_or(i64::MIN);
@@ -43,9 +56,10 @@ pub fn list(recorder: &Recorder, query: &Query, node_id: i32, now_ms: i64) -> Re
         let known = Cause::NAMES.join(", ");
         return Err(Failure::invalid(format!("\"{name:.100}\" is not a cause. The causes are {known}.")));
     }
-    let slow = recorder.slow(since_ms, call.parsed("until")?.unwrap_or(i64::MAX));
+    let until_ms = call.parsed("until")?.unwrap_or(i64::MAX);
+    let (slow, pending) = recorder.slow(since_ms, until_ms);
     let is_wanted = |cause: &str| only.is_none_or(|only| only == cause);
-    let summaries: Vec<Summary> = summaries(&slow).filter(|it| is_wanted(it.cause)).collect();
+    let summaries: Vec<Summary> = summaries(&slow, None).filter(|it| is_wanted(it.cause)).collect();
     let causes = summaries.iter().map(|it| {
         json!({
             "cause": it.cause,
@@ -55,76 +69,159 @@ pub fn list(recorder: &Recorder, query: &Query, node_id: i32, now_ms: i64) -> Re
         })
     });
     let requests = slow.worst.iter().filter(|it| is_wanted(it.cause.name())).take(limit);
+    let waiting: Vec<_> = pending.requests.iter().filter(|it| is_wanted(it.cause.name())).collect();
+    // A silent core hides requests of any cause.
+    let silent = pending.silent.iter().map(|it| {
+        let culprit = culprit(&it.cause, query);
+        json!({"core": it.core, "cause": it.cause.name(), "culprit": culprit, "blockedMs": it.blocked_for.map(ms)})
+    });
+    let watchdog = (until_ms >= now_ms).then(|| recorder.watchdog()).flatten();
     Ok(json!({
-        "nodeId": node_id,
+        "nodeId": facts.node_id,
         "count": summaries.iter().map(|it| it.count).sum::<u64>(),
         "causes": causes.collect::<Value>(),
         "requests": requests.map(|request| row(request, query)).collect::<Value>(),
+        "waitingCount": if only.is_some() { waiting.len() } else { pending.count },
+        "waiting": waiting.iter().take(limit).map(|request| waiting_row(request, query)).collect::<Value>(),
+        "silent": silent.collect::<Value>(),
+        "stuck": watchdog.map(|it| stuck(&it, &facts.log_dirs)).unwrap_or_default(),
     }))
 }
 
-/// `slow` covers the last `WINDOW_MINUTES`, and `p99_ms` is the highest Produce p99 in the live plot.
-pub fn problems(slow: &Slow, p99_ms: f64, query: &Query, node_id: i32, now_ms: i64) -> Vec<Value> {
-    let problem = |title: String, cause: String, of: Option<&str>| {
+/// A problem for each cause. `slow` covers the last `WINDOW_MINUTES`, and `p99_ms` is the highest Produce p99
+/// in the live plot.
+pub fn problems(
+    slow: &Slow,
+    pending: &Pending,
+    p99_ms: f64,
+    query: &Query,
+    node_id: i32,
+    now_ms: i64,
+) -> Vec<Value> {
+    let problem = |title: String, cause: String, of: Option<&Summary>| {
         json!({
             "severity": "warning",
             "kind": "slow_requests",
             "title": title,
             "cause": cause,
             "manual": MANUAL,
-            "requests": of.map(|cause| json!({"node": node_id, "cause": cause})),
+            "requests": of.map(|it| json!({"node": node_id, "cause": it.cause})),
+            "waitingMs": of.map_or(0.0, |it| ms(it.waiting.iter().map(|it| it.delay).sum())),
+            "delayMs": of.map_or(0.0, Summary::delay_ms),
         })
     };
-    let is_long = |it: &&SlowRequest| it.api == ApiKey::Produce && it.delay >= PROBLEM_DELAY;
-    let is_p99_high = p99_ms >= ms(PROBLEM_DELAY);
-    let mut shown: Vec<Summary> =
-        summaries(slow).filter(|it| it.count > PROBLEM_COUNT || it.worst.iter().any(is_long)).collect();
-    if shown.is_empty() && is_p99_high {
-        shown.extend(summaries(slow));
-    }
-    if shown.is_empty() && is_p99_high {
+    let (of_clients, mut shown): (Vec<Summary>, Vec<Summary>) =
+        summaries(slow, Some(pending)).partition(|it| CAUSES_OF_CLIENTS.contains(&it.cause));
+    // The p99 includes throttle and send times.
+    let is_p99_high = p99_ms >= ms(PROBLEM_DELAY) && of_clients.is_empty();
+    if !is_p99_high || shown.iter().any(Summary::is_problem) {
+        shown.retain(Summary::is_problem);
+    } else if shown.is_empty() {
         let why = "No request reached corelog.slow.request.ms. Lower it to see the causes.".to_owned();
         return vec![problem(format!("Node {node_id} had a Produce p99 of {p99_ms:.0} ms"), why, None)];
     }
-    shown.sort_by_key(|it| Reverse(it.worst.iter().map(|request| request.ended_at.0).max()));
     let problems = shown.iter().map(|it| {
         let culprits = it.culprits(query).filter(|names| names != it.cause);
         let culprits = culprits.map(|names| format!(" ({names})")).unwrap_or_default();
-        let mut text = format!("Slow requests in the last {WINDOW_MINUTES} minutes: {}.", it.count);
-        if let Some(worst) = it.worst.first() {
-            let age = match now_ms.saturating_sub(worst.ended_at.0).max(0) / 1000 {
-                seconds @ ..120 => format!("{seconds} s"),
-                seconds => format!("{} minutes", seconds / 60),
-            };
-            text += &format!(" The slowest {} took {:.0} ms, {age} ago.", worst.api.name(), ms(worst.delay));
-        }
-        problem(format!("Node {node_id} has slow requests: {}{culprits}", it.cause), text, Some(it.cause))
+        problem(
+            format!("Node {node_id} has slow requests: {}{culprits}", it.cause),
+            it.text(now_ms),
+            Some(it),
+        )
     });
     problems.collect()
 }
 
-fn summaries(slow: &Slow) -> impl Iterator<Item = Summary<'_>> {
-    Cause::NAMES.into_iter().zip(slow.counts).filter_map(|(cause, count)| {
+fn summaries<'a>(slow: &'a Slow, pending: Option<&'a Pending>) -> impl Iterator<Item = Summary<'a>> {
+    Cause::NAMES.into_iter().zip(slow.counts).filter_map(move |(cause, count)| {
         let worst: Vec<&SlowRequest> =
             slow.worst.iter().filter(|it| it.cause.name() == cause).map(|it| &**it).collect();
         // A request that ends as its minute begins may have been counted in the previous one.
         let count = count.max(worst.len() as u64);
-        (count > 0).then_some(Summary { cause, count, worst })
+        let requests = pending.into_iter().flat_map(|it| &it.requests);
+        let requests = requests.map(|it| Waiting { cause: &it.cause, delay: it.delay, api: Some(it.api) });
+        let shards = pending.into_iter().flat_map(|it| &it.silent);
+        let shards =
+            shards.filter_map(|it| Some(Waiting { cause: &it.cause, delay: it.blocked_for?, api: None }));
+        let mut waiting: Vec<_> = requests.chain(shards).filter(|it| it.cause.name() == cause).collect();
+        waiting.sort_by_key(|it| Reverse(it.delay));
+        (count > 0 || !waiting.is_empty()).then_some(Summary { cause, count, worst, waiting })
     })
 }
 
 impl Summary<'_> {
+    fn is_problem(&self) -> bool {
+        let is_long = |api: Option<ApiKey>, delay| {
+            api.is_none_or(|api| api == ApiKey::Produce) && delay >= PROBLEM_DELAY
+        };
+        self.count + self.waiting.len() as u64 > PROBLEM_COUNT
+            || self.worst.iter().any(|it| is_long(Some(it.api), it.delay))
+            || self.waiting.iter().any(|it| is_long(it.api, it.delay))
+    }
+
+    /// Estimates the sum of the delays that have ended. A request that was not kept counts as the least of
+    /// those that were.
+    fn delay_ms(&self) -> f64 {
+        let least_ms = self.worst.last().map_or(0.0, |it| ms(it.delay));
+        ms(self.worst.iter().map(|it| it.delay).sum())
+            + least_ms * (self.count - self.worst.len() as u64) as f64
+    }
+
+    fn text(&self, now_ms: i64) -> String {
+        let mut sentences = Vec::new();
+        sentences.extend(self.waiting.first().map(|longest| match longest.api {
+            Some(api) => {
+                format!("Requests are still waiting, one {} for {:.0} ms.", api.name(), ms(longest.delay))
+            }
+            None => format!(
+                "Requests are waiting for a shard that has been blocked for {:.0} ms.",
+                ms(longest.delay)
+            ),
+        }));
+        if self.count > 0 {
+            sentences.push(format!("Slow requests in the last {WINDOW_MINUTES} minutes: {}.", self.count));
+        }
+        if let Some(worst) = self.worst.first() {
+            let age = match now_ms.saturating_sub(worst.ended_at.0).max(0) / 1000 {
+                seconds @ ..120 => format!("{seconds} s"),
+                seconds => format!("{} minutes", seconds / 60),
+            };
+            sentences.push(format!(
+                "The slowest {} took {:.0} ms, {age} ago.",
+                worst.api.name(),
+                ms(worst.delay)
+            ));
+        }
+        sentences.join(" ")
+    }
+
     /// The culprits with the largest shares of the delay, without those that have less than a tenth of the
     /// first one's.
     fn culprits(&self, query: &Query) -> Option<String> {
         let mut delays: BTreeMap<String, Duration> = BTreeMap::new();
-        self.worst.iter().for_each(|it| *delays.entry(culprit(&it.cause, query)).or_default() += it.delay);
+        for it in &self.worst {
+            let mut name = culprit(&it.cause, query);
+            if CAUSES_OF_CLIENTS.contains(&self.cause) && query.shows_client(&it.principal) {
+                let id =
+                    Some(query.client_id(&it.client_id, Some(&it.principal))).filter(|id| !id.is_empty());
+                name +=
+                    &format!(" (client {})", id.map_or_else(|| it.address.ip().to_string(), str::to_owned));
+            }
+            *delays.entry(name).or_default() += it.delay;
+        }
+        self.waiting.iter().for_each(|it| *delays.entry(culprit(it.cause, query)).or_default() += it.delay);
         let mut delays: Vec<_> = delays.into_iter().collect();
         delays.sort_by_key(|(_, delay)| Reverse(*delay));
         let least = delays.first()?.1 / 10;
         let named = delays.into_iter().take(CULPRITS_COUNT_MAX).filter(|(_, delay)| *delay >= least);
         Some(named.map(|(name, _)| name).collect::<Vec<_>>().join("; "))
     }
+}
+
+fn stuck(watchdog: &WatchdogReport, log_dirs: &[String]) -> Vec<Value> {
+    let dirs = watchdog.dirs.iter().zip(log_dirs).map(|(it, path)| (it, format!("log dir {path}")));
+    let shards = watchdog.shards.iter().enumerate().map(|(shard, it)| (it, format!("shard {shard}")));
+    dirs.chain(shards).filter(|(it, _)| it.is_stuck).map(|(_, name)| json!({"name": name})).collect()
 }
 
 fn culprit(cause: &Cause, query: &Query) -> String {
@@ -140,12 +237,10 @@ fn culprit(cause: &Cause, query: &Query) -> String {
     }
 }
 
-fn row(request: &SlowRequest, query: &Query) -> Value {
+fn waiting_row(request: &SlowRequest, query: &Query) -> Value {
     let client = Some(request).filter(|it| query.shows_client(&it.principal));
     let partition = request.partition.as_ref().filter(|(topic, _)| query.shows(topic));
-    let time = |stage| ms(request.times.of(stage));
     json!({
-        "time": request.ended_at.0,
         "shard": request.shard,
         "api": request.api.name(),
         "version": request.version,
@@ -156,16 +251,20 @@ fn row(request: &SlowRequest, query: &Query) -> Value {
         "topic": partition.map(|(topic, _)| &**topic),
         "partition": partition.map(|(_, index)| index),
         "delayMs": ms(request.delay),
-        "totalMs": ms(request.times.total()),
-        "queueMs": time(Stage::Queue),
-        "localMs": time(Stage::Local),
-        "remoteMs": time(Stage::Remote),
-        "throttleMs": time(Stage::Throttle),
-        "responseQueueMs": time(Stage::ResponseQueue),
-        "sendMs": time(Stage::Send),
         "cause": request.cause.name(),
         "culprit": culprit(&request.cause, query),
     })
+}
+
+fn row(request: &SlowRequest, query: &Query) -> Value {
+    const STAGES: [&str; Stage::ALL.len()] =
+        ["queueMs", "localMs", "remoteMs", "throttleMs", "responseQueueMs", "sendMs"];
+    let mut row = waiting_row(request, query);
+    (row["time"], row["totalMs"]) = (request.ended_at.0.into(), ms(request.times.total()).into());
+    for (name, stage) in STAGES.into_iter().zip(Stage::ALL) {
+        row[name] = ms(request.times.of(stage)).into();
+    }
+    row
 }
 
 fn ms(time: Duration) -> f64 {
@@ -177,6 +276,8 @@ mod tests {
     use super::super::day::tests::request;
     use super::*;
     use protocol::BrokerId;
+    use shards::SilentCore;
+    use shards::report::DiskOperation;
     use std::sync::Arc;
 
     fn slow_of(requests: impl IntoIterator<Item = SlowRequest>) -> Slow {
@@ -184,7 +285,7 @@ mod tests {
     }
 
     fn titles(slow: &Slow, p99_ms: f64, grants: Value) -> Vec<String> {
-        let all = problems(slow, p99_ms, &Query::from_json(&grants), 1, 0);
+        let all = problems(slow, &Pending::default(), p99_ms, &Query::from_json(&grants), 1, 0);
         all.iter().map(|it| it["title"].as_str().unwrap().to_owned()).collect()
     }
 
@@ -215,6 +316,39 @@ mod tests {
                 + &titles(&slow_of([request.clone()]), 0.0, grants).concat();
             assert_eq!(text.matches("pay").count(), count, "{text}");
         }
+    }
+
+    #[test]
+    fn a_quota_or_a_client_that_does_not_read_is_no_problem_and_its_summary_names_the_client() {
+        for cause in [Cause::Quota("producer_byte_rate"), Cause::Client] {
+            let slow = slow_of((0..50).map(|it| request(it, 0, 5000, cause.clone())));
+            assert_eq!(titles(&slow, 5000.0, json!({})), [""; 0]);
+            let culprits =
+                |grants| summaries(&slow, None).next().unwrap().culprits(&Query::from_json(&grants));
+            assert_eq!(culprits(json!({"showsAllClients": true})), Some(format!("{cause} (client app)")));
+            assert_eq!(culprits(json!({})), Some(cause.to_string()));
+        }
+    }
+
+    #[test]
+    fn a_waiting_produce_and_a_blocked_shard_are_problems_before_any_request_has_ended() {
+        let cause = Cause::Disk { dir: "/data".into(), operation: DiskOperation::Write };
+        let blocked = SilentCore { core: 0, cause, blocked_for: Some(Duration::from_secs(3)) };
+        let late = SilentCore { core: 1, cause: Cause::SilentCore(1), blocked_for: None };
+        let requests =
+            vec![request(0, 0, 900, Cause::Follower(BrokerId(3))), request(0, 0, 499, Cause::Unknown)];
+        let pending = Pending { requests, count: 2, silent: vec![blocked, late] };
+        let all = problems(&Slow::default(), &pending, 0.0, &Query::from_json(&json!({})), 1, 0);
+        assert_eq!(
+            all.iter()
+                .map(|it| format!("{} {}", it["title"], it["cause"]).replace('"', ""))
+                .collect::<Vec<_>>(),
+            [
+                "Node 1 has slow requests: disk (write in /data) \
+                 Requests are waiting for a shard that has been blocked for 3000 ms.",
+                "Node 1 has slow requests: follower (broker 3) Requests are still waiting, one Produce for 900 ms.",
+            ]
+        );
     }
 
     #[test]

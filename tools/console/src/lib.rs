@@ -23,7 +23,9 @@ pub mod permissions;
 mod response;
 mod server;
 mod sessions;
+mod slow_problems;
 
 pub use guard::Peer;
 pub use response::{Response, failure, json};
 pub use server::{Console, Job, Node, NodeProblems, Route};
+pub use slow_problems::merge_slow_problems;

@@ -9,7 +9,7 @@ use super::gather::Gather;
 use super::waiting::Wait;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::ShardResponse;
-use crate::messages::trace::{Awaited, Trace};
+use crate::messages::trace::{Awaited, Dependency, Trace};
 use crate::node::Node;
 
 /// After a shorter wait, the request keeps the last partition that it was sent to.
@@ -19,6 +19,46 @@ impl Wait {
     /// Stamps the end of this wait.
     #[inline]
     pub fn end(&mut self, now: Mono, node: &Node, trace: &mut Trace) {
+        self.stamp(now, node, trace);
+        trace.resumed = now;
+        if let Self::Fetch(fetch) = self {
+            fetch.is_reading_remote &= fetch.missing > 0;
+        }
+    }
+
+    /// Stamps a wait that goes on, and names a partition that it still waits for.
+    pub fn so_far(&self, now: Mono, node: &Node, trace: &mut Trace) -> Dependency {
+        self.stamp(now, node, trace);
+        let mut is_reading = false;
+        match self {
+            Self::Gather(gather) => {
+                let index =
+                    gather.topics().flat_map(|(_, _, rows)| rows).position(|row| row.result.is_none());
+                // The entries of a request to coordinators are not partitions.
+                if matches!(
+                    gather.head.key,
+                    ApiKey::Produce | ApiKey::WriteTxnMarkers | ApiKey::DeleteRecords
+                ) {
+                    trace.partition = index.and_then(|it| partition_at(gather, it, node)).or(trace.partition);
+                }
+                if gather.acks == -1 || gather.head.key == ApiKey::WriteTxnMarkers {
+                    return Dependency::Replication;
+                }
+            }
+            Self::Fetch(fetch) => {
+                is_reading = fetch.awaits_disk();
+                let awaited = fetch.entries.iter().find(|it| it.result.is_none() || it.cold.is_some());
+                trace.partition = awaited.and_then(|it| it.key).or(trace.partition);
+            }
+            Self::Stream(stream) => is_reading = !stream.awaits_client(),
+            _ => {}
+        }
+        let dir = trace.partition.filter(|_| is_reading).and_then(|key| dir_of(key, node));
+        dir.map_or(Dependency::None, |dir| Dependency::Read(dir, trace.resumed))
+    }
+
+    #[inline(always)]
+    fn stamp(&self, now: Mono, node: &Node, trace: &mut Trace) {
         let (mut from, mut deadline) = (trace.resumed, Mono::NEVER);
         let awaited = match self {
             Self::Gather(gather) if matches!(gather.head.key, ApiKey::Produce | ApiKey::WriteTxnMarkers) => {
@@ -38,13 +78,14 @@ impl Wait {
                     _ => None,
                 }
             }
-            Self::Fetch(fetch) if fetch.is_reading_remote => {
-                fetch.is_reading_remote = fetch.missing > 0;
-                Some(Awaited::RemoteStore)
-            }
+            Self::Fetch(fetch) if fetch.is_reading_remote => Some(Awaited::RemoteStore),
             Self::Fetch(fetch) => {
                 (from, deadline) = (fetch.answered_at, fetch.deadline);
                 (fetch.stage == Stage::Waiting).then_some(Awaited::Requested)
+            }
+            Self::Gather(gather) if gather.head.key == ApiKey::DeleteRecords => {
+                trace.partition = last_partition(gather, node).or(trace.partition);
+                Some(Awaited::Replicas)
             }
             Self::Gather(gather) => of_api(gather.head.key),
             Self::Share(share) => match share.records_deadline() {
@@ -63,24 +104,33 @@ impl Wait {
         if let Some(awaited) = awaited {
             trace.on_waited(awaited, from, deadline, now);
         }
-        trace.resumed = now;
     }
 }
 
 #[cold]
 fn last_partition(gather: &Gather, node: &Node) -> Option<PartitionKey> {
+    partition_at(gather, gather.last_filled as usize, node)
+}
+
+fn partition_at(gather: &Gather, index: usize, node: &Node) -> Option<PartitionKey> {
     let mut entries =
         gather.topics().flat_map(|(name, id, rows)| rows.iter().map(move |row| (name, id, row)));
-    let (name, id, row) = entries.nth(gather.last_filled as usize)?;
+    let (name, id, row) = entries.nth(index)?;
     let topic = node.topic_named(name).map_or(id, |topic| topic.id);
     Some(PartitionKey { topic, partition: PartitionIndex(row.partition) })
+}
+
+/// The log dir of a replica, as far as a shard that does not own it can tell.
+fn dir_of(key: PartitionKey, node: &Node) -> Option<u16> {
+    let (dirs, partition) = (&node.identity.dirs, node.image.partition(key.topic, key.partition)?);
+    let named = partition.directory_of(node.identity.id);
+    dirs.iter().position(|dir| dirs.len() == 1 || Some(dir.id) == named).map(|index| index as u16)
 }
 
 /// What the entries of a gather wait for.
 fn of_api(key: ApiKey) -> Option<Awaited> {
     Some(match key {
         ApiKey::JoinGroup | ApiKey::SyncGroup => Awaited::Requested,
-        ApiKey::DeleteRecords => Awaited::Replicas,
         ApiKey::InitProducerId
         | ApiKey::AddPartitionsToTxn
         | ApiKey::AddOffsetsToTxn

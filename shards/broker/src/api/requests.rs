@@ -37,7 +37,7 @@ use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
-use crate::messages::trace::Trace;
+use crate::messages::trace::{Dependency, Trace};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::report::{Report, ShardReport};
@@ -160,6 +160,14 @@ impl Requests {
     #[must_use]
     pub fn clients(&self, behind: Option<ConnId>) -> Report {
         self.shared.telemetry.report(behind)
+    }
+
+    /// See [`Connections::report_pending`].
+    #[must_use]
+    pub fn report_pending(&self, node: &Node, now: Mono) -> Report {
+        self.connections.report_pending(node, now, |request, at, trace| {
+            self.shared.waiting.get(request).map_or(Dependency::None, |wait| wait.so_far(at, node, trace))
+        })
     }
 
     /// Creates an internal topic on the broker's own behalf.

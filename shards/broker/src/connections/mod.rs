@@ -28,7 +28,7 @@ mod authorization;
 pub mod client;
 pub(crate) mod moves;
 pub mod reply;
-mod timing;
+pub mod timing;
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};

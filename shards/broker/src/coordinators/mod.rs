@@ -482,6 +482,9 @@ impl Coordinators {
 
     fn on_partition_change(&mut self, turn: &mut Turn<'_>, key: PartitionKey, change: PartitionChange) {
         let Some(host) = self.hosts.get_mut(&key) else { return };
+        if let PartitionChange::Committed(_) = change {
+            turn.partitions.end_commit_wait(turn.now.mono, turn.node, key);
+        }
         match (&mut host.state, change) {
             (_, PartitionChange::Resigned) => return self.stop(turn, key),
             (State::Unloaded, PartitionChange::BecameLeader { epoch, end }) => {

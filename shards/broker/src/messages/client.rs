@@ -9,6 +9,7 @@ use super::ids::ListenerId;
 use super::moves::Affinity;
 use super::partition::Transactional;
 use super::usage::Usage;
+use super::volume::Volume;
 
 /// The principal of a client that has not authenticated.
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
@@ -58,9 +59,7 @@ pub struct Client {
 pub struct Traffic {
     /// The wall clock when it was accepted.
     pub connected_ms: i64,
-    pub requests: u64,
-    pub bytes_in: u64,
-    pub bytes_out: u64,
+    pub volume: Volume,
     pub slow_requests: u64,
     /// For how long it was muted.
     pub throttled_ms: u64,

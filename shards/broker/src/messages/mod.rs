@@ -37,6 +37,7 @@ pub mod tiered;
 pub mod timer;
 pub mod trace;
 pub mod usage;
+pub mod volume;
 
 // `tests/races` compiles `idle` and `share_session` with loom's atomics in place of these.
 use std::sync::atomic;

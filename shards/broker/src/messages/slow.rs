@@ -68,7 +68,7 @@ pub enum Cause {
         dir: Arc<str>,
         operation: DiskOperation,
     },
-    /// The last replica that `acks=all` waited for.
+    /// The last replica that `acks=all`, a coordinator's write or a DeleteRecords waited for.
     Follower(BrokerId),
     BusyShard {
         shard: u16,
@@ -85,6 +85,8 @@ pub enum Cause {
     /// `group`, `transaction`, `share` or `controller`.
     Coordinator(&'static str),
     RemoteStore,
+    /// The core has not come back from a turn. Why is known only once it does.
+    SilentCore(u16),
     Unknown,
 }
 
@@ -229,7 +231,7 @@ impl Cause {
             Self::Client => 5,
             Self::Coordinator(_) => 6,
             Self::RemoteStore => 7,
-            Self::Unknown => 8,
+            Self::SilentCore(_) | Self::Unknown => 8,
         }
     }
 
@@ -257,6 +259,7 @@ impl fmt::Display for Cause {
             Self::Coordinator("controller") => f.write_str("controller"),
             Self::Coordinator(kind) => write!(f, "{kind} coordinator"),
             Self::RemoteStore => f.write_str("read from the remote store"),
+            Self::SilentCore(core) => write!(f, "core {core} does not respond"),
             Self::Unknown => f.write_str("unknown"),
         }
     }

@@ -63,6 +63,16 @@ pub struct Trace {
     pub response_size: u32,
 }
 
+/// What a pending request depends on, beyond what its stamps tell.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Dependency {
+    None,
+    /// The followers, once its batch is written. Only the partition's owner knows whether it is.
+    Replication,
+    /// A read from this log dir, which is in flight since then.
+    Read(u16, Mono),
+}
+
 /// How far a batch had come on the partition's owner, and when.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Progress {

@@ -454,6 +454,14 @@ impl Node {
         }
     }
 
+    /// Like [`Self::maybe_record_stall`], for a wait for a follower. Most take a round trip, and would fill
+    /// the ring.
+    pub fn maybe_record_replication(&self, key: PartitionKey, follower: BrokerId, span: Span) {
+        if span.ns() >= self.slow_request_ns / 4 {
+            self.maybe_record_stall(&stalls::StallKind::Replication(key, follower), span.from, span.to);
+        }
+    }
+
     /// Queues a message for a core, which may be this one.
     pub fn send(&mut self, to: CoreId, message: Mesh) {
         self.outbox.push_back((to, message));

@@ -6,12 +6,15 @@
 //! Invariant: a core records a stall before it sends the responses that the stall has delayed.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicU64, fence};
+use std::sync::atomic::{AtomicU64, AtomicUsize, fence};
 
-use protocol::Mono;
+use protocol::{BrokerId, Mono, PartitionIndex, Uuid};
 
-use crate::messages::ids::CoreId;
+use super::Identity;
+use super::activity::DirActivity;
+use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::slow::{DiskOperation, NAME_SIZE_MAX, Task, Work};
 use crate::messages::trace::Span;
 
@@ -30,10 +33,16 @@ pub enum StallKind {
     Blocked(u16),
     Busy(Work),
     Host,
+    /// A turn that has not ended, and is not in an inline write.
+    Unfinished,
     /// This and the following delay only the requests that need them.
     Disk(u16, DiskOperation),
     /// A transaction coordinator's check of a batch.
     Verification,
+    /// A write of the log dir's checkpoint files.
+    Checkpoint(u16),
+    /// The partition has waited for this follower, to commit a coordinator's records or to delete records.
+    Replication(PartitionKey, BrokerId),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,15 +50,22 @@ pub struct Stall {
     pub core: CoreId,
     pub kind: StallKind,
     pub span: Span,
-    /// The start of the last of the stalls that `span` merges.
-    pub last_from: Mono,
+    /// The longest of the stalls that `span` merges. The core may have served requests between them.
+    pub longest_ns: u64,
 }
+
+/// The log dir to which a shard is writing inline, as the address of its [`DirActivity`]; 0 for none. If the
+/// write hangs, the shard cannot record that itself.
+#[derive(Default)]
+#[repr(align(128))]
+pub struct InlineWrite(AtomicUsize);
 
 pub struct Stalls(Box<[Ring]>);
 
 struct Ring {
     count: AtomicU64,
     entries: Box<[Entry]>,
+    inline_write: Arc<InlineWrite>,
 }
 
 #[derive(Default)]
@@ -57,9 +73,35 @@ struct Entry {
     /// Odd while the entry is being written.
     version: AtomicU64,
     from: AtomicU64,
-    last_from: AtomicU64,
+    longest_ns: AtomicU64,
     to: AtomicU64,
     kind: [AtomicU64; WORDS_COUNT],
+}
+
+impl Stall {
+    #[must_use]
+    pub fn new(core: CoreId, kind: StallKind, span: Span) -> Self {
+        Self { core, kind, span, longest_ns: span.ns() }
+    }
+}
+
+impl InlineWrite {
+    #[inline]
+    pub fn set(&self, dir: Option<&Arc<DirActivity>>) {
+        self.0.store(dir.map_or(0, |dir| Arc::as_ptr(dir).addr()), Relaxed);
+    }
+}
+
+impl Identity {
+    /// The turn that a shard has been in for far too long, if it is in one.
+    #[must_use]
+    pub fn unfinished_turn(&self, core: CoreId, now: Mono) -> Option<Stall> {
+        let loads = Some(&self.shared.loads).filter(|it| core.0 < self.shards && it.is_stalled(core, now))?;
+        let address = self.shared.stalls.0[usize::from(core.0)].inline_write.0.load(Relaxed);
+        let dir = self.dirs.iter().position(|dir| Arc::as_ptr(&dir.activity).addr() == address);
+        let kind = dir.map_or(StallKind::Unfinished, |dir| StallKind::Blocked(dir as u16));
+        Some(Stall::new(core, kind, Span::new(loads.turn_began(core)?, now))).filter(|it| it.span.ns() > 0)
+    }
 }
 
 impl Stalls {
@@ -67,7 +109,13 @@ impl Stalls {
     #[must_use]
     pub fn new(shards: u16) -> Self {
         let entries = || (0..ENTRIES_COUNT).map(|_| Entry::default()).collect();
-        Self((0..=shards).map(|_| Ring { count: AtomicU64::new(0), entries: entries() }).collect())
+        let ring = |_| Ring { count: AtomicU64::new(0), entries: entries(), inline_write: Arc::default() };
+        Self((0..=shards).map(ring).collect())
+    }
+
+    #[must_use]
+    pub fn inline_write(&self, core: CoreId) -> Arc<InlineWrite> {
+        Arc::clone(&self.0[usize::from(core.0)].inline_write)
     }
 
     /// Only `core` itself may call this.
@@ -81,11 +129,12 @@ impl Stalls {
         let entry = continued.unwrap_or(&ring.entries[(count % ENTRIES_COUNT) as usize]);
         entry.version.fetch_add(1, Relaxed);
         fence(Release);
-        entry.last_from.store(span.from.0, Relaxed);
         if continued.is_some() {
+            entry.longest_ns.fetch_max(span.ns(), Relaxed);
             entry.to.fetch_max(span.to.0, Relaxed);
             entry.from.fetch_min(span.from.0, Relaxed);
         } else {
+            entry.longest_ns.store(span.ns(), Relaxed);
             entry.from.store(span.from.0, Relaxed);
             entry.to.store(span.to.0, Relaxed);
             entry.kind.iter().zip(words).for_each(|(word, value)| word.store(value, Relaxed));
@@ -108,11 +157,11 @@ impl Stalls {
             if own.within(span).ns() == 0 {
                 continue;
             }
-            let last_from = Mono(entry.last_from.load(Relaxed));
+            let longest_ns = entry.longest_ns.load(Relaxed);
             let words = std::array::from_fn(|index| entry.kind[index].load(Relaxed));
             fence(Acquire);
             if version.is_multiple_of(2) && entry.version.load(Relaxed) == version {
-                stalls.push(Stall { core, kind: decode(&words), span: own, last_from });
+                stalls.push(Stall { core, kind: decode(&words), span: own, longest_ns });
             }
         }
     }
@@ -145,6 +194,14 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
             }
             (5, address.port(), id.len().min(NAME_SIZE_MAX))
         }
+        StallKind::Unfinished => (6, 0, 0),
+        StallKind::Checkpoint(dir) => (7, *dir, 0),
+        StallKind::Replication(key, follower) => {
+            let bits = u128::from_be_bytes(key.topic.0);
+            (words[1], words[2]) = ((bits >> 64) as u64, bits as u64);
+            (words[3], words[4]) = (key.partition.0 as u64, follower.0 as u64);
+            (8, 0, 0)
+        }
     };
     words[0] = tag | u64::from(number) << 16 | (index as u64) << 32;
     words
@@ -152,14 +209,21 @@ fn encode(kind: &StallKind) -> [u64; WORDS_COUNT] {
 
 fn decode(words: &[u64; WORDS_COUNT]) -> StallKind {
     let (number, index) = ((words[0] >> 16) as u16, (words[0] >> 32) as usize);
+    let bits = u128::from(words[1]) << 64 | u128::from(words[2]);
     match words[0] as u16 {
         0 => StallKind::Host,
         1 => StallKind::Verification,
         2 => StallKind::Blocked(number),
         3 => StallKind::Disk(number, DiskOperation::ALL[index]),
         4 => StallKind::Busy(Work::Task(Task::ALL[index])),
+        6 => StallKind::Unfinished,
+        7 => StallKind::Checkpoint(number),
+        8 => StallKind::Replication(
+            PartitionKey { topic: Uuid(bits.to_be_bytes()), partition: PartitionIndex(words[3] as i32) },
+            BrokerId(words[4] as i32),
+        ),
         _ => {
-            let ip = Ipv6Addr::from_bits(u128::from(words[1]) << 64 | u128::from(words[2])).to_canonical();
+            let ip = Ipv6Addr::from_bits(bits).to_canonical();
             let id: Vec<u8> = words[3..].iter().flat_map(|word| word.to_le_bytes()).take(index).collect();
             let id = String::from_utf8_lossy(&id).into();
             StallKind::Busy(Work::Client { id, address: SocketAddr::new(ip, number) })
@@ -189,6 +253,12 @@ mod tests {
         let kinds = [
             StallKind::Host,
             StallKind::Verification,
+            StallKind::Unfinished,
+            StallKind::Checkpoint(2),
+            StallKind::Replication(
+                PartitionKey { topic: Uuid(*b"0123456789abcdef"), partition: PartitionIndex(49) },
+                BrokerId(i32::MAX),
+            ),
             StallKind::Blocked(u16::MAX),
             StallKind::Disk(3, DiskOperation::Read),
             StallKind::Busy(Work::Task(Task::Reports)),

@@ -90,6 +90,7 @@ struct WriteInFlight {
     end: Offset,
     /// Bytes.
     size: u64,
+    began: Mono,
 }
 
 pub struct Partition {
@@ -500,7 +501,7 @@ impl Partition {
             effects.push(Effect::Allocate { file: ahead.file, from: ahead.from, len: ahead.len });
         }
         let size = queued.next - queued.position;
-        self.write_in_flight = Some(WriteInFlight { token, end: queued.end, size });
+        self.write_in_flight = Some(WriteInFlight { token, end: queued.end, size, began: now });
         tail.on_write(now, &mut self.tail, &queued.file, queued.position, &queued.buffers);
         effects.push(Effect::Append {
             token,

@@ -2,12 +2,17 @@
 
 use std::sync::Arc;
 
+use protocol::Mono;
+
 use super::Partitions;
 use super::lifecycle::{Entry, ReplicaState};
 use super::partition::{Partition, Role};
-use crate::messages::ids::PartitionKey;
+use crate::messages::ids::{CoreId, PartitionKey};
+use crate::messages::trace::Span;
 use crate::metrics::{ScrubCounts, TailCounts};
-use crate::report::{CleanerReport, PartitionReport, SLICE_COUNT};
+use crate::node::Node;
+use crate::node::stalls::{Stall, StallKind};
+use crate::report::{CleanerReport, OngoingStall, PartitionReport, SLICE_COUNT};
 
 impl Partitions {
     /// Reports the open and offline partitions among the first [`SLICE_COUNT`] keys.
@@ -15,6 +20,28 @@ impl Partitions {
     pub fn report(&self, keys: &[PartitionKey]) -> Vec<PartitionReport> {
         let entries = keys.iter().take(SLICE_COUNT).filter_map(|key| Some((key, self.entries.get(key)?)));
         entries.filter_map(|(key, entry)| of_entry(*key, entry)).collect()
+    }
+
+    /// Records a long wait for a follower. A coordinator calls this before it responds for committed records.
+    pub fn end_commit_wait(&mut self, now: Mono, node: &Node, key: PartitionKey) {
+        if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
+            partition.end_commit_wait(now, node);
+        }
+    }
+
+    /// What requests for these partitions may be waiting for.
+    #[must_use]
+    pub fn ongoing_stalls(&self, core: CoreId, keys: &[PartitionKey], now: Mono) -> Vec<OngoingStall> {
+        let row = |key, kind, from| (Some(key), Stall::new(core, kind, Span::new(from, now)));
+        let mut rows = Vec::new();
+        for &key in keys {
+            if let Some(Entry { state: ReplicaState::Open(partition), .. }) = self.entries.get(&key) {
+                rows.extend(partition.ongoing_stalls().map(|(kind, from)| row(key, kind, from)));
+                let unverified_since = self.verifier.firsts_of(key).map(|batch| batch.arrived_at).min();
+                rows.extend(unverified_since.map(|from| row(key, StallKind::Verification, from)));
+            }
+        }
+        rows
     }
 
     /// The log of an open partition.

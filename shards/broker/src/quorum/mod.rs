@@ -63,7 +63,7 @@ use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityUpdate;
-use crate::messages::trace::{Delay, Span, TurnEnd};
+use crate::messages::trace::{Delay, Dependency, Span, TurnEnd};
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
 use crate::report::{RaftCounts, Report, ReportRequest};
@@ -664,9 +664,13 @@ impl Machine for Quorum {
             ReportRequest::Alive => Some(Report::Alive),
             ReportRequest::Core => Some(Report::Core(self.core_report())),
             ReportRequest::SlowRequests(after) => Some(self.connections.report_slow_requests(*after)),
+            ReportRequest::PendingRequests(now) => {
+                Some(self.connections.report_pending(&self.node, *now, |_, _, _| Dependency::None))
+            }
             ReportRequest::Connections(behind) => Some(self.connections.report(&self.node, *behind)),
             ReportRequest::Topics(_)
             | ReportRequest::Quotas(_)
+            | ReportRequest::OngoingStalls(..)
             | ReportRequest::Partitions(_)
             | ReportRequest::Positions(_)
             | ReportRequest::Brokers => None,

@@ -322,7 +322,7 @@ impl Shard {
                 self.partitions.on_checkpointed(now, &mut self.node, token, is_durable, effects);
             }
             Mesh::PreferLogDirs(wanted) => self.partitions.prefer(&wanted),
-            Mesh::CheckpointRequest(entries) => self.dirs.merge(&mut self.node, *entries, effects),
+            Mesh::CheckpointRequest(entries) => self.dirs.merge(now.mono, &mut self.node, *entries, effects),
             Mesh::BrokerRegistered(epoch) => self.node.broker_epoch = epoch,
             Mesh::MetadataCurrent(at) => self.node.metadata_current_at = Some(at),
             Mesh::ShardStuck { shard, is_stuck } => self.on_shard_stuck(now, shard, is_stuck, effects),

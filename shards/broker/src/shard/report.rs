@@ -47,6 +47,10 @@ impl Report {
             ReportRequest::GroupEvents(group) => Self::GroupEvents(node.group_events.of(group)),
             ReportRequest::Positions(from) => coordinators.report_positions(from),
             ReportRequest::SlowRequests(after) => requests.all_connections().report_slow_requests(*after),
+            ReportRequest::PendingRequests(now) => requests.report_pending(node, *now),
+            ReportRequest::OngoingStalls(now, keys) => {
+                Self::OngoingStalls(partitions.ongoing_stalls(node.core, keys, *now))
+            }
             ReportRequest::Connections(behind) => requests.all_connections().report(node, *behind),
             ReportRequest::Quotas(from) => Self::quotas(node, *from),
             ReportRequest::Brokers => {

@@ -4,22 +4,26 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use broker::messages::client::ANONYMOUS;
-use broker::messages::trace::Worker;
+use broker::messages::ids::PartitionKey;
+use broker::messages::trace::{Delay, Span, Worker};
 use broker::node::loggers;
 use broker::report::{Report, ReportRequest, SlowRequest, Stage, Task};
 use broker::{ConnId, CoreId, Effects, Event, Machine, turn};
 use metadata::access::QuotaEntity;
 use metadata::records::{Record, Resource};
 use metadata::topics::PartitionChange;
-use protocol::client::fetch::{FetchRequest, ReplicaState};
+use protocol::client::fetch::{FetchRequest, FetchTopic, ReplicaState};
 use protocol::client::metadata::MetadataRequest;
+use protocol::client::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use protocol::{ApiKey, BrokerId, Mono, Now, Offset, PartitionIndex, Timestamp};
 use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::clients::PLAIN;
-use sim::rig::records::{config, uuid};
+use sim::rig::records::{config, partition, uuid};
 
-use crate::script::{abort, broker_of, code, fetch, isr, produce, row, write};
+use crate::script::{abort, broker_of, code, delete_records, deleted, fetch, isr, produce, row, write};
 
 fn leader() -> Rig {
     let mut rig = broker_of(1, Shape { shards: 2, ..Shape::default() }, &[1, 2, 3], 2);
@@ -30,9 +34,13 @@ fn leader() -> Rig {
 }
 
 fn reach(rig: &mut Rig, replica_id: i32, index: i32, offset: Offset) {
+    follow(rig, replica_id, offset, |topic| topic.partitions[0].partition = index);
+}
+
+fn follow(rig: &mut Rig, replica_id: i32, offset: Offset, change: impl FnOnce(&mut FetchTopic<'_>)) {
     let replica_state = ReplicaState { replica_id, replica_epoch: replica_id.into() };
     let mut request = FetchRequest { replica_state, ..fetch(offset.0) };
-    request.topics[0].partitions[0].partition = index;
+    change(&mut request.topics[0]);
     assert_eq!(row(rig, &request).error_code, 0);
 }
 
@@ -51,6 +59,122 @@ fn described(rig: &Rig) -> Vec<String> {
         format!("{} {:?} {}", it.api.name(), Stage::ALL.map(|stage| it.times.of(stage).as_millis()), it.cause)
     };
     slow(rig).into_iter().map(describe).collect()
+}
+
+/// Each pending slow request with its delay in milliseconds, in the steps of the admin server.
+fn pending(rig: &Rig) -> Vec<String> {
+    let now = rig.now().mono;
+    let rows = |report| if let Report::PendingRequests { rows, .. } = report { rows } else { Vec::new() };
+    let requests: Vec<_> =
+        reports(rig, &ReportRequest::PendingRequests(now)).into_iter().flat_map(rows).collect();
+    let query = ReportRequest::OngoingStalls(now, requests.iter().filter_map(|it| it.partition()).collect());
+    let rows = |report| if let Report::OngoingStalls(rows) = report { rows } else { Vec::new() };
+    let ongoing: Vec<_> = reports(rig, &query).into_iter().flat_map(rows).collect();
+    let explained = requests.into_iter().map(|it| it.explain(&rig.running().identity, &ongoing));
+    explained.map(|it| format!("{} {} {}", it.api.name(), it.delay.as_millis(), it.cause)).collect()
+}
+
+fn dir(rig: &Rig) -> String {
+    broker::report::log_dir_name(&rig.running().identity.dirs[0].path)
+}
+
+#[test]
+fn produce_that_still_waits_is_reported_with_its_disk_and_then_its_last_follower() {
+    for index in [0, 1] {
+        let mut rig = leader();
+        rig.hold().appends = true;
+        let sent = produce(&mut rig, index);
+        rig.pass(99);
+        assert_eq!(pending(&rig), [""; 0]);
+        rig.pass(101);
+        assert_eq!(pending(&rig), [format!("Produce 200 write in {}", dir(&rig))]);
+        rig.release();
+        reach(&mut rig, 2, index, Offset(1));
+        rig.pass(800);
+        assert_eq!(pending(&rig), ["Produce 1000 broker 3"]);
+        reach(&mut rig, 3, index, Offset(1));
+        assert_eq!((code(&mut rig, sent), pending(&rig)), (Some(0), vec![]));
+    }
+}
+
+#[test]
+fn pending_request_names_a_shard_that_has_not_come_back_from_its_turn() {
+    let mut rig = leader();
+    let identity = Arc::clone(&rig.running().identity);
+    let owner = identity.owner(PartitionKey { topic: uuid(1), partition: PartitionIndex(0) });
+    let conn = rig.connect(1 - owner.0, PLAIN);
+    rig.freeze(owner.0, 2000);
+    rig.send_over(conn, 18, &fetch(0));
+    identity.shared.loads.set_turn(owner, rig.now().mono);
+    rig.pass(900);
+    assert_eq!(pending(&rig), [format!("Fetch 900 core {} does not respond", owner.0)]);
+    identity.shared.stalls.inline_write(owner).set(Some(&identity.dirs[0].activity));
+    assert_eq!(pending(&rig), [format!("Fetch 900 write in {}", dir(&rig))]);
+}
+
+#[test]
+fn follower_is_not_blamed_for_a_stall_of_any_shard_that_ended_a_round_trip_before_its_fetch() {
+    for (index, core) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+        let mut rig = leader();
+        produce(&mut rig, index);
+        rig.pass(100);
+        let from = rig.now().mono;
+        rig.pass(3000);
+        let (shard, path) =
+            (rig.running().shard(core).expect("it runs"), &rig.running().identity.dirs[0].path);
+        shard.on_delay(Span::new(from, rig.now().mono), Delay::Blocked(path));
+        rig.pass(20);
+        [2, 3].into_iter().for_each(|follower| reach(&mut rig, follower, index, Offset(1)));
+        assert_eq!(described(&rig), [format!("Produce [0, 0, 3120, 0, 0, 0] write in {}", dir(&rig))]);
+    }
+}
+
+#[test]
+fn delete_records_names_its_last_follower_or_the_checkpoint() {
+    for (follower_ms, checkpoint_ms) in [(600, 100), (100, 600)] {
+        let mut rig = leader();
+        write(&mut rig, "a");
+        [2, 3].into_iter().for_each(|follower| reach(&mut rig, follower, 0, Offset(1)));
+        let sent = delete_records(&mut rig, 1);
+        follow(&mut rig, 2, Offset(1), |topic| topic.partitions[0].log_start_offset = 1);
+        rig.pass(follower_ms);
+        assert_eq!(pending(&rig), [format!("DeleteRecords {follower_ms} broker 3")]);
+        rig.hold().jobs = true;
+        follow(&mut rig, 3, Offset(1), |topic| topic.partitions[0].log_start_offset = 1);
+        rig.pass(checkpoint_ms);
+        let culprit =
+            if follower_ms == 600 { "broker 3".to_owned() } else { format!("sync in {}", dir(&rig)) };
+        assert_eq!(pending(&rig), [format!("DeleteRecords 700 {culprit}")]);
+        rig.run_jobs();
+        assert_eq!(deleted(&mut rig, sent), Some((0, 1)));
+        assert_eq!(described(&rig), [format!("DeleteRecords [0, 0, 700, 0, 0, 0] {culprit}")]);
+    }
+}
+
+#[test]
+fn offset_commit_names_the_last_follower_of_its_coordinator_also_if_that_leaves_the_isr() {
+    for ([first, last], leaves) in [([2, 3], false), ([3, 2], false), ([2, 3], true)] {
+        let mut rig = leader();
+        let topic = Record::Topic { name: "__consumer_offsets".into(), id: uuid(2) };
+        rig.apply(&[topic, partition(2, 0, &[1, 2, 3], &[1, 2, 3], 1)]);
+        rig.pass(1000);
+        let partitions = vec![OffsetCommitRequestPartition::default()];
+        let topics = vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }];
+        let sent = rig.send(8, &OffsetCommitRequest { group_id: "g".into(), topics, ..Default::default() });
+        rig.pass(50);
+        follow(&mut rig, first, Offset(1), |topic| topic.topic_id = uuid(2));
+        rig.pass(450);
+        assert_eq!(pending(&rig), [format!("OffsetCommit 500 broker {last}")]);
+        if leaves {
+            let isr = Some(vec![BrokerId(1), BrokerId(first)]);
+            let change = PartitionChange { isr, ..PartitionChange::of(uuid(2), PartitionIndex(0)) };
+            rig.apply(&[Record::PartitionChange(Box::new(change))]);
+        } else {
+            follow(&mut rig, last, Offset(1), |topic| topic.topic_id = uuid(2));
+        }
+        assert_eq!(rig.take_response(sent).expect("it is committed").topics[0].partitions[0].error_code, 0);
+        assert_eq!(described(&rig), [format!("OffsetCommit [0, 0, 500, 0, 0, 0] broker {last}")]);
+    }
 }
 
 #[test]
@@ -154,7 +278,9 @@ fn fetch_that_waits_for_records_is_not_slow_nor_is_the_request_behind_it() {
         let conn = rig.connect(core, PLAIN);
         rig.send_over(conn, 18, &FetchRequest { max_wait_ms: 500, min_bytes: 1, ..fetch(0) });
         let behind = rig.send_over(conn, 9, &MetadataRequest::default());
-        rig.pass(510);
+        rig.pass(490);
+        assert_eq!(pending(&rig), [""; 0]);
+        rig.pass(20);
         assert!(rig.take_response(behind).is_some());
         assert_eq!(described(&rig), [""; 0]);
         let Some(Report::Core(report)) = rig.running().look(core, &ReportRequest::Core) else { panic!() };
@@ -194,8 +320,11 @@ fn throttle_time_counts_once_and_shows_in_the_quota_reports() {
     let rows_of = |report| if let Report::Connections { rows, .. } = report { rows } else { Vec::new() };
     let mut connections = reports(&rig, &ReportRequest::Connections(None)).into_iter().flat_map(rows_of);
     let loud = connections.find(|row| row.slow_requests == 1).expect("it is connected");
-    assert_eq!((loud.requests, u128::from(loud.throttled_ms)), (1, throttle_ms));
-    assert!(loud.bytes_in > 1200 && loud.bytes_out > 0 && loud.quotas[0].rate > 120.0, "{loud:?}");
+    assert_eq!((loud.volume.totals[0], u128::from(loud.throttled_ms)), (1, throttle_ms));
+    assert!(
+        loud.volume.totals[1] > 1200 && loud.volume.totals[2] > 0 && loud.quotas[0].rate > 120.0,
+        "{loud:?}"
+    );
 }
 
 #[test]

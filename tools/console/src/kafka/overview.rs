@@ -4,8 +4,8 @@ use super::brokers::TIMEOUT;
 use super::context::Context;
 use super::log_dirs::LogDirs;
 use super::warnings::{Warnings, warning};
-use crate::NodeProblems;
 use crate::call::{Call, Failure, Kind};
+use crate::{NodeProblems, merge_slow_problems};
 use kafka_client::cluster::{Cluster, Route};
 use kafka_client::health::brokers::{self, Broker, State};
 use kafka_client::health::partitions::{Degraded, sample};
@@ -65,7 +65,8 @@ pub fn add_node_problems(overview: &mut Value, nodes: Result<Vec<NodeProblems>, 
             Some(Err(failure)) => warnings.add(&format!("The problems of node {id} are unknown"), &failure),
         }
     }
-    for (key, rows) in [("problems", problems.into()), ("warnings", warnings.to_json())] {
+    for (key, rows) in [("problems", merge_slow_problems(problems).into()), ("warnings", warnings.to_json())]
+    {
         if let (Some(list), Value::Array(rows)) = (overview[key].as_array_mut(), rows) {
             list.extend(rows);
             list.sort_by_key(|row| row["severity"] != "critical");

@@ -1,8 +1,9 @@
 //! Gives a slow request its cause, from its stamps and the stalls of the cores that it needed.
 //!
 //! Each suspect is charged with the part of the request's time that it explains:
-//! - A core that was blocked, busy or not running explains the time in which the request needed it. While the
-//!   request waited for another party, that is only a stall at the end of the wait, which hid the wait's end.
+//! - A core that was blocked, busy or not running explains the time in which the request needed it.
+//! - It also explains that time of a wait for another party, which this node could not serve meanwhile. A
+//!   follower's fetch may need any shard.
 //! - A disk operation on another thread explains local time, if the request needs that kind of operation.
 //! - A follower, coordinator, remote store or client explains the rest of the wait for it.
 //! - The previous slow request of the connection passes its cause on to the time spent behind it.
@@ -17,13 +18,17 @@ use std::sync::Arc;
 use protocol::{ApiKey, Mono};
 
 use super::{ConnectionTiming, Finished};
-use crate::messages::ids::CoreId;
+use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::quota::QuotaKind;
 use crate::messages::slow::{Cause, DiskOperation, Stage, Times};
-use crate::messages::trace::{Awaited, STALL_NS_MIN, Span};
-use crate::node::Node;
+use crate::messages::trace::{Awaited, Span, Trace};
 use crate::node::stalls::{Stall, StallKind};
+use crate::node::{Identity, Node};
 use crate::report::log_dir_name;
+
+/// Another party needs no more turns of this node than this. So a long series of short turns, in each of
+/// which the party was served, does not excuse it.
+const TURNS_NEEDED_MAX: u64 = 16;
 
 /// What a core keeps from one slow request to the next.
 #[derive(Default)]
@@ -36,6 +41,8 @@ pub(super) struct Causes {
 /// A request whose cause owes nothing to its connection, so that similar requests can share it.
 struct Explained {
     kind: (ApiKey, bool, Option<CoreId>, Option<u16>, Option<Awaited>),
+    /// Set if its follower is known only from the stalls of the partition.
+    partition: Option<PartitionKey>,
     times: Times,
     ended: Mono,
     cause: Cause,
@@ -50,7 +57,8 @@ struct Evidence<'a> {
     was_blocked: bool,
     /// The core of the connection.
     core: CoreId,
-    /// Those of `core`, and of the partition's owner.
+    owner: Option<CoreId>,
+    /// Sorted by core.
     stalls: &'a [Stall],
     /// The previous slow request of the connection.
     earlier: Option<&'a (Span, Cause)>,
@@ -72,7 +80,8 @@ impl Causes {
     ) -> Cause {
         let (trace, times) = (&request.trace, request.times(sending));
         let Some(head) = trace.head else { return Cause::Unknown };
-        let owner = trace.partition.and_then(|key| node.identity.shared.owners.assigned(key));
+        let owner = owner_of(&node.identity, trace);
+        let partition = trace.partition.filter(|_| trace.awaited.is_some_and(hides_followers));
         let kind = (head.key, request.is_replica_fetch, owner, trace.dir, trace.awaited);
         let span = Span::new(trace.arrived, sending.to);
         let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
@@ -82,28 +91,45 @@ impl Causes {
         let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending) / 8;
         if let Some(last) = &self.last
             && is_shared
-            && last.kind == kind
+            && (last.kind, last.partition) == (kind, partition)
             && is_near(last.ended.0, sending.to.0)
             && last.times.0.iter().zip(times.0).all(|(last, own)| is_near(*last, own))
         {
             return last.cause.clone();
         }
         if self.dirs.is_empty() {
-            let dirs = node.identity.dirs.iter().map(|dir| &*dir.path);
-            let metadata_dir = node.identity.metadata_dir.parent().unwrap_or(Path::new(""));
-            self.dirs = dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect();
+            self.dirs = dir_names(&node.identity);
         }
         self.stalls.clear();
-        for core in [Some(node.core), owner.filter(|owner| *owner != node.core)].into_iter().flatten() {
-            node.identity.shared.stalls.collect(core, span, &mut self.stalls);
-        }
+        collect(&node.identity, node.core, trace, span, &mut self.stalls);
         let (core, stalls, dirs) = (node.core, &self.stalls[..], &self.dirs[..]);
-        let cause = Evidence { request, times, sending, was_blocked, core, stalls, earlier, dirs }.cause();
+        let cause =
+            Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier, dirs }.cause();
         if is_shared {
-            self.last = Some(Explained { kind, times, ended: sending.to, cause: cause.clone() });
+            self.last = Some(Explained { kind, partition, times, ended: sending.to, cause: cause.clone() });
         }
         cause
     }
+}
+
+/// The cause of a request's time so far. `stalls` are the operations in flight that it may wait for.
+pub(super) fn of_pending(
+    identity: &Identity,
+    core: CoreId,
+    request: &Finished,
+    (sending, was_blocked): (Span, bool),
+    mut stalls: Vec<Stall>,
+) -> Cause {
+    let (trace, times) = (&request.trace, request.times(sending));
+    collect(identity, core, trace, Span::new(trace.arrived, sending.to), &mut stalls);
+    let (owner, stalls, dirs) = (owner_of(identity, trace), &stalls[..], &dir_names(identity)[..]);
+    Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier: None, dirs }.cause()
+}
+
+/// The cause of the requests that wait for the core or the operation of `stall`.
+#[must_use]
+pub fn of_stall(identity: &Identity, stall: &Stall) -> Cause {
+    cause_of(stall, &dir_names(identity))
 }
 
 impl Evidence<'_> {
@@ -111,29 +137,54 @@ impl Evidence<'_> {
         let Finished { trace, completed, quota, .. } = self.request;
         let time = |stage: Stage| self.times.0[stage as usize];
         let mut charges = Charges::default();
-        for stall in self.stalls.iter().filter(|stall| stops_core(stall)) {
-            charges.add(self.cause_of(stall), self.delay_by(stall));
+        // A streamed response that the socket takes waits only for its core.
+        let is_for_client = trace.awaited == Some(Awaited::Client);
+        let waited = if is_for_client && !self.was_blocked { Span::default() } else { trace.waited };
+        let blocked = if self.was_blocked { self.sending } else { Span::default() };
+        let is_own = |core: CoreId| core == self.core;
+        for stall in self.stalls.iter().filter(|stall| stops_core(stall) && self.uses(stall.core)) {
+            let needed = match is_own(stall.core) {
+                true => Span::new(trace.arrived, self.sending.to),
+                false => Span::new(trace.started, *completed),
+            };
+            let overlap_ns = |span: Span| stall.span.within(span).ns();
+            let waits_ns = [trace.requested, waited, blocked].map(overlap_ns).iter().sum();
+            charges.add(cause_of(stall, self.dirs), overlap_ns(needed).saturating_sub(waits_ns));
+        }
+        let unserved_ns = self.charge_stops(&mut charges, waited, |core| !is_for_client || is_own(core));
+        let unsent_ns = self.charge_stops(&mut charges, blocked, is_own);
+
+        let mut remote_ns = trace.remote_ns.saturating_sub(trace.requested.ns() + unserved_ns);
+        for stall in self.stalls.iter().filter(|_| trace.awaited.is_some_and(hides_followers)) {
+            if let StallKind::Replication(key, follower) = stall.kind
+                && trace.partition == Some(key)
+            {
+                let span = stall.span.within(waited);
+                let stopped_ns = self.by_core().map(|stalls| stopped_ns(stalls, span)).max().unwrap_or(0);
+                let ns = remote_ns.min(span.ns() - stopped_ns);
+                charges.add(Cause::Follower(follower), ns);
+                remote_ns -= ns;
+            }
         }
 
         let coordinator = trace.awaited.and_then(coordinator);
+        let is_deletion = trace.head.is_some_and(|head| head.key == ApiKey::DeleteRecords);
         let (running, mut operations_ns) = (Span::new(trace.started, self.sending.to), 0);
-        let coordinator_ns = if coordinator.is_some() { time(Stage::Remote) } else { 0 };
+        let writing_ns = if coordinator.is_some() || is_deletion { remote_ns } else { 0 };
         let loading_ns = if self.was_blocked { 0 } else { self.sending.ns() };
         let mut operations = Charges::default();
         for stall in self.stalls.iter().filter(|stall| self.needs(stall)) {
             let span = stall.span.within(running);
-            operations.add(self.cause_of(stall), span.ns().saturating_sub(self.stopped_ns(stall.core, span)));
+            operations.add(cause_of(stall, self.dirs), span.ns() - self.stopped_ns(stall.core, span));
         }
         // Operations overlap, so only the longest counts. A sync also waits for a write that hangs.
         let is_write = |cause: &Cause| matches!(cause, Cause::Disk { operation: DiskOperation::Write, .. });
         let rank = |(cause, ns): &(Cause, u64)| if is_write(cause) { ns + ns / 4 } else { *ns };
         if let Some((cause, ns)) = operations.0.into_iter().max_by_key(rank) {
-            operations_ns = ns.min(time(Stage::Local) + coordinator_ns + loading_ns);
+            operations_ns = ns.min(time(Stage::Local) + writing_ns + loading_ns);
             charges.add(cause, operations_ns);
         }
 
-        let hidden_ns = |wait| self.stalls.iter().map(|stall| hidden_ns(stall, wait)).max().unwrap_or(0);
-        let remote_ns = trace.remote_ns.saturating_sub(trace.requested.ns() + hidden_ns(trace.waited));
         match (trace.awaited, coordinator) {
             (_, Some(kind)) => charges.add(Cause::Coordinator(kind), remote_ns.saturating_sub(operations_ns)),
             (Some(Awaited::Follower(id)), _) => charges.add(Cause::Follower(id), remote_ns),
@@ -141,8 +192,8 @@ impl Evidence<'_> {
             _ => {}
         }
         if self.was_blocked && !self.request.is_replica_fetch {
-            charges.add(Cause::Client, trace.client_ns.saturating_sub(hidden_ns(trace.waited)));
-            charges.add(Cause::Client, self.sending.ns().saturating_sub(hidden_ns(self.sending)));
+            charges.add(Cause::Client, trace.client_ns.saturating_sub(unserved_ns));
+            charges.add(Cause::Client, self.sending.ns() - unsent_ns);
         }
         let unmetered = match trace.head.map(|head| head.key) {
             Some(ApiKey::Fetch) => "memory for pending fetches",
@@ -154,34 +205,35 @@ impl Evidence<'_> {
             for behind in [Span::new(trace.arrived, trace.started), Span::new(*completed, self.sending.from)]
             {
                 let behind = behind.within(*span);
-                charges.add(cause.clone(), behind.ns().saturating_sub(self.stopped_ns(self.core, behind)));
+                charges.add(cause.clone(), behind.ns() - self.stopped_ns(self.core, behind));
             }
         }
         charges.greatest(self.request.delay_ns(self.sending) / 3)
     }
 
-    /// For how long a stall that stopped a core has held up the request.
-    fn delay_by(&self, stall: &Stall) -> u64 {
-        let Finished { trace, completed, .. } = self.request;
-        let is_own = stall.core == self.core;
-        let needed = match is_own {
-            true => Span::new(trace.arrived, self.sending.to),
-            false => Span::new(trace.started, *completed),
-        };
-        let blocked = if is_own && self.was_blocked { self.sending } else { Span::default() };
-        // A streamed response that the socket takes waits only for its core.
-        let is_for_core = trace.awaited == Some(Awaited::Client) && !self.was_blocked;
-        let waited = if is_for_core { Span::default() } else { trace.waited };
-        let waits_ns: u64 =
-            [trace.requested, waited, blocked].iter().map(|wait| stall.span.within(*wait).ns()).sum();
-        stall.span.within(needed).ns().saturating_sub(waits_ns)
-            + hidden_ns(stall, waited)
-            + hidden_ns(stall, blocked)
+    /// Charges the part of a wait in which this node could not serve the other party, and returns it. Of the
+    /// cores that the party may need, the one that was stopped longest counts.
+    fn charge_stops(&self, charges: &mut Charges, wait: Span, is_needed: impl Fn(CoreId) -> bool) -> u64 {
+        let needed = self.by_core().filter(|stalls| is_needed(stalls[0].core));
+        let longest = needed.map(|stalls| (stopped_ns(stalls, wait), stalls)).max_by_key(|(ns, _)| *ns);
+        let Some((ns @ 1.., stalls)) = longest else { return 0 };
+        let stops = || stalls.iter().filter(|it| stops_core(it)).map(|it| (it, it.span.within(wait).ns()));
+        let share = ns as f64 / stops().map(|(_, ns)| ns).sum::<u64>() as f64;
+        stops().for_each(|(stall, ns)| charges.add(cause_of(stall, self.dirs), (ns as f64 * share) as u64));
+        ns
     }
 
-    /// The part of `span` in which a core could not have noticed the end of a wait.
+    fn by_core(&self) -> impl Iterator<Item = &[Stall]> {
+        self.stalls.chunk_by(|one, next| one.core == next.core)
+    }
+
     fn stopped_ns(&self, core: CoreId, span: Span) -> u64 {
-        self.stalls.iter().filter(|stall| stall.core == core).map(|stall| hidden_ns(stall, span)).sum()
+        self.by_core().find(|stalls| stalls[0].core == core).map_or(0, |stalls| stopped_ns(stalls, span))
+    }
+
+    /// Whether the request itself runs on the core.
+    fn uses(&self, core: CoreId) -> bool {
+        core == self.core || Some(core) == self.owner
     }
 
     /// Whether the request may have waited for an operation that did not stop its core.
@@ -190,6 +242,8 @@ impl Evidence<'_> {
         let api = trace.head.map(|head| head.key);
         let reads = matches!(api, Some(ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::ListOffsets));
         match stall.kind {
+            StallKind::Checkpoint(_) => api == Some(ApiKey::DeleteRecords),
+            _ if !self.uses(stall.core) => false,
             StallKind::Disk(_, DiskOperation::Read) => reads,
             StallKind::Disk(dir, _) => {
                 let writes = matches!(api, Some(ApiKey::Produce | ApiKey::WriteTxnMarkers))
@@ -197,21 +251,8 @@ impl Evidence<'_> {
                 writes && trace.dir.is_none_or(|own| own == dir)
             }
             StallKind::Verification => api == Some(ApiKey::Produce),
-            StallKind::Blocked(_) | StallKind::Busy(_) | StallKind::Host => false,
-        }
-    }
-
-    fn cause_of(&self, stall: &Stall) -> Cause {
-        let disk = |dir: u16, operation| {
-            let name = self.dirs.get(usize::from(dir)).or(self.dirs.last());
-            Cause::Disk { dir: name.cloned().unwrap_or_default(), operation }
-        };
-        match &stall.kind {
-            StallKind::Blocked(dir) => disk(*dir, DiskOperation::Write),
-            StallKind::Disk(dir, operation) => disk(*dir, *operation),
-            StallKind::Busy(work) => Cause::BusyShard { shard: stall.core.0, work: work.clone() },
-            StallKind::Host => Cause::Host { shard: stall.core.0 },
-            StallKind::Verification => Cause::Coordinator("transaction"),
+            StallKind::Blocked(_) | StallKind::Busy(_) | StallKind::Host | StallKind::Unfinished => false,
+            StallKind::Replication(..) => false,
         }
     }
 }
@@ -233,14 +274,70 @@ impl Charges {
     }
 }
 
-fn stops_core(stall: &Stall) -> bool {
-    matches!(stall.kind, StallKind::Blocked(_) | StallKind::Busy(_) | StallKind::Host)
+/// Adds the stalls of the cores that a request on `core` may have waited for, and sorts all by core.
+fn collect(identity: &Identity, core: CoreId, trace: &Trace, span: Span, stalls: &mut Vec<Stall>) {
+    let needs_all = trace.awaited.is_some_and(|it| matches!(it, Awaited::Follower(_)) || hides_followers(it));
+    let owner = owner_of(identity, trace);
+    identity.shared.stalls.collect(core, span, stalls);
+    let others = (0..identity.shards).map(CoreId).filter(|other| *other != core);
+    for other in others.filter(|other| needs_all || Some(*other) == owner) {
+        let first = stalls.len();
+        identity.shared.stalls.collect(other, span, stalls);
+        if let Some(turn) = identity.unfinished_turn(other, span.to) {
+            // The earlier laps of the turn are in the ring.
+            let recorded = stalls[first..].iter().filter(|stall| stops_core(stall));
+            let from = recorded.fold(turn.span.from, |from, stall| from.max(stall.span.to));
+            stalls.push(Stall::new(other, turn.kind, Span::new(from, span.to)));
+        }
+    }
+    stalls.sort_by_key(|stall| stall.core.0);
 }
 
-/// How much of a wait lies in a stall that lasted until the wait's end.
-fn hidden_ns(stall: &Stall, wait: Span) -> u64 {
-    let is_last = stops_core(stall) && stall.span.to.0.saturating_add(STALL_NS_MIN) >= wait.to.0;
-    if is_last { Span::new(stall.last_from, stall.span.to).within(wait).ns() } else { 0 }
+fn owner_of(identity: &Identity, trace: &Trace) -> Option<CoreId> {
+    trace.partition.and_then(|key| identity.shared.owners.assigned(key))
+}
+
+fn dir_names(identity: &Identity) -> Vec<Arc<str>> {
+    let dirs = identity.dirs.iter().map(|dir| &*dir.path);
+    let metadata_dir = identity.metadata_dir.parent().unwrap_or(Path::new(""));
+    dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect()
+}
+
+fn cause_of(stall: &Stall, dirs: &[Arc<str>]) -> Cause {
+    let disk = |dir: u16, operation| {
+        let name = dirs.get(usize::from(dir)).or(dirs.last());
+        Cause::Disk { dir: name.cloned().unwrap_or_default(), operation }
+    };
+    match &stall.kind {
+        StallKind::Blocked(dir) => disk(*dir, DiskOperation::Write),
+        StallKind::Disk(dir, operation) => disk(*dir, *operation),
+        StallKind::Checkpoint(dir) => disk(*dir, DiskOperation::Sync),
+        StallKind::Busy(work) => Cause::BusyShard { shard: stall.core.0, work: work.clone() },
+        StallKind::Host => Cause::Host { shard: stall.core.0 },
+        StallKind::Unfinished => Cause::SilentCore(stall.core.0),
+        StallKind::Verification => Cause::Coordinator("transaction"),
+        StallKind::Replication(_, follower) => Cause::Follower(*follower),
+    }
+}
+
+fn stops_core(stall: &Stall) -> bool {
+    matches!(stall.kind, StallKind::Blocked(_) | StallKind::Busy(_) | StallKind::Host | StallKind::Unfinished)
+}
+
+/// The part of `span` in which the core of these stalls could not serve another party. At most all of it.
+fn stopped_ns(stalls: &[Stall], span: Span) -> u64 {
+    let (mut sum_ns, mut longest_ns) = (0, 0);
+    for stall in stalls.iter().filter(|stall| stops_core(stall)) {
+        let ns = stall.span.within(span).ns();
+        sum_ns += ns;
+        longest_ns = ns.min(stall.longest_ns).max(longest_ns);
+    }
+    sum_ns.min(longest_ns.saturating_mul(TURNS_NEEDED_MAX)).min(span.ns())
+}
+
+/// Whether a part of such a wait may be for a follower that the response does not name.
+fn hides_followers(awaited: Awaited) -> bool {
+    awaited == Awaited::Replicas || (awaited != Awaited::Controller && coordinator(awaited).is_some())
 }
 
 fn coordinator(awaited: Awaited) -> Option<&'static str> {
@@ -255,21 +352,20 @@ fn coordinator(awaited: Awaited) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::BrokerId;
+    use protocol::{BrokerId, PartitionIndex, Uuid};
 
     use super::DiskOperation::{Read, Sync, Write};
-    use super::StallKind::{Blocked, Busy, Disk, Host};
+    use super::StallKind::{Blocked, Busy, Checkpoint, Disk, Host, Replication};
     use super::*;
     use crate::messages::ids::ConnId;
     use crate::messages::request_head::RequestHead;
     use crate::messages::slow::{Task, Work};
-    use crate::messages::trace::Trace;
 
     fn at(ms: i64) -> Mono {
         Mono(0).after_ms(ms)
     }
 
-    /// A request on shard 0 that arrives at 0 ms.
+    /// A request on shard 0 that arrives at 0 ms, for a partition of shard 1.
     struct Case {
         request: Finished,
         sent: Option<Mono>,
@@ -279,7 +375,7 @@ mod tests {
 
     fn request(key: ApiKey, started_ms: i64, completed_ms: i64) -> Case {
         let (head, started) = (Some(RequestHead { key, version: 1, correlation_id: 1 }), at(started_ms));
-        let trace = Trace { head, started, resumed: started, ..Trace::default() };
+        let trace = Trace { head, started, resumed: started, partition: Some(KEY), ..Trace::default() };
         let request = Finished {
             conn: ConnId(1),
             trace,
@@ -299,7 +395,8 @@ mod tests {
 
         fn beside(mut self, core: u16, kind: StallKind, from_ms: i64, to_ms: i64) -> Self {
             let span = Span::new(at(from_ms), at(to_ms));
-            self.stalls.push(Stall { core: CoreId(core), kind, span, last_from: span.from });
+            self.stalls.push(Stall::new(CoreId(core), kind, span));
+            self.stalls.sort_by_key(|stall| stall.core.0);
             self
         }
 
@@ -312,6 +409,7 @@ mod tests {
                 sending,
                 was_blocked: self.sent.is_some(),
                 core: CoreId(0),
+                owner: Some(CoreId(1)),
                 stalls: &self.stalls,
                 earlier: self.earlier.as_ref(),
                 dirs: &["/a".into(), "/b".into(), "/metadata".into()],
@@ -322,6 +420,7 @@ mod tests {
     }
 
     const FOLLOWER: Awaited = Awaited::Follower(BrokerId(3));
+    const KEY: PartitionKey = PartitionKey { topic: Uuid([7; 16]), partition: PartitionIndex(0) };
 
     #[test]
     fn blocked_write_explains_the_wait_in_the_socket_and_for_another_shard() {
@@ -349,11 +448,50 @@ mod tests {
         let host = "host: shard 0 was ready but not running";
         request(ApiKey::Produce, 0, 500).beside(0, Disk(0, Write), 0, 500).beside(0, Host, 2, 500).is(host);
         request(ApiKey::Produce, 0, 500).waits(FOLLOWER, 1, 0).beside(0, Host, 2, 499).is(host);
-        // The follower had still not fetched when the shard ran again.
-        request(ApiKey::Produce, 0, 500)
-            .waits(FOLLOWER, 1, 0)
-            .beside(0, Host, 2, 400)
-            .is("follower: broker 3");
+        // A distant client reads the rest of a large response once the shard sends again.
+        Case { sent: Some(at(800)), ..request(ApiKey::Fetch, 0, 1) }.beside(0, Host, 5, 760).is(host);
+        let forwarded = request(ApiKey::CreateTopics, 0, 500).waits(Awaited::Controller, 0, 0);
+        forwarded.beside(0, Host, 0, 450).is(host);
+    }
+
+    #[test]
+    fn follower_is_charged_only_with_the_time_in_which_every_shard_could_serve_it() {
+        let produce = || request(ApiKey::Produce, 0, 3000).waits(FOLLOWER, 1, 0);
+        for core in 0..3 {
+            produce().beside(core, Blocked(0), 300, 2950).is("disk: write in /a");
+            produce().beside(core, Blocked(0), 2000, 3000).is("follower: broker 3");
+            // A CPU limit lets the shard run for 2 ms in each period.
+            let throttled = |case: Case, at_ms: i64| case.beside(core, Host, at_ms + 2, at_ms + 100);
+            let case = (0..400).step_by(100).fold(request(ApiKey::Produce, 0, 420), throttled);
+            case.waits(FOLLOWER, 1, 0).is(&format!("host: shard {core} was ready but not running"));
+        }
+    }
+
+    #[test]
+    fn shard_that_is_saturated_by_short_turns_does_not_excuse_a_follower() {
+        let busy = Busy(Work::Task(Task::Requests));
+        let mut case = request(ApiKey::Produce, 0, 3000).waits(FOLLOWER, 1, 0).beside(1, busy, 0, 3000);
+        case.stalls[0].longest_ns = 5_000_000;
+        case.is("follower: broker 3");
+    }
+
+    #[test]
+    fn commit_and_deletion_name_the_follower_of_their_own_partition() {
+        let other = PartitionKey { partition: PartitionIndex(1), ..KEY };
+        let commit = |key| {
+            let case = request(ApiKey::OffsetCommit, 0, 900).waits(Awaited::GroupCoordinator, 0, 0);
+            case.beside(1, Replication(key, BrokerId(2)), 1, 900)
+        };
+        commit(KEY).is("follower: broker 2");
+        commit(other).is("coordinator: group coordinator");
+        commit(KEY).beside(2, Blocked(1), 10, 860).is("disk: write in /b");
+        let deletion = || {
+            let case = request(ApiKey::DeleteRecords, 0, 900).waits(Awaited::Replicas, 0, 0);
+            case.beside(2, Checkpoint(1), 0, 900)
+        };
+        deletion().is("disk: sync in /b");
+        deletion().beside(1, Replication(KEY, BrokerId(2)), 0, 800).is("follower: broker 2");
+        request(ApiKey::Produce, 0, 900).beside(1, Checkpoint(1), 0, 900).is("unknown: unknown");
     }
 
     #[test]
@@ -390,7 +528,7 @@ mod tests {
     #[test]
     fn client_is_charged_with_its_throttle_time_and_its_unread_responses() {
         let unread = "client: the client does not read its responses";
-        Case { sent: Some(at(800)), ..request(ApiKey::Fetch, 0, 1) }.beside(0, Host, 100, 700).is(unread);
+        Case { sent: Some(at(800)), ..request(ApiKey::Fetch, 0, 1) }.beside(0, Host, 100, 300).is(unread);
         Case { sent: Some(at(800)), ..request(ApiKey::Fetch, 0, 800) }
             .waits(Awaited::Client, 5, 0)
             .is(unread);

@@ -2,7 +2,8 @@
 //!
 //! A request carries a [`Trace`]. Once its response is queued it is [`Finished`], and the end of the turn,
 //! which knows when the loop sent, splits its time into stages and counts them. Only a slow request costs
-//! more: [`cause`] explains it, and [`slow_log`] keeps and logs it. No clock is read here.
+//! more: [`cause`] explains it, and [`slow_log`] keeps and logs it. [`pending`] reports those that have not
+//! ended. No clock is read here.
 //!
 //! Invariants:
 //! - every request that `Metrics::request` has counted is timed exactly once;
@@ -10,6 +11,7 @@
 
 mod blocked;
 mod cause;
+mod pending;
 mod report;
 mod request_log;
 mod slow_log;
@@ -21,6 +23,7 @@ use protocol::{Mono, Now};
 
 use self::blocked::Blocked;
 use self::cause::Causes;
+pub use self::cause::of_stall as cause_of_stall;
 use self::slow_log::SlowLog;
 use super::{Connection, Connections};
 use crate::messages::client::Client;
@@ -150,9 +153,7 @@ impl Timing {
         let Some(trace) = connection.started.front().map(|started| &started.trace) else { return };
         let Some(head) = trace.head else { return };
         let client = &mut connection.client;
-        client.traffic.requests += 1;
-        client.traffic.bytes_in += u64::from(trace.request_size);
-        client.traffic.bytes_out += u64::from(trace.response_size);
+        client.traffic.volume.add(trace.resumed, trace.request_size, trace.response_size);
         connection.timing.free_at = connection.timing.free_at.max(trace.requested.to);
         // `push` would copy the trace twice.
         self.finished.extend(std::iter::once_with(|| Finished {

@@ -2,7 +2,7 @@
 
 use protocol::Timestamp;
 
-use crate::connections::Connections;
+use crate::connections::{Connection, Connections};
 use crate::messages::ids::ConnId;
 use crate::messages::slow::printable;
 use crate::node::Node;
@@ -23,8 +23,8 @@ impl Connections {
         let mut conns: Vec<_> =
             self.connections.keys().copied().filter(|conn| Some(*conn) > behind).collect();
         let next = (conns.len() > SLICE_COUNT).then(|| *conns.select_nth_unstable(SLICE_COUNT - 1).1);
-        let clients = conns.iter().take(SLICE_COUNT).filter_map(|conn| self.client(*conn));
-        let rows = clients.map(|client| ConnectionReport {
+        let connections = conns.iter().take(SLICE_COUNT).filter_map(|conn| self.connections.get(conn));
+        let rows = connections.map(|connection @ Connection { client, .. }| ConnectionReport {
             client_id: printable(&client.id),
             principal: printable(&client.principal),
             address: client.address,
@@ -33,10 +33,9 @@ impl Connections {
             software_version: printable(&client.software.1),
             is_follower: client.is_follower,
             connected_at: Timestamp(client.traffic.connected_ms),
-            requests: client.traffic.requests,
-            bytes_in: client.traffic.bytes_in,
-            bytes_out: client.traffic.bytes_out,
-            slow_requests: client.traffic.slow_requests,
+            volume: client.traffic.volume,
+            slow_requests: client.traffic.slow_requests
+                + now.map_or(0, |now| connection.overdue_count(node, now)),
             throttled_ms: client.traffic.throttled_ms,
             quotas: now.filter(|_| !client.is_follower).map_or_else(Vec::new, |now| {
                 node.quotas.report_client(&node.image, (client.user(), &client.id), now)

@@ -9,12 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::logging::Window;
-use protocol::{Mono, Now};
+use protocol::{Mono, Now, Timestamp};
 
 use super::request_log::{milliseconds, partition_of};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
+use crate::messages::request_head::RequestHead;
 use crate::messages::slow::{Cause, SlowRequest, Stage, Times, printable};
 use crate::messages::trace::Trace;
 use crate::node::Node;
@@ -64,21 +65,9 @@ impl SlowLog {
         if rank == KEPT_COUNT_MAX && suppressed.is_none() {
             return;
         }
-        let request = SlowRequest {
-            shard: node.core.0,
-            number: self.count,
-            ended_at: now.wall,
-            api: head.key,
-            version: head.version,
-            client_id: printable(&client.id),
-            principal: printable(&client.principal),
-            address: client.address,
-            listener: node.listener(client.listener).name.clone(),
-            partition: partition_of(node, trace),
-            times,
-            delay,
-            cause: cause.clone(),
-        };
+        let described = describe(node, client, (head, trace), (times, delay));
+        let request =
+            SlowRequest { number: self.count, ended_at: now.wall, cause: cause.clone(), ..described };
         if let Some(suppressed) = suppressed {
             effects.log(Level::Warn, "slow request", fields(&request, suppressed));
         }
@@ -96,6 +85,30 @@ impl SlowLog {
         requests.sort_unstable_by_key(|request| request.number);
         requests.truncate(SLICE_COUNT);
         requests
+    }
+}
+
+/// The request without a number, an end or a cause.
+pub fn describe(
+    node: &Node,
+    client: &Client,
+    (head, trace): (RequestHead, &Trace),
+    (times, delay): (Times, Duration),
+) -> SlowRequest {
+    SlowRequest {
+        shard: node.core.0,
+        number: 0,
+        ended_at: Timestamp::NONE,
+        api: head.key,
+        version: head.version,
+        client_id: printable(&client.id),
+        principal: printable(&client.principal),
+        address: client.address,
+        listener: node.listener(client.listener).name.clone(),
+        partition: partition_of(node, trace),
+        times,
+        delay,
+        cause: Cause::Unknown,
     }
 }
 

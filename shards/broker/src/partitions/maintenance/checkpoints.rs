@@ -27,8 +27,11 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
+use crate::messages::trace::Span;
+use crate::node::stalls::{Stall, StallKind};
 use crate::node::{Identity, Node};
 use crate::partitions::partition::{Partition, delete_records_error};
+use crate::report::OngoingStall;
 
 /// An upper bound on the bytes of a checkpoint line, excluding the topic name.
 const NUMBERS_BYTES_MAX: u64 = 32;
@@ -142,6 +145,8 @@ struct Files {
     waiting: BTreeMap<(Arc<str>, PartitionIndex), CheckpointEntry>,
     dirty: bool,
     writing: bool,
+    /// Since when, or since the end of the last write, something has waited for the files.
+    awaited_since: Option<Mono>,
     /// The last write failed. Only the first failure is logged.
     failing: bool,
     /// A log was not closed, so the dir is recovered at the next start.
@@ -232,8 +237,11 @@ impl Dirs {
         }
     }
 
-    pub fn merge(&mut self, node: &mut Node, entries: CheckpointEntries, effects: &mut Effects) {
+    pub fn merge(&mut self, now: Mono, node: &mut Node, entries: CheckpointEntries, effects: &mut Effects) {
         let Some(files) = self.files.get_mut(&entries.dir) else { return };
+        if !entries.waiters.is_empty() {
+            files.awaited_since.get_or_insert(now);
+        }
         files.unclean |= entries.unclean;
         files.unsynced |= entries.is_unsynced;
         files.dirty |= entries.is_unsynced;
@@ -254,10 +262,10 @@ impl Dirs {
 
     /// Retries a checkpoint write that failed for lack of a resource, for the requests that still wait for
     /// it.
-    pub fn retry(&mut self, node: &mut Node, dir: u16, effects: &mut Effects) {
+    pub fn retry(&mut self, now: Mono, node: &mut Node, dir: u16, effects: &mut Effects) {
         let Some(files) = self.files.get_mut(&dir) else { return };
         let waiters = std::mem::take(&mut files.postponed);
-        self.merge(node, CheckpointEntries { waiters, ..CheckpointEntries::of(dir) }, effects);
+        self.merge(now, node, CheckpointEntries { waiters, ..CheckpointEntries::of(dir) }, effects);
     }
 
     fn write(&mut self, node: &mut Node, dir: u16, effects: &mut Effects) {
@@ -313,6 +321,10 @@ impl Dirs {
     ) {
         let Some(files) = self.files.get_mut(&dir) else { return };
         files.writing = false;
+        if let Some(since) = files.awaited_since.take() {
+            node.maybe_record_stall(&StallKind::Checkpoint(dir), since, now);
+            files.awaited_since = (!files.waiters.is_empty()).then_some(now);
+        }
         if matches!(result, Err(IoFailure::Full(_))) && self.closing.is_none() {
             files.postpone_requests(now, node, dir);
         }
@@ -364,6 +376,13 @@ impl Dirs {
         } else if !files.failing || !files.waiters.is_empty() {
             self.write(node, dir, effects);
         }
+    }
+
+    /// The writes in flight that something waits for.
+    pub fn ongoing_stalls(&self, core: CoreId, now: Mono) -> impl Iterator<Item = OngoingStall> {
+        self.files.iter().filter(|(_, files)| files.writing).filter_map(move |(dir, files)| {
+            Some((None, Stall::new(core, StallKind::Checkpoint(*dir), Span::new(files.awaited_since?, now))))
+        })
     }
 
     /// All partitions of the node are closed: the last checkpoints, then the clean marker.

@@ -61,8 +61,20 @@ pub struct Isr {
     pub(super) is_dropping_slow: bool,
     /// The partition is queued in `slow`.
     pub(super) awaits_sample: bool,
+    /// Set while a coordinator's written records wait for followers.
+    pub(in crate::partitions) commit_wait: Option<CommitWait>,
     /// `acks=1` is rejected until then; follows from `drain`, `is_resigning` and `is_replaced`.
     rejects_until: Mono,
+}
+
+/// Tells a slow request to a coordinator which follower it has waited for.
+#[derive(Clone, Copy)]
+pub(in crate::partitions) struct CommitWait {
+    /// Exclusive.
+    pub end: Offset,
+    pub since: Mono,
+    /// The last follower that was seen to lack the records.
+    pub follower: BrokerId,
 }
 
 /// A leader that a reassignment removes waits for its followers.
@@ -136,6 +148,7 @@ impl Isr {
     ) {
         if image.leader != own || begins_at.is_some() {
             self.followers.clear();
+            self.commit_wait = None;
             self.skip_holes_before = Offset::ZERO;
             self.lacking.clear();
             self.epoch_start = begins_at.unwrap_or(Offset::NONE);
@@ -224,13 +237,25 @@ impl Isr {
     /// The lowest log end offset of the replicas that the high watermark waits for. `end` is the leader's.
     #[must_use]
     pub fn replicated(&self, end: Offset) -> Offset {
+        self.awaited_followers().fold(end, |end, follower| end.min(follower.end))
+    }
+
+    /// The follower that keeps the high watermark furthest below `end`.
+    #[must_use]
+    pub fn last_follower(&self, end: Offset) -> Option<BrokerId> {
+        self.awaited_followers().filter(|it| it.end < end).min_by_key(|it| it.end).map(|it| it.id)
+    }
+
+    /// The followers that the high watermark waits for.
+    #[inline]
+    fn awaited_followers(&self) -> impl Iterator<Item = &Follower> {
         let is_proposed =
-            |id| self.pending().is_some_and(|it| it.members.iter().any(|(other, _)| *other == id));
-        let counts = |it: &&Follower| {
+            move |id| self.pending().is_some_and(|it| it.members.iter().any(|(other, _)| *other == id));
+        let counts = move |it: &&Follower| {
             self.members.contains(&it.id)
                 || ((is_proposed(it.id) || it.is_joining) && !bugs::is_injected("KIP-497"))
         };
-        self.followers.iter().filter(counts).fold(end, |end, follower| end.min(follower.end))
+        self.followers.iter().filter(counts)
     }
 
     /// A follower has shown that it lacks the records of the leader's hole that ends at `end`.

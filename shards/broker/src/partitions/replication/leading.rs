@@ -18,6 +18,7 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, FetchResult, FetchingReplica, ShardResponse};
 use crate::messages::timer::Timer;
+use crate::messages::trace::Span;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::events::broker_list;
@@ -33,6 +34,9 @@ pub(in crate::partitions) struct Deletion {
     pub requester: Requester,
     before: Offset,
     deadline: Mono,
+    pub since: Mono,
+    /// The last follower that was seen to begin earlier.
+    pub follower: Option<BrokerId>,
 }
 
 impl Partition {
@@ -92,10 +96,11 @@ impl Partition {
         Ok(before)
     }
 
-    /// The least log start of all live replicas.
-    fn low_watermark(&self, image: &Image) -> Offset {
+    /// The least log start of all live replicas, with its follower unless it is the leader's.
+    fn low_watermark(&self, image: &Image) -> (Offset, Option<BrokerId>) {
         let is_alive = |it: &&Follower| image.brokers.get(&it.id).is_some_and(|broker| !broker.fenced);
-        self.isr.followers.iter().filter(is_alive).fold(self.log.log_start(), |low, it| low.min(it.log_start))
+        let starts = self.isr.followers.iter().filter(is_alive).map(|it| (it.log_start, Some(it.id)));
+        starts.fold((self.log.log_start(), None), Ord::min)
     }
 }
 
@@ -128,6 +133,7 @@ impl Partitions {
             if partition.isr.on_fetch(replica, params.offset, &context) {
                 self.replication.proposed.push(key);
             }
+            partition.update_commit_wait();
             let before = self.responses.len();
             partition.advance(&mut self.responses);
             Partition::credit(replica.id, &mut self.responses[before..]);
@@ -236,7 +242,7 @@ impl Partitions {
             Ok(before) => before,
             Err(error) => return Some(delete_records_error(error)),
         };
-        partition.deletions.push(Deletion { requester, before, deadline });
+        partition.deletions.push(Deletion { requester, before, deadline, since: now.mono, follower: None });
         node.timers.insert(deadline, Timer::DeleteRecordsTimeout(key));
         self.settle_leader(now, node, key);
         None
@@ -248,10 +254,14 @@ impl Partitions {
         partition.advance(&mut self.responses);
         partition.fire(&mut self.fired);
         if !partition.deletions.is_empty() {
-            let low = partition.low_watermark(&node.image);
+            let (low, lowest) = partition.low_watermark(&node.image);
+            partition.deletions.iter_mut().filter(|it| low < it.before).for_each(|it| it.follower = lowest);
             let is_over = |deletion: &mut Deletion| deletion.before <= low || deletion.deadline <= now.mono;
             for deletion in partition.deletions.extract_if(.., is_over).collect::<Vec<_>>() {
                 node.timers.remove(deletion.deadline, &Timer::DeleteRecordsTimeout(key));
+                if let Some(follower) = deletion.follower {
+                    node.maybe_record_replication(key, follower, Span::new(deletion.since, now.mono));
+                }
                 let error = if deletion.before <= low { ErrorCode::None } else { ErrorCode::RequestTimedOut };
                 let mut entries = CheckpointEntries::of(partition.dir);
                 entries.open(partition);

@@ -29,18 +29,18 @@ const STALL: Duration = Duration::from_secs(1);
 const SETTINGS: [(&str, &str); 2] = [("corelog.shards", "2"), ("corelog.slow.request.ms", "300")];
 
 /// One test's fault would be another's host.
-fn alone() -> MutexGuard<'static, ()> {
+pub fn alone() -> MutexGuard<'static, ()> {
     static RUNNING: Mutex<()> = Mutex::new(());
     RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn with_admin(node: &Node) -> SocketAddr {
+pub fn with_admin(node: &Node) -> SocketAddr {
     let admin = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports::<1>()[0]));
     crate::set(node, &[&format!("corelog.admin.listener={admin}")]);
     admin
 }
 
-fn connect(node: &Node, id: &str) -> Connection {
+pub fn connect(node: &Node, id: &str) -> Connection {
     Connection::connect(node.address(), id, Duration::from_secs(60)).expect("it listens")
 }
 
@@ -71,13 +71,29 @@ fn pause(node: &Node) {
     node.signal("CONT");
 }
 
+/// The request grows until it takes long in this build, or is as large as a request may be.
+pub fn keep_busy(node: &Node) {
+    let mut loud = connect(node, "loud");
+    for (count, width) in [(20_000, 6), (60_000, 6), (250_000, 28)] {
+        let topic = |number| MetadataRequestTopic {
+            name: Some(format!("u{number:0width$}").into()),
+            ..Default::default()
+        };
+        let topics = Some((0..count).map(topic).collect());
+        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+        if timed(|| drop(loud.call(&request, 9).expect("it gets a response"))) > STALL {
+            break;
+        }
+    }
+}
+
 fn produce_to(partitions_count: usize) -> impl Fn(usize, &mut Connection) + Sync {
     move |number, connection| {
         produce(connection, "t", (number % partitions_count) as i32, 100).expect("it is acknowledged");
     }
 }
 
-fn timed(call: impl FnOnce()) -> Duration {
+pub fn timed(call: impl FnOnce()) -> Duration {
     let began = Instant::now();
     call();
     began.elapsed()
@@ -170,6 +186,29 @@ fn frozen_disk_is_named_whether_it_blocks_a_shard_or_a_worker_thread() {
 }
 
 #[test]
+fn produces_that_hang_on_a_frozen_disk_are_shown_while_they_wait_and_so_is_the_watchdogs_alert() {
+    let _alone = alone();
+    for offload in ["false", "true"] {
+        let mut node = Node::format("slow-hanging", &[SETTINGS[0], ("corelog.appends.offload", offload)]);
+        let Some(disk) = Tmpfs::ext4_under(&node.data(), 256) else {
+            return it::skipped("no ext4 image can be mounted here");
+        };
+        let (admin, culprit) = (start(&mut node), format!("write in {}", node.data().display()));
+        let mut connection = connect(&node, "app");
+        produce(&mut connection, "t", 0, 1).expect("it is acknowledged");
+        std::thread::scope(|scope| {
+            let _frozen = disk.freeze();
+            scope.spawn(|| produce(&mut connection, "t", 0, 1).expect("it is acknowledged"));
+            eventually("the command tells of the stall", || {
+                let printed = corelog(&format!("slow-requests --url http://{admin}")).ok()?;
+                let is_named = printed.lines().any(|it| it.contains(&culprit) && !it.contains("setup"));
+                (is_named && printed.contains("waiting") && printed.contains(" is stuck")).then_some(())
+            });
+        });
+    }
+}
+
+#[test]
 fn paused_follower_is_named() {
     let _alone = alone();
     let (cluster, admin_of) = cluster("slow-follower");
@@ -184,21 +223,7 @@ fn client_that_keeps_the_shard_busy_is_named() {
     let _alone = alone();
     let mut node = Node::format("slow-busy", &[("corelog.shards", "1"), ("corelog.slow.request.ms", "40")]);
     let admin = start(&mut node);
-    let felt = around(&node, produce_to(2), || {
-        let mut loud = connect(&node, "loud");
-        // The request grows until it takes long in this build, or is as large as a request may be.
-        for (count, width) in [(20_000, 6), (60_000, 6), (250_000, 28)] {
-            let topic = |number| MetadataRequestTopic {
-                name: Some(format!("u{number:0width$}").into()),
-                ..Default::default()
-            };
-            let topics = Some((0..count).map(topic).collect());
-            let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
-            if timed(|| drop(loud.call(&request, 9).expect("it gets a response"))) > STALL {
-                break;
-            }
-        }
-    });
+    let felt = around(&node, produce_to(2), || keep_busy(&node));
     assert_explained(admin, "Produce", felt, ("busy-shard", "client loud"));
 }
 
@@ -248,7 +273,7 @@ fn client_that_does_not_read_is_named() {
 }
 
 #[test]
-fn coordinator_that_cannot_commit_is_named() {
+fn follower_that_a_coordinator_waits_for_is_named() {
     let _alone = alone();
     let (cluster, admin_of) = cluster("slow-coordinator");
     let commit = |number: usize, connection: &mut Connection| {
@@ -265,7 +290,7 @@ fn coordinator_that_cannot_commit_is_named() {
     });
     let call = |number, connection: &mut Connection| assert_eq!(commit(number, connection), 0);
     let felt = around(&cluster[id], call, || pause(&cluster[5 - id]));
-    assert_explained(admin_of(id), "OffsetCommit", felt, ("coordinator", "group coordinator"));
+    assert_explained(admin_of(id), "OffsetCommit", felt, ("follower", &format!("broker {}", 5 - id)));
 }
 
 #[test]

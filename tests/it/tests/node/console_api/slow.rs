@@ -41,7 +41,7 @@ fn login(user: &str, password: &str) -> String {
 }
 
 #[test]
-fn a_throttled_client_with_a_hostile_id_is_in_the_commands_the_overview_and_the_metrics() {
+fn a_throttled_client_with_a_hostile_id_is_in_the_commands_and_the_metrics_but_no_problem() {
     let (node, api) = start(&[]);
     create(&node, "orders", 1);
     node.tool(&format!("configs --alter --client-defaults {QUOTA}"));
@@ -78,6 +78,7 @@ fn a_throttled_client_with_a_hostile_id_is_in_the_commands_the_overview_and_the_
         table(&slow["requests"], "nodeId api culprit principal clientId"),
         [format!("1 Produce producer_byte_rate User:ANONYMOUS {id}")]
     );
+    assert_eq!(slow["causes"][0]["culprit"], format!("producer_byte_rate (client {id})"));
     let clients = json(&format!("clients {by_url} --sort quota"));
     assert_eq!(
         fields(&clients["clients"][0], "clientId host connections quotas/0/key quotas/0/limit"),
@@ -89,14 +90,36 @@ fn a_throttled_client_with_a_hostile_id_is_in_the_commands_the_overview_and_the_
         assert!(!text.contains(['\u{1b}', '\u{202e}']), "{text}");
     }
     let problems = table(&api.get("overview", &[]).unwrap()["problems"], "title");
-    assert!(
-        problems.contains(&"Node 1 has slow requests: quota (producer_byte_rate)".to_owned()),
-        "{problems:?}"
-    );
+    assert!(!problems.concat().contains("quota"), "{problems:?}");
     assert_eq!(api.get("node/slow-requests", &[("until", "0")]).unwrap()["count"], 0);
     for query in [("cause", "\n"), ("since", "yesterday"), ("limit", "-1")] {
         assert_eq!(code(api.get("node/slow-requests", &[query])), "invalid");
     }
+}
+
+#[test]
+fn a_client_that_never_reads_is_waiting_and_slow_while_it_is_connected() {
+    let (node, api) = start(&[]);
+    create(&node, "t", 1);
+    let mut batch = BatchBuilder::new(Offset(0));
+    batch.append(Timestamp(0), None, Some(&vec![7; 1_000_000]), []);
+    let (batch, mut deaf) = (batch.finish(), Connection::connect(node.address(), "deaf", TIMEOUT).unwrap());
+    eventually("the topic has a leader", || deaf.produce("t", 0, &batch, &Default::default()).ok());
+    (0..20).for_each(|_| deaf.send_bytes(&it::requests::fetch(1)).unwrap());
+    let listed = |command: &str, list: &str, holds: &dyn Fn(&Value) -> bool| {
+        eventually("the client is listed", || {
+            json(&format!("{command} --url {}", api.address))[list]
+                .as_array()?
+                .iter()
+                .find(|it| holds(it))
+                .cloned()
+        })
+    };
+    let waiting = listed("slow-requests", "waiting", &|it| it["cause"] == "client");
+    assert_eq!(fields(&waiting, "api topic partition"), "Fetch t 0");
+    let is_slow =
+        |it: &Value| it["bytesIn"].as_u64() > Some(1_000_000) && it["slowRequests"].as_u64() > Some(0);
+    assert_eq!(listed("clients", "clients", &is_slow)["clientId"], waiting["clientId"]);
 }
 
 #[test]
