@@ -42,7 +42,10 @@ test("the overview names another node's slow follower, and a spike leads to its 
       assert.ok(longWaitsCount() > before, "the leader has logged no long wait for its follower");
     });
   await stutter();
-  await tab.see(/Node 2 has slow requests: follower \(broker 3/);
+  // The paused node may have the worse cause, and then this one is behind it.
+  const problems = tab.page.getByRole("region", { name: "Problems" }).locator(".notice").filter({ hasText: "has slow requests" });
+  await eventually(async () => assert.match(await problems.first().textContent(), /Node 2 has slow requests: follower \(broker 3/));
+  assert.equal(await problems.count(), 1);
   assert.equal(await tab.page.getByText("No problems").count(), 0);
   // The newest point is at the right edge.
   await stutter();
@@ -64,6 +67,17 @@ test("the clients page has a client of another node with its quota", async (tab)
     const rows = await tab.rows("Clients", ["Node", "Client", "Quota"]);
     assert.ok(rows.some(([node, name, quota]) => node === "2" && name.startsWith(SHOWN_ID) && quota.endsWith("producer_byte_rate")), String(rows));
   });
+});
+
+test("the pages name a node whose response is pending, and show what is still waiting", async (tab) => {
+  const row = { api: "Produce", clientId: "app", principal: "User:a", address: "192.0.2.1:1", topic: "orders", partition: 0, delayMs: 3000, cause: "follower", culprit: "broker 3" };
+  const silent = [{ core: 1, cause: "disk", culprit: "write in /data", blockedMs: 6000 }];
+  const figures = { nodeId: 1, count: 0, causes: [], requests: [], waiting: [row], waitingCount: 1, silent, stuck: [{ name: "shard 1" }] };
+  const nodes = [{ id: 1, figures, error: null }, { id: 2, figures: null, error: null }];
+  await tab.page.route("**/api/node/slow-requests*", (route) => route.fulfill({ json: { ids: [1, 2], unlisted: [], nodes } }));
+  await tab.go("slow-requests");
+  for (const text of [/Waiting for the slow requests of node 2/, /Node 1: shard 1 is stuck/, /blocked for .* \(disk: write in \/data\)/]) await tab.see(text);
+  assert.deepEqual(await tab.rows("Waiting requests", ["Request", "Cause"]), [["Produceorders0", "followerbroker 3"]]);
 });
 
 test("a minute of the day's plots leads to its requests", async (tab) => {

@@ -69,6 +69,11 @@ export interface Problem {
   manual: string;
   /** Selects the slow requests that it is about. */
   requests?: { node: number; cause: string } | null;
+  /** This and the next rank the problems of slow requests: the delay of those that still wait, and of those that have ended. */
+  waitingMs?: number;
+  delayMs?: number;
+  /** Slow requests are one problem, which has their lesser causes here. */
+  others?: Problem[];
 }
 
 export interface NodeSoftware {

@@ -25,6 +25,25 @@ export interface SlowRequests {
   causes: CauseSummary[];
   /** Slowest first. */
   requests: SlowRequest[];
+  /**
+   * The oldest request of each connection, if it is slow already; longest first. This and the rest are empty for a period that is
+   * over, and absent from a node of 0.3.0.
+   */
+  waiting?: WaitingRequest[];
+  /** Includes those that are not listed. */
+  waitingCount?: number;
+  silent?: SilentCore[];
+  /** The log dirs and shards that the watchdog has found stuck. */
+  stuck?: { name: string }[];
+}
+
+/** A core that has not listed its waiting requests. */
+export interface SilentCore {
+  core: number;
+  cause: Cause;
+  culprit: string;
+  /** For how long its turn has lasted; null if it is only late. */
+  blockedMs: number | null;
 }
 
 export interface CauseSummary {
@@ -35,9 +54,7 @@ export interface CauseSummary {
   worstMs: number | null;
 }
 
-export interface SlowRequest {
-  /** When it ended. */
-  time: number;
+export interface WaitingRequest {
   shard: number;
   api: string;
   version: number;
@@ -49,6 +66,13 @@ export interface SlowRequest {
   partition: number | null;
   /** The total without the waits that the client asked for, such as a fetch's wait for records. */
   delayMs: number;
+  cause: Cause;
+  culprit: string;
+}
+
+export interface SlowRequest extends WaitingRequest {
+  /** When it ended. */
+  time: number;
   /** The sum of the next six. */
   totalMs: number;
   queueMs: number;
@@ -57,11 +81,9 @@ export interface SlowRequest {
   throttleMs: number;
   responseQueueMs: number;
   sendMs: number;
-  cause: Cause;
-  culprit: string;
 }
 
-/** `GET node/clients`. The first request after a pause takes a second. */
+/** `GET node/clients`. */
 export interface Clients {
   nodeId: number;
   count: number;
@@ -85,7 +107,7 @@ export interface Client {
   bytesOut: number;
   slowRequests: number;
   throttledMs: number;
-  /** Per second, since the previous poll. */
+  /** Per second, over the last 11 to 22 seconds. */
   requestRate: number;
   bytesInRate: number;
   bytesOutRate: number;

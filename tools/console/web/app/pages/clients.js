@@ -6,11 +6,11 @@ import { Search } from "../components/fields.js";
 import { card, page } from "../components/layout.js";
 import { badge, bar, clipped, inline, muted } from "../components/marks.js";
 import { missingNodes } from "../components/nodes.js";
-import { loaded, loading } from "../components/notice.js";
+import { loaded } from "../components/notice.js";
 import { dataTable, pageOf, sortQuery } from "../components/table.js";
 import { UNKNOWN, byteRate, bytes, count, percent, plural, rate } from "../lib/format.js";
 import { param } from "../lib/location.js";
-import { figuresOf, isPending, useNodes } from "../lib/nodes.js";
+import { figuresOf, useNodes } from "../lib/nodes.js";
 import { h, span } from "../lib/view.js";
 
 const SORTS = /** @type {const} */ (["bytes", "in", "out", "requests", "slow", "quota", "name", "software"]);
@@ -33,7 +33,7 @@ export function Clients() {
       const nodes = figuresOf(response);
       const rows = nodes.flatMap(({ nodeId, clients }) => clients.map((row) => ({ ...row, nodeId })));
       const total = nodes.reduce((sum, node) => sum + node.count, 0);
-      return [missingNodes(response, "clients"), connected(rows, total), response.nodes.some(isPending) && loading()];
+      return [missingNodes(response, "clients"), connected(rows, total)];
     }),
   );
 }

@@ -1,20 +1,21 @@
 // The slowest requests of a period, with the causes that their nodes gave them.
 
-/** @import { CauseSummary, SlowRequest } from "../../types/latency.js" */
+/** @import { CauseSummary, SlowRequest, SlowRequests as Figures, WaitingRequest } from "../../types/latency.js" */
 import { card, page, switcher, toolbar } from "../components/layout.js";
 import { badge, clipped, inline, muted, topicLink } from "../components/marks.js";
 import { missingNodes } from "../components/nodes.js";
-import { empty, loaded, loading } from "../components/notice.js";
+import { empty, loaded, notice } from "../components/notice.js";
 import { dataTable, pageOf } from "../components/table.js";
 import { UNKNOWN, clock, count, dateTime, duration, plural } from "../lib/format.js";
 import { choiceParam, href, hrefWith, numberParam, param } from "../lib/location.js";
 import { figuresOf, isPending, useNodes } from "../lib/nodes.js";
-import { a, span } from "../lib/view.js";
+import { a, span, strong } from "../lib/view.js";
 import { manualLink } from "./manual.js";
 
 const PERIODS = { "10m": 600, "1h": 3600, "24h": 86_400 };
 const MINUTE_MS = 60_000;
 const REQUESTS_MAX = 500;
+const WAITING_MAX = 10;
 const STAGES = /** @type {const} */ ([
   ["queueMs", "queue"],
   ["localMs", "local"],
@@ -42,8 +43,9 @@ export function SlowRequests() {
       const nodes = figuresOf(response);
       const causes = nodes.flatMap(({ nodeId, causes }) => causes.map((row) => ({ ...row, nodeId })));
       const requests = nodes.flatMap(({ nodeId, requests }) => requests.map((row) => ({ ...row, nodeId })));
-      const none = response.nodes.some(isPending) ? loading() : nodes.length > 0 && empty("No slow requests in this period.");
-      return [missingNodes(response, "slow requests", node), causes.length === 0 ? none : [summary(causes), slowest(requests)]];
+      const current = [...nodes.flatMap(stalls), ...waiting(nodes)];
+      const none = !response.nodes.some(isPending) && nodes.length > 0 && current.length === 0 && empty("No slow requests in this period.");
+      return [missingNodes(response, "slow requests", node), current, causes.length === 0 ? none : [summary(causes), slowest(requests)]];
     }),
   );
 }
@@ -66,6 +68,37 @@ export function slowRequestsHref(since, until, node) {
 function minutes(since, until) {
   const end = until === undefined ? "now" : clock(until - (until % MINUTE_MS) + MINUTE_MS).slice(0, 5);
   return `${dateTime(since).slice(0, 16)} to ${end}`;
+}
+
+/** @param {Figures} figures */
+function stalls({ nodeId, stuck = [], silent = [] }) {
+  return [
+    ...stuck.map(({ name }) => notice("critical", strong(`Node ${nodeId}: ${name} is stuck. `), manualLink("sick-nodes.md#what-to-do", "What to do"))),
+    ...silent.map(({ core, cause, culprit, blockedMs }) =>
+      blockedMs === null
+        ? notice("warning", strong(`Node ${nodeId}: core ${core} did not respond. `), "Its requests may be waiting, and cannot be listed.")
+        : notice("warning", strong(`Node ${nodeId}: shard ${core} has been blocked for ${duration(blockedMs)} (${cause}: ${culprit}). `), "Its requests are waiting, and cannot be listed."),
+    ),
+  ];
+}
+
+/**
+ * A card, unless no request is waiting.
+ * @param {Figures[]} nodes
+ */
+function waiting(nodes) {
+  const all = nodes.flatMap(({ nodeId, waiting: rows = [] }) => rows.map((row) => ({ ...row, nodeId })));
+  const rows = all.toSorted((one, other) => other.delayMs - one.delayMs).slice(0, WAITING_MAX);
+  const total = nodes.reduce((sum, { waitingCount = 0 }) => sum + waitingCount, 0);
+  if (rows.length === 0) return [];
+  const table = dataTable({ rows }, { label: "Waiting requests", none: "" }, [
+    { title: "Node", isMinor: true, isNumber: true, cell: (row) => row.nodeId },
+    { title: "Request", cell: request },
+    { title: "Client", isMinor: true, cell: client },
+    { title: "Waiting", isNumber: true, cell: (row) => duration(row.delayMs) },
+    { title: "Cause", fills: true, cell: explanation },
+  ]);
+  return [card({ title: "Still waiting", note: total > rows.length ? `The longest ${rows.length} of ${count(total)}` : plural(total, "request") }, table)];
 }
 
 /** @param {(CauseSummary & { nodeId: number })[]} causes */
@@ -98,17 +131,22 @@ function slowest(requests) {
       { title: "Request", cell: request },
       { title: "Client", isMinor: true, cell: client },
       { title: "Time", isNumber: true, cell: times },
-      { title: "Cause", fills: true, cell: (row) => span({ class: "lines" }, span(badge(row.cause, "warning")), clipped(row.culprit)) },
+      { title: "Cause", fills: true, cell: explanation },
     ]),
   );
 }
 
-/** @param {SlowRequest} row */
+/** @param {WaitingRequest} row */
+function explanation({ cause, culprit }) {
+  return span({ class: "lines" }, span(badge(cause, "warning")), clipped(culprit));
+}
+
+/** @param {WaitingRequest} row */
 function request({ api, topic, partition }) {
   return span({ class: "lines narrow" }, api, topic !== null && inline(topicLink(topic), muted(String(partition))));
 }
 
-/** @param {SlowRequest} row */
+/** @param {WaitingRequest} row */
 function client({ clientId, principal, address }) {
   if (clientId === null) return muted("Hidden");
   return span({ class: "lines narrow" }, clipped(clientId || UNKNOWN), muted(clipped(`${principal} · ${address}`)));

@@ -10,7 +10,7 @@ import { UNKNOWN, count, duration, plural, sentence } from "../../lib/format.js"
 import { href } from "../../lib/location.js";
 import { mayOnCluster } from "../../lib/permissions.js";
 import { useGet, usePoll } from "../../lib/poll.js";
-import { a, div, h, strong } from "../../lib/view.js";
+import { a, details, div, h, strong, summary } from "../../lib/view.js";
 import { manualLink } from "../manual.js";
 import { Moves } from "./balancer.js";
 import { Brokers, disks, softwareName } from "./brokers.js";
@@ -29,9 +29,16 @@ function ControllerOverview() {
 }
 
 /** @param {Problem} problem */
-export function problemNotice({ severity, title, cause, manual, requests }) {
+export function problemNotice(problem) {
+  const { severity, others = [] } = problem;
+  const rest = others.length > 0 && details(summary(plural(others.length, "more cause")), others.map((other) => div(problemText(other))));
+  return notice(severity, problemText(problem), rest);
+}
+
+/** @param {Problem} problem */
+function problemText({ title, cause, manual, requests }) {
   const link = requests && [a({ href: href(["slow-requests"], requests) }, "Show the requests"), " · "];
-  return notice(severity, strong(title), div(cause, " ", link, manualLink(manual, "What to do")));
+  return [strong(title), div(cause, " ", link, manualLink(manual, "What to do"))];
 }
 
 function ClusterOverview() {
