@@ -302,7 +302,7 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip balancing:: --skip slow_requests::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes}::;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;
@@ -318,6 +318,7 @@ long_part() {
       need mkfs.ext4 fsfreeze fallocate losetup
       need_mounts; losetup --find > /dev/null 2>&1 || skip needs loop devices
       count ON_OFF_SEED 1 2; count ON_OFF_SEEDS 1 4; compat cluster on-off;;
+    cluster:slow-requests) need_mounts; CLUSTER_FULL=1 it --test cluster planted_causes:: -- --nocapture && compat cluster slow-requests --full;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     cluster:moves*) compat tiered "$2";;

@@ -4,4 +4,5 @@ mod balancer;
 mod balancing;
 mod hung_disk;
 mod network;
+mod planted_causes;
 mod slow_requests;
