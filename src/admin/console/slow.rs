@@ -113,7 +113,10 @@ pub fn problems(
     let (of_clients, mut shown): (Vec<Summary>, Vec<Summary>) =
         summaries(slow, Some(pending)).partition(|it| CAUSES_OF_CLIENTS.contains(&it.cause));
     // The p99 includes throttle and send times.
-    let is_p99_high = p99_ms >= ms(PROBLEM_DELAY) && of_clients.is_empty();
+    let may_be_produce = |it: &Summary<'_>| {
+        (it.count > 0 && it.worst.is_empty()) || it.worst.iter().any(|it| it.api == ApiKey::Produce)
+    };
+    let is_p99_high = p99_ms >= ms(PROBLEM_DELAY) && !of_clients.iter().any(may_be_produce);
     if !is_p99_high || shown.iter().any(Summary::is_problem) {
         shown.retain(Summary::is_problem);
     } else if shown.is_empty() {

@@ -47,10 +47,15 @@ impl Wait {
             }
             Self::Fetch(fetch) => {
                 is_reading = fetch.awaits_disk();
-                let awaited = fetch.entries.iter().find(|it| it.result.is_none() || it.cold.is_some());
+                let mut entries = fetch.entries.iter();
+                let awaited = entries
+                    .find(|it| it.result.is_none() || it.cold.as_ref().is_some_and(|it| it.is_reading()));
                 trace.partition = awaited.and_then(|it| it.key).or(trace.partition);
             }
-            Self::Stream(stream) => is_reading = !stream.awaits_client(),
+            Self::Stream(stream) => {
+                is_reading = !stream.awaits_client();
+                trace.partition = stream.awaited_partition().or(trace.partition);
+            }
             _ => {}
         }
         let dir = trace.partition.filter(|_| is_reading).and_then(|key| dir_of(key, node));

@@ -47,6 +47,11 @@ enum Piece {
 }
 
 impl ColdRange {
+    #[must_use]
+    pub fn is_reading(&self) -> bool {
+        self.pieces.iter().any(|(_, piece)| matches!(piece, Piece::InFlight(_)))
+    }
+
     /// Covers the first `len` bytes of the plan for fetch offset `from`. All its offsets are below `end`.
     #[must_use]
     pub fn new(key: PartitionKey, plan: &ReadRange, len: u32, from: Offset, end: Offset) -> Box<Self> {

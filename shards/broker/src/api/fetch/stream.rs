@@ -22,7 +22,7 @@ use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::connections::reply::FileRange;
 use crate::messages::effect::Effect;
-use crate::messages::ids::{Issuer, Token};
+use crate::messages::ids::{Issuer, PartitionKey, Token};
 use crate::messages::io::IoResult;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, FetchedBy, PartitionRequest};
@@ -144,6 +144,15 @@ impl Stream {
             |part: &(usize, Source)| if let (_, Source::Cold(range)) = part { range.held() } else { 0 };
         let ahead = parts.iter().map(held).sum();
         Box::new(Self { head, text, text_sent: 0, parts, requested: 0, reading: 0, ahead, unsent: 0 })
+    }
+
+    /// The partition whose records must be read before more can be sent.
+    #[must_use]
+    pub fn awaited_partition(&self) -> Option<PartitionKey> {
+        match self.parts.front() {
+            Some((_, Source::Cold(range))) => Some(range.key),
+            _ => None,
+        }
     }
 
     /// Whether the last piece has yet to leave the send queue.

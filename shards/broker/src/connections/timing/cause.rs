@@ -274,6 +274,9 @@ impl Charges {
     }
 }
 
+/// A shard that has been stuck for this long no longer delays followers: they have routed around it.
+const BYPASSED_NS: u64 = 60_000_000_000;
+
 /// Adds the stalls of the cores that a request on `core` may have waited for, and sorts all by core.
 fn collect(identity: &Identity, core: CoreId, trace: &Trace, span: Span, stalls: &mut Vec<Stall>) {
     let needs_all = trace.awaited.is_some_and(|it| matches!(it, Awaited::Follower(_)) || hides_followers(it));
@@ -283,7 +286,9 @@ fn collect(identity: &Identity, core: CoreId, trace: &Trace, span: Span, stalls:
     for other in others.filter(|other| needs_all || Some(*other) == owner) {
         let first = stalls.len();
         identity.shared.stalls.collect(other, span, stalls);
-        if let Some(turn) = identity.unfinished_turn(other, span.to) {
+        let is_awaited =
+            |turn: &Stall| Some(other) == owner || Span::new(turn.span.from, span.from).ns() < BYPASSED_NS;
+        if let Some(turn) = identity.unfinished_turn(other, span.to).filter(is_awaited) {
             // The earlier laps of the turn are in the ring.
             let recorded = stalls[first..].iter().filter(|stall| stops_core(stall));
             let from = recorded.fold(turn.span.from, |from, stall| from.max(stall.span.to));
