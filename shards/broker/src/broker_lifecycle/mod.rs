@@ -394,10 +394,12 @@ impl Lifecycle {
         level: Level,
         message: &'static str,
         why: &'static str,
+        cause: Option<&str>,
         effects: &mut Effects,
     ) {
         if self.last_error.replace(why) != Some(why) {
-            effects.log(level, message, vec![("error", why.to_owned())]);
+            let cause = cause.map(|cause| ("cause", cause.to_owned()));
+            effects.log(level, message, [("error", why.to_owned())].into_iter().chain(cause).collect());
         }
     }
 
@@ -432,7 +434,7 @@ impl Lifecycle {
                 self.next = now.mono.after_ms(SESSION_RETRY_MS);
                 let message =
                     "waiting up to broker.session.timeout.ms for the previous broker session to expire";
-                self.log_rejection(Level::Info, message, code.name(), effects);
+                self.log_rejection(Level::Info, message, code.name(), None, effects);
                 true
             }
             _ => {
@@ -441,6 +443,7 @@ impl Lifecycle {
                     Level::Warn,
                     "controller rejected the broker registration; retrying",
                     code.name(),
+                    rejection_cause(code),
                     effects,
                 );
                 true
@@ -451,17 +454,7 @@ impl Lifecycle {
     /// Exits if the registration has been rejected for too long. Otherwise a second process with this
     /// `node.id` would keep retrying, and take over the id when the real broker restarts.
     fn check_rejection(&mut self, now: Now, code: ErrorCode, effects: &mut Effects) {
-        let cause = match code {
-            ErrorCode::DuplicateBrokerRegistration | ErrorCode::ClusterAuthorizationFailed => {
-                "Check whether another running node has this node.id"
-            }
-            ErrorCode::InconsistentClusterId => "The log directories were formatted for another cluster",
-            ErrorCode::UnsupportedVersion => {
-                "The cluster has a feature level that this release does not support"
-            }
-            ErrorCode::InvalidRegistration => "Check whether another broker has one of these directory ids",
-            _ => return self.rejected_since = None,
-        };
+        let Some(cause) = rejection_cause(code) else { return self.rejected_since = None };
         let since = *self.rejected_since.get_or_insert(now.mono);
         if now.mono >= since.after_ms(self.identity.registration_timeout_ms()) {
             let why = format!(
@@ -488,7 +481,13 @@ impl Lifecycle {
                 return false;
             }
             self.next = now.mono.after_ms(REJECTED_RETRY_MS);
-            self.log_rejection(Level::Warn, "controller rejected the broker heartbeat", code.name(), effects);
+            self.log_rejection(
+                Level::Warn,
+                "controller rejected the broker heartbeat",
+                code.name(),
+                None,
+                effects,
+            );
             match (code, self.state) {
                 (ErrorCode::StaleBrokerEpoch, State::Fenced | State::Running) => {
                     (self.state, self.report_by) = (State::Registering, Mono::NEVER);
@@ -688,4 +687,20 @@ impl Lifecycle {
     pub fn is_stopping(&self) -> bool {
         matches!(self.state, State::Leaving | State::Closing | State::Stopped)
     }
+}
+
+/// The likely cause of a rejection that a retry will not overcome. The response has no error message.
+fn rejection_cause(code: ErrorCode) -> Option<&'static str> {
+    Some(match code {
+        ErrorCode::DuplicateBrokerRegistration | ErrorCode::ClusterAuthorizationFailed => {
+            "Check whether another running node has this node.id"
+        }
+        ErrorCode::InconsistentClusterId => "The log directories were formatted for another cluster",
+        ErrorCode::UnsupportedVersion => "The cluster has a feature level that this release does not support",
+        ErrorCode::InvalidRegistration => {
+            "Check whether another broker has one of these directory ids, as after copying its log directory \
+             with the directory.id in meta.properties"
+        }
+        _ => return None,
+    })
 }
