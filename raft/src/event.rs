@@ -115,6 +115,8 @@ pub enum Fault {
     InconsistentLeader { epoch: LeaderEpoch, known: BrokerId, named: BrokerId },
     /// The leader requested truncation of committed records.
     TruncationBelowHighWatermark { end: Offset, high_watermark: Offset },
+    /// A controller keeps leading in an epoch before that of this node's last record.
+    OlderLeader { epoch: LeaderEpoch, log_epoch: LeaderEpoch },
     /// The leader sent corrupt or non-contiguous records.
     BadRecords { end: Offset },
     /// The leader sent a snapshot chunk that was not requested.
@@ -136,6 +138,9 @@ impl std::fmt::Display for Fault {
                 f,
                 "the leader requested truncation to {end}, below the high watermark {high_watermark}"
             ),
+            Self::OlderLeader { epoch, log_epoch } => {
+                write!(f, "the leader stays in epoch {epoch}, and this node has records of epoch {log_epoch}")
+            }
             Self::BadRecords { end } => {
                 write!(f, "the leader sent records that are corrupt or do not continue at offset {end}")
             }

@@ -8,7 +8,7 @@
 
 use bytes::Bytes;
 use protocol::records::Batches;
-use protocol::{BrokerId, Mono, Now, Offset};
+use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 
 use crate::bugs;
 use crate::config::{
@@ -24,6 +24,19 @@ use crate::types::LogPosition;
 
 /// The size of the snapshot prefix that is searched for the leading control records.
 const SNAPSHOT_HEAD_BYTES_MAX: usize = 1 << 20;
+
+/// A replaced leader resigns after 1.5 fetch timeouts without a majority. One that still leads after this
+/// many timeouts and responses has a majority with another history.
+const OLDER_LEADER_TIMEOUTS: i64 = 10;
+const OLDER_LEADER_RESPONSES: u32 = 20;
+
+/// A leader whose epoch is before that of this node's last record.
+#[derive(Debug)]
+pub(crate) struct OlderLeader {
+    epoch: LeaderEpoch,
+    since: Mono,
+    responses_count: u32,
+}
 
 impl Raft {
     pub(crate) fn poll_follower(&mut self, now: Now, fx: &mut RaftEffects) -> Mono {
@@ -208,6 +221,11 @@ impl Raft {
         fetched: Fetched,
         fx: &mut RaftEffects,
     ) -> bool {
+        if fetched.at.epoch >= self.log.last_epoch() {
+            self.older_leader = None;
+        } else if fetched.at.leader == peer && peer.0 >= 0 {
+            self.on_older_leader(now, fetched.at.epoch, fx);
+        }
         if let Some(is_ok) = self.on_common_response(now, &fetched.at, fx) {
             if fetched.at.error == code::NOT_LEADER_OR_FOLLOWER {
                 self.on_peer_unavailable(now, peer);
@@ -241,6 +259,17 @@ impl Raft {
             self.reset_fetch_timeout(now, true);
         }
         is_ok
+    }
+
+    fn on_older_leader(&mut self, now: Now, epoch: LeaderEpoch, fx: &mut RaftEffects) {
+        self.older_leader.take_if(|seen| seen.epoch != epoch);
+        let seen =
+            self.older_leader.get_or_insert(OlderLeader { epoch, since: now.mono, responses_count: 0 });
+        seen.responses_count = seen.responses_count.saturating_add(1);
+        let due = seen.since.after_ms(self.config.fetch_timeout_ms.saturating_mul(OLDER_LEADER_TIMEOUTS));
+        if seen.responses_count >= OLDER_LEADER_RESPONSES && now.mono >= due {
+            fx.push(RaftEffect::Fault(Fault::OlderLeader { epoch, log_epoch: self.log.last_epoch() }));
+        }
     }
 
     fn reset_fetch_timeout(&mut self, now: Now, has_fetched: bool) {

@@ -14,6 +14,7 @@ use protocol::{BrokerId, LeaderEpoch, Mono, Now, Offset, Rng};
 use crate::config::RaftConfig;
 use crate::control::{self, Control};
 use crate::event::{Fault, Peer, RaftEffect, RaftEffects, RaftEvent, RequestToken, SyncToken};
+use crate::follow::OlderLeader;
 use crate::leader_address::LeaderAddress;
 use crate::log::LogState;
 use crate::message::{Code, Fetched, FetchedSnapshot, LeaderStatus, Request, Response, VoterChange, code};
@@ -41,6 +42,7 @@ pub struct Raft {
     /// The last offset reported in `RaftEffect::Committed`. It never decreases.
     pub(crate) committed: Offset,
     pub(crate) peers: Peers,
+    pub(crate) older_leader: Option<OlderLeader>,
     /// The content of `quorum-state`.
     written: Option<String>,
     announced: Option<LeaderAndEpoch>,
@@ -121,6 +123,7 @@ impl Raft {
             log,
             high_watermark: None,
             peers,
+            older_leader: None,
             written: None,
             announced: None,
             syncing: None,

@@ -66,6 +66,7 @@ pub enum OpenMode {
 pub struct DirEntry {
     /// The file name. Listings omit names that are not UTF-8.
     pub name: String,
+    /// Also set for a symbolic link without a target.
     pub is_dir: bool,
     /// Size of a file; 0 for a directory.
     pub len: u64,
@@ -102,7 +103,8 @@ pub trait Disk: Send + Sync {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes one file.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
-    /// Removes a directory recursively. Removing an empty one needs no file descriptor.
+    /// Removes a directory recursively. Removing an empty one needs no file descriptor. Of a symbolic link,
+    /// it removes the link and the files of the log behind it.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Creates a directory whose parent exists.
     fn create_dir(&self, path: &Path) -> io::Result<()>;

@@ -106,6 +106,8 @@ pub struct Segment {
     pub appended_from: u32,
     /// Positions of batches whose CRCs cold reads have checked in this run.
     pub checked: Range<u32>,
+    /// The position of a batch that was written before the last check for missing files.
+    pub checked_batch_at: u32,
     pub stage: Stage,
     /// The tip at which the files were last complete: indexes written, log trimmed, all synced.
     pub complete: Option<Tip>,
@@ -134,6 +136,7 @@ impl Segment {
             origin,
             appended_from: 0,
             checked: 0..0,
+            checked_batch_at: 0,
             stage: Stage::Active,
             complete: None,
             index_file: None,

@@ -133,6 +133,36 @@ pub struct CorruptionScan {
     pub end: Offset,
 }
 
+/// A segment whose file is open, for `jobs::missing::is_suspect`.
+#[derive(Clone, Debug)]
+pub struct OpenSegment {
+    pub id: SegmentId,
+    pub file: FileRef,
+    /// The written bytes.
+    pub size: u32,
+    /// The position of a batch that was there at the previous check.
+    pub batch_at: Option<u32>,
+}
+
+/// The segments that a partition's directory must have.
+#[derive(Debug)]
+pub struct FileCheck {
+    pub dir: PathBuf,
+    pub segments: Vec<ExpectedSegment>,
+}
+
+#[derive(Debug)]
+pub struct ExpectedSegment {
+    pub id: SegmentId,
+    pub file: FileRef,
+    /// The written bytes.
+    pub size: u32,
+    /// The written offsets end here.
+    pub end: Offset,
+    /// The log will not write to the file again.
+    pub is_finished: bool,
+}
+
 /// Files whose data must be made durable, in this order.
 #[derive(Clone, Debug)]
 pub struct SyncPlan {

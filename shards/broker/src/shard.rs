@@ -210,6 +210,12 @@ impl Shard {
             JobResult::HoleMeasured(token, hole) => {
                 self.partitions.on_hole_measured(now, &mut self.node, token, hole, effects)
             }
+            JobResult::FilesSuspect(suspects) => suspects.into_iter().for_each(|(key, segment)| {
+                self.partitions.maybe_check_files(&mut self.node, key, Some(segment), effects);
+            }),
+            JobResult::FilesChecked(token, result) => {
+                self.partitions.on_files_checked(now, &mut self.node, token, result, effects);
+            }
             JobResult::RecordSearched(token, found) => {
                 self.partitions.on_record_searched(&mut self.node, token, found, effects)
             }

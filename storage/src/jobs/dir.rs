@@ -10,7 +10,7 @@ use protocol::{Offset, PartitionIndex, Timestamp, Uuid};
 
 use super::boot::BootNote;
 use super::log_start;
-use super::perform::{ignore_missing, rename_with_reserve};
+use super::perform::{ignore_missing, missing_as_none, rename_with_reserve};
 use crate::checkpoint::{self, PartitionOffset};
 use crate::file::{Disk, OpenMode};
 use crate::meta_properties::MetaProperties;
@@ -252,10 +252,17 @@ pub fn is_of(disk: &dyn Disk, dir: &Path, topic: Uuid) -> io::Result<bool> {
         Some(other) => Ok(other == topic),
         None => match disk.list(dir) {
             Ok(files) => Ok(files.iter().any(|file| file.name.ends_with(names::LOG))),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+            Err(error) if error.kind() == ErrorKind::NotFound => is_dead_link(disk, dir),
             Err(error) => Err(error),
         },
     }
+}
+
+/// The parent is listed first, so that a directory that is created meanwhile does not count.
+fn is_dead_link(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
+    let (Some(parent), Some(name)) = (dir.parent(), dir.file_name()) else { return Ok(false) };
+    Ok(disk.list(parent)?.iter().any(|entry| *name == *entry.name)
+        && missing_as_none(disk.list(dir))?.is_none())
 }
 
 /// Renames a partition directory to `to` in the same log dir: for deletion, as a stray, or to its final name.

@@ -11,6 +11,7 @@ use std::time::UNIX_EPOCH;
 use protocol::Timestamp;
 
 use crate::file::{DirEntry, Disk, DiskSpace, File, OpenMode};
+use crate::names;
 
 /// A disk of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -76,6 +77,11 @@ pub fn open(path: &Path, mode: OpenMode) -> io::Result<fs::File> {
     options.open(path)
 }
 
+fn is_log_file(name: &str) -> bool {
+    names::leading_offset(name).is_some()
+        || [names::LEADER_EPOCHS, names::SCRUB, names::PARTITION_METADATA].contains(&name)
+}
+
 impl Disk for StdDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
         Ok(Box::new(StdFile(open(path, mode)?)))
@@ -90,6 +96,12 @@ impl Disk for StdDisk {
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
+        if path.is_symlink() && path.is_dir() {
+            // The directory behind the link may be a mount point, or hold other files than the log's.
+            for entry in self.list(path)?.iter().filter(|it| !it.is_dir && is_log_file(&it.name)) {
+                fs::remove_file(path.join(&entry.name))?;
+            }
+        }
         // Removing an empty directory needs no descriptor.
         fs::remove_dir(path).or_else(|_| fs::remove_dir_all(path))
     }
@@ -116,6 +128,8 @@ impl Disk for StdDisk {
             });
             let file = match metadata {
                 Ok(metadata) => metadata.filter(|metadata| !metadata.is_dir()),
+                // A link without a target may stand for a partition on a disk that is not mounted.
+                Err(error) if error.kind() == ErrorKind::NotFound && entry.path().is_symlink() => None,
                 // Removed since the directory was read.
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(error),

@@ -5,10 +5,12 @@
 //! therefore no hole, whatever the cleanup policy. It takes other evidence that records were there.
 
 use std::io;
+use std::ops::Range;
 
 use protocol::{Offset, Timestamp};
 
 use super::open::{Files, OpenRules};
+use crate::epochs::Epochs;
 use crate::file::{Disk, OpenMode, read_full};
 use crate::index::{Entry, OffsetEntry, TimeEntry};
 use crate::log::Hole;
@@ -32,10 +34,33 @@ pub(super) fn is_lost(files: &Files, rules: &OpenRules, gap: &Hole) -> bool {
             .is_some_and(|base| base != gap.segment && (gap.from..gap.end).contains(&base))
     };
     files.is_metadata_log()
-        || files.entry(gap.from, names::LOST).is_some()
+        || has_file_in(files, names::LOST, gap.from..gap.end)
         // Without a replica to fill it, a hole would stop compaction for good.
         || (is_unsynced(files, rules, gap) && (rules.is_replicated || !is_compacted))
         || (!is_compacted && files.entries.iter().any(|it| is_orphan(&it.name)))
+}
+
+/// The log start offset of a replicated log whose oldest `.log` files were removed. As the leader it would
+/// otherwise make its followers delete those records too.
+///
+/// Retention truncates the leader epochs and leaves no index, and Kafka removes orphans and marks at startup.
+pub(super) fn lost_start(
+    files: &Files,
+    rules: &OpenRules,
+    epochs: Option<&Epochs>,
+    start: Offset,
+) -> Option<Offset> {
+    let (from, first) = (epochs?.entries().first()?.start.max(start), *files.bases.first()?);
+    let is_left = |suffix| has_file_in(files, suffix, Offset::ZERO..first);
+    (rules.is_replicated
+        && rules.config.tiering.is_none()
+        && from < first
+        && (is_left(names::INDEX) || is_left(names::LOST)))
+    .then_some(from)
+}
+
+fn has_file_in(files: &Files, suffix: &str, offsets: Range<Offset>) -> bool {
+    files.entries.iter().any(|it| names::offset_of(&it.name, suffix).is_some_and(|at| offsets.contains(&at)))
 }
 
 /// Whether the segment before `gap` is shorter than its indexes. `max_timestamp` is that of its batches. Both

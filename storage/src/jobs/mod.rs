@@ -17,6 +17,7 @@ mod gaps;
 pub mod hole_marks;
 pub mod log_start;
 mod meta_file;
+pub mod missing;
 pub mod open;
 pub mod perform;
 pub mod read;

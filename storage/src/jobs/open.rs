@@ -262,6 +262,15 @@ fn open(
     let mut report = OpenReport::default();
     let mut epochs = read_epochs(disk, &files)?;
     let start = checked_start(options, &files, epochs.as_ref(), &mut report);
+    let lost_start = gaps::lost_start(&files, options, epochs.as_ref(), start);
+    if let Some(from) = lost_start.filter(|_| options.clean || !interrupted) {
+        // An empty segment, and the mark that makes the gap after it a hole.
+        for suffix in [names::LOST, names::LOG] {
+            disk.open(&names::segment_path(dir, from, suffix), OpenMode::Create)?;
+            disk.sync_dir(dir)?;
+        }
+        files = Files::list(disk, dir)?;
+    }
     let mut orphans = orphans(&files);
     // Segments below the log start offset were being deleted. A power loss may have brought them back,
     // possibly torn.
@@ -528,6 +537,14 @@ fn load_segments(
         let from = before.end;
         segments.holes.retain(|hole| hole.from != from);
         segments.loaded.pop();
+    }
+    // An emptied first segment has no timestamps, and must not hold up the retention of the later ones.
+    if let [first, next, ..] = &mut segments.loaded[..]
+        && first.segment.tip.size == 0
+        && next.segment.tip.max_timestamp.0 >= 0
+        && segments.holes.iter().any(|hole| hole.segment == first.segment.base)
+    {
+        first.segment.modified = first.segment.modified.min(next.segment.tip.max_timestamp);
     }
     for gap in segments.holes.iter().filter(|hole| !hole.has_bytes()) {
         hole_marks::maybe_add(disk, files, options, gap)?;

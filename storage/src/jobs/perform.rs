@@ -143,7 +143,13 @@ pub fn sync(disk: &dyn Disk, plan: &SyncPlan) -> io::Result<()> {
 /// Renames the files of deleted segments, oldest first, so that a crash leaves no gap.
 pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> {
     if let Some((log, snapshot)) = &work.begin {
-        open_with_reserve(disk, log, OpenMode::Create)?;
+        match open_with_reserve(disk, log, OpenMode::Create) {
+            Err(error) if is_full(&error) => {
+                free_inodes(disk, work)?;
+                open_with_reserve(disk, log, OpenMode::Create)?
+            }
+            created => created?,
+        };
         // The deletion must proceed on a full disk, because it frees space.
         write_snapshot_unless_full(disk, snapshot)?;
         disk.sync_dir(&work.dir)?;
@@ -153,6 +159,26 @@ pub fn rename_deleted(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> 
         ignore_missing(rename_with_reserve(disk, &path, &to))?;
     }
     disk.sync_dir(&work.dir)
+}
+
+/// Removes deleted segments at once, because the file system may have no inode for the new segment. The last
+/// one keeps its `.log` until then, as the only record of the log end offset. Indexes go first: without their
+/// segment they would be evidence of a hole.
+fn free_inodes(disk: &dyn Disk, work: &DeleteSegments) -> io::Result<()> {
+    let remove = |base: &Offset, suffix| {
+        ignore_missing(disk.remove_file(&names::segment_path(&work.dir, *base, suffix)))
+    };
+    for base in &work.bases {
+        remove(base, names::INDEX)?;
+        remove(base, names::TIMEINDEX)?;
+    }
+    for base in &work.bases[..work.bases.len().saturating_sub(1)] {
+        disk.sync_dir(&work.dir)?;
+        [names::LOG, names::TXNINDEX, names::SNAPSHOT]
+            .into_iter()
+            .try_for_each(|suffix| remove(base, suffix))?;
+    }
+    Ok(())
 }
 
 /// Removes the renamed files, some time later.
@@ -193,7 +219,7 @@ fn undo_writes(disk: &dyn Disk, back: &Rollback) -> io::Result<()> {
         ignore_missing(disk.remove_file(file.path()))?;
     }
     let file = match back.file.get(disk) {
-        Err(_) if back.file.is_gone() => return Ok(()),
+        Err(error) if back.file.is_gone() || error.kind() == ErrorKind::NotFound => return Ok(()),
         file => file?,
     };
     file.set_len(back.truncate_to)?;

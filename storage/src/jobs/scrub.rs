@@ -84,7 +84,8 @@ pub fn patch(disk: &dyn Disk, dir: &Path, hole: Hole, bytes: &[u8]) -> io::Resul
     let file = disk.open(&names::segment_path(dir, hole.segment, names::LOG), OpenMode::Write)?;
     file.write_at(bytes, hole.position.into())?;
     file.sync_data().map_err(never_retried)?;
-    ignore_missing(disk.remove_file(&names::segment_path(dir, hole.from, names::HOLE)))
+    let unmark = |suffix| ignore_missing(disk.remove_file(&names::segment_path(dir, hole.from, suffix)));
+    [names::HOLE, names::LOST].into_iter().try_for_each(unmark)
 }
 
 /// Reads the progress of the log in `dir`.

@@ -14,6 +14,7 @@
 
 mod append;
 pub mod clean;
+mod missing;
 pub mod moving;
 mod patch;
 mod pending_work;

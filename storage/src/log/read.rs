@@ -177,7 +177,9 @@ impl Log {
             return Located::Lookup(Box::new(Lookup::from_position(segment_view, offset, start)));
         }
         let segment = &self.segments[at];
-        let resident = segment.origin + i64::from(start) >= self.resident_floor();
+        // A closed file may have been removed since, which only a cold read can report.
+        let resident =
+            segment.origin + i64::from(start) >= self.resident_floor() && segment.log.get_if_open().is_some();
         Located::Range(ReadRange {
             file: segment.log.clone(),
             segment: segment.id(),

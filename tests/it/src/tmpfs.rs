@@ -58,6 +58,24 @@ impl Tmpfs {
         is_mounted.then(|| Self(dir.to_owned()))
     }
 
+    /// Mounts an ext4 image again as after a power cut: without what only the page cache had. No process may
+    /// use it.
+    pub fn cut_power(&self) {
+        let (image, copy) = (self.0.with_extension("img"), self.0.with_extension("cut"));
+        assert!(succeeds(Command::new("cp").arg("--sparse=always").arg(&image).arg(&copy)), "the copy fits");
+        assert!(succeeds(Command::new("umount").arg(&self.0)), "it is not in use");
+        std::fs::rename(copy, &image).expect("a writable folder");
+        assert!(
+            succeeds(Command::new("mount").args(["-o", "loop"]).arg(image).arg(&self.0)),
+            "the journal replays"
+        );
+    }
+
+    pub fn limit_inodes(&self, count: u32) {
+        let option = format!("remount,nr_inodes={count}");
+        assert!(succeeds(Command::new("mount").args(["-o", &option]).arg(&self.0)), "the files fit");
+    }
+
     /// Shrinks the file system to the space in use.
     pub fn fill(&self) {
         // The kernel rejects the size if writers have exceeded it meanwhile, so each retry adds more slack.

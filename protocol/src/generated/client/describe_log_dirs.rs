@@ -326,6 +326,8 @@ pub struct DescribeLogDirsResult<'a> {
     pub strays: Option<Vec<DescribeLogDirsStray<'a>>>,
     /// From version 2.
     pub deleted_bytes: i64,
+    /// From version 2.
+    pub offline_replicas: Vec<DescribeLogDirsOffline<'a>>,
 }
 impl Default for DescribeLogDirsResult<'_> {
     fn default() -> Self {
@@ -338,6 +340,7 @@ impl Default for DescribeLogDirsResult<'_> {
             is_cordoned: false,
             strays: None,
             deleted_bytes: -1,
+            offline_replicas: Vec::new(),
         }
     }
 }
@@ -363,6 +366,9 @@ impl<'a> DescribeLogDirsResult<'a> {
                 match tag {
                     10000 => x.strays = r.array_opt(true, 38, |r| DescribeLogDirsStray::decode(r, v))?,
                     10001 => x.deleted_bytes = r.i64()?,
+                    10002 => {
+                        x.offline_replicas = r.array(true, 7, |r| DescribeLogDirsOffline::decode(r, v))?
+                    }
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -398,6 +404,11 @@ impl<'a> DescribeLogDirsResult<'a> {
                     Ok(())
                 })?;
             }
+            if !self.offline_replicas.is_empty() {
+                tags.put(out, 10002, |out| {
+                    put_array(out, &self.offline_replicas, true, |out, x| x.encode(out, v))
+                })?;
+            }
         }
         Ok(())
     }
@@ -412,6 +423,11 @@ impl<'a> DescribeLogDirsResult<'a> {
             is_cordoned: self.is_cordoned,
             strays: self.strays.map(|x| x.into_iter().map(DescribeLogDirsStray::into_owned).collect()),
             deleted_bytes: self.deleted_bytes,
+            offline_replicas: self
+                .offline_replicas
+                .into_iter()
+                .map(DescribeLogDirsOffline::into_owned)
+                .collect(),
         }
     }
 }
@@ -554,6 +570,42 @@ impl<'a> DescribeLogDirsStray<'a> {
             size: self.size,
             end_offset: self.end_offset,
             leader_epoch: self.leader_epoch,
+        }
+    }
+}
+/// Part of `DescribeLogDirsResponse`.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct DescribeLogDirsOffline<'a> {
+    pub topic: Cow<'a, str>,
+    pub partition_index: i32,
+    pub cause: Cow<'a, str>,
+}
+impl<'a> DescribeLogDirsOffline<'a> {
+    /// Decodes version `_v`.
+    pub fn decode(r: &mut Reader<'a>, _v: i16) -> Result<Self, DecodeError> {
+        let flex = true;
+        let mut x = Self::default();
+        x.topic = r.string(flex)?;
+        x.partition_index = r.i32()?;
+        x.cause = r.string(flex)?;
+        r.tags(|_, _| Ok(false))?;
+        Ok(x)
+    }
+    /// Appends the encoding of version `_v`.
+    pub fn encode(&self, out: &mut Vec<u8>, _v: i16) -> Result<(), EncodeError> {
+        let flex = true;
+        put_string(out, &self.topic, flex)?;
+        put_i32(out, self.partition_index);
+        put_string(out, &self.cause, flex)?;
+        out.push(0);
+        Ok(())
+    }
+    /// Copies all borrowed data.
+    pub fn into_owned(self) -> DescribeLogDirsOffline<'static> {
+        DescribeLogDirsOffline {
+            topic: own(self.topic),
+            partition_index: self.partition_index,
+            cause: own(self.cause),
         }
     }
 }

@@ -13,6 +13,7 @@
 //! With `IncludeHoles`, a partition that has a hole also has its offset. With `IncludeDeleted`, each log dir
 //! has the bytes that await deletion instead of its partitions. With `MeasuredLog`, the response has only the
 //! bytes of that directory below and between two offsets, by which a stray is compared with its leader's log.
+//! `IncludeHoles` also lists the replicas that are offline in a log dir that works.
 //!
 //! Versions: 2 flexible; 3 top-level error; 4 total and usable bytes (KIP-827); 5 cordoned dirs (KIP-1066).
 
@@ -24,8 +25,8 @@ use std::path::{Path, PathBuf};
 
 use bytes::BytesMut;
 use protocol::client::describe_log_dirs::{
-    DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
-    DescribeLogDirsStray, DescribeLogDirsTopic,
+    DescribeLogDirsOffline, DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
+    DescribeLogDirsResult, DescribeLogDirsStray, DescribeLogDirsTopic,
 };
 use protocol::enums::AclOperation;
 use protocol::wire::Reader;
@@ -275,6 +276,7 @@ fn take_logs(gather: &mut Gather, with_holes: bool) -> Vec<LogSize> {
             logs.extend(
                 sizes
                     .into_iter()
+                    .filter(|log| with_holes || log.unavailable.is_none())
                     .map(|log| LogSize { first_hole: log.first_hole.filter(|_| with_holes), ..log }),
             );
         }
@@ -283,7 +285,8 @@ fn take_logs(gather: &mut Gather, with_holes: bool) -> Vec<LogSize> {
 }
 
 fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<DescribeLogDirsResult<'a>> {
-    logs.sort_unstable_by(|a, b| (a.dir, &a.topic, a.partition).cmp(&(b.dir, &b.topic, b.partition)));
+    let group = |log: &LogSize| (log.dir, log.unavailable.is_some());
+    logs.sort_unstable_by(|a, b| (group(a), &a.topic, a.partition).cmp(&(group(b), &b.topic, b.partition)));
     let mut of_dirs = logs.chunk_by(|a, b| a.dir == b.dir).peekable();
     let rows = (0u16..).zip(dirs).map(|(dir_index, dir)| {
         let logs = of_dirs.next_if(|logs| logs[0].dir == dir_index).unwrap_or_default();
@@ -291,6 +294,12 @@ fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<De
         let Some(space) = dir.is_online.then(|| disk.space(&dir.path).ok()).flatten() else {
             return offline(dir);
         };
+        let (logs, unavailable) = logs.split_at(logs.partition_point(|log| log.unavailable.is_none()));
+        let offline_replicas = unavailable.iter().map(|log| DescribeLogDirsOffline {
+            topic: Cow::Borrowed(&*log.topic),
+            partition_index: log.partition.0,
+            cause: Cow::Borrowed(log.unavailable.as_deref().unwrap_or_default()),
+        });
         let topics = logs.chunk_by(|a, b| a.topic == b.topic).map(|logs| DescribeLogDirsTopic {
             name: Cow::Borrowed(&*logs[0].topic),
             partitions: logs.iter().map(of_log).collect(),
@@ -301,6 +310,7 @@ fn results<'a>(disk: &dyn Disk, dirs: &[Dir], logs: &'a mut [LogSize]) -> Vec<De
             total_bytes: space.total_bytes.try_into().unwrap_or(i64::MAX),
             usable_bytes: space.free_bytes.try_into().unwrap_or(i64::MAX),
             is_cordoned: dir.is_cordoned,
+            offline_replicas: offline_replicas.collect(),
             ..Default::default()
         }
     });

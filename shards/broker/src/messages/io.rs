@@ -27,6 +27,12 @@ pub enum Shortage {
 }
 
 impl IoFailure {
+    /// EPERM, EACCES or EISDIR: one file may not be opened, which says nothing of its disk.
+    #[must_use]
+    pub fn is_denied(self) -> bool {
+        matches!(self, Self::Broken(1 | 13 | 21))
+    }
+
     /// The `error` field of a log message.
     #[must_use]
     pub fn field(self) -> (&'static str, String) {

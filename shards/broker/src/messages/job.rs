@@ -6,15 +6,16 @@ use std::path::PathBuf;
 use bytes::BytesMut;
 use protocol::compress::Scratch;
 use protocol::records::{BatchSummary, Reject};
-use protocol::{EncodeError, Offset, Timestamp};
+use protocol::{EncodeError, Offset, Timestamp, Uuid};
 use security::sasl::external;
 use storage::jobs::clean::{CleanError, Cleaning, Progress};
 use storage::jobs::future::{CopyError, FutureReplica};
+use storage::jobs::missing::Findings;
 use storage::jobs::open::OpenReport;
 use storage::jobs::scrub::Checked;
 use storage::log::Hole;
 use storage::scrub::{self, ScrubRange};
-use storage::{Disk, DiskSpace, Loaded};
+use storage::{Disk, DiskSpace, Loaded, SegmentId};
 
 use super::checkpoint::CheckpointTable;
 use super::coordinator::{ComputedWork, DecodedGroups, LoadedChunk};
@@ -71,6 +72,10 @@ pub enum JobResult {
     FileWork(Token, IoResult<()>),
     /// The extent of a corrupt range in a log.
     HoleMeasured(Token, IoResult<Option<Hole>>),
+    /// Open segment files that may have been removed or truncated.
+    FilesSuspect(Vec<(PartitionKey, SegmentId)>),
+    /// A log's directory was compared with its segments.
+    FilesChecked(Token, IoResult<Box<Findings>>),
     /// A batch was searched for a record by timestamp.
     RecordSearched(Token, IoResult<FoundRecord>),
     /// For the share-partition with this token.
@@ -137,10 +142,20 @@ pub type FoundRecord = Option<(Offset, Timestamp)>;
 pub enum OpenedLog {
     /// The log, its recovery report if it existed before, and what was done to its directory.
     Log(Loaded, Option<OpenReport>, Option<DirResolution>),
-    /// The directory still belongs to a topic of the same name that is being deleted: retry.
-    Busy,
+    /// The directory's name is taken, usually by a topic of the same name that is being deleted: retry.
+    Busy(Occupant),
     /// The log needs recovery, which gets a job of its own so that it delays no other log.
     Suspect,
+}
+
+/// What has the name of a partition's directory.
+#[derive(Clone, Copy)]
+pub enum Occupant {
+    Topic(Uuid),
+    /// A file, or a symbolic link without a target.
+    NoDirectory,
+    /// A directory without a topic id.
+    Unknown,
 }
 
 /// What was done with a partition directory that did not carry the topic's id.

@@ -402,4 +402,6 @@ pub struct LogSize {
     pub end: Offset,
     /// The first offset in a hole of the current log.
     pub first_hole: Option<Offset>,
+    /// Why the replica is offline in a log dir that works. Such an entry has no sizes or offsets.
+    pub unavailable: Option<Arc<str>>,
 }

@@ -9,7 +9,7 @@ use raft::{RaftEffect, RequestToken, SnapshotId, SyncToken};
 use storage::Loaded;
 use storage::jobs::open::OpenReport;
 use storage::lookup::Outcome;
-use storage::work::{SyncPlan, Work};
+use storage::work::{OpenSegment, SyncPlan, Work};
 
 use super::io::IoResult;
 
@@ -32,6 +32,8 @@ pub enum QuorumJobResult {
     ReadSnapshot(PendingRead, IoResult<Bytes>),
     /// A segment roll, deletion or other operation on the log's files.
     FileWork(Work, IoResult<()>),
+    /// The open segment files were checked; one that may have been removed or truncated.
+    FileSuspect(Option<OpenSegment>),
     /// The clean shutdown markers were removed; the result for each log dir that had one.
     MarkersRemoved(Vec<(u16, IoResult<()>)>),
     /// The last file work before a fatal error is done; the error.

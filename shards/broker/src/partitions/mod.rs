@@ -123,6 +123,7 @@ enum Retry {
     Sync(Box<SyncPlan>),
     Rollback(Box<Rollback>),
     Replace(Box<Replacing>),
+    FileCheck,
 }
 
 /// An operation in flight on a partition.
@@ -135,6 +136,8 @@ enum Operation {
     /// Compacts the log, or removes the files of an aborted compaction.
     Clean,
     Scrub,
+    /// Looks for segment files that were removed from outside.
+    FileCheck,
     /// Overwrites a hole with the leader's batches.
     Patch,
     /// A compacted copy takes the place of some segments.
@@ -386,16 +389,19 @@ impl Partitions {
                 self.maybe_resign_for_holes(now, node, key, effects);
             }
             Err(IoFailure::NotFound) => {
-                // The segment was deleted meanwhile. The retry sees the new log start offset.
+                // If the log has deleted the segment meanwhile, the retry sees the new log start offset.
+                let is_missing = partition.log.has_file(file);
                 let step = stopped.retry(partition);
+                if is_missing {
+                    self.maybe_check_files(node, key, None, effects);
+                }
                 if let Some(response) = self.continue_search(node, key, requester, step, effects) {
                     self.responses.push((requester, response));
                 }
             }
             Err(failure) => {
-                let dir = partition.dir;
                 self.responses.push((requester, stopped.fail(ErrorCode::KafkaStorageError)));
-                self.on_io_failure(node, dir, failure, effects);
+                self.on_log_failure(node, key, failure, effects);
             }
         }
         self.step(node, key, effects);
@@ -449,10 +455,11 @@ impl Partitions {
 
     /// Handles a completed read of a search.
     pub fn on_read(&mut self, node: &mut Node, token: Token, result: IoResult<Bytes>, effects: &mut Effects) {
-        // An index may be missing, or the segment was deleted meanwhile: the search goes on without it.
-        let result = result.or_else(|failure| match failure {
-            IoFailure::NotFound => Ok(Bytes::new()),
-            other => Err(other),
+        // The search goes on without an index that it cannot open. For a segment it ends in a corruption
+        // scan, which finds the cause.
+        let result = result.or_else(|failure| match failure == IoFailure::NotFound || failure.is_denied() {
+            true => Ok(Bytes::new()),
+            false => Err(failure),
         });
         self.on_search_input(node, token, result.map(SearchInput::Bytes), effects);
     }
@@ -496,9 +503,8 @@ impl Partitions {
                 }
             }
             Err(failure) => {
-                let dir = partition.dir;
                 self.responses.push((requester, search.fail(ErrorCode::KafkaStorageError)));
-                self.on_io_failure(node, dir, failure, effects);
+                self.on_log_failure(node, key, failure, effects);
             }
         }
         self.step(node, key, effects);
@@ -530,6 +536,7 @@ impl Partitions {
             | Operation::CheckpointStart(_)
             | Operation::Move
             | Operation::Scrub
+            | Operation::FileCheck
             | Operation::Patch
             | Operation::Truncate
             | Operation::Append
@@ -538,6 +545,22 @@ impl Partitions {
             | Operation::Open(_) => {}
         }
         self.step(node, key, effects);
+    }
+
+    /// An operation on the files of an open log failed.
+    fn on_log_failure(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        failure: IoFailure,
+        effects: &mut Effects,
+    ) {
+        match (failure, self.dir_of_log(key)) {
+            (IoFailure::NotFound, _) => self.maybe_check_files(node, key, None, effects),
+            _ if failure.is_denied() => self.take_offline(node, key, failure, effects),
+            (_, Some(dir)) => self.on_io_failure(node, dir, failure, effects),
+            (_, None) => {}
+        }
     }
 
     /// An operation on files of a log dir failed.

@@ -19,7 +19,7 @@ impl Partitions {
                     |key: &PartitionKey| of_entry(self.entries.get(key)?).or_else(|| self.emptied_size(*key));
                 keys.iter().filter_map(size_of).collect()
             }
-            None => self.entries.values().filter_map(of_entry).collect(),
+            None => self.entries.values().filter_map(of_entry).chain(self.unavailable_logs()).collect(),
         };
         let is_wanted = |key: &PartitionKey| wanted.is_none_or(|wanted| wanted.contains(key));
         for (key, future) in self.moves.future_sizes().filter(|(key, _)| is_wanted(key)) {
@@ -51,5 +51,6 @@ fn of(partition: &Partition) -> LogSize {
         end: partition.log.end(),
         first_hole: partition.log.holes().first().map(|hole| hole.from),
         lag: (partition.log.high_watermark().0 - partition.log.end().0).max(0),
+        unavailable: None,
     }
 }

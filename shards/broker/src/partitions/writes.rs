@@ -2,6 +2,8 @@
 //!
 //! Invariant: a failed write is rolled back before another batch is planned.
 
+use std::io::ErrorKind;
+
 use bytes::Bytes;
 use protocol::{ErrorCode, Mono, Now};
 use storage::Rollback;
@@ -133,7 +135,7 @@ impl Partitions {
         match result {
             Ok(()) => self.record_space(node, dir, effects),
             Err(failure) => {
-                self.on_io_failure(node, dir, failure, effects);
+                self.on_log_failure(node, key, failure, effects);
                 self.on_unwritable(now, node, key, size, failure, effects);
             }
         }
@@ -197,7 +199,11 @@ impl Partitions {
             return;
         }
         effects.dir_job(JobQueue::File, self.dir_of_log(key), move |disk| {
-            JobResult::FileWork(token, sync_result(perform::sync(disk, &plan)))
+            let result = match perform::sync(disk, &plan) {
+                Err(error) if error.kind() == ErrorKind::NotFound => Err(IoFailure::NotFound),
+                synced => sync_result(synced),
+            };
+            JobResult::FileWork(token, result)
         });
     }
 
@@ -224,9 +230,13 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         if let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) {
-            if let Err(failure @ IoFailure::Full(_)) = result {
+            let is_missing = result == Err(IoFailure::NotFound) && partition.role != Role::Offline;
+            if let Some(failure) = result.err().filter(|it| is_missing || matches!(it, IoFailure::Full(_))) {
                 if partition.safe_end() < partition.log.end() {
                     self.on_unwritable(now, node, key, 0, failure, effects);
+                }
+                if is_missing {
+                    self.maybe_check_files(node, key, None, effects);
                 }
                 // The sync has not started, but counts as in flight until its retry completes.
                 self.retry_later(now, node, key, Retry::Sync(plan));
@@ -242,9 +252,8 @@ impl Partitions {
                 node.on_disk_latency(partition.dir, Span::new(began, now.mono), awaited);
             }
             partition.fire(&mut self.fired);
-            let dir = partition.dir;
             if let Err(failure) = result {
-                self.on_io_failure(node, dir, failure, effects);
+                self.on_log_failure(node, key, failure, effects);
             }
         }
         Idle::on_synced(self, now, node, key, effects);
@@ -278,7 +287,7 @@ impl Partitions {
         effects: &mut Effects,
     ) {
         let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
-        let (dir, blocks_truncation) = (partition.dir, partition.following.truncation.is_some());
+        let blocks_truncation = partition.following.truncation.is_some();
         match (work, result) {
             (Work::Finish(finish), Ok(())) => {
                 partition.log.finished(&finish);
@@ -293,12 +302,16 @@ impl Partitions {
                 self.retention.remove_later(now, node, segments.delay_ms, Removal::Segments(segments));
             }
             (work, Err(IoFailure::Full(_))) => self.retry_later(now, node, key, Retry::Work(Box::new(work))),
+            // The check for missing files makes the retry succeed. It does not run before a truncation.
+            (work, Err(IoFailure::NotFound)) if partition.role != Role::Offline && !blocks_truncation => {
+                self.retry_later(now, node, key, Retry::Work(Box::new(work)));
+            }
             _ => {}
         }
         // The recovery point may have moved.
         Schedule::mark_changed(self, key);
         if let Err(failure) = result {
-            self.on_io_failure(node, dir, failure, effects);
+            self.on_log_failure(node, key, failure, effects);
             if blocks_truncation {
                 self.on_unwritable(now, node, key, 0, failure, effects);
             }
@@ -333,9 +346,9 @@ impl Partitions {
         match result {
             Ok(()) => partition.on_rolled_back(),
             Err(failure) => {
-                self.on_io_failure(node, dir, failure, effects);
-                // In a failed log dir, recovery truncates the file at the next start.
-                if !node.dirs.is_failed(dir) {
+                self.on_log_failure(node, key, failure, effects);
+                // For an offline replica, recovery truncates the file at the next start.
+                if !node.dirs.is_failed(dir) && !self.is_unavailable(key) {
                     self.retry_later(now, node, key, Retry::Rollback(back));
                     self.on_unwritable(now, node, key, 0, failure, effects);
                 }
@@ -379,6 +392,10 @@ impl Partitions {
                         self.roll_back(node, key, back, JobQueue::File, effects);
                     }
                 }
+                Retry::FileCheck => {
+                    self.maybe_check_files(node, key, None, effects);
+                    self.step(node, key, effects);
+                }
                 Retry::Replace(replacing) => {
                     if self.get(key).is_some() {
                         Cleaner::replace(self, node, key, replacing, effects);
@@ -393,7 +410,7 @@ impl Partitions {
     /// Cancels the retries of a log that is about to close. Returns false if the log then needs recovery at
     /// the next start.
     pub(super) fn abandon(&mut self, node: &mut Node, key: PartitionKey) -> bool {
-        let is_whole = !self.cancel_retries(node, key);
+        let is_whole = !self.cancel_retries(node, key) && !self.is_unavailable(key);
         if !is_whole && let Some(partition) = self.get(key) {
             // Closing truncates the file to its written end anyway.
             partition.on_rolled_back();

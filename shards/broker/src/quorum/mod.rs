@@ -376,11 +376,19 @@ impl Quorum {
             RaftEffect::ShutdownComplete => self.close(effects),
             RaftEffect::Send { to, call, request } => self.call(now, to, call, request, effects),
             RaftEffect::Reply { token, response } => self.respond(token, response, effects),
+            // The leader's records would continue this log once there are enough of them.
+            RaftEffect::Fault(
+                fault @ (Fault::TruncationBelowHighWatermark { .. } | Fault::OlderLeader { .. }),
+            ) => {
+                let why = format!(
+                    "the committed metadata of this node conflicts with the quorum's: {fault}. If the controllers \
+                     were restored from a copy, move {} away before this node starts again",
+                    self.path.display()
+                );
+                effects.push(Effect::Fatal(why.into()));
+            }
             RaftEffect::Fault(fault) => {
-                if let Fault::TruncationBelowHighWatermark { .. }
-                | Fault::BadRecords { .. }
-                | Fault::BadSnapshot { .. } = fault
-                {
+                if let Fault::BadRecords { .. } | Fault::BadSnapshot { .. } = fault {
                     self.stall.on_failure("the leader's records do not continue this node's metadata log");
                 }
                 // Any client of the controller listener can send a request that names a false leader, so that
@@ -526,6 +534,7 @@ impl Quorum {
             QuorumJobResult::LookedUp(reading, result) => self.on_looked_up(reading, result, effects),
             QuorumJobResult::ReadSnapshot(reading, result) => self.on_read(reading, result, effects),
             QuorumJobResult::FileWork(work, result) => self.on_file_work(now, work, result.is_ok()),
+            QuorumJobResult::FileSuspect(suspect) => self.on_file_suspect(suspect, effects),
             QuorumJobResult::MarkersRemoved(results) => self.on_markers_removed(now, &results, effects),
             QuorumJobResult::ResponseBody(number, body) => {
                 if let Some((origin, _)) = self.pending_requests.remove(&number) {

@@ -9,6 +9,8 @@ use bytes::Bytes;
 use protocol::{Now, Offset, Timestamp};
 use raft::snapshot::{Policy, SnapshotFile, retain_from};
 use raft::{RaftEvent, SnapshotId};
+use storage::jobs::missing;
+use storage::work::OpenSegment;
 use storage::{Disk, OpenMode, names};
 
 use super::log::Reserve;
@@ -138,6 +140,10 @@ impl Quorum {
     pub(super) fn retain(&mut self, now: Now, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.retention_at = now.mono.after_ms(RETENTION_CHECK_MS);
+        let open = running.log.open_segments();
+        job(effects, move |disk| {
+            QuorumJobResult::FileSuspect(open.into_iter().find(|it| missing::is_suspect(disk, it)))
+        });
         // Preallocation does not report failures, so it is repeated. That is free for ranges that are already
         // allocated.
         running.reserve = Reserve::default();
@@ -151,6 +157,17 @@ impl Quorum {
         );
         if let Some(id) = keep {
             self.raft_event(now, RaftEvent::DeleteBefore { id }, effects);
+        }
+    }
+
+    /// Reports a segment of the metadata log that was removed or truncated. The node goes on with the open
+    /// file, since an exit would lose the last copy of a sole voter's records.
+    pub(super) fn on_file_suspect(&self, suspect: Option<OpenSegment>, effects: &mut Effects) {
+        let (Some(suspect), Some(running)) = (suspect, &self.running) else { return };
+        if running.log.has_file(suspect.id) && !running.is_rewriting {
+            let message =
+                "metadata log segment was removed or truncated; the next start will lack its records";
+            effects.log(Level::Error, message, vec![("file", suspect.file.path().display().to_string())]);
         }
     }
 

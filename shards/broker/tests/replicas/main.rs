@@ -1,5 +1,6 @@
 //! Replication tests: a leader with scripted followers, and two brokers whose requests the test relays.
 
+mod accidents;
 mod catch_up;
 mod compacted_repair;
 mod consumers;

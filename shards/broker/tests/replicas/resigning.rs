@@ -34,7 +34,7 @@ fn ids(list: &[i32]) -> Vec<BrokerId> {
 }
 
 /// A record for partition 0 with replicas 1 and 2 in this leader epoch, modified by `change`.
-fn state(epoch: i32, isr: &[i32], leader: i32, change: impl FnOnce(&mut Partition)) -> Record {
+pub fn state(epoch: i32, isr: &[i32], leader: i32, change: impl FnOnce(&mut Partition)) -> Record {
     let mut record = partition_in(epoch, 1, 0, &[1, 2], isr, leader);
     if let Record::Partition { partition, .. } = &mut record {
         change(Arc::make_mut(partition));
@@ -58,7 +58,7 @@ fn reach(rig: &mut Rig, replica_id: i32, offset: i64) {
 
 /// Lets time pass, and accepts every AssignReplicasToDirs. Returns the last directory that was reported for
 /// partition 0.
-fn reported(rig: &mut Rig, ms: u64) -> Option<Uuid> {
+pub fn reported(rig: &mut Rig, ms: u64) -> Option<Uuid> {
     let mut last = None;
     for _ in 0..=ms / 10 {
         rig.pass(10);

@@ -1,5 +1,6 @@
 //! Tests of multi-process clusters: the quorum, faults under load, and admin operations.
 
+mod accidents;
 mod balancer;
 mod balancing;
 mod configs;

@@ -91,9 +91,18 @@ pub fn describe_log_dirs(
     cluster: &mut Cluster,
     id: i32,
 ) -> Result<DescribeLogDirsResponse<'static>, Exception> {
+    describe_log_dirs_with(cluster, id, false)
+}
+
+/// With `include_holes`, a Corelog broker also reports the replicas that it cannot read.
+pub fn describe_log_dirs_with(
+    cluster: &mut Cluster,
+    id: i32,
+    include_holes: bool,
+) -> Result<DescribeLogDirsResponse<'static>, Exception> {
     cluster.call("describeLogDirs", Route::Broker(id), |connection| {
-        let response =
-            connection.call_highest(&DescribeLogDirsRequest { topics: None, ..Default::default() })?;
+        let request = DescribeLogDirsRequest { topics: None, include_holes, ..Default::default() };
+        let response = connection.call_highest(&request)?;
         checked(response.error_code, None).map(|()| response.into_owned())
     })
 }

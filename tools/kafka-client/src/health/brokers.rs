@@ -39,6 +39,8 @@ pub struct LogDir {
     pub usable_bytes: Option<i64>,
     pub size_bytes: i64,
     pub replica_count: usize,
+    /// Each replica that the broker cannot read in full, as its name and the cause.
+    pub unreadable: Vec<String>,
 }
 
 /// The registered brokers, fenced ones included.
@@ -142,6 +144,15 @@ impl LogDir {
         let replicas = || result.topics.iter().flat_map(|topic| &topic.partitions);
         let known = |bytes: i64| (bytes >= 0).then_some(bytes);
         let code = result.error_code;
+        let offline = (result.offline_replicas.iter())
+            .map(|it| format!("{}-{} is offline: {}.", it.topic, it.partition_index, it.cause));
+        let holes = result.topics.iter().flat_map(|topic| {
+            let damaged = topic.partitions.iter().filter(|it| it.first_hole_offset >= 0 && !it.is_future_key);
+            damaged.map(|it| {
+                let (name, index, offset) = (&topic.name, it.partition_index, it.first_hole_offset);
+                format!("{name}-{index} has missing or corrupt records at offset {offset}.")
+            })
+        });
         Self {
             path: result.log_dir.to_string(),
             error: (code != 0).then(|| Exception::of_code(code, None).message().to_owned()),
@@ -150,6 +161,7 @@ impl LogDir {
             usable_bytes: known(result.usable_bytes),
             size_bytes: replicas().map(|replica| replica.partition_size).fold(0, i64::saturating_add),
             replica_count: replicas().filter(|replica| !replica.is_future_key).count(),
+            unreadable: offline.chain(holes).collect(),
         }
     }
 

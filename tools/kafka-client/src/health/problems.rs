@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of each problem and its page of the manual.
-const MANUAL: [(&str, &str); 12] = [
+const MANUAL: [(&str, &str); 13] = [
     ("quorum_no_leader", "recovery.md#a-majority-of-controllers-is-lost"),
     ("offline_partitions", "recovery.md#a-partition-has-no-leader"),
     ("under_min_isr", "cluster.md#failover"),
     ("log_dir_offline", "storage.md#a-failed-disk"),
+    ("replica_unreadable", "recovery.md#files-were-removed-or-replaced"),
     ("disk_full", "storage.md#a-full-disk"),
     ("broker_down", "cluster.md#failover"),
     ("broker_unreachable", "recovery.md#the-node-runs-but-something-is-wrong"),
@@ -55,7 +56,7 @@ pub fn find(
 #[must_use]
 pub fn of_broker(id: i32, broker: &Broker) -> Vec<Problem> {
     let of_dirs = broker.dirs.iter().flatten().filter_map(|dir| of_log_dir(id, dir));
-    of_state(id, broker).into_iter().chain(of_dirs).collect()
+    of_state(id, broker).into_iter().chain(of_dirs).chain(of_replicas(id, broker)).collect()
 }
 
 impl Severity {
@@ -99,6 +100,21 @@ fn of_state(id: i32, broker: &Broker) -> Option<Problem> {
         }
     };
     Some(Problem { severity: Severity::Warning, kind, title: format!("Broker {id} is {state}"), cause })
+}
+
+fn unreadable(broker: &Broker) -> impl Iterator<Item = &str> {
+    broker.dirs.iter().flatten().flat_map(|dir| &dir.unreadable).map(String::as_str)
+}
+
+fn of_replicas(id: i32, broker: &Broker) -> Option<Problem> {
+    const NAMED_COUNT_MAX: usize = 10;
+    let count = unreadable(broker).count();
+    let mut cause = unreadable(broker).take(NAMED_COUNT_MAX).collect::<Vec<_>>().join(" ");
+    if count > NAMED_COUNT_MAX {
+        cause += " The broker's log names the others.";
+    }
+    let title = format!("Broker {id} cannot read {count} replica{}", if count == 1 { "" } else { "s" });
+    (count > 0).then_some(Problem { severity: Severity::Critical, kind: "replica_unreadable", title, cause })
 }
 
 fn of_log_dir(id: i32, dir: &LogDir) -> Option<Problem> {
@@ -207,6 +223,7 @@ fn why_missing(id: i32, broker: &Broker) -> String {
         State::Up if broker.dirs.iter().flatten().any(|dir| dir.error.is_some()) => {
             "has an offline log directory"
         }
+        State::Up if unreadable(broker).next().is_some() => "cannot read some of its replicas",
         State::Up => "runs, but its replicas are not in sync: it is catching up, slow or out of disk space",
     };
     format!("Broker {id} {why}.")

@@ -10,7 +10,7 @@ use super::problems::{self, Problem};
 use super::quorum::{self, Quorum};
 use super::software::{self, ByNode, Queries};
 use crate::admin::offsets::PartitionName;
-use crate::admin::replicas::describe_log_dirs;
+use crate::admin::replicas::describe_log_dirs_with;
 use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
@@ -200,8 +200,9 @@ fn request_log_dirs(
     let threads = registry.brokers.iter().filter(|(_, broker)| !broker.is_fenced).map(|(&id, broker)| {
         let mut client = cluster.fork(&[]);
         client.set_address(id, brokers::address(broker));
-        let describe =
-            move || Ok((describe_log_dirs(&mut client, id)?, strays::list(&mut client, id, false)));
+        let describe = move || {
+            Ok((describe_log_dirs_with(&mut client, id, true)?, strays::list(&mut client, id, false)))
+        };
         let thread = std::thread::Builder::new().spawn(describe);
         Ok((id, thread.map_err(|error| Exception::terse(format!("Cannot start a thread: {error}")))?))
     });

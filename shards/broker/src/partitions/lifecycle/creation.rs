@@ -6,6 +6,7 @@ use storage::names::DirName;
 use storage::{Loaded, LogConfig};
 
 use super::bundle::Bundle;
+use super::unavailable::occupant;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::io_result;
@@ -61,7 +62,9 @@ impl Partitions {
             let (partitions, configs): (Vec<NewPartition>, Vec<LogConfig>) = new.into_iter().unzip();
             let made = create_partitions(disk, &root, &partitions).into_iter();
             let opened = made.zip(partitions).zip(configs).map(|((made, partition), config)| match made {
-                Err(error) if is_already_exists(&error) => Ok(OpenedLog::Busy),
+                Err(error) if is_already_exists(&error) => {
+                    Ok(OpenedLog::Busy(occupant(disk, &partition.path)))
+                }
                 made => io_result(made).map(|()| {
                     let NewPartition { path, epoch, .. } = partition;
                     OpenedLog::Log(Loaded::made(path, epoch, &config, now.wall), None, None)

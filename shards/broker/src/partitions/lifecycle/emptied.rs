@@ -103,6 +103,7 @@ impl Partitions {
             is_future: false,
             end: Offset::ZERO,
             first_hole: None,
+            unavailable: None,
         })
     }
 
@@ -212,6 +213,8 @@ impl Partitions {
             self.replication.dirty.push(key);
         }
         entry.state = ReplicaState::Waiting;
+        let dir = self.identity.dirs.iter().position(|dir| !dir.is_lost()).unwrap_or_default() as u16;
+        self.lifecycle.unavailable.insert(key, (dir, "its log is gone, and no other replica leads".into()));
         if is_lost {
             self.settle(key);
             self.maybe_report_opened(node);
@@ -224,12 +227,12 @@ impl Partitions {
     }
 
     /// Whether an emptied replica that is catching up has to stay `LOST`: it was eligible when its broker
-    /// stopped, and still is.
+    /// stopped, and still is. A replica that was taken offline stays `LOST` too.
     pub(super) fn must_stay_lost(&mut self, node: &Node, key: PartitionKey) -> bool {
         let Some(entry) = self.entries.get_mut(&key) else { return false };
         let image = node.image.partition(key.topic, key.partition);
         entry.is_emptied &= image.is_some_and(|image| image.elr.contains(&self.identity.id));
-        entry.is_emptied
+        entry.is_emptied || (entry.open().is_some() && self.is_unavailable(key))
     }
 }
 

@@ -22,6 +22,7 @@ pub mod emptied;
 mod opening;
 mod removal;
 mod strays;
+mod unavailable;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -58,6 +59,7 @@ pub(super) struct Lifecycle {
     early: early::Early,
     unreported: emptied::Unreported,
     other_replicas: emptied::OtherReplicas,
+    unavailable: unavailable::Unavailable,
     /// Stray directories that are being renamed.
     strays_in_flight: u32,
 }
@@ -284,7 +286,7 @@ impl Partitions {
             return self.check_writable(now, node, key, effects);
         };
         let Some(image) = node.image.partition(key.topic, key.partition).cloned() else { return };
-        let role = if node.dirs.is_failed(partition.dir) {
+        let role = if node.dirs.is_failed(partition.dir) || partition.role == Role::Offline {
             Role::Offline
         } else if image.leader == self.identity.id {
             Role::Leader(image.leader_epoch)
@@ -346,6 +348,7 @@ impl Partitions {
         self.replication.corrupt_leaders.forget(key);
         self.replication.unwritable.forget(key);
         self.lifecycle.other_replicas.forget(key);
+        self.lifecycle.unavailable.remove(&key);
         self.count_in(key, None);
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let path = match &mut entry.state {

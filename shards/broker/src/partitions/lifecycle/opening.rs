@@ -16,6 +16,7 @@ use storage::{Disk, Loaded, Log};
 
 use super::bundle::Bundle;
 use super::creation::Creations;
+use super::unavailable::occupant;
 use super::{ReplicaState, Stage, is_electable, is_wanted};
 use crate::messages::checkpoint::CheckpointEntries;
 use crate::messages::effect::Effects;
@@ -53,6 +54,8 @@ struct Unknown {
     topic_id: Uuid,
     /// Whether a directory of that name existed at startup. If so, this run has not used it.
     was_found: bool,
+    /// Whether an empty log is created if there is no directory.
+    may_create: bool,
     /// Whether a directory without a topic id is adopted for this topic. It may belong to a deleted topic of
     /// the same name, so it is not adopted if the records can be fetched from a leader.
     may_adopt: bool,
@@ -160,6 +163,7 @@ impl Partitions {
                 false => Directory::Unknown(Unknown {
                     topic_id: key.topic,
                     was_found: found.is_some(),
+                    may_create: own.is_none_or(|copy| copy.is_blank) || !self.is_unavailable(key),
                     may_adopt: found.is_some_and(|copy| copy.is_blank)
                         || is_electable(node, key)
                         || node.image.partition(key.topic, key.partition).is_none_or(|it| !it.has_leader()),
@@ -286,14 +290,17 @@ impl Partitions {
         opened: IoResult<OpenedLog>,
         effects: &mut Effects,
     ) {
+        if let Ok(OpenedLog::Busy(occupant)) = opened {
+            return self.on_name_taken(now, node, key, dir_index, occupant, effects);
+        }
+        if let Ok(OpenedLog::Log(loaded, Some(_), None)) = &opened
+            && self.maybe_withhold_short(now, node, key, dir_index, loaded.end, effects)
+        {
+            return;
+        }
         let Some(entry) = self.entries.get_mut(&key) else { return };
         let name = DirName::current(&entry.topic, key.partition);
         let field = ("partition", name.clone());
-        if matches!(opened, Ok(OpenedLog::Busy)) {
-            entry.state = ReplicaState::Waiting;
-            let what = "partition directory still belongs to a deleted topic; retrying";
-            return self.retry_with_backoff(now, node, key, what, effects);
-        }
         let topic = node.topic(key.topic).filter(|_| is_wanted(node, key)).map(Arc::clone);
         if topic.is_some() && matches!(opened, Ok(OpenedLog::Suspect)) {
             (entry.state, entry.is_suspect) = (ReplicaState::Waiting, true);
@@ -309,6 +316,9 @@ impl Partitions {
         match opened {
             Ok(OpenedLog::Log(loaded, report, resolved)) => {
                 let (is_new, is_resolved) = (report.is_none(), resolved.is_some());
+                let is_whole =
+                    !is_resolved && report.as_ref().is_some_and(|it| !it.lost_below_recovery_point);
+                self.lifecycle.unavailable.remove(&key);
                 let is_start_repaired = report.as_ref().is_some_and(|report| report.ignored_start.is_some());
                 report.iter().for_each(|report| node.metrics.faults.opened(report));
                 let epoch =
@@ -356,7 +366,7 @@ impl Partitions {
                     }
                 }
                 self.replay_early(now, node, key, effects);
-                self.report_dir(node, key, dir_index);
+                self.report_opened_dir(node, key, dir_index, is_whole, effects);
                 if is_new {
                     self.warn_of_absent_dir(node, key, field, effects);
                 }
@@ -384,6 +394,10 @@ impl Partitions {
                 node.timers.insert(now.mono.after_ms(FULL_RETRY_MS), Timer::RetryOpen(key));
                 self.on_unwritable(now, node, key, 0, IoFailure::Full(lack), effects);
             }
+            Err(failure) if failure.is_denied() && entry.found.is_some() => {
+                let cause = format!("its files cannot be opened: {failure}");
+                self.retry_unavailable(now, node, key, dir_index, &cause, effects);
+            }
             Err(failure) => {
                 entry.state = ReplicaState::Offline;
                 let message = "failed to open log; its log dir is offline until restart";
@@ -393,7 +407,7 @@ impl Partitions {
                 // The controller takes only those replicas offline that are assigned to the failed dir.
                 self.report_dir(node, key, dir_index);
             }
-            Ok(OpenedLog::Busy | OpenedLog::Suspect) => {}
+            Ok(OpenedLog::Busy(_) | OpenedLog::Suspect) => {}
         }
     }
 }
@@ -460,8 +474,8 @@ impl Unknown {
             // The directory belongs to a deleted topic of the same name, and this run does not use it.
             dir::rename_partition(disk, &path, &self.stray)?;
             set_aside = Some(DirResolution::SetAside(self.stray));
-        } else if is_there {
-            return Ok(OpenedLog::Busy);
+        } else if is_there || !self.may_create {
+            return Ok(OpenedLog::Busy(occupant(disk, &path)));
         }
         let own = self.own_stray.map(|own| (path.with_file_name(&own), own));
         if let (Some((stray, own)), Some(name)) = (own, path.file_name().and_then(OsStr::to_str))
@@ -480,7 +494,9 @@ impl Unknown {
         let root = path.parent().ok_or(ErrorKind::InvalidInput)?.to_owned();
         let new = [NewPartition { path, topic_id: self.topic_id, epoch: None }];
         match create_partitions(disk, &root, &new).pop() {
-            Some(Err(error)) if create::is_already_exists(&error) => return Ok(OpenedLog::Busy),
+            Some(Err(error)) if create::is_already_exists(&error) => {
+                return Ok(OpenedLog::Busy(occupant(disk, &new[0].path)));
+            }
             made => made.unwrap_or(Ok(()))?,
         }
         let [NewPartition { path, .. }] = new;

@@ -9,6 +9,7 @@ pub mod checkpoints;
 pub(super) mod cleaner;
 mod compaction;
 pub(super) mod idle;
+mod missing_files;
 pub mod moves;
 mod moving;
 mod permits;
@@ -294,6 +295,7 @@ impl Schedule {
         part: &[PartitionKey],
         effects: &mut Effects,
     ) {
+        partitions.check_open_files(part, effects);
         let mut by_dir: Vec<Option<CheckpointEntries>> =
             (0..partitions.identity.dirs.len()).map(|_| None).collect();
         for key in part {

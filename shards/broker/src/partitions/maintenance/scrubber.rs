@@ -283,6 +283,11 @@ impl Partitions {
                 read_bytes = result.map_or(0, |checked| checked.read_bytes);
                 self.scrubber.counts.bytes += read_bytes;
                 hole = Scrubber::on_checked(self, now, node, key, &range, result, effects);
+                if matches!(result, Err(IoFailure::NotFound))
+                    && self.get(key).is_some_and(|it| it.log.is_in_place(range.segment))
+                {
+                    self.maybe_check_files(node, key, None, effects);
+                }
             }
         }
         if let Some(((message, failure), partition)) = warning.zip(self.get(key)) {

@@ -149,8 +149,7 @@ impl Partitions {
         if let Some(partition) = self.get(key) {
             partition.log.end_patch(hole, result.is_ok());
             if let Err(failure) = result {
-                let dir = partition.dir;
-                self.on_io_failure(node, dir, failure, effects);
+                self.on_log_failure(node, key, failure, effects);
             } else {
                 (partition.following.spare_from, partition.following.verified_end) = (None, None);
                 partition.cleaner.on_repaired();

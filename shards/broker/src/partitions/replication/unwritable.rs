@@ -373,6 +373,7 @@ impl Partitions {
     /// Sends the log dir of an open log to the controller, whatever the metadata says of it.
     pub(in crate::partitions) fn report_dir_again(&mut self, node: &mut Node, key: PartitionKey) {
         if !self.moves.is_reported(key)
+            && !self.is_unavailable(key)
             && let Some(partition) = self.get(key)
         {
             node.send(node.identity.quorum(), Mesh::ReplicaPlaced(key, Some(partition.dir)));

@@ -1,0 +1,242 @@
+//! A replica that cannot serve although its log dir works: its directory is a dead link or has another
+//! topic's name, its files may not be opened, or its log has lost its end.
+//!
+//! Invariants:
+//! - Such a replica does not keep the node from becoming ready, or any other partition from being served.
+//! - Its cause is logged, and DescribeLogDirs reports it to `cluster status`.
+//! - No empty log is created in place of a directory that was there at the start and could not be opened.
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+
+use metadata::topics::directory;
+use protocol::{BrokerId, ErrorCode, Map, Now, Offset};
+use storage::Disk;
+use storage::jobs::dir;
+use storage::names::DirName;
+
+use super::{Entry, ReplicaState, is_electable, is_wanted};
+use crate::messages::effect::Effects;
+use crate::messages::ids::PartitionKey;
+use crate::messages::io::IoFailure;
+use crate::messages::job::Occupant;
+use crate::messages::log::Level;
+use crate::messages::partition::LogSize;
+use crate::messages::timer::Timer;
+use crate::node::Node;
+use crate::partitions::Partitions;
+use crate::partitions::partition::Role;
+use crate::partitions::replication::unwritable::report_lost;
+
+/// The back-off for a log that cannot be opened until an operator acts.
+const RETRY_MS: i64 = 5_000;
+/// A directory that is being renamed can look like a dead link, but not in this many attempts.
+const CONFIRMATIONS_COUNT: u8 = 3;
+
+/// The log dir of each unavailable replica, and the cause.
+pub(super) type Unavailable = Map<PartitionKey, (u16, Arc<str>)>;
+
+/// What has the name of a partition directory that could not be created.
+pub(super) fn occupant(disk: &dyn Disk, path: &Path) -> Occupant {
+    match disk.list(path) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            Occupant::NoDirectory
+        }
+        _ => dir::topic_of(disk, path).ok().flatten().map_or(Occupant::Unknown, Occupant::Topic),
+    }
+}
+
+impl Partitions {
+    /// Retries a log whose directory name is taken. Usually a deleted topic is about to free it.
+    pub(super) fn on_name_taken(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        dir: u16,
+        occupant: Occupant,
+        effects: &mut Effects,
+    ) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        entry.state = ReplicaState::Waiting;
+        let cause = match occupant {
+            Occupant::Topic(id) => node.topic(id).filter(|other| other.name != entry.topic).map(|other| {
+                format!("topic {} has its directory; the file system may ignore case", other.name)
+            }),
+            Occupant::NoDirectory if entry.tries_count >= CONFIRMATIONS_COUNT => {
+                Some("its directory is a file, or a symbolic link whose target is missing".to_owned())
+            }
+            Occupant::NoDirectory | Occupant::Unknown => None,
+        };
+        match cause {
+            Some(cause) if is_wanted(node, key) => {
+                self.retry_unavailable(now, node, key, dir, &cause, effects)
+            }
+            Some(_) => self.leave(node, key, effects),
+            None => {
+                let what = "partition directory still belongs to a deleted topic; retrying";
+                self.retry_with_backoff(now, node, key, what, effects);
+            }
+        }
+    }
+
+    /// Lets the node and the other replicas go on without a log that cannot be opened, and retries it.
+    pub(super) fn retry_unavailable(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        dir: u16,
+        cause: &str,
+        effects: &mut Effects,
+    ) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        (entry.state, entry.tries_count) = (ReplicaState::Waiting, entry.tries_count.max(1));
+        self.log_unavailable(key, dir, cause, "cannot open log; the replica is offline; retrying", effects);
+        self.settle(key);
+        self.reject_early(key, ErrorCode::KafkaStorageError);
+        node.timers.insert(now.mono.after_ms(RETRY_MS), Timer::RetryOpen(key));
+        self.on_unwritable(now, node, key, 0, IoFailure::NotFound, effects);
+    }
+
+    /// Takes a replica offline whose files cannot be used any more. The rest of its log dir goes on.
+    pub(in crate::partitions) fn take_offline(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        failure: IoFailure,
+        effects: &mut Effects,
+    ) {
+        let partition = self.entries.get_mut(&key).and_then(Entry::open);
+        let Some(partition) = partition.filter(|it| it.role != Role::Offline) else { return };
+        partition.become_role(Role::Offline, &mut self.responses, &mut self.fired);
+        let (dir, cause) = (partition.dir, format!("its files cannot be opened: {failure}"));
+        self.replication.dirty.push(key);
+        self.fail_unverified(key, ErrorCode::KafkaStorageError);
+        self.log_unavailable(
+            key,
+            dir,
+            &cause,
+            "cannot use log; the replica is offline until restart",
+            effects,
+        );
+        if node.image.metadata_version().has_directory_assignment() {
+            report_lost(node, key);
+        }
+    }
+
+    /// Puts off a log that ends at `end`, before the offsets that the clean shutdown has checkpointed. If it
+    /// were elected, the other replicas would truncate to its end. Returns whether it did.
+    pub(super) fn maybe_withhold_short(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        dir: u16,
+        end: Offset,
+        effects: &mut Effects,
+    ) -> bool {
+        let (Some(entry), Some(image)) =
+            (self.entries.get_mut(&key), node.image.partition(key.topic, key.partition))
+        else {
+            return false;
+        };
+        let (own, log_dir) = (self.identity.id, &self.identity.dirs[usize::from(dir)]);
+        let mut electable = image.isr.iter().chain(&image.elr);
+        let may_lead = |id: &BrokerId| *id != own && image.directory_of(*id) != Some(directory::LOST);
+        if !log_dir.clean || entry.found.is_none() || !electable.clone().any(may_lead) {
+            return false;
+        }
+        // Neither file has a checksum, so both must agree.
+        let (topic, index) = (&entry.topic, key.partition);
+        let expected = log_dir.recovery_point(topic, index).min(log_dir.high_watermark(topic, index));
+        let Some(expected) = expected.filter(|expected| end < *expected) else { return false };
+        if !electable.any(|id| *id == own)
+            || !node.image.metadata_version().has_directory_assignment()
+            || node.topic(key.topic).is_none_or(|topic| topic.config.unclean_leader_election_enable)
+        {
+            return false;
+        }
+        let is_lost = image.directory_of(own) == Some(directory::LOST);
+        if is_lost && image.has_leader() && image.leader != own {
+            entry.is_emptied = true;
+            return false;
+        }
+        entry.state = ReplicaState::Waiting;
+        let cause = format!("its log ends at offset {end}, and ended at {expected} when the broker stopped");
+        let message = "log has lost its end; the replica is offline until another one leads";
+        self.log_unavailable(key, dir, &cause, message, effects);
+        if is_lost {
+            self.settle(key);
+        } else {
+            report_lost(node, key);
+        }
+        self.retry_with_backoff(now, node, key, "waiting for another replica to lead", effects);
+        true
+    }
+
+    /// Reports the log dir of a log that was just opened. If the metadata assigns a log dir that is gone, the
+    /// controller takes the replica for empty and does not elect it. A log that has kept its records, as
+    /// when only `meta.properties` is new, therefore returns by way of `LOST`.
+    pub(super) fn report_opened_dir(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        dir: u16,
+        is_whole: bool,
+        effects: &mut Effects,
+    ) {
+        let is_replicated =
+            node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1);
+        let absent =
+            self.absent_dir(node, key).filter(|_| is_whole && is_replicated && is_electable(node, key));
+        let (Some(absent), Some(partition)) = (absent, self.get(key)) else {
+            return self.report_dir(node, key, dir);
+        };
+        let message = "assigned log dir is not in log.dirs; using the log that another one has";
+        let fields = vec![partition.name_field(), ("directory.id", absent.to_string()), self.dir_field(dir)];
+        effects.log(Level::Warn, message, fields);
+        report_lost(node, key);
+    }
+
+    pub(in crate::partitions) fn is_unavailable(&self, key: PartitionKey) -> bool {
+        self.lifecycle.unavailable.contains_key(&key)
+    }
+
+    /// The unavailable replicas, for DescribeLogDirs.
+    pub(in crate::partitions) fn unavailable_logs(&self) -> impl Iterator<Item = LogSize> {
+        self.lifecycle.unavailable.iter().filter_map(|(key, (dir, cause))| {
+            Some(LogSize {
+                topic: Arc::clone(&self.entries.get(key)?.topic),
+                partition: key.partition,
+                dir: *dir,
+                size_bytes: 0,
+                lag: 0,
+                is_future: false,
+                end: Offset::NONE,
+                first_hole: None,
+                unavailable: Some(Arc::clone(cause)),
+            })
+        })
+    }
+
+    /// Records the cause, and logs it unless it is the same as before.
+    fn log_unavailable(
+        &mut self,
+        key: PartitionKey,
+        dir: u16,
+        cause: &str,
+        message: &'static str,
+        effects: &mut Effects,
+    ) {
+        let before = self.lifecycle.unavailable.insert(key, (dir, cause.into()));
+        if let Some(entry) =
+            self.entries.get(&key).filter(|_| before.is_none_or(|(_, known)| *known != *cause))
+        {
+            let name = DirName::current(&entry.topic, key.partition);
+            let fields = vec![("partition", name), self.dir_field(dir), ("cause", cause.to_owned())];
+            effects.log(Level::Error, message, fields);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Notices that files of an open log were removed, truncated or replaced from outside, as by a cleanup job.
+//!
+//! A read or write that finds no file starts a full check of its log. Open files fail neither, so each
+//! checkpoint round looks at those of the logs that are not idle. Lost records become holes, for which a
+//! leader resigns and which a follower fetches again. A file that is still open is written again.
+//!
+//! Invariant: the log rolls away from a damaged active segment, so that appends go to a file with a name.
+
+use protocol::{Now, Offset};
+use storage::SegmentId;
+use storage::jobs::missing::{self, Finding, Findings};
+use storage::work::OpenSegment;
+
+use crate::messages::effect::Effects;
+use crate::messages::ids::{PartitionKey, Token};
+use crate::messages::io::{IoFailure, IoResult, io_result};
+use crate::messages::job::{JobQueue, JobResult};
+use crate::messages::log::Level;
+use crate::node::Node;
+use crate::partitions::lifecycle::Entry;
+use crate::partitions::maintenance::Schedule;
+use crate::partitions::partition::Role;
+use crate::partitions::{Operation, Partitions, Retry, hole_fields};
+
+impl Partitions {
+    /// Starts the cheap check of these partitions' open files, in one job per log dir.
+    pub(super) fn check_open_files(&mut self, keys: &[PartitionKey], effects: &mut Effects) {
+        let mut by_dir: Vec<Vec<(PartitionKey, OpenSegment)>> = vec![Vec::new(); self.identity.dirs.len()];
+        for key in keys {
+            if let Some(partition) = self.get(*key).filter(|it| it.role != Role::Offline) {
+                let open = partition.log.open_segments().into_iter().map(|segment| (*key, segment));
+                by_dir[usize::from(partition.dir)].extend(open);
+            }
+        }
+        for (dir, open) in (0..).zip(by_dir).filter(|(_, open)| !open.is_empty()) {
+            effects.dir_job(JobQueue::File, Some(dir), move |disk| {
+                let suspects = open.iter().filter(|(_, segment)| missing::is_suspect(disk, segment));
+                JobResult::FilesSuspect(suspects.map(|(key, segment)| (*key, segment.id)).collect())
+            });
+        }
+    }
+
+    /// Starts the full check of a log, unless its files are being changed. The next failure starts it then.
+    pub fn maybe_check_files(
+        &mut self,
+        node: &mut Node,
+        key: PartitionKey,
+        suspect: Option<SegmentId>,
+        effects: &mut Effects,
+    ) {
+        let is_running = !self.are_closing();
+        let partition = self
+            .get(key)
+            .filter(|it| is_running && it.role != Role::Offline && it.following.truncation.is_none());
+        let Some(check) = partition.and_then(|it| it.log.maybe_begin_file_check()) else { return };
+        let token = self.begin(node, key, Operation::FileCheck);
+        effects.dir_job(JobQueue::Long, self.dir_of_log(key), move |disk| {
+            JobResult::FilesChecked(
+                token,
+                io_result(missing::check(disk, &check, key.topic, suspect).map(Box::new)),
+            )
+        });
+    }
+
+    pub fn on_files_checked(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        token: Token,
+        result: IoResult<Box<Findings>>,
+        effects: &mut Effects,
+    ) {
+        let Some((key, _)) = self.end(token) else { return };
+        if let Some(partition) = self.get(key) {
+            let (dir, found) = (partition.dir, result.as_ref().ok());
+            partition.log.end_file_check(found.is_some_and(|it| it.is_dir_new || !it.segments.is_empty()));
+            match result {
+                Ok(findings) => self.apply_findings(now, node, key, &findings, effects),
+                Err(failure) if failure == IoFailure::NotFound || failure.is_denied() => {
+                    self.take_offline(node, key, failure, effects);
+                }
+                Err(failure) => self.on_io_failure(node, dir, failure, effects),
+            }
+        }
+        self.step(node, key, effects);
+    }
+
+    fn apply_findings(
+        &mut self,
+        now: Now,
+        node: &mut Node,
+        key: PartitionKey,
+        findings: &Findings,
+        effects: &mut Effects,
+    ) {
+        let Some(partition) = self.entries.get_mut(&key).and_then(Entry::open) else { return };
+        if findings.is_dir_new {
+            let message = "partition directory was removed or renamed; created it again";
+            effects.log(Level::Error, message, vec![partition.name_field(), partition.epoch_field()]);
+        }
+        let (holes_count, mut is_unlinked) = (partition.log.holes().len(), false);
+        for &(segment, finding) in &findings.segments {
+            if !partition.log.has_file(segment) {
+                continue;
+            }
+            let is_active = segment.base == partition.log.active_base();
+            let known_count = partition.log.holes().len();
+            let fields = |base: Offset| vec![partition.name_field(), ("segment", base.to_string())];
+            match finding {
+                Finding::Lost(hole) => {
+                    partition.log.mark_hole(hole);
+                    partition.log.mark_unchecked(segment);
+                    if partition.log.holes().len() > known_count {
+                        let message = "segment file was removed or truncated; fetches of these offsets fail";
+                        node.log_limiter
+                            .log(now.mono, effects, Level::Error, message, || hole_fields(partition, &hole));
+                    }
+                }
+                Finding::Restored => {
+                    let message = "segment file was removed or replaced; wrote it again from the open file";
+                    effects.log(Level::Warn, message, fields(segment.base));
+                }
+                Finding::Unlinked => {
+                    is_unlinked = true;
+                    let message =
+                        "segment file was removed or replaced; its records are only in the open file";
+                    node.log_limiter.log(now.mono, effects, Level::Warn, message, || fields(segment.base));
+                }
+            }
+            if is_active {
+                partition.log.roll(now);
+            }
+        }
+        let has_new_hole = partition.log.holes().len() > holes_count;
+        if is_unlinked {
+            self.retry_later(now, node, key, Retry::FileCheck);
+        } else if !findings.segments.is_empty() {
+            // The next read opens the file that has the name now.
+            self.idle.close_later(partition.log.close_files(false));
+        }
+        if has_new_hole {
+            self.maybe_resign_for_holes(now, node, key, effects);
+        }
+        Schedule::mark_changed(self, key);
+        self.work(node, key, effects);
+    }
+}

@@ -1,0 +1,64 @@
+//! Plans the checks for segment files that were removed, truncated or replaced from outside while the log is
+//! open. `jobs::missing` performs them.
+//!
+//! Invariant: compaction, moves and patches do not change the files during a full check.
+
+use super::Log;
+use crate::segment::Stage;
+use crate::work::{ExpectedSegment, FileCheck, OpenSegment};
+
+/// Only the newest segments are searched for open files, so that a long log costs no more than a short one.
+const OPEN_SEGMENTS_MAX: usize = 16;
+
+impl Log {
+    /// The newest segments whose files are open. No read or append would notice the loss of such a file.
+    pub fn open_segments(&mut self) -> Vec<OpenSegment> {
+        let mut open = Vec::new();
+        let last_batch = self.recent.iter().rfind(|batch| batch.base < self.end).copied();
+        for segment in self.segments.iter_mut().rev().take(OPEN_SEGMENTS_MAX) {
+            let (size, batch_at) = (segment.written.size, segment.checked_batch_at);
+            let mut holes = self.holes.iter().filter(|hole| hole.segment == segment.base);
+            let is_known =
+                segment.stage == Stage::Finished && holes.clone().any(|it| it.position_end >= size);
+            if size == 0 || is_known || segment.log.get_if_open().is_none() {
+                continue;
+            }
+            let is_corrupt = holes.any(|hole| (hole.position..hole.position_end).contains(&batch_at));
+            let batch_at = Some(batch_at).filter(|at| *at < size && !is_corrupt);
+            open.push(OpenSegment { id: segment.id(), file: segment.log.clone(), size, batch_at });
+            if let Some(last) =
+                last_batch.filter(|it| segment.base == self.written_segment && it.base >= segment.base)
+            {
+                segment.checked_batch_at = last.position;
+            }
+        }
+        open
+    }
+
+    /// Describes all segments for a full check, unless other work is changing their files.
+    /// [`Log::end_file_check`] must follow.
+    pub fn maybe_begin_file_check(&mut self) -> Option<FileCheck> {
+        if self.is_patching || self.is_replacing || self.is_held {
+            return None;
+        }
+        self.is_patching = true;
+        let ends = self.segments.iter().skip(1).map(|next| next.base.min(self.end)).chain([self.end]);
+        let segments = self.segments.iter().zip(ends).filter(|(it, _)| it.base <= self.written_segment);
+        let segments = segments.map(|(segment, end)| ExpectedSegment {
+            id: segment.id(),
+            file: segment.log.clone(),
+            size: segment.written.size,
+            end,
+            is_finished: segment.stage == Stage::Finished,
+        });
+        Some(FileCheck { dir: self.dir.clone(), segments: segments.collect() })
+    }
+
+    /// If files were lost, `leader-epoch-checkpoint` may be among them, and is written again.
+    pub fn end_file_check(&mut self, has_lost_files: bool) {
+        self.is_patching = false;
+        if has_lost_files {
+            self.epochs_enqueued = u64::MAX;
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Accidents to data directories that need a real file system or a real quorum.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, connect, corelog, eventually, wait_until};
+use it::mount::small_disk;
+use it::node::{CLUSTER_ID, Node};
+use protocol::records::BatchBuilder;
+use protocol::{Offset, Timestamp};
+
+use crate::SHORT_SESSIONS;
+
+fn try_produce(node: &Node, topic: &str, timestamp: i64) -> Option<Offset> {
+    let mut batch = BatchBuilder::new(Offset(0));
+    batch.append(Timestamp(timestamp), None, Some(b"v"), []);
+    let produced = connect(node.address())?.produce(topic, 0, &batch.finish(), &Default::default());
+    produced.ok().map(|produced| produced.base_offset)
+}
+
+fn produce(node: &Node, topic: &str) -> Offset {
+    eventually("a record is acknowledged", || try_produce(node, topic, 1_700_000_000_000))
+}
+
+/// The `.log` files of a partition, oldest first.
+pub fn segments(dir: &Path) -> Vec<PathBuf> {
+    let mut paths =
+        Vec::from_iter(fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()));
+    paths.retain(|path| path.extension().is_some_and(|it| it == "log"));
+    paths.sort();
+    paths
+}
+
+pub fn copy(from: &Path, to: &Path) {
+    assert!(Command::new("cp").arg("-aT").arg(from).arg(to).status().expect("cp is installed").success());
+}
+
+/// Moves `t-0` of a stopped node elsewhere, and leaves a link.
+fn move_behind_a_link(node: &Node) -> PathBuf {
+    let (link, target) = (node.data().join("t-0"), node.folder().join("other-disk"));
+    fs::rename(&link, &target).expect("a writable folder");
+    std::os::unix::fs::symlink(&target, link).expect("a writable folder");
+    target
+}
+
+fn with_two_topics(word: &str) -> Node {
+    let node = Node::up(word, &[("log.segment.delete.delay.ms", "100"), ("log.retention.ms", "-1")]);
+    for topic in ["t", "other"] {
+        node.tool(&format!("topics --create --topic {topic}"));
+        produce(&node, topic);
+    }
+    node
+}
+
+#[test]
+fn a_partition_behind_a_dead_link_is_reported_and_returns_with_its_target() {
+    let mut node = with_two_topics("dead-link");
+    node.stop();
+    let (target, unmounted) = (move_behind_a_link(&node), node.folder().join("unmounted"));
+    fs::rename(&target, &unmounted).expect("a writable folder");
+    node.start();
+    produce(&node, "other");
+    let status = corelog(&format!("cluster status --bootstrap-server {}", node.address()));
+    let status = status.expect_err("it is not healthy");
+    assert!(status.contains("t-0 is offline: its directory is a file, or a symbolic link"), "{status}");
+    fs::rename(unmounted, target).expect("a writable folder");
+    assert!(produce(&node, "t") > Offset(0));
+}
+
+#[test]
+fn topic_deletion_removes_the_log_behind_a_link_and_nothing_else() {
+    let mut node = with_two_topics("live-link");
+    node.stop();
+    let target = move_behind_a_link(&node);
+    fs::write(target.join("notes.txt"), "kept").expect("a writable folder");
+    node.start();
+    produce(&node, "t");
+    node.tool("topics --delete --topic t");
+    wait_until("one file is left", || fs::read_dir(&target).expect("it stays").count() == 1);
+    assert!(target.join("notes.txt").exists());
+}
+
+#[test]
+fn retention_frees_inodes_when_the_active_segment_expires_too() {
+    let settings = [
+        ("log.retention.check.interval.ms", "200"),
+        ("log.initial.task.delay.ms", "0"),
+        ("log.segment.delete.delay.ms", "100"),
+    ];
+    let mut node = Node::format("inodes", &settings);
+    let Some(disk) = small_disk(&node.data(), 64) else { return };
+    disk.limit_inodes(80);
+    node.start();
+    node.wait_until_it_serves();
+    node.tool("topics --create --topic t --config segment.ms=1 --config retention.ms=-1");
+    let mut timestamp = 1_700_000_000_000;
+    wait_until("the inodes run out", || {
+        timestamp += 10;
+        try_produce(&node, "t", timestamp).is_none() && node.times_logged("log dir is full") > 0
+    });
+    node.tool("configs --alter --topic t --add-config retention.ms=1000");
+    wait_until("the segments are deleted", || segments(&node.data().join("t-0")).len() == 1);
+    assert!(produce(&node, "t") > Offset(5));
+    node.kill();
+}
+
+#[test]
+fn replicas_with_a_new_meta_properties_and_all_records_elect_a_leader() {
+    let mut cluster = Cluster::up("new-ids", &[BOTH, BROKER], &[("log.retention.ms", "-1")]);
+    cluster[1].tool("topics --create --topic t --replica-assignment 1:2");
+    let first = produce(&cluster[1], "t");
+    for id in [2, 1] {
+        cluster[id].stop();
+        fs::remove_file(cluster[id].data().join("meta.properties")).expect("it is there");
+        corelog(&format!("storage format -t {CLUSTER_ID} -c {}", cluster[id].properties().display()))
+            .expect("it formats");
+    }
+    cluster.start([1, 2]);
+    let leader = cluster.wait_for("t", "both are in sync", |it| it.isr.len() == 2)[0].leader;
+    assert!(produce(&cluster[leader], "t") > first);
+}
+
+/// With one restart after the copy, the restored controller leads in the epoch of the broker's last records.
+/// With two, it leads in an earlier one.
+#[test]
+fn a_broker_exits_when_the_only_controller_is_restored_from_a_copy() {
+    for restarts_count in [1, 2] {
+        let settings =
+            [("controller.quorum.fetch.timeout.ms", "600"), ("metadata.max.idle.interval.ms", "0")];
+        let mut cluster = Cluster::up("restored", &[CONTROLLER, BROKER], &settings);
+        let backup = cluster[1].folder().join("backup");
+        for restart in 0..restarts_count {
+            cluster[1].stop();
+            if restart == 0 {
+                copy(&cluster[1].data(), &backup);
+            }
+            cluster.start([1]);
+            cluster.create(&format!("new-{restart}"), 10, 1);
+        }
+        cluster[1].stop();
+        fs::remove_dir_all(cluster[1].data()).expect("a writable folder");
+        fs::rename(backup, cluster[1].data()).expect("a writable folder");
+        cluster.start([1]);
+        wait_until("the broker finds the conflict", || {
+            cluster[2].times_logged("conflicts with the quorum's") > 0
+        });
+        assert!(!cluster[2].wait().success());
+    }
+}
+
+#[test]
+fn a_broker_with_a_copied_directory_id_logs_the_cause_at_its_first_rejection() {
+    let mut cluster = Cluster::up("cloned", &[BOTH, BROKER], &SHORT_SESSIONS);
+    cluster[2].stop();
+    let text = fs::read_to_string(cluster[1].data().join("meta.properties")).expect("it is there");
+    fs::write(cluster[2].data().join("meta.properties"), text.replace("node.id=1", "node.id=2"))
+        .expect("a writable folder");
+    cluster[2].start();
+    cluster[2]
+        .wait_until("it names the cause", |node| node.times_logged("directory.id in meta.properties") > 0);
+}
