@@ -71,7 +71,7 @@ long_parts() {
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
     cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
     soak:{cluster,healthy} \
-    it:{group-crash,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \
+    it:{group-crash,accidents,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \
     year:{test,sim,it} \
     clients:{java,librdkafka,kafka-python,franz,sarama,kafkajs,platformatic,rejections} \
     exchange:{turns,untouched,groups,tiered,stop,kill-1,kill-2,older,past} \
@@ -302,7 +302,8 @@ long_part() {
     sim:bugs) lives --test cluster bugs::;;
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
-    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes}::;;
+    it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents}::;;
+    it:accidents) count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;

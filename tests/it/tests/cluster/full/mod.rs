@@ -1,5 +1,6 @@
 //! The tests that take too long for the default tier, which filters this module out.
 
+mod accidents;
 mod balancer;
 mod balancing;
 mod hung_disk;
