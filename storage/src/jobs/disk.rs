@@ -77,8 +77,17 @@ pub fn open(path: &Path, mode: OpenMode) -> io::Result<fs::File> {
     options.open(path)
 }
 
+/// Whether another entry beside the link leads to its target, as that of a topic that was created again.
+fn is_target_shared(link: &Path) -> io::Result<bool> {
+    let target = link.canonicalize()?;
+    let mut others = fs::read_dir(link.parent().unwrap_or(link))?.flatten().map(|entry| entry.path());
+    Ok(others.any(|other| other != link && other.canonicalize().is_ok_and(|it| it == target)))
+}
+
+const OFFSET_DIGITS_COUNT: usize = 20;
+
 fn is_log_file(name: &str) -> bool {
-    names::leading_offset(name).is_some()
+    (name.find('.') == Some(OFFSET_DIGITS_COUNT) && names::leading_offset(name).is_some())
         || [names::LEADER_EPOCHS, names::SCRUB, names::PARTITION_METADATA].contains(&name)
 }
 
@@ -96,7 +105,7 @@ impl Disk for StdDisk {
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        if path.is_symlink() && path.is_dir() {
+        if path.is_symlink() && path.is_dir() && !is_target_shared(path)? {
             // The directory behind the link may be a mount point, or hold other files than the log's.
             for entry in self.list(path)?.iter().filter(|it| !it.is_dir && is_log_file(&it.name)) {
                 fs::remove_file(path.join(&entry.name))?;

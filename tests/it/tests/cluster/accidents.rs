@@ -73,12 +73,12 @@ fn topic_deletion_removes_the_log_behind_a_link_and_nothing_else() {
     let mut node = with_two_topics("live-link");
     node.stop();
     let target = move_behind_a_link(&node);
-    fs::write(target.join("notes.txt"), "kept").expect("a writable folder");
+    fs::write(target.join("2024.csv"), "kept").expect("a writable folder");
     node.start();
     produce(&node, "t");
     node.tool("topics --delete --topic t");
     wait_until("one file is left", || fs::read_dir(&target).expect("it stays").count() == 1);
-    assert!(target.join("notes.txt").exists());
+    assert!(target.join("2024.csv").exists());
 }
 
 #[test]
