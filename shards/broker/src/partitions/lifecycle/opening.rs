@@ -316,8 +316,11 @@ impl Partitions {
         match opened {
             Ok(OpenedLog::Log(loaded, report, resolved)) => {
                 let (is_new, is_resolved) = (report.is_none(), resolved.is_some());
-                let is_whole =
-                    !is_resolved && report.as_ref().is_some_and(|it| !it.lost_below_recovery_point);
+                // Without a recovery point, as in a copy from a backup, nothing shows what the log has lost.
+                let log_dir = &self.identity.dirs[usize::from(dir_index)];
+                let is_whole = !is_resolved
+                    && log_dir.recovery_point(&topic.name, key.partition).is_some()
+                    && report.as_ref().is_some_and(|it| !it.lost_below_recovery_point);
                 self.lifecycle.unavailable.remove(&key);
                 let is_start_repaired = report.as_ref().is_some_and(|report| report.ignored_start.is_some());
                 report.iter().for_each(|report| node.metrics.faults.opened(report));

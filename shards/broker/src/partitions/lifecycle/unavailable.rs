@@ -123,6 +123,9 @@ impl Partitions {
         );
         if node.image.metadata_version().has_directory_assignment() {
             report_lost(node, key);
+        } else {
+            // Nothing else makes the controller elect another leader.
+            self.fail_dir(node, dir);
         }
     }
 
