@@ -11,6 +11,11 @@ use crate::work::{ExpectedSegment, FileCheck, OpenSegment};
 const OPEN_SEGMENTS_MAX: usize = 16;
 
 impl Log {
+    /// While this is set, [`Self::close_files`] keeps the files of a working log open.
+    pub fn set_unlinked(&mut self, has_unlinked: bool) {
+        self.has_unlinked = has_unlinked;
+    }
+
     /// The newest segments whose files are open. No read or append would notice the loss of such a file.
     pub fn open_segments(&mut self) -> Vec<OpenSegment> {
         let mut open = Vec::new();

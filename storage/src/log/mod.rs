@@ -197,6 +197,8 @@ pub struct Log {
     new_holes: Vec<Hole>,
     /// A job writes to a closed segment by its path, so compaction must not replace that file.
     is_patching: bool,
+    /// A segment has its records only in an open file, whose name was removed.
+    has_unlinked: bool,
     /// Corruption below the log start offset. No records are missing, but look-ups must skip it.
     cleared_holes: Vec<(crate::SegmentId, Hole)>,
     /// The first dirty offset; `None` if the log was never compacted.
@@ -249,6 +251,7 @@ impl Log {
             holes,
             new_holes: Vec::new(),
             is_patching: false,
+            has_unlinked: false,
             cleared_holes: Vec::new(),
             cleaned: None,
             is_replacing: false,
@@ -499,6 +502,10 @@ impl Log {
         let mut closed = Vec::new();
         if self.is_replacing || self.is_held {
             // Reopening a file during the swap could find the cleaned copy, or no file.
+            return closed;
+        }
+        if !is_lost && (self.has_unlinked || self.is_patching) {
+            // A descriptor may be the only copy of a segment, or a check may be about to find that.
             return closed;
         }
         let is_settled = self.planned.is_empty() && (is_lost || self.synced_end == self.end);

@@ -73,7 +73,10 @@ impl Partitions {
         let Some((key, _)) = self.end(token) else { return };
         if let Some(partition) = self.get(key) {
             let (dir, found) = (partition.dir, result.as_ref().ok());
-            partition.log.end_file_check(found.is_some_and(|it| it.is_dir_new || !it.segments.is_empty()));
+            let is_changed = |found: &Findings| {
+                found.is_dir_new || found.segments.iter().any(|(_, finding)| *finding != Finding::Unlinked)
+            };
+            partition.log.end_file_check(found.is_some_and(|it| is_changed(it)));
             match result {
                 Ok(findings) => self.apply_findings(now, node, key, &findings, effects),
                 Err(failure) if failure == IoFailure::NotFound || failure.is_denied() => {
@@ -132,6 +135,7 @@ impl Partitions {
             }
         }
         let has_new_hole = partition.log.holes().len() > holes_count;
+        partition.log.set_unlinked(is_unlinked);
         if is_unlinked {
             self.retry_later(now, node, key, Retry::FileCheck);
         } else if !findings.segments.is_empty() {
