@@ -58,8 +58,8 @@ pub fn takeover_notice(level: MetadataVersion) -> Vec<String> {
     ]
 }
 
-/// What `config check` says of a node that was formatted for Kafka 3. Only the metadata log tells whether it has
-/// been upgraded since.
+/// What `config check` says of a node that was formatted for Kafka 3. Only the metadata log tells whether it
+/// has been upgraded since.
 pub fn defaults_notice(config: &StaticConfig) -> Option<String> {
     let file = Path::new(&config.node.metadata_log_dir).join("bootstrap.checkpoint");
     let is_affected = config.node.is_broker && !config.originals().contains_key(TIMESTAMP_AHEAD);
