@@ -204,7 +204,9 @@ impl Harness {
             Effect::Send { len, .. } => self.counts.sent_bytes += u64::from(len),
             Effect::SendFile { copy: Some(_), .. } => self.counts.tail_ranges += 1,
             Effect::SendFile { .. } => self.counts.ranges += 1,
-            Effect::Append { token, mut buffers, .. } => {
+            Effect::Append { token, file, mut buffers, .. } => {
+                // As in the event loop: only an open segment counts as cached.
+                file.get(&StdDisk).expect("the segment can be created");
                 self.counts.appends += 1;
                 self.counts.buffers += buffers.len() as u64;
                 // The event loop also returns the buffer list empty.
