@@ -100,10 +100,9 @@ impl Reader {
     fn takes(&mut self, notes: &mut Notes, row: &PartitionData<'_>) {
         let place = row.partition_index as usize;
         let code = ErrorCode::try_from(row.error_code).expect("a known error");
-        match code {
+        if code == ErrorCode::OffsetOutOfRange {
             // A power loss dropped records that were already consumed.
-            ErrorCode::OffsetOutOfRange => return self.next[place] = Offset::ZERO,
-            _ => {}
+            return self.next[place] = Offset::ZERO;
         }
         if judge(code) == Verdict::Again {
             return;
