@@ -373,6 +373,8 @@ fn neighbours(options: &Options<'_>) -> io::Result<()> {
         baseline: options.baseline_with(baseline::ALL_CORES, 1.0)?,
         before: options.path("--baseline")?,
         settings: options.settings()?,
+        memory_mib: options.number("--memory-mib")?,
+        steady_rate: options.positive("--rate", 1000.0)?,
         has_tls: options.has("--tls"),
         is_replicated: match options.number("--replicas")? {
             None | Some(1) => false,
@@ -380,7 +382,12 @@ fn neighbours(options: &Options<'_>) -> io::Result<()> {
             Some(count) => return Err(io::Error::other(format!("--replicas is 1 or 3, not {count}"))),
         },
     };
-    if run.is_replicated && !run.rows.iter().any(|row| matches!(row, neighbours::Row::Beside(_))) {
+    if !run.is_replicated && run.rows == [neighbours::Row::Steady] {
+        return Err(io::Error::other("steady is measured on three nodes: add --replicas 3"));
+    }
+    if run.is_replicated
+        && run.rows.iter().all(|row| matches!(row, neighbours::Row::Fetches | neighbours::Row::Small))
+    {
         return Err(io::Error::other("fetches and small are measured on one node: leave out --replicas 3"));
     }
     options.conclude(&run.setup, neighbours::compare(&run))

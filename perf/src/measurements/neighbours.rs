@@ -1,4 +1,4 @@
-//! Measures a small producer beside a loud neighbour, and two workloads that fairness must not make slower.
+//! Measures a small producer beside a loud neighbour, and three workloads that fairness must not make slower.
 //!
 //! Invariants: both clients connect before either sends, so the neighbour is loud for the whole measurement
 //! window; a ratio to quiet compares two windows on the same running server.
@@ -14,14 +14,17 @@ use metadata::config::Props;
 use crate::generator::endpoint::Endpoint;
 use crate::generator::produce::{self, Connected, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
+use crate::measurements::cluster::steady::{Steady, Window};
 use crate::measurements::cluster::{Cluster, leaders};
+use crate::measurements::headline::hasten_deletion;
 use crate::measurements::security::make_key_store;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::{CpuTime, PageCache};
+use crate::rig::memory_limit::MemoryLimit;
 use crate::rig::pauses::PauseProbe;
 use crate::rig::report::Bound::{AtLeast, AtMost};
 use crate::rig::report::{Against, Report};
-use crate::rig::results::Figures;
+use crate::rig::results::{Figures, latencies};
 use crate::rig::servers::{Plan, RunningServer, Server};
 use crate::rig::workload::{Shape, Workload, connect, create_topic};
 use crate::rig::{GENERATOR_CPU, SERVER_CPU, Setup, alternating, free_port, with_cpu_time};
@@ -38,6 +41,10 @@ pub struct Run {
     pub before: Option<PathBuf>,
     /// Entries of `server.properties` for the first binary only.
     pub settings: Vec<(&'static str, String)>,
+    /// The memory of all nodes of the first binary, with their page cache.
+    pub memory_mib: Option<usize>,
+    /// The requests a second of [`Row::Steady`].
+    pub steady_rate: f64,
     pub has_tls: bool,
     pub is_replicated: bool,
 }
@@ -48,6 +55,7 @@ pub enum Row {
     Beside(Neighbour),
     Fetches,
     Small,
+    Steady,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,9 +73,10 @@ enum Nodes<'a> {
 }
 
 /// The flood of batches comes last, because its write-back outlasts it.
-pub const ROWS: [Row; 5] = [
+pub const ROWS: [Row; 6] = [
     Row::Fetches,
     Row::Small,
+    Row::Steady,
     Row::Beside(Neighbour::Paced),
     Row::Beside(Neighbour::Requests),
     Row::Beside(Neighbour::Batches),
@@ -104,7 +113,7 @@ impl fmt::Display for Row {
 
 pub fn compare(run: &Run) -> io::Result<Report> {
     let mut report = run.setup.begin("neighbours", "Beside a loud neighbour", &method(run))?;
-    add_goals(&mut report);
+    add_goals(run, &mut report);
     bench::raise_open_files_limit();
     let certificate = run.has_tls.then(|| make_key_store(&run.setup.dir)).transpose()?;
     let client = certificate.map_or_else(Props::new, |certificate| tls_properties(&certificate));
@@ -112,7 +121,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     if !run.is_replicated {
         Cpus::one(GENERATOR_CPU).enter()?;
     }
-    let is_alone = |row: &Row| !matches!(row, Row::Beside(_));
+    let is_alone = |row: &Row| matches!(row, Row::Fetches | Row::Small);
     let has_bare = run.setup.servers.contains(&Server::Bare)
         && !run.has_tls
         && !run.is_replicated
@@ -123,8 +132,13 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     for (_, (side, server, binary)) in alternating(run.rounds, &sides) {
         cache.as_mut().map_or(Ok(()), PageCache::fill)?;
         let setup = Setup { corelog: binary.clone(), dir: run.setup.dir.join(side), ..run.setup.clone() };
+        let memory_mib = run.memory_mib.filter(|_| side == "corelog");
+        let _limit = memory_mib.map(|mib| MemoryLimit::enter(mib, &setup.dir)).transpose()?;
         let configure = |plan: &mut Plan| {
             run.baseline.tune(plan);
+            if run.is_replicated {
+                hasten_deletion(plan);
+            }
             plan.set([("corelog.shards", "1")]);
             plan.settings.extend(run.settings.iter().filter(|_| side == "corelog").cloned());
             if run.has_tls {
@@ -156,23 +170,30 @@ fn method(run: &Run) -> String {
         }
         false => "One shard on CPU 0, the clients on CPU 1",
     };
+    let memory = run.memory_mib.map(|mib| format!(" The nodes of `corelog` share {mib} MiB, all in use."));
     format!(
-        "{nodes}; {}. {} rounds of {} s in alternating order, each on new nodes. A real-time client sends {SMALL_RATE} \
+        "{nodes}; {}.{} {} rounds of {} s in alternating order, each on new nodes. A real-time client sends {SMALL_RATE} \
          produces of {SMALL_VALUE_SIZE} B a second over {PARTITIONS} connections, beside:\n\n\
          - `{QUIET}`: no other client\n\
          - `paced`: 100 batches of 1 MB a second\n\
          - `requests`: 256 connections that flood with records of 100 B\n\
          - `batches`: 16 connections that flood with batches of 250 KB\n\n\
          Without that client:\n\n\
+         - `steady`: {} requests of 16 KiB a second on three replicas, whose segments roll and expire\n\
          - `fetches`: four consumers of 1 MiB from the page cache\n{}",
         if run.has_tls { "TLS for the clients" } else { "no TLS" },
+        memory.unwrap_or_default(),
         run.rounds,
         run.seconds,
+        run.steady_rate,
         Workload::legend(&[Workload::Small]),
     )
 }
 
-fn add_goals(report: &mut Report) {
+fn add_goals(run: &Run, report: &mut Report) {
+    if run.memory_mib.is_some() {
+        report.goal(Row::Steady, "p99_ms", Against::Side(BASELINE), AtMost(2.0));
+    }
     let paced = Row::Beside(Neighbour::Paced);
     report.goal(paced, "p90_ms", Against::Row(QUIET), AtMost(2.0));
     report.goal(paced, "p99_ms", Against::Row(QUIET), AtMost(3.0));
@@ -210,6 +231,13 @@ fn round(run: &Run, nodes: Nodes<'_>, client: &Props, side: &str, report: &mut R
                     }
                 };
                 with_ratios(measure(Some(neighbour))?, quiet)
+            }
+            (Row::Steady, Nodes::One(_)) => continue,
+            (Row::Steady, Nodes::Three(cluster)) => {
+                let Window { outcome, cpu, .. } =
+                    Steady::begin(cluster, run.seconds, run.steady_rate)?.window()?;
+                [latencies(&outcome), vec![("server_percent", 1e11 * cpu.server / outcome.elapsed as f64)]]
+                    .concat()
             }
             (_, Nodes::One(running)) => alone(running, client, row, run.seconds)?,
             (_, Nodes::Three(_)) => continue,

@@ -3,6 +3,7 @@
 pub mod bare;
 pub mod baseline;
 pub mod machine;
+pub(crate) mod memory_limit;
 pub mod pauses;
 pub mod report;
 pub mod results;

@@ -30,7 +30,7 @@ pub(crate) struct Window {
     pub has_rolled: bool,
 }
 
-const RATE: f64 = 1000.0;
+pub(crate) const RATE: f64 = 1000.0;
 const BATCH_SIZE: usize = 16 << 10;
 const CONNECTIONS_COUNT: usize = 12;
 const SEGMENT_SIZE_MIN: usize = 1 << 20;
@@ -52,16 +52,16 @@ pub(crate) fn load(at: SocketAddr, topic: Topic, until: Until) -> ProduceLoad {
 }
 
 impl<'a> Steady<'a> {
-    /// Creates the topic for windows of `seconds`, and starts the load on it.
-    pub(crate) fn begin(cluster: &'a Cluster, seconds: f64) -> io::Result<Self> {
-        let window_size = (seconds * RATE) as usize * BATCH_SIZE / PARTITIONS as usize;
+    /// Creates the topic for windows of `seconds`, and starts `rate` requests a second on it.
+    pub(crate) fn begin(cluster: &'a Cluster, seconds: f64, rate: f64) -> io::Result<Self> {
+        let window_size = (seconds * rate) as usize * BATCH_SIZE / PARTITIONS as usize;
         let segment_size = (window_size / 10 * 9).clamp(SEGMENT_SIZE_MIN, SEGMENT_SIZE_MAX).to_string();
         // Five minutes on three replicas are 15 GB without retention.
         let configs = [("segment.bytes", segment_size.as_str()), ("retention.bytes", segment_size.as_str())];
         let (topic, _) = cluster.topic_with(PARTITIONS, &configs)?;
         let counted = (seconds * SECOND as f64) as u64;
         let load = load(cluster.plans[0].address(), topic, Until::Time { warm: 0, counted });
-        let steady = Self { cluster, load };
+        let steady = Self { cluster, load: ProduceLoad { rate: Some(rate), ..load } };
         let addresses = steady.leaders()?;
         // Followers may take a while to find a new partition.
         for until in [Until::Count(1), Until::Time { warm: 0, counted: LEAD_NS_MAX.min(counted / 4) }] {

@@ -10,7 +10,7 @@ use super::{Row, Run, Stage};
 use crate::generator::outcome::Outcome;
 use crate::measurements::cluster::Cluster;
 use crate::measurements::cluster::replicated::{LARGE, SMALL};
-use crate::measurements::cluster::steady::{Steady, Window};
+use crate::measurements::cluster::steady::{RATE, Steady, Window};
 use crate::rig::Setup;
 use crate::rig::baseline::{self, Baseline, Compiler};
 use crate::rig::machine::PageCache;
@@ -129,7 +129,7 @@ fn warm_pass(cluster: &Cluster, baseline: &Baseline) -> io::Result<()> {
     let results = [
         SMALL.run(cluster, seconds).map(drop),
         LARGE.run(cluster, seconds).map(drop),
-        Steady::begin(cluster, seconds.max(QUICK_WINDOW_SECONDS))
+        Steady::begin(cluster, seconds.max(QUICK_WINDOW_SECONDS), RATE)
             .and_then(|steady| steady.window())
             .map(drop),
     ];
@@ -164,6 +164,7 @@ fn steady(
     let steady = Steady::begin(
         cluster,
         if run.is_quick { QUICK_WINDOW_SECONDS } else { seconds / run.rounds as f64 },
+        RATE,
     )?;
     let (mut whole, mut has_always_rolled) = (Outcome::default(), true);
     for _ in 0..run.rounds {
