@@ -2,7 +2,7 @@
 //!
 //! A lap ends where the loop reads the clock anyway. The thread's CPU time then tells work from a thread that
 //! did not run. That takes a system call, so it is sampled only after a long lap, and at the end of a turn
-//! when the last sample is [`STALL_NS_MIN`] old.
+//! when the thread may have run for [`STALL_NS_MIN`] since the last sample.
 
 use broker::machine::Machine;
 use broker::messages::trace::{Delay, STALL_NS_MIN, Span, Worker};
@@ -12,8 +12,8 @@ use crate::files::timing::{Place, SlowOperation, SlowOperations};
 use crate::net::timing::KERNEL_WAIT_NS_MIN;
 use crate::sys::thread::{self, Usage};
 
-/// A write that takes longer is unlikely to be explained by preemption: one period of a CPU quota.
-const PREEMPTION_NS_MAX: u64 = 100_000_000;
+/// The most CPU time between two turns: a spin, and a sleep with its wake-up.
+const GAP_CPU_NS_MAX: u64 = 100_000;
 /// This much work in one lap delays requests on any host, so it is to blame even on a small share of a CPU.
 const LONG_WORK_NS: u64 = 50_000_000;
 
@@ -21,9 +21,10 @@ pub struct Stopwatch {
     /// The start of the current lap.
     lap_from: Mono,
     sample: Usage,
-    sampled_at: Mono,
     /// The short laps since the sample, all of which may have been CPU time.
     lapped_ns: u64,
+    /// The most CPU time of the gaps between turns since the sample.
+    gaps_ns: u64,
     /// The last gap between two turns that was long enough to hide a late wake-up.
     long_gap: Span,
     /// When the loop wanted to wake, if it has gone to sleep.
@@ -35,8 +36,8 @@ impl Stopwatch {
         Self {
             lap_from: now,
             sample: thread::usage(),
-            sampled_at: now,
             lapped_ns: 0,
+            gaps_ns: 0,
             long_gap: Span::default(),
             sleeps_until: None,
         }
@@ -47,6 +48,7 @@ impl Stopwatch {
     #[inline]
     pub fn on_woken(&mut self, now: Mono, earliest: Option<Mono>, rung_at: Mono, machine: &impl Machine) {
         let gap = Span::new(std::mem::replace(&mut self.lap_from, now), now);
+        self.gaps_ns += gap.ns().min(GAP_CPU_NS_MAX);
         let woken_at = if rung_at >= gap.from { rung_at } else { now };
         let ready_at = self.sleeps_until.take().map_or(gap.from, |until| until.min(woken_at));
         if gap.ns() >= KERNEL_WAIT_NS_MIN {
@@ -79,13 +81,13 @@ impl Stopwatch {
 
     #[inline]
     pub fn on_turn_end(&mut self) {
-        if Span::new(self.sampled_at, self.lap_from).ns() >= STALL_NS_MIN {
+        if self.lapped_ns + self.gaps_ns >= STALL_NS_MIN {
             self.take_sample();
         }
     }
 
     fn take_sample(&mut self) -> Usage {
-        (self.sampled_at, self.lapped_ns) = (self.lap_from, 0);
+        (self.lapped_ns, self.gaps_ns) = (0, 0);
         std::mem::replace(&mut self.sample, thread::usage())
     }
 
@@ -107,7 +109,7 @@ impl Stopwatch {
             match place {
                 Place::Backend(operation) => machine.on_delay(span, Delay::Disk(&dir, operation)),
                 Place::Inline { has_slept } => {
-                    if has_slept.unwrap_or(span.ns() > PREEMPTION_NS_MAX || !(was_preempted || is_busy)) {
+                    if has_slept.unwrap_or(!(was_preempted || is_busy)) {
                         blocked_ns += span.ns();
                         machine.on_delay(span, Delay::Blocked(&dir));
                     }
