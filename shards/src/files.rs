@@ -89,15 +89,10 @@ impl Files {
         self.opens.queue_of(file);
     }
 
-    /// Sends this pass's appends to `file` through the backend.
-    pub fn detour(&mut self, file: &FileRef) {
-        self.appends.detour(file);
-    }
-
-    /// Queues an append for [`Files::write_out`].
-    pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>) {
+    /// Queues an append for [`Files::write_out`]. A worker writes it if `is_bulk`.
+    pub fn append(&mut self, token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>, is_bulk: bool) {
         let queue = self.opens.queue_of(&file);
-        let append = Append::new(token, file, position, buffers);
+        let append = Append::new(token, file, position, buffers, is_bulk);
         match queue {
             Some(queue) => queue.push(Pending::Append(append)),
             None => self.appends.push(append),
@@ -290,7 +285,7 @@ impl Files {
         self.reads.is_idle() && self.appends.is_idle()
     }
 
-    /// Removes expired detours and frees idle read resources. Called once a turn.
+    /// Ends expired holds and frees idle read resources. Called once a turn.
     pub fn expire(&mut self, now: Mono) {
         self.reads.expire(now);
         self.appends.expire(now);

@@ -85,10 +85,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
             Effect::SetReading { conn, on } => self.sockets.set_reading(conn, on),
             Effect::Append { token, file, position, buffers, is_bulk } => {
-                if is_bulk {
-                    self.files.detour(&file);
-                }
-                self.files.append(token, file, position, buffers);
+                self.files.append(token, file, position, buffers, is_bulk);
             }
             Effect::Allocate { file, from, len } => self.files.allocate(file, from, len),
             Effect::Sync { token, file } => {

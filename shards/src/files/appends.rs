@@ -4,8 +4,11 @@
 //! kernel can refuse a write that would sleep (`volume.rs`), the core tries, and only a refused append takes
 //! the detour. Elsewhere [`Offload`] decides. These appends always take the detour:
 //! - those to a device on which an inline write has stalled (`stalls.rs`), or that the watchdog suspects;
-//! - those to a file whose lock a worker may hold: for `fallocate`, and on XFS for a cold read;
+//! - those to a file whose lock another thread may hold: for `fallocate`, for our own write-back, and on XFS
+//!   for a cold read;
 //! - the backlog of a replica that catches up.
+//!
+//! Each append is judged when it is the next of its file, so a detour ends with its reason.
 //!
 //! A turn writes only so many bytes inline. What is left waits for the next turns, and a large append is cut
 //! into *slices*. Small appends have their own allowance and queue, and large ones never get all workers.
@@ -18,7 +21,6 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use broker::messages::event::Event;
 use broker::messages::ids::Token;
@@ -59,8 +61,6 @@ const CONTENDED_ALLOWANCE: usize = 128 << 10;
 const ALLOWANCE: usize = 1 << 20;
 /// Large appends of a core that workers write to one device at a time. A ring has at least four workers.
 const LARGE_IN_FLIGHT_MAX: usize = 3;
-/// How often detours are checked for expiry. Every file of a device may have one.
-const EXPIRY_INTERVAL: Duration = Duration::from_millis(20);
 
 const _: () = assert!(CONTENDED_ALLOWANCE >= SMALL_SIZE_MAX);
 
@@ -72,6 +72,8 @@ pub(super) struct Append {
     size: usize,
     /// The bytes that are written.
     done: usize,
+    /// It belongs to a catch-up, or an inline attempt was refused.
+    needs_worker: bool,
 }
 
 /// What writing needs of its core.
@@ -86,8 +88,6 @@ pub(super) struct Io<'a, B> {
 struct Backlog {
     waiting: VecDeque<Append>,
     head: Head,
-    /// Set while the file's appends take the detour: at least until then, and until nothing is left.
-    detour_until: Option<Mono>,
     /// Preallocations in flight.
     allocations_count: u32,
 }
@@ -141,12 +141,12 @@ pub(super) struct Appends {
     large_writes: Map<u64, LargeWrites>,
     stalls: Stalls,
     pacing: Pacing,
-    expires_at: Mono,
 }
 
 impl Append {
-    pub fn new(token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>) -> Self {
-        Self { token, file, position, size: buffers.iter().map(Bytes::len).sum(), buffers, done: 0 }
+    pub fn new(token: Token, file: FileRef, position: u64, buffers: Vec<Bytes>, is_bulk: bool) -> Self {
+        let size = buffers.iter().map(Bytes::len).sum();
+        Self { token, file, position, size, buffers, done: 0, needs_worker: is_bulk }
     }
 
     pub fn end(&mut self, result: IoResult<()>) -> Event {
@@ -155,19 +155,6 @@ impl Append {
 
     fn take(&mut self) -> Self {
         Self { file: self.file.clone(), buffers: std::mem::take(&mut self.buffers), ..*self }
-    }
-}
-
-impl Backlog {
-    fn is_over(&self, now: Mono) -> bool {
-        self.waiting.is_empty()
-            && matches!(self.head, Head::Nothing)
-            && self.allocations_count == 0
-            && self.detour_until.is_none_or(|until| until <= now)
-    }
-
-    fn detour(&mut self, until: Mono) {
-        self.detour_until = self.detour_until.max(Some(until));
     }
 }
 
@@ -183,7 +170,6 @@ impl Appends {
             large_writes: Map::default(),
             stalls: Stalls::new(thresholds),
             pacing: Pacing::default(),
-            expires_at: Mono(0),
         }
     }
 
@@ -192,15 +178,8 @@ impl Appends {
         self.new.push(append);
     }
 
-    /// Sends this pass's appends to `file` to a worker.
-    pub fn detour(&mut self, file: &FileRef) {
-        self.backlogs.entry(key_of(file)).or_default().detour(Mono(0));
-    }
-
     pub fn on_allocation_started(&mut self, file: &FileRef) {
-        let backlog = self.backlogs.entry(key_of(file)).or_default();
-        backlog.detour(Mono(0));
-        backlog.allocations_count += 1;
+        self.backlogs.entry(key_of(file)).or_default().allocations_count += 1;
     }
 
     pub fn on_allocated<B: Backend>(&mut self, file: &FileRef, io: &mut Io<'_, B>) {
@@ -217,7 +196,9 @@ impl Appends {
         }
         let mut appends = std::mem::take(&mut self.new);
         let is_contiguous = |one: &Append, next: &Append| {
-            Arc::ptr_eq(&one.file, &next.file) && next.position == one.position + one.size as u64
+            Arc::ptr_eq(&one.file, &next.file)
+                && next.position == one.position + one.size as u64
+                && one.needs_worker == next.needs_worker
         };
         for group in appends.chunk_by_mut(is_contiguous) {
             self.write_group(group, io);
@@ -292,33 +273,23 @@ impl Appends {
         self.advance(key, io);
     }
 
-    /// Ends the detours and holds that have expired.
+    /// Ends the holds that have expired, except on a device with a slow write in flight.
     pub fn expire(&mut self, now: Mono) {
-        if (self.backlogs.is_empty() && self.stalls.is_empty()) || now < self.expires_at {
-            return;
-        }
-        self.expires_at = now.after(EXPIRY_INTERVAL);
-        self.backlogs.retain(|_, backlog| !backlog.is_over(now));
-        let stuck = self.backlogs.values().filter_map(|backlog| match backlog.head {
-            Head::InFlight { device, began, .. } => {
-                self.stalls.is_slow_in_backend(began, now).then_some(device)
-            }
-            Head::Nothing | Head::Queued => None,
+        self.stalls.expire(now, || {
+            self.backlogs.values().filter_map(|backlog| match backlog.head {
+                Head::InFlight { device, began, .. } => Some((device, began)),
+                Head::Nothing | Head::Queued => None,
+            })
         });
-        let stuck: Vec<u64> = stuck.collect();
-        self.stalls.expire(now, &stuck);
     }
 
     fn write_group<B: Backend>(&mut self, mut group: &mut [Append], io: &mut Io<'_, B>) {
         let key = key_of(&group[0].file);
         let size: usize = group.iter().map(|append| append.size).sum();
-        let mut detour_until = self.detour_until(&group[0].file, io.backend);
+        let is_detoured = self.is_detoured(&group[0], io.backend);
         let lane = &mut self.lanes[lane_of(size)];
         let may_write = size <= TINY_SIZE_MAX || (lane.queue.is_empty() && size <= lane.allowance);
-        if may_write
-            && detour_until.is_none()
-            && (self.backlogs.is_empty() || !self.backlogs.contains_key(&key))
-        {
+        if may_write && !is_detoured && (self.backlogs.is_empty() || !self.backlogs.contains_key(&key)) {
             if size > TINY_SIZE_MAX {
                 lane.allowance -= size;
             }
@@ -332,26 +303,16 @@ impl Appends {
                 io.events.push(first.end(result));
                 group = &mut group[1..];
             }
-            if group.is_empty() {
-                return;
-            }
-            detour_until = Some(Mono(0));
+            let Some(refused) = group.first_mut() else { return };
+            refused.needs_worker = true;
         }
-        let backlog = self.backlogs.entry(key).or_default();
-        backlog.waiting.extend(group.iter_mut().map(Append::take));
-        if let Some(until) = detour_until {
-            backlog.detour(until);
-        }
+        self.backlogs.entry(key).or_default().waiting.extend(group.iter_mut().map(Append::take));
         self.advance(key, io);
     }
 
-    /// `Some` if an append to `file` must take the detour now, with the time until which later ones must.
-    fn detour_until<B: Backend>(&self, file: &FileRef, backend: &B) -> Option<Mono> {
-        if !self.stalls.is_empty()
-            && let Some(until) = self.stalls.held_until(disk::device_of(file))
-        {
-            return Some(until);
-        }
+    /// Whether an append must go to a worker now, if no preallocation of its file is in flight.
+    fn is_detoured<B: Backend>(&self, append: &Append, backend: &B) -> bool {
+        let file = &append.file;
         let is_offloaded = match self.offload {
             Offload::None => false,
             Offload::Unrefusable => {
@@ -360,19 +321,22 @@ impl Appends {
             }
             Offload::All => true,
         };
-        (is_offloaded || disk::may_block_append(file)).then_some(Mono(0))
+        is_offloaded
+            || append.needs_worker
+            || (!self.stalls.is_empty() && self.stalls.is_held(disk::device_of(file)))
+            || disk::may_block_append(file)
     }
 
     /// Hands a file's next append to a worker or to its queue. Removes a backlog that is over.
     fn advance<B: Backend>(&mut self, key: usize, io: &mut Io<'_, B>) {
-        let Some(backlog) = self.backlogs.get_mut(&key) else { return };
+        let Some(mut backlog) = self.backlogs.remove(&key) else { return };
         while matches!(backlog.head, Head::Nothing)
             && let Some(next) = backlog.waiting.front_mut()
         {
-            if backlog.detour_until.is_none() {
+            if backlog.allocations_count == 0 && !self.is_detoured(next, io.backend) {
                 self.lanes[lane_of(next.size)].queue.push_back(key);
                 backlog.head = Head::Queued;
-                return;
+                break;
             }
             let Some(fd) = descriptor(&next.file) else {
                 io.events.push(next.end(Err(IoFailure::Broken(libc::EBADF))));
@@ -385,7 +349,7 @@ impl Appends {
                 if large.in_flight_count == LARGE_IN_FLIGHT_MAX {
                     large.queue.push_back(key);
                     backlog.head = Head::Queued;
-                    return;
+                    break;
                 }
                 large.in_flight_count += 1;
             }
@@ -394,9 +358,8 @@ impl Appends {
             backlog.head = Head::InFlight { device, began: io.backend.mono(), is_large };
             io.backend.start(FileTask::new(token, file, fd, FileOp::Write { buffers, position, done }));
         }
-        // The detour also expires here if another file has reused the handle's address.
-        if backlog.is_over(io.backend.mono()) {
-            self.backlogs.remove(&key);
+        if !matches!(backlog.head, Head::Nothing) || backlog.allocations_count > 0 {
+            self.backlogs.insert(key, backlog);
         }
     }
 
@@ -416,14 +379,14 @@ impl Appends {
         let mut backlog = self.backlogs.remove(&key).expect("a queued file has a backlog");
         backlog.head = Head::Nothing;
         let append = backlog.waiting.front_mut().expect("a queued file has an append");
-        if let Some(until) = self.detour_until(&append.file, io.backend).or(backlog.detour_until) {
-            backlog.detour(until);
+        if backlog.allocations_count > 0 || self.is_detoured(append, io.backend) {
+            append.needs_worker = true;
         } else {
             let allowance = self.lanes[lane].allowance;
             let (size, is_cut) = slice_size(append, allowance);
             self.lanes[lane].allowance = if is_cut { 0 } else { allowance.saturating_sub(size) };
             match self.write_inline(std::slice::from_mut(append), size, io) {
-                Some(Stop::Refused) => backlog.detour(Mono(0)),
+                Some(Stop::Refused) => append.needs_worker = true,
                 Some(Stop::Failed(failure)) => {
                     io.events.push(append.end(Err(failure)));
                     backlog.waiting.pop_front();
@@ -502,6 +465,9 @@ impl Appends {
             }
         }
         let (file, backend) = (&group[0].file, &mut *io.backend);
+        let Some(_extents) = disk::try_lock_extents(file) else {
+            return Err(io::ErrorKind::WouldBlock.into());
+        };
         let began = backend.mono();
         let sleeps = self.stalls.is_watching(began).then(|| sleep_count(backend));
         let volume = disk::volume_of(file);
@@ -515,15 +481,12 @@ impl Appends {
         let now = backend.mono();
         if self.stalls.is_slow_inline(began, now) {
             let has_slept = sleeps.map(|before| sleep_count(backend) > before);
-            self.stalls.on_slow_inline_write(disk::device_of(file), began, now, has_slept);
+            let has_slept = self.stalls.on_slow_inline_write(disk::device_of(file), began, now, has_slept);
             io.slow.record(file, Span::new(began, now), Place::Inline { has_slept });
         }
         result
     }
 
-    /// On a saturated ext4, write-back holds a segment's extent lock while its read of a block bitmap queues
-    /// behind writes, and the next append waits for that lock. That decides the p99.9; the throttling of
-    /// dirty pages does not. Leaving write-back to the kernel still gives a p99.9 of 0.11 to 0.46 s.
     fn write_back<B: Backend>(&mut self, file: &FileRef, appended: Range<u64>, backend: &B) {
         let chunks = pacing::completed_chunks(appended);
         if !chunks.is_empty() && self.pacing.admit(chunks.end - chunks.start, backend.mono()) {

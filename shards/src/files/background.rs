@@ -89,11 +89,7 @@ fn work(tasks: Tasks<Task>) {
     sys::thread::run_without_preempting();
     for task in tasks {
         match task {
-            Task::WriteBack(file, range) => {
-                if let Some(fd) = file.get_if_open().and_then(storage::File::raw_fd) {
-                    sys::file::start_write_back(fd, range);
-                }
-            }
+            Task::WriteBack(file, range) => disk::start_write_back(&file, range),
             Task::Close(file) => drop(file),
         }
     }

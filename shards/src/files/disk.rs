@@ -10,7 +10,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use broker::node::activity::{DirActivity, InFlight, Operation};
 use storage::file::{DirEntry, ReserveUse};
@@ -66,6 +66,8 @@ struct RealFile {
     lock_users: Option<Arc<LockUsers>>,
     /// A read may have gone to the disk, so the page cache may have pages that are not filled yet.
     was_read_cold: AtomicBool,
+    /// Held during an inline append and during our own write-back. See [`start_write_back`].
+    extents: Mutex<()>,
 }
 
 impl RealFile {
@@ -146,6 +148,22 @@ pub fn may_block_append(file: &FileRef) -> bool {
         activity.is_some_and(|it| it.is_suspect())
             || file.lock_users.as_ref().is_some_and(|it| it.has(Access::Read))
     })
+}
+
+/// Starts the write-back of a range, once no inline append to the file is under way.
+///
+/// Write-back allocates blocks with the file's extents locked, and may read a bitmap or wait for the journal
+/// meanwhile. On a saturated disk that takes up to a second, for which an append to the file sleeps.
+pub fn start_write_back(file: &FileRef, range: std::ops::Range<u64>) {
+    if let Some(file) = real(file) {
+        let _extents = file.extents.lock();
+        sys::file::start_write_back(file.file().as_raw_fd(), range);
+    }
+}
+
+/// Keeps [`start_write_back`] off the file while the result lives; `None` if it is under way.
+pub fn try_lock_extents(file: &FileRef) -> Option<Option<MutexGuard<'_, ()>>> {
+    real(file).map_or(Some(None), |file| file.extents.try_lock().ok().map(Some))
 }
 
 /// Announces an operation that a worker thread will perform on an open file.
@@ -270,7 +288,16 @@ impl RealDisk {
         let lock_users = volume.as_ref().and_then(|volume| volume.lock_users());
         let log_dir = self.log_dir_of(path).cloned();
         let was_read_cold = AtomicBool::new(false);
-        Box::new(RealFile { file: Some(file), is_direct, log_dir, volume, lock_users, was_read_cold })
+        let extents = Mutex::default();
+        Box::new(RealFile {
+            file: Some(file),
+            is_direct,
+            log_dir,
+            volume,
+            lock_users,
+            was_read_cold,
+            extents,
+        })
     }
 
     fn volume_at(&self, path: &Path) -> Option<&Arc<Volume>> {

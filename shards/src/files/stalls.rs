@@ -13,6 +13,7 @@
 
 use std::time::Duration;
 
+use broker::messages::trace::STALL_NS_MIN;
 use protocol::Mono;
 
 /// The thresholds for moving appends to worker threads and back.
@@ -26,7 +27,7 @@ pub struct StallThresholds {
 
 impl Default for StallThresholds {
     fn default() -> Self {
-        Self { write_ns_max: 2_000_000, detour: Duration::from_millis(200) }
+        Self { write_ns_max: STALL_NS_MIN, detour: Duration::from_millis(200) }
     }
 }
 
@@ -59,8 +60,8 @@ impl Stalls {
         self.held.is_empty()
     }
 
-    pub fn held_until(&self, device: u64) -> Option<Mono> {
-        self.held.iter().find(|(other, _)| *other == device).map(|(_, until)| *until)
+    pub fn is_held(&self, device: u64) -> bool {
+        self.held.iter().any(|(other, _)| *other == device)
     }
 
     /// Whether the caller should find out if its next inline write sleeps.
@@ -72,34 +73,44 @@ impl Stalls {
         now.0 - began.0 > self.thresholds.write_ns_max
     }
 
-    pub fn is_slow_in_backend(&self, began: Mono, now: Mono) -> bool {
+    fn is_slow_in_backend(&self, began: Mono, now: Mono) -> bool {
         now.0.saturating_sub(began.0) > self.thresholds.write_ns_max.saturating_mul(BACKEND_FACTOR)
     }
 
     /// `has_slept` is whether the thread slept in the kernel during the write; `None` if the write was not
-    /// watched.
-    pub fn on_slow_inline_write(&mut self, device: u64, began: Mono, now: Mono, has_slept: Option<bool>) {
+    /// watched. Returns whether the write has stalled, if that is known.
+    pub fn on_slow_inline_write(
+        &mut self,
+        device: u64,
+        began: Mono,
+        now: Mono,
+        has_slept: Option<bool>,
+    ) -> Option<bool> {
         let is_certain = now.0 - began.0 > self.thresholds.write_ns_max.saturating_mul(CERTAIN_FACTOR);
-        let until = self.end_of_hold(began, now);
-        match has_slept {
-            None if !is_certain => self.watched_until = until,
+        let has_stalled = has_slept.or(is_certain.then_some(true));
+        match has_stalled {
+            None => self.watched_until = self.end_of_hold(began, now),
             Some(false) => {}
-            None | Some(true) => self.hold(device, until),
+            Some(true) => self.hold(device, self.end_of_hold(began, now)),
         }
+        has_stalled
     }
 
     /// A slow write on a worker thread extends the suspension of inline appends to the device. It never
     /// starts a suspension, since it may only have waited for `fallocate` or a free thread.
     pub fn on_backend_write(&mut self, device: u64, began: Mono, now: Mono) {
-        if self.is_slow_in_backend(began, now) && self.held_until(device).is_some() {
+        if self.is_slow_in_backend(began, now) && self.is_held(device) {
             self.hold(device, self.end_of_hold(began, now));
         }
     }
 
-    /// Resumes inline appends to the devices whose suspension has expired, except those on which a slow write
-    /// is still in flight.
-    pub fn expire(&mut self, now: Mono, stuck: &[u64]) {
-        self.held.retain(|(device, until)| now < *until || stuck.contains(device));
+    /// Ends the holds that have expired. A slow write among `in_flight`, which gives each one's device and
+    /// start, extends its hold instead.
+    pub fn expire<I: Iterator<Item = (u64, Mono)>>(&mut self, now: Mono, in_flight: impl FnOnce() -> I) {
+        if self.held.iter().any(|(_, until)| *until <= now) {
+            in_flight().for_each(|(device, began)| self.on_backend_write(device, began, now));
+            self.held.retain(|(_, until)| now < *until);
+        }
     }
 
     fn end_of_hold(&self, began: Mono, now: Mono) -> Mono {
@@ -117,6 +128,12 @@ impl Stalls {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Stalls {
+        fn held_until(&self, device: u64) -> Option<Mono> {
+            self.held.iter().find(|(other, _)| *other == device).map(|(_, until)| *until)
+        }
+    }
 
     fn ms(ms: u64) -> Mono {
         Mono(ms * 1_000_000)
@@ -142,10 +159,11 @@ mod tests {
         stalls.on_backend_write(1, ms(10_400), ms(10_410));
         stalls.on_backend_write(2, ms(0), ms(10_410));
         assert_eq!((stalls.held_until(1), stalls.held_until(2)), (Some(ms(10_500)), None));
-        stalls.expire(ms(11_000), &[1]);
+        stalls.expire(ms(11_000), || [(1, ms(10_450))].into_iter());
+        assert_eq!(stalls.held_until(1), Some(ms(22_000)));
         stalls.on_backend_write(1, ms(10_450), ms(20_000));
         assert_eq!(stalls.held_until(1), Some(ms(50_000)));
-        stalls.expire(ms(50_000), &[]);
+        stalls.expire(ms(50_000), std::iter::empty);
         assert!(stalls.is_empty());
     }
 }

@@ -127,7 +127,7 @@ impl Core {
         let sink = Arc::clone(&log);
         let files = Files::new(
             disk.clone(),
-            Background::start(&[]).unwrap(),
+            Background::without_thread(),
             StallThresholds::default(),
             Box::new(move |line| sink.lock().unwrap().push(line)),
         );
@@ -155,7 +155,7 @@ impl Core {
     /// Whether the append was written inline.
     fn append(&mut self, file: &FileRef, position: u64, bytes: &[u8]) -> bool {
         let before = self.backend.calls.pwritev;
-        self.files.append(Token::NONE, file.clone(), position, vec![bytes.to_vec().into()]);
+        self.files.append(Token::NONE, file.clone(), position, vec![bytes.to_vec().into()], false);
         self.files.write_out(&mut self.backend, &mut self.events);
         self.backend.calls.pwritev > before
     }
@@ -406,7 +406,6 @@ fn a_failed_open_fails_every_effect_that_has_waited_for_it() {
 fn inline_and_offloaded_appends_start_write_back_up_to_their_chunk_without_a_gap() {
     const CHUNK: u64 = pacing::CHUNK_SIZE;
     let mut core = Core::new("paced", EXT4);
-    core.files.appends.background = Background::without_thread();
     let file = core.file("a/0");
     assert!(core.append(&file, CHUNK - 2, b"x") && core.append(&file, CHUNK - 1, b"xx"));
     core.files.allocate(file.clone(), 0, 4096);
@@ -440,8 +439,9 @@ fn range_counts_as_cached_only_if_the_next_two_mib_are_cached() {
 fn bulk_append_leaves_the_core_while_other_and_later_appends_stay_inline() {
     let mut core = Core::new("bulk", EXT4);
     let (bulk, other) = (core.file("a/bulk"), core.file("a/other"));
-    core.files.detour(&bulk);
-    assert!(!core.append(&bulk, 0, b"old"));
+    core.files.append(Token::NONE, bulk.clone(), 0, vec![b"old"[..].into()], true);
+    core.files.write_out(&mut core.backend, &mut core.events);
+    assert_eq!(core.backend.calls.pwritev, 0);
     core.advance_clock(500);
     assert!(core.append(&other, 0, b"x"));
     core.complete();

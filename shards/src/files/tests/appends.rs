@@ -22,7 +22,7 @@ impl Core {
     /// Appends `bytes` in buffers that no slice ends with.
     fn append_parts(&mut self, file: &FileRef, position: usize, bytes: &[u8]) {
         let buffers = bytes.chunks(50_001).map(Bytes::copy_from_slice).collect();
-        self.files.append(Token::NONE, file.clone(), position as u64, buffers);
+        self.files.append(Token::NONE, file.clone(), position as u64, buffers, false);
         self.files.write_out(&mut self.backend, &mut self.events);
     }
 
@@ -208,4 +208,25 @@ fn during_a_hold_a_small_append_waits_only_for_its_own_file() {
     core.drain();
     assert_eq!(core.take_results(), [Ok(()); 10]);
     assert!(std::fs::read(files[6].path()).unwrap() == [&bytes[..], b"behind"].concat());
+}
+
+#[test]
+fn append_leaves_the_core_only_while_its_own_file_is_being_written_back() {
+    let (mut core, bytes) = (Core::new("write-back", EXT4), pattern(600 * KIB));
+    let (file, neighbour) = (core.file("a/0"), core.file("a/1"));
+    core.end_turn(true);
+    core.append_parts(&file, 0, &bytes[..400 * KIB]);
+    core.append_parts(&file, 400 * KIB, &bytes[400 * KIB..]);
+    core.end_turn(true);
+    let write_back = disk::try_lock_extents(&file);
+    core.end_turn(true);
+    assert!(matches!(core.backend.started[0].op, FileOp::Write { done, .. } if done == 128 * KIB));
+    assert!(core.append(&neighbour, 0, b"x"));
+    assert_eq!((size_of(&file), core.files.detour_count()), (128 * KIB, 1));
+    drop(write_back);
+    core.complete();
+    while core.end_turn(true) {}
+    assert!(core.backend.started.is_empty(), "the append behind the refused one is inline again");
+    assert_eq!((core.take_results(), core.files.detour_count()), (vec![Ok(()); 3], 0));
+    assert!(std::fs::read(file.path()).unwrap() == bytes);
 }
