@@ -13,6 +13,7 @@ use console::config as web;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
 use metadata::config::keys;
+use metadata::config::own;
 use metadata::config::properties::{self, Entry};
 use metadata::config::slow_requests;
 use metadata::config::static_config::{Notices, StaticConfig};
@@ -68,14 +69,6 @@ const SHARDS: &str = "corelog.shards";
 const CPUS: &str = "corelog.cpus";
 const LAG_SERIES: &str = "corelog.metrics.lag.series.max";
 const LAG_SERIES_DEFAULT: usize = 2000;
-/// This key and the next six are only validated here.
-const TELEMETRY: &str = "corelog.client.telemetry";
-const WATCHDOG: &str = "corelog.watchdog";
-pub const SHUTDOWN_TIMEOUT: &str = "corelog.controlled.shutdown.timeout.ms";
-const PRODUCERS: &str = "corelog.producers.max";
-const TAIL: &str = "corelog.tail.bytes";
-const SCRUB_RATE: &str = "corelog.scrub.bytes.per.second";
-const SCRUB_INTERVAL: &str = "corelog.scrub.interval.ms";
 
 pub struct UnknownKey<'a> {
     /// The key as it appears in the config. It may be part of a secret, so only `printable` is shown.
@@ -121,7 +114,10 @@ pub const OWN_KEYS: [OwnKey; 52] = [
         name: metadata::config::failover::KEY,
         doc: ["`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"],
     },
-    OwnKey { name: WATCHDOG, doc: ["`true`", "Whether a stuck shard or log dir gives up its partitions"] },
+    OwnKey {
+        name: own::WATCHDOG,
+        doc: ["`true`", "Whether a stuck shard or log dir gives up its partitions"],
+    },
     OwnKey {
         name: metadata::config::unsupported::IGNORED_KEY,
         doc: [
@@ -130,7 +126,7 @@ pub const OWN_KEYS: [OwnKey; 52] = [
         ],
     },
     OwnKey {
-        name: SHUTDOWN_TIMEOUT,
+        name: own::SHUTDOWN_TIMEOUT,
         doc: [
             "`300000`; `15000` under Strimzi",
             "How long a stopping broker waits for the controller's approval before it closes its logs",
@@ -273,18 +269,18 @@ pub const OWN_KEYS: [OwnKey; 52] = [
         doc: ["`https`", "Empty turns off the check of the registry's host name"],
     },
     OwnKey {
-        name: TELEMETRY,
+        name: own::TELEMETRY,
         doc: ["`false`", "Whether clients may push their metrics (KIP-714), shown at `/metrics`"],
     },
     OwnKey {
-        name: SCRUB_RATE,
+        name: own::SCRUB_RATE,
         doc: [
             "`8388608`",
             "How fast the node checks the CRCs of its closed segments; `0` turns scrubbing off",
         ],
     },
     OwnKey {
-        name: SCRUB_INTERVAL,
+        name: own::SCRUB_INTERVAL,
         doc: ["`604800000` (7 days)", "The pause between two scrub passes over a log"],
     },
     OwnKey {
@@ -333,9 +329,9 @@ pub const OWN_KEYS: [OwnKey; 52] = [
         name: balancer::WINDOW,
         doc: ["`600000`", "The time over which traffic is averaged; bursts within it do not count"],
     },
-    OwnKey { name: PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
+    OwnKey { name: own::PRODUCERS, doc: ["`1048576`", "How many producers a partition remembers"] },
     OwnKey {
-        name: TAIL,
+        name: own::TAIL,
         doc: [
             "8 MiB per shard, up to a 64th of the memory",
             "The node's memory for serving the newest small batches to fetches; `0` turns that off",
@@ -486,34 +482,17 @@ pub fn from_props(
     kafka_client::providers::resolve(&mut props)?;
     let runtimes =
         if cfg!(target_env = "musl") { "Must be ring or epoll" } else { "Must be ring, epoll or glommio" };
-    let runtime = own(&props, RUNTIME, runtimes, |text| Runtime::parse(&text.to_ascii_lowercase()))?;
-    let offloads_appends =
-        own(&props, OFFLOAD, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
-    let shards = own(&props, SHARDS, &format!("Must be a number from 1 to {SHARDS_MAX}"), |text| {
+    let runtime = own::parse(&props, RUNTIME, runtimes, |text| Runtime::parse(&text.to_ascii_lowercase()))?;
+    let offloads_appends = own::flag(&props, OFFLOAD)?;
+    let shards = own::parse(&props, SHARDS, &format!("Must be a number from 1 to {SHARDS_MAX}"), |text| {
         text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count))
     })?;
-    let cpus = own(&props, CPUS, "Must be a list of CPUs such as 0-3,8", cpus::parse)?;
-    let telemetry =
-        own(&props, TELEMETRY, "Must be true or false", |text| text.to_ascii_lowercase().parse().ok())?;
-    props.extend(telemetry.map(|is_on: bool| (TELEMETRY.to_owned(), is_on.to_string())));
-    own(&props, WATCHDOG, "Must be true or false", |text| text.to_ascii_lowercase().parse::<bool>().ok())?;
-    own(&props, TAIL, "Must be a number of bytes, 0 or more", |text| text.parse::<u64>().ok())?;
-    own(&props, slow_requests::KEY, slow_requests::RULE, slow_requests::parse)?;
-    for key in [SCRUB_RATE, SCRUB_INTERVAL] {
-        own(&props, key, "Must be a number, 0 or more", |text| {
-            text.parse::<i64>().ok().filter(|it| *it >= 0)
-        })?;
-    }
-    for key in [PRODUCERS, SHUTDOWN_TIMEOUT] {
-        own(&props, key, "Must be a number from 1 to 2147483647", |text| {
-            text.parse::<i32>().ok().filter(|count| *count > 0)
-        })?;
-    }
+    let cpus = own::parse(&props, CPUS, "Must be a list of CPUs such as 0-3,8", cpus::parse)?;
     balancer::Config::read(&props)?;
     let [admin, metrics] = Listener::read_both(&props)?;
     let reporter = reporter::config::Config::read(&props, admin.as_ref(), metrics.as_ref());
     let java = java::Config::read(&props)?;
-    let lag_series_max = own(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
+    let lag_series_max = own::parse(&props, LAG_SERIES, "Must be a number from 0 to 100000", |text| {
         text.parse::<usize>().ok().filter(|count| *count <= 100_000)
     })?;
     let console_view = console_view::Config::read(&props)?;
@@ -540,17 +519,6 @@ pub fn from_props(
         container_notes: None,
         references,
     })
-}
-
-/// Parses a `corelog.*` key. Kafka ignores these, so both can use the same file.
-pub fn own<T>(
-    props: &Props,
-    key: &str,
-    reason: &str,
-    read: impl Fn(&str) -> Option<T>,
-) -> Result<Option<T>, ConfigError> {
-    let Some(text) = props.get(key).map(|text| text.trim()) else { return Ok(None) };
-    read(text).map(Some).ok_or_else(|| ConfigError::invalid_value(key, text, reason))
 }
 
 /// Formats a config error with the locations of the keys that it names.
@@ -657,7 +625,7 @@ pub mod tests {
     #[test]
     fn corelog_config_values_are_case_insensitive() {
         let settings = with("corelog.client.telemetry=TRUE \ncorelog.runtime=Epoll", &[]);
-        assert_eq!(settings.config.originals()[TELEMETRY], "true");
+        assert!(settings.config.own.takes_telemetry);
         assert_eq!(settings.runtime.map(Runtime::name), Some("epoll"));
     }
 

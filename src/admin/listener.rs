@@ -1,9 +1,9 @@
 //! The settings of the HTTP listeners. None inherits settings from another.
 
 use crate::admin::access::Users;
-use crate::settings::own;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use metadata::config::own;
 use metadata::config::prometheus_reporter;
 use std::net::SocketAddr;
 
@@ -93,13 +93,13 @@ impl Listener {
     }
 
     fn read(props: &Props, keys: &'static Keys) -> Result<Option<Self>, ConfigError> {
-        let address = own(props, keys.address, "Must be HOST:PORT, or empty for none", |text| {
+        let address = own::parse(props, keys.address, "Must be HOST:PORT, or empty for none", |text| {
             // The address is often copied from a scrape config or a browser.
             let text = text.strip_prefix("http://").map_or(text, |url| url.split('/').next().unwrap_or(url));
             (split(text).is_some() || text.is_empty()).then(|| text.to_owned())
         })?;
         let address = address.unwrap_or_else(|| keys.address_default.to_owned());
-        let tls = own(props, keys.tls, "Must be a listener name, whose key store is used", |text| {
+        let tls = own::parse(props, keys.tls, "Must be a listener name, whose key store is used", |text| {
             let is_name = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
             let is_switch = ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word));
             (is_name && !is_switch).then(|| text.to_owned())

@@ -4,7 +4,8 @@ use super::{Pod, fields};
 use crate::admin::java::options::{Agent, AgentKind, Options, REMOTE};
 use crate::admin::java::passwords::Passwords;
 use crate::admin::listener::{ADMIN, METRICS};
-use crate::settings::{self, SHUTDOWN_TIMEOUT, Settings};
+use crate::settings::{self, Settings};
+use metadata::config::own::SHUTDOWN_TIMEOUT;
 use security::secret::Secret;
 
 pub const FILE: &str = "server.config";

@@ -2,10 +2,10 @@
 //!
 //! Invariant: an error quotes neither the secret nor a URL, which may hold a password.
 
-use crate::settings::own;
 use hyper::Uri;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use metadata::config::own;
 use security::secret::Secret;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -51,7 +51,7 @@ impl Config {
             }
             Some(text) => Some(Secret::new(format!("Bearer {text}"))),
         };
-        let interval_ms = own(props, LAG_INTERVAL, "Must be 0, or from 1000 to 3600000", |text| {
+        let interval_ms = own::parse(props, LAG_INTERVAL, "Must be 0, or from 1000 to 3600000", |text| {
             text.parse::<u32>().ok().filter(|ms| matches!(ms, 0 | 1000..=3_600_000))
         })?;
         let lag_interval = Duration::from_millis(interval_ms.unwrap_or(LAG_INTERVAL_MS_DEFAULT).into());

@@ -21,10 +21,10 @@ use crate::admin::access::Users;
 use crate::admin::exporter::{self, Exporter};
 use crate::admin::listener::{self, ADMIN, EXPORTER, JOLOKIA, Keys, Listener};
 use crate::output;
-use crate::settings::{Settings, own};
+use crate::settings::Settings;
 use connector::Connector;
-use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use metadata::config::{Props, own};
 use options::{Agent, AgentKind, Options};
 use passwords::Passwords;
 use shards::ListenerTls;
@@ -117,11 +117,9 @@ struct Security {
 
 impl Config {
     pub fn read(props: &Props) -> Result<Self, ConfigError> {
-        let switch =
-            |key| own(props, key, "Must be true or false", |it| it.to_ascii_lowercase().parse().ok());
         Ok(Self {
-            is_enabled: switch(ENABLE)?.unwrap_or(true),
-            allows_insecure: switch(ALLOW_INSECURE)?.unwrap_or(false),
+            is_enabled: own::flag(props, ENABLE)?.unwrap_or(true),
+            allows_insecure: own::flag(props, ALLOW_INSECURE)?.unwrap_or(false),
             options: Options::of_process(),
             user: None,
         })

@@ -1,9 +1,9 @@
 //! The balancer's settings. A cluster-wide dynamic config overrides the key in `server.properties`.
 
-use crate::settings::own;
 use kafka_client::balance::Settings;
 use metadata::config::Props;
 use metadata::config::error::ConfigError;
+use metadata::config::own;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -54,15 +54,13 @@ impl Config {
                 (min, i64::MAX) => format!("Must be a number, {min} or more"),
                 (min, max) => format!("Must be a number from {min} to {max}"),
             };
-            let number =
-                own(props, key, &reason, |text| text.parse::<i64>().ok().filter(|it| range.contains(it)));
+            let number = own::parse(props, key, &reason, |text| {
+                text.parse::<i64>().ok().filter(|it| range.contains(it))
+            });
             // -1 is the same as no value.
             number.map(|number| u64::try_from(number?).ok())
         };
-        let flag = |key: &str| {
-            own(props, key, "Must be true or false", |text| text.to_ascii_lowercase().parse::<bool>().ok())
-                .map(|flag| flag.unwrap_or(false))
-        };
+        let flag = |key: &str| own::flag(props, key).map(|flag| flag.unwrap_or(false));
         let mut driver = Settings::default();
         if let Some(rate) = number(THROTTLE, 1024..=i64::MAX)? {
             driver.throttle_bytes_per_second = rate;

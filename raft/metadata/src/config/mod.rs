@@ -9,6 +9,7 @@
 //! - `static_config`, `listener`, `relations`: the static config, listeners and cross-key checks.
 //! - `dynamic`: the layers of a broker; `broker_config`, `topic`, `group`, `client_metrics`: plain values
 //!   resolved from them.
+//! - `own`, `failover`, `slow_requests`: Corelog's own keys.
 //! - `unsupported`: dynamic configs that cannot be honoured, and whether they stop the node.
 //! - `describe`, `alter`: DescribeConfigs entries and AlterConfigs validation.
 
@@ -26,6 +27,7 @@ pub mod java;
 pub mod key;
 pub mod keys;
 pub mod listener;
+pub mod own;
 pub mod policy;
 pub mod prometheus_reporter;
 mod reconfigure;

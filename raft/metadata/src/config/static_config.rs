@@ -12,6 +12,7 @@ use super::error::ConfigError;
 use super::failover::Failover;
 use super::key::{Class, DefaultValue};
 use super::keys;
+use super::own::OwnConfig;
 use super::policy::{self, TopicPolicies};
 use super::relations::{self, NodeConfig};
 use super::remote_log::{self, RemoteLogConfig};
@@ -35,6 +36,7 @@ pub struct StaticConfig {
     pub node: NodeConfig,
     pub fixed: FixedConfig,
     pub failover: Failover,
+    pub own: OwnConfig,
     /// Quotas of all clients together, in place of those of users and client ids.
     pub quotas: Option<StaticQuotas>,
     /// The create-topic and alter-config policies.
@@ -75,6 +77,7 @@ impl StaticConfig {
     /// Parses and validates the properties, which already include command-line overrides.
     pub fn load(props: Props) -> Result<(StaticConfig, Notices), ConfigError> {
         let originals = with_both_ids(props);
+        let own = OwnConfig::read(&originals)?;
         let failover = Failover::read(&originals)?;
         let mut settings = Settings::parse(&keys::BROKER, &originals)?;
         failover.apply_defaults(&originals, &mut settings);
@@ -99,6 +102,7 @@ impl StaticConfig {
                 node,
                 fixed,
                 failover,
+                own,
                 quotas,
                 policies,
                 authorizer,

@@ -62,11 +62,6 @@ const SESSION_RETRY_MS: i64 = 50;
 const REJECTED_RETRY_MS: i64 = 500;
 /// How long the controller may be unreachable before a warning is logged.
 const SILENCE_MS: i64 = 5_000;
-/// The timeout of a controlled shutdown while the controller responds. Kafka with KRaft has a fixed five
-/// minutes, and then shuts down anyway.
-const CONTROLLED_SHUTDOWN_MS: i64 = 300_000;
-/// Replaces [`CONTROLLED_SHUTDOWN_MS`], for which Kafka has no key.
-const SHUTDOWN_TIMEOUT: &str = "corelog.controlled.shutdown.timeout.ms";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -628,9 +623,7 @@ impl Lifecycle {
             State::Fenced | State::Running => {
                 self.state = State::Leaving;
                 self.next = now.mono;
-                let timeout = self.identity.config.originals().get(SHUTDOWN_TIMEOUT);
-                let timeout_ms = timeout.and_then(|text| text.trim().parse().ok());
-                self.leave_by = now.mono.after_ms(timeout_ms.unwrap_or(CONTROLLED_SHUTDOWN_MS));
+                self.leave_by = now.mono.after_ms(self.identity.config.own.shutdown_timeout_ms);
                 self.extend_session(now);
             }
             State::Registering => self.close(node, effects),

@@ -63,17 +63,13 @@ struct Suspension {
 }
 
 impl Watchdog {
-    /// `None` with `corelog.watchdog=false`. The I/O layer has already validated the setting.
+    /// `None` with `corelog.watchdog=false`.
     #[must_use]
     pub fn new(identity: &Identity) -> Option<Self> {
         let config = &identity.config;
-        let is_on = config
-            .originals()
-            .get("corelog.watchdog")
-            .is_none_or(|text| !text.trim().eq_ignore_ascii_case("false"));
         let timeout_ms = if config.failover.is_fast() { FAST_TIMEOUT_MS } else { TIMEOUT_MS };
         let shards = (0..identity.shards).map(CoreId).map(Subject::Shard);
-        (is_on && config.node.is_broker).then(|| Self {
+        (config.own.has_watchdog && config.node.is_broker).then(|| Self {
             timeout_ms,
             units: shards.chain((0..identity.dirs.len() as u16).map(Subject::Dir)).map(Unit::new).collect(),
             sampled_at: Mono(0),

@@ -126,9 +126,6 @@ impl fmt::Display for LogDirError {
 /// The directory of the metadata log.
 const METADATA_DIR: &str = "__cluster_metadata-0";
 
-/// Enables client telemetry (KIP-714). Kafka has no such key.
-const TELEMETRY: &str = "corelog.client.telemetry";
-
 /// Reads the log dirs and builds the identity. Warnings and errors go to the log callback.
 pub fn read(
     origin: Origin,
@@ -211,7 +208,7 @@ pub fn read(
         dirs,
         shards: origin.shards,
         memory_bytes: origin.memory_bytes,
-        producers_max: producers_max(&origin.config),
+        producers_max: origin.config.own.producers_max.unwrap_or(LogConfig::default().producers_max),
         tail_size_max: tail_size_max(&origin.config, origin.memory_bytes, origin.shards),
         found: found_partitions,
         incarnation: Uuid::random(&mut rng),
@@ -226,7 +223,7 @@ pub fn read(
         controller,
         secret_seed: origin.secret_seed,
         cluster: origin.cluster,
-        takes_telemetry: origin.config.originals().get(TELEMETRY).is_some_and(|text| text.trim() == "true"),
+        takes_telemetry: origin.config.own.takes_telemetry,
         slices: super::Slices::DEFAULT,
         config: origin.config,
     })
@@ -252,16 +249,9 @@ fn mark_offline<'a>(
     Ok(())
 }
 
-/// The I/O layer has already validated the setting.
-fn producers_max(config: &StaticConfig) -> usize {
-    let wanted = config.originals().get("corelog.producers.max").and_then(|text| text.trim().parse().ok());
-    wanted.unwrap_or(LogConfig::default().producers_max)
-}
-
 /// By default 8 MiB per shard, up to a 64th of the memory.
 fn tail_size_max(config: &StaticConfig, memory_bytes: u64, shards: u16) -> u64 {
-    let configured = config.originals().get("corelog.tail.bytes").and_then(|text| text.trim().parse().ok());
-    configured.unwrap_or((u64::from(shards) * (8 << 20)).min(memory_bytes / 64))
+    config.own.tail_size_max.unwrap_or((u64::from(shards) * (8 << 20)).min(memory_bytes / 64))
 }
 
 fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> LogDirError {

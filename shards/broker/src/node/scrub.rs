@@ -5,10 +5,6 @@ use protocol::Mono;
 
 use super::bucket::Bucket;
 
-const RATE: &str = "corelog.scrub.bytes.per.second";
-const INTERVAL: &str = "corelog.scrub.interval.ms";
-const RATE_DEFAULT: i64 = 8 << 20;
-const INTERVAL_MS_DEFAULT: i64 = 7 * 24 * 3_600_000;
 /// The time that a read has taken counts towards the pause after it, up to this much.
 const CREDIT_SECONDS_MAX: f64 = 0.1;
 const DEBT_SECONDS_MAX: f64 = 1e7;
@@ -23,13 +19,11 @@ pub struct ScrubLimits {
 }
 
 impl ScrubLimits {
-    /// Startup has validated the values.
     #[must_use]
     pub fn new(config: &StaticConfig) -> Self {
-        let read = |key: &str| config.originals().get(key).and_then(|text| text.trim().parse::<i64>().ok());
         Self {
-            bytes_per_second: read(RATE).unwrap_or(RATE_DEFAULT).max(0) as u64,
-            interval_ms: read(INTERVAL).unwrap_or(INTERVAL_MS_DEFAULT),
+            bytes_per_second: config.own.scrub_bytes_per_second,
+            interval_ms: config.own.scrub_interval_ms,
             bucket: Bucket::default(),
         }
     }
