@@ -27,12 +27,7 @@ impl Stream {
         input.truncate(have + *read.as_ref().unwrap_or(&0));
         if let Some(session) = &mut self.tls {
             let ciphertext = input.split_off(have);
-            let mut take = |bytes: &[u8]| {
-                input.extend_from_slice(bytes);
-                bytes.len()
-            };
-            session.drain(&mut take);
-            session.decrypt(&ciphertext, &mut take)?;
+            session.decrypt_into(&ciphertext, input)?;
         }
         Ok(read? > 0)
     }

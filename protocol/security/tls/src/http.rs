@@ -238,16 +238,9 @@ impl Stream {
             Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(true),
             size => size?,
         };
-        let mut take = |bytes: &[u8]| {
-            self.input.extend_from_slice(bytes);
-            bytes.len()
-        };
         match &mut self.session {
-            Some(session) => {
-                session.drain(&mut take);
-                session.decrypt(&buffer[..size], take)?;
-            }
-            None => _ = take(&buffer[..size]),
+            Some(session) => session.decrypt_into(&buffer[..size], &mut self.input)?,
+            None => self.input.extend_from_slice(&buffer[..size]),
         }
         Ok(size > 0)
     }

@@ -73,6 +73,16 @@ impl Session {
         Ok(())
     }
 
+    /// Appends the buffered plaintext, and that of the received bytes, to `plaintext`.
+    pub fn decrypt_into(&mut self, ciphertext: &[u8], plaintext: &mut Vec<u8>) -> io::Result<()> {
+        let mut take = |bytes: &[u8]| {
+            plaintext.extend_from_slice(bytes);
+            bytes.len()
+        };
+        self.drain(&mut take);
+        self.decrypt(ciphertext, take)
+    }
+
     /// [`Self::decrypt`] for an event loop: it stops early at a flood of KeyUpdates or tiny records. While
     /// [`Self::has_deferred`], the caller goes on with [`Self::decrypt_deferred`] in a later turn and
     /// receives nothing new.
