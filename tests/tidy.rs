@@ -28,6 +28,7 @@ use std::path::{Path, PathBuf};
 /// balancing driver.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
+    ("rmi", &[]),
     ("security", &[]),
     ("tls", &["security"]),
     ("mechanisms", &["security", "tls"]),
@@ -69,6 +70,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "security",
             "tls",
             "mechanisms",
+            "rmi",
             "client",
             "storage",
             "objects",
@@ -142,6 +144,7 @@ const BROKER_DEPENDENTS: &[&str] = &["shards", "sim", "benches"];
 /// Folders without I/O. `storage/src/jobs` does file I/O behind a trait, and is exempt.
 const PURE: &[&str] = &[
     "protocol/src",
+    "protocol/rmi/src",
     "protocol/security/sasl/src",
     "storage/src",
     "raft/src",

@@ -3,7 +3,7 @@
 //! It serves `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers, and
 //! `/jolokia/` for JMX collectors. Values come from a [`view::View`] of the node, and `table.rs` defines all
 //! metrics. `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a
-//! Strimzi pod. `java/` decides which ports of Kafka's Java options open, and `rmi/` serves the JMX port.
+//! Strimzi pod. `java/` decides which ports of Kafka's Java options open, and `jmx/` serves the JMX port.
 //!
 //! Shards are queried asynchronously, and serve clients with or without this server. A port that is in use is
 //! logged.
@@ -21,6 +21,7 @@ mod history;
 mod host;
 mod jar;
 pub mod java;
+mod jmx;
 mod jolokia;
 mod lag;
 pub mod listener;
@@ -33,7 +34,6 @@ mod raft_rates;
 #[cfg(test)]
 mod reference;
 pub mod reporter;
-pub mod rmi;
 mod server;
 mod socket;
 mod table;

@@ -6,10 +6,10 @@ use crate::admin::access::{Access, Denial, check_peer, node_suffix};
 use crate::admin::console::Service;
 use crate::admin::history::History;
 use crate::admin::java::{self, sockets::Jmx};
+use crate::admin::jmx;
 use crate::admin::listener::{ADMIN, Keys, Listener, REPORTER};
 use crate::admin::mbeans::filter;
 use crate::admin::reporter::Reporter;
-use crate::admin::rmi;
 use crate::admin::view::{Facts, Parts, State, Unresponsive, View, check_liveness};
 use crate::admin::{Lifecycle, connections, host, jolokia, lag, prometheus};
 use crate::log;
@@ -226,9 +226,9 @@ impl Server {
             }
             if let Some(Jmx { sockets, connector, seed }) = jmx {
                 let port = sockets.last().expect("the registry has a socket").local_addr()?.port();
-                let service = Rc::new(rmi::Service::new(Rc::clone(&plane), connector, port, &seed));
+                let service = Rc::new(jmx::Service::new(Rc::clone(&plane), connector, port, &seed));
                 for socket in sockets {
-                    tasks.spawn_local(rmi::accept(
+                    tasks.spawn_local(jmx::accept(
                         tokio::net::TcpListener::from_std(socket)?,
                         Rc::clone(&service),
                     ));

@@ -4,9 +4,9 @@
 //! and would receive the password.
 
 use super::protocols::Beans;
-use crate::admin::rmi::call::{self, ObjectId};
-use crate::admin::rmi::reader::{Error, Reader, Value};
-use crate::admin::rmi::writer::{Writer, utf};
+use rmi::call::{self, ObjectId};
+use rmi::reader::{Error, Reader, Value};
+use rmi::writer::{Writer, utf};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};

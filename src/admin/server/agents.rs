@@ -8,7 +8,7 @@ use crate::admin::exporter::{Exporter, scrape_timeout};
 use crate::admin::java::{Certificates, Http, Routes};
 use crate::admin::mbeans::Snapshot;
 use crate::admin::view::{Parts, Unresponsive, View};
-use crate::admin::{prometheus, rmi};
+use crate::admin::{jmx, prometheus};
 use console::Peer;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -189,7 +189,7 @@ impl Server {
     }
 }
 
-impl rmi::Beans for Rc<Server> {
+impl jmx::Beans for Rc<Server> {
     async fn snapshot(&self, since: Instant) -> Result<Arc<Snapshot>, Unresponsive> {
         self.beans(since).await
     }

@@ -1,8 +1,8 @@
 //! Encodes the results of JMX calls as the objects that a Java client expects.
 
-use super::call::{Aspect, ObjectId, RETURN};
-use super::writer::{Class, Writer, utf};
 use crate::admin::mbeans::{Attribute, Datum, MBean};
+use rmi::call::{Aspect, ObjectId, RETURN};
+use rmi::writer::{Class, Writer, utf};
 
 const STRING: &str = "Ljava/lang/String;";
 const TREE_MAP_FIELD: &str = "Ljava/util/TreeMap;";

@@ -3,9 +3,9 @@
 //! A call has no length: it ends after the last argument of its method. So a call of an unknown method ends
 //! the connection.
 
-use super::query::Query;
-use super::reader::{Error, Reader, Value};
-use super::writer::utf;
+use crate::query::Query;
+use crate::reader::{Error, Reader, Value};
+use crate::writer::utf;
 use sha1::{Digest, Sha1};
 use std::rc::Rc;
 use std::sync::LazyLock;

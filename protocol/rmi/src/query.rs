@@ -1,8 +1,8 @@
 //! JMX query expressions: name patterns, comparisons of attributes, and `and`, `or` and `not` of those. Any
 //! other expression is rejected.
 
-use super::call::object_name;
-use super::reader::{Reader, Value};
+use crate::call::object_name;
+use crate::reader::{Reader, Value};
 use std::cmp::Ordering;
 use std::rc::Rc;
 

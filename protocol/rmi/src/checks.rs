@@ -1,7 +1,7 @@
 //! What must hold for any bytes from a JMX client. The unit tests and the fuzz target `rmi` share it.
 
-use super::call;
-use super::reader::{DEPTH_MAX, Error, Reader, Value};
+use crate::call;
+use crate::reader::{DEPTH_MAX, Error, Reader, Value};
 use std::collections::HashMap;
 
 /// A message ends where it ended however much follows, and is incomplete without its last byte. The stream

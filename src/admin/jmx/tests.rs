@@ -1,15 +1,15 @@
 //! Replays the calls that the JDK's client made in `tests/compat/peer/jmx/Probe.java`, and damages them.
 
-use super::call::{Call, ObjectId, REGISTRY};
-use super::reader::{DEPTH_MAX, Reader, Value};
 use super::service::SESSIONS_MAX;
-use super::writer::{Class, Writer};
 use super::*;
 use crate::admin::java::connector::Connector;
 use crate::admin::java::passwords::Passwords;
 use crate::admin::mbeans::{Attribute, Datum, MBean, Snapshot};
 use crate::admin::view::Unresponsive;
 use expect_test::expect;
+use rmi::call::{Call, ObjectId, REGISTRY};
+use rmi::reader::{self, DEPTH_MAX, Reader, Value};
+use rmi::writer::{Class, Writer};
 use security::secret::Secret;
 use std::io::{Read, Write};
 use std::sync::Arc;
@@ -188,7 +188,7 @@ fn damaged_jmx_calls_are_rejected_without_a_panic() {
             let mut damaged = bytes.clone();
             let [index, value] = [rng.next_u64() as usize % bytes.len(), rng.next_u64() as usize];
             damaged[index] = [0, 0xff, 0x70 + (value / 4 % 16) as u8, (value / 4) as u8][value % 4];
-            checks::messages(&damaged);
+            rmi::checks::messages(&damaged);
         }
     }
 }

@@ -3,7 +3,7 @@
 //! A descriptor may leave out fields and superclasses, which Java then sets to their defaults. The caller
 //! writes an object's fields in the descriptor's order, those of superclasses first.
 
-use super::reader::{
+use crate::reader::{
     ARRAY, BLOCK, BLOCK_END, CLASS_DESCRIPTOR, ENUM, HANDLE_BASE, HAS_WRITE_METHOD, LONG_BLOCK, LONG_STRING,
     NULL, OBJECT, REFERENCE, STREAM_HEADER, STRING,
 };

@@ -1,29 +1,23 @@
 //! The read-only JMX port: Java RMI's registry, its leases, and the JMX connector.
 //!
-//! `reader`, `writer`, `call`, `query` and `reply` are pure. `service` decides what a call may do, and this
+//! The crate `rmi` parses calls, `service` decides what they may do, and `reply` encodes the results. This
 //! file has the connections.
 //!
 //! Bounds: the number of connections, the size of a call, the work to parse it, and the time for a call and
 //! between two calls.
 
-pub mod call;
-#[cfg(test)]
-mod checks;
-mod query;
-pub mod reader;
 mod reply;
 mod service;
 #[cfg(test)]
 mod tests;
-pub mod writer;
 
 pub use service::{Beans, Service};
 
 use crate::admin::connections::{ACCEPT_BACKOFF, CONNECTIONS_MAX};
 use crate::admin::socket::Socket;
 use crate::log;
-use call::{GREETING_ACK, Message, PING_ACK};
-use reader::Error;
+use rmi::call::{self, GREETING_ACK, Message, PING_ACK};
+use rmi::reader::Error;
 use service::Peer;
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -99,7 +93,7 @@ async fn serve(
         let socket = Socket::accept(stream, service.tls()).await?;
         let mut connection = Connection { socket, input: Vec::new() };
         connection.read(call::parse_greeting).await?;
-        let host = writer::utf(&address.ip().to_canonical().to_string());
+        let host = rmi::writer::utf(&address.ip().to_canonical().to_string());
         connection
             .write(&[&[GREETING_ACK][..], &host, &i32::from(address.port()).to_be_bytes()].concat())
             .await?;

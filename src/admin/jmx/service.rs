@@ -7,14 +7,14 @@
 //! - beans are read only in a session, and only with TLS if the connector has it;
 //! - no call changes anything but the table of sessions, which is bounded.
 
-use super::call::{Call, LEASES, ObjectId, REGISTRY, Read};
-use super::query::{Candidate, Scalar};
 use super::reply;
 use crate::admin::bean::Pattern;
 use crate::admin::java::connector::Connector;
 use crate::admin::mbeans::{Datum, MBean, Snapshot};
 use crate::admin::view::Unresponsive;
 use crate::log;
+use rmi::call::{Call, LEASES, ObjectId, REGISTRY, Read};
+use rmi::query::{Candidate, Scalar};
 use security::secret::{Secret, SecretRng};
 use shards::ListenerTls;
 use std::cell::{Cell, RefCell};
@@ -124,7 +124,7 @@ impl<B: Beans> Service<B> {
     }
 
     /// Without `java.rmi.server.hostname`, a stub names the address at which the client has reached us.
-    fn stub(&self, class: &super::writer::Class, peer: &Peer, id: &ObjectId) -> Vec<u8> {
+    fn stub(&self, class: &rmi::writer::Class, peer: &Peer, id: &ObjectId) -> Vec<u8> {
         let host =
             self.config.host_name.clone().unwrap_or_else(|| peer.local.ip().to_canonical().to_string());
         reply::stub(class, (&host, self.port), self.config.needs_tls, id)
