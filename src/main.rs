@@ -6,50 +6,28 @@
 // The print macros panic on a write error; `output` does not.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-mod add_scram;
 mod admin;
-mod appliance;
-mod bootstrap;
 mod cli;
-mod cluster;
+mod commands;
 #[cfg(test)]
 mod commit;
-mod config_check;
-mod config_warnings;
-mod container;
-mod development;
-mod doctor;
-mod environment;
 mod format;
-mod generate;
-mod help;
-mod inspect;
-mod link_tools;
 mod log;
-mod log_dirs;
-mod migrate;
+mod metrics;
 mod node;
 mod os;
 mod output;
-#[cfg(test)]
-mod reference;
-mod remote_metadata;
-mod retention_hold;
-mod sasl;
 mod services;
 mod settings;
-mod signal;
-mod start_script;
-mod state_reports;
-mod stop;
-mod storage_tool;
-mod strimzi;
-mod systemd;
-mod thread_dump;
-mod traffic;
-mod verdict;
+mod start;
+mod view;
 
-use cli::Command;
+use cli::{Command, generate, stop};
+use commands::{
+    appliance, cluster, config_check, doctor, inspect, link_tools, migrate, storage_tool, traffic,
+};
+use node::{development, signal, start_script};
+use start::{container, strimzi};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {

@@ -1,8 +1,8 @@
 //! The admin server: metrics and health checks over HTTP, on a thread of its own.
 //!
 //! It serves `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers, and
-//! `/jolokia/` for JMX collectors. Values come from a [`view::View`] of the node, and `table.rs` defines all
-//! metrics. `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a
+//! `/jolokia/` for JMX collectors. Values come from a `view` of the node, and `metrics` renders
+//! them. `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a
 //! Strimzi pod. `java/` decides which ports of Kafka's Java options open, and `jmx/` serves the JMX port.
 //!
 //! Shards are queried asynchronously, and serve clients with or without this server. A port that is in use is
@@ -12,38 +12,22 @@
 
 pub mod access;
 pub mod agent;
-mod bean;
-mod clients;
 mod connections;
 mod console;
-pub mod exporter;
-mod history;
 mod host;
-mod jar;
 pub mod java;
 mod jmx;
-mod jolokia;
-mod lag;
 pub mod listener;
-mod mbeans;
-pub mod metric;
-mod names;
-mod process;
-mod prometheus;
-mod raft_rates;
-#[cfg(test)]
-mod reference;
 pub mod reporter;
 mod server;
 mod socket;
-mod table;
-pub mod view;
 
 pub use console::{config as console_view, url as console_url};
-pub use mbeans::filter as bean_filter;
 
 use crate::log;
+use crate::metrics::bean_filter;
 use crate::settings::Settings;
+use crate::view::{Facts, State, lag};
 use listener::{ADMIN, Listener, REPORTER};
 use server::{Endpoint, Server};
 use shards::Observer;
@@ -53,7 +37,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc::{Receiver, channel};
-use view::{Facts, State};
 
 /// Shares the node's lifecycle state with the admin server.
 #[derive(Clone)]

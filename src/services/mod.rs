@@ -9,14 +9,13 @@
 
 pub mod balancer;
 pub mod cruise_control;
-pub mod inter_broker;
 mod retry;
 mod singleton;
 pub mod strays;
 
-use crate::admin::view::Facts;
 use crate::log;
 use crate::settings::Settings;
+use crate::view::Facts;
 use kafka_client::failure::Exception;
 use kafka_client::warning::{self, Subject};
 use retry::Retry;

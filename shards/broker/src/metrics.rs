@@ -1,7 +1,7 @@
 //! The metrics of one core.
 //!
 //! They are plain integers that only their core touches. The admin server reads them through a
-//! [`report`](crate::report), and `src/admin/table.rs` has their exported names.
+//! [`report`](crate::report), and `src/metrics/table/mod.rs` has their exported names.
 //!
 //! Invariants:
 //! - no counter decreases while the node runs: a deleted topic's counts stay in the total;

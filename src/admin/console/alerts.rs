@@ -5,10 +5,10 @@
 //! Samples are taken only while a console is open. A counter that may have risen before the alert's window
 //! causes only a warning, which states the period that it covers.
 
-use crate::admin::metric::{Metric, Value};
-use crate::admin::names;
-use crate::admin::table::TABLE;
-use crate::admin::view::View;
+use crate::metrics::names;
+use crate::metrics::table::TABLE;
+use crate::view::View;
+use crate::view::metric::{Metric, Value};
 use serde_json::json;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::LazyLock;

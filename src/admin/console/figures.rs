@@ -11,10 +11,10 @@ use super::readings::{self, Counters, Interval, Replica, Replicas, image, silent
 use super::sample::{Latency, Sample};
 use super::{day, slow};
 use crate::admin::Lifecycle;
-use crate::admin::lag::history::Recorder;
-use crate::admin::view::{Facts, Parts, State, View};
 use crate::services::balancer;
 use crate::settings::wall_clock;
+use crate::view::lag::history::Recorder;
+use crate::view::{Facts, Parts, State, View};
 use console::call::{Call, Failure};
 use serde_json::{Map, Value, json};
 use shards::Observer;

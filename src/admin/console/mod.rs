@@ -21,7 +21,7 @@ mod sample;
 mod slow;
 
 use crate::admin::Lifecycle;
-use crate::admin::view::Facts;
+use crate::view::Facts;
 use console::call::{Failure, Kind};
 use console::config::Config;
 use console::{Console, Peer, Response, Route};

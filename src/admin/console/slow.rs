@@ -6,7 +6,7 @@
 use super::day::{Recorder, Slow};
 use super::query::Query;
 use super::readings::round;
-use crate::admin::view::Facts;
+use crate::view::Facts;
 use console::call::Failure;
 use protocol::ApiKey;
 use serde_json::{Value, json};

@@ -4,9 +4,9 @@ use super::options::{Agent, Options, address};
 use super::stores::{self, CIPHER_SUITES, CLIENT_AUTH, PROTOCOLS, Tls};
 use super::{Certificates, Http, Routes};
 use crate::admin::access::Users;
-use crate::admin::jar::{Jar, Version};
-use crate::admin::jolokia;
 use crate::admin::listener::JOLOKIA;
+use crate::metrics::jar::{Jar, Version};
+use crate::metrics::jolokia;
 use metadata::config::Props;
 use std::path::Path;
 

@@ -18,8 +18,8 @@ mod stores;
 mod tests;
 
 use crate::admin::access::Users;
-use crate::admin::exporter::{self, Exporter};
 use crate::admin::listener::{self, ADMIN, EXPORTER, JOLOKIA, Keys, Listener};
+use crate::metrics::exporter::{self, Exporter};
 use crate::output;
 use crate::settings::Settings;
 use connector::Connector;
@@ -101,7 +101,7 @@ pub enum Routes {
     Jolokia {
         /// Has no slash at its end.
         context: String,
-        defaults: crate::admin::jolokia::Options,
+        defaults: crate::metrics::jolokia::Options,
         /// What had to be assumed.
         note: Option<String>,
     },

@@ -3,7 +3,7 @@
 //! Invariant: `Debug` shows no option, since options hold passwords.
 
 use crate::admin::listener::{is_wildcard, overlap};
-use crate::environment::is_service_link;
+use crate::settings::environment::is_service_link;
 use metadata::config::Props;
 use std::fmt;
 use tls::jvm::{VARIABLES, words};

@@ -1,7 +1,7 @@
 //! Which ports open for which options, as `config check` reports it.
 
 use super::*;
-use crate::admin::jar::tests::archive;
+use crate::metrics::jar::tests::archive;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 

@@ -1,6 +1,6 @@
 //! Encodes the results of JMX calls as the objects that a Java client expects.
 
-use crate::admin::mbeans::{Attribute, Datum, MBean};
+use crate::metrics::mbeans::{Attribute, Datum, MBean};
 use rmi::call::{Aspect, ObjectId, RETURN};
 use rmi::writer::{Class, Writer, utf};
 

@@ -8,11 +8,11 @@
 //! - no call changes anything but the table of sessions, which is bounded.
 
 use super::reply;
-use crate::admin::bean::Pattern;
 use crate::admin::java::connector::Connector;
-use crate::admin::mbeans::{Datum, MBean, Snapshot};
-use crate::admin::view::Unresponsive;
 use crate::log;
+use crate::metrics::bean::Pattern;
+use crate::metrics::mbeans::{Datum, MBean, Snapshot};
+use crate::view::Unresponsive;
 use rmi::call::{Call, LEASES, ObjectId, REGISTRY, Read};
 use rmi::query::{Candidate, Scalar};
 use security::secret::{Secret, SecretRng};

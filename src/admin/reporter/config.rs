@@ -87,7 +87,7 @@ mod tests {
             ("listener.enable=no", None, Some(LISTENER_ENABLE)),
         ] {
             let settings = with(&format!("{classes}prometheus.metrics.reporter.{lines}"), &[]);
-            let warnings = crate::config_warnings::find(&settings);
+            let warnings = crate::settings::config_warnings::find(&settings);
             assert_eq!(Vec::from_iter(warnings.iter().map(|it| &*it.key)), warned.as_slice(), "{lines}");
             assert_eq!(settings.reporter.listener.as_ref().map(|it| &*it.address), address, "{lines}");
             assert!(settings.admin.is_some(), "{lines}");

@@ -5,13 +5,13 @@
 
 pub mod config;
 
-use crate::admin::history::{History, QUANTILES};
-use crate::admin::metric::{Kind, Metric, Value, parts_of};
-use crate::admin::names;
-use crate::admin::prometheus::{self, Families, Family, label, line};
-use crate::admin::table::TABLE;
-use crate::admin::view::{Parts, View};
 use crate::log;
+use crate::metrics::history::{History, QUANTILES};
+use crate::metrics::names;
+use crate::metrics::prometheus::{self, Families, Family, label, line};
+use crate::metrics::table::TABLE;
+use crate::view::metric::{Kind, Metric, Value, parts_of};
+use crate::view::{Parts, View};
 use metadata::config::Props;
 use metadata::config::prometheus_reporter::{ALLOWLIST, Allowlist};
 use protocol::BrokerId;

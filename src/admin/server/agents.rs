@@ -4,11 +4,12 @@
 use super::{Endpoint, HttpResponse, Server, respond, text, unresponsive_error};
 use crate::admin::access::{Access, Denial};
 use crate::admin::connections::Certified;
-use crate::admin::exporter::{Exporter, scrape_timeout};
 use crate::admin::java::{Certificates, Http, Routes};
-use crate::admin::mbeans::Snapshot;
-use crate::admin::view::{Parts, Unresponsive, View};
-use crate::admin::{jmx, prometheus};
+use crate::admin::jmx;
+use crate::metrics::exporter::{Exporter, scrape_timeout};
+use crate::metrics::mbeans::Snapshot;
+use crate::metrics::prometheus;
+use crate::view::{Parts, Unresponsive, View};
 use console::Peer;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;

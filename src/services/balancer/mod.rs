@@ -12,10 +12,10 @@
 pub mod config;
 pub mod report;
 
-use crate::services::inter_broker::InterBroker;
 use crate::services::singleton::Candidates;
 use crate::services::{Context, Failure, Service, retry};
 use crate::settings::Settings;
+use crate::view::inter_broker::InterBroker;
 use config::Config;
 use kafka_client::admin::configs::Resource;
 use kafka_client::balance::{self, Driver, Status, Task};

@@ -188,9 +188,9 @@ fn first_listener(config: &StaticConfig) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config_warnings;
     use crate::services::cruise_control::config_error;
-    use crate::settings::{Settings, tests::with};
+    use crate::settings::tests::with;
+    use crate::settings::{Settings, config_warnings};
 
     fn settings(lines: &str) -> Settings {
         let lines: Vec<_> = lines.split(' ').map(|line| format!("cruise.control.metrics.{line}")).collect();

@@ -4,8 +4,8 @@
 //! Invariant: every broker metric is reported, if only as 0. Cruise Control drops a sample that lacks one.
 
 use super::record::{Metric, Scope};
-use crate::admin::metric::{CORE_TIME, MICROSECONDS};
-use crate::admin::view::{Core, View};
+use crate::view::metric::{CORE_TIME, MICROSECONDS};
+use crate::view::{Core, View};
 use shards::metrics::{ApiCounts, Histogram, TopicCounts};
 use shards::report::Stage;
 use std::collections::BTreeSet;

@@ -13,9 +13,9 @@ mod topic;
 
 pub use config::{CLASS, PRODUCER_PREFIX, is_enabled, is_key, warning};
 
-use crate::admin::view::{Parts, State, View};
 use crate::services::{Context, Failure, Service};
 use crate::settings::{Settings, wall_clock};
+use crate::view::{Parts, State, View};
 use config::Config;
 use kafka_client::failure::Exception;
 use kafka_client::producer::{Producer, ProducerRecord};

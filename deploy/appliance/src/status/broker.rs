@@ -1,5 +1,5 @@
 //! The broker's present state, from the supervisor and from the broker's own reports, which
-//! `src/state_reports.rs` at the top of the repository describes.
+//! `src/node/state_reports.rs` at the top of the repository describes.
 //!
 //! Invariant: a thread of its own receives the reports, so the state is current while the supervisor waits.
 

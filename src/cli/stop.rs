@@ -1,0 +1,235 @@
+//! `kafka-server-stop.sh`: finds the running nodes of this binary and sends them SIGTERM.
+//!
+//! A node is a process of this user that runs this executable, or its predecessor: an upgrade replaces the
+//! file, moves it, or redirects a link. Nodes can be selected by node id or process roles, which come from
+//! their config file and overrides or, in development mode, from their directory.
+//!
+//! Init scripts start a node as a service user and stop it as root. So under the script's name, root also
+//! stops the nodes of other users. A node in a container is never stopped from outside, though its user id
+//! and path may be those of the host.
+
+use crate::cli::{self, Command, StopFilter};
+use crate::node::development;
+use crate::start::container;
+use crate::{os, output, settings};
+use metadata::config::relations::NodeConfig;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// Sends SIGTERM to the selected nodes and prints each. The exit code is 1 if there is none.
+pub fn run(wanted: &StopFilter) -> u8 {
+    let Some((own, _)) = read_process("self") else {
+        output::print_error("corelog: cannot tell which executable this is");
+        return 1;
+    };
+    let mut count = 0;
+    let mut code = 0;
+    for process in running(&own).into_iter().filter(|process| process.is_wanted(wanted)) {
+        count += 1;
+        if let Err(e) = os::terminate(process.pid) {
+            output::print_error(&format!("corelog: process {}: {e}", process.pid));
+            code = 1;
+        } else {
+            // Standard output stays empty, as that of Kafka's script does.
+            output::print_error(&output::visible(&format!(
+                "Stopping process {} ({})",
+                process.pid,
+                process.origin()
+            )));
+        }
+    }
+    if count == 0 {
+        let none = match (&wanted.node_id, &wanted.process_role) {
+            (Some(id), _) => format!("No kafka server found with 'node.id' that matches {id}\n"),
+            (None, Some(role)) => format!("No kafka server found with 'process.roles' that matches {role}\n"),
+            (None, None) => "No kafka server to stop\n".to_string(),
+        };
+        return output::print(&none, 1);
+    }
+    code
+}
+
+struct Process {
+    pid: i32,
+    /// The working directory.
+    folder: PathBuf,
+    /// One of the commands that start a node.
+    command: Command,
+}
+
+impl Process {
+    fn origin(&self) -> String {
+        match &self.command {
+            Command::Start { file, .. } => self.folder.join(file).display().to_string(),
+            _ => format!("started in {}", self.folder.display()),
+        }
+    }
+
+    fn is_wanted(&self, wanted: &StopFilter) -> bool {
+        if wanted.node_id.is_none() && wanted.process_role.is_none() {
+            return true;
+        }
+        let settings = match &self.command {
+            Command::Start { file, options } => {
+                settings::load(&self.folder.join(file).to_string_lossy(), &options.overrides)
+            }
+            Command::Develop(options) => development::settings(&options.overrides, &self.folder),
+            Command::StartFromEnv(args) => {
+                let Ok(environ) = std::fs::read(format!("/proc/{}/environ", self.pid)) else { return false };
+                container::load(args, &self.folder, &String::from_utf8_lossy(&environ))
+            }
+            _ => return false,
+        };
+        let Ok(settings) = settings else { return false };
+        let node = &settings.config.node;
+        match (&wanted.node_id, &wanted.process_role) {
+            (Some(id), _) => *id == node.id.to_string(),
+            (None, roles) => roles.iter().all(|roles| has_roles(node, roles)),
+        }
+    }
+}
+
+/// Whether the node has all of these roles, in any order. Kafka's script compares the exact text of
+/// `process.roles`, which also matches here.
+fn has_roles(node: &NodeConfig, roles: &str) -> bool {
+    roles.split(',').all(|role| match role.trim() {
+        "broker" => node.is_broker,
+        "controller" => node.is_controller,
+        _ => false,
+    })
+}
+
+fn running(own: &Program) -> Vec<Process> {
+    let Ok(entries) = std::fs::read_dir("/proc") else { return Vec::new() };
+    let pids = entries.filter_map(|e| e.ok()?.file_name().to_str()?.parse::<i32>().ok());
+    pids.filter(|pid| *pid != std::process::id() as i32).filter_map(|pid| node(pid, own)).collect()
+}
+
+/// `None` if the process is not a node, or has exited.
+fn node(pid: i32, own: &Program) -> Option<Process> {
+    let (program, words) = read_process(&pid.to_string())?;
+    if !own.may_stop(&program) {
+        return None;
+    }
+    let mut words = words.into_iter();
+    let name = words.next()?;
+    let command = cli::parse(&name, words).ok()?;
+    matches!(command, Command::Start { .. } | Command::Develop(_) | Command::StartFromEnv(_))
+        .then_some(Process { pid, folder: program.folder, command })
+}
+
+/// A process's executable and user.
+#[derive(Clone)]
+struct Program {
+    user: u32,
+    /// Device and inode of its root directory, which differ in a container.
+    root: Option<(u64, u64)>,
+    /// Whether it was called as `kafka-server-stop`.
+    is_stop_script: bool,
+    /// The executable's path, even if the file has been replaced.
+    file: PathBuf,
+    /// The invocation path, with links unresolved; `None` if the program was found through `PATH`.
+    called: Option<PathBuf>,
+    /// The working directory.
+    folder: PathBuf,
+}
+
+impl Program {
+    fn may_stop(&self, node: &Program) -> bool {
+        let is_called_alike = match (&self.called, &node.called) {
+            // The start script is beside the stop script, also after an upgrade has redirected a link to
+            // their directory.
+            (Some(own), Some(other)) => {
+                let is_start_script = other.with_extension("") == own.with_file_name("kafka-server-start");
+                own == other || (self.is_stop_script && is_start_script)
+            }
+            _ => false,
+        };
+        let is_init_script = self.is_stop_script && self.user == 0;
+        self.root == node.root
+            && (self.file == node.file || is_called_alike)
+            && (self.user == node.user || is_init_script)
+    }
+}
+
+/// A process by its name under `/proc`, with its command line.
+fn read_process(name: &str) -> Option<(Program, Vec<String>)> {
+    let proc = Path::new("/proc").join(name);
+    let user = if name == "self" { os::user_id() } else { std::fs::metadata(&proc).ok()?.uid() };
+    let root = std::fs::metadata(proc.join("root")).ok().map(|root| (root.dev(), root.ino()));
+    let file = std::fs::read_link(proc.join("exe")).ok()?;
+    let line = std::fs::read(proc.join("cmdline")).ok()?;
+    let mut words: Vec<String> =
+        line.split(|b| *b == 0).map(|w| String::from_utf8_lossy(w).into_owned()).collect();
+    words.pop(); // The command line ends with a zero byte.
+    let folder = std::fs::read_link(proc.join("cwd")).unwrap_or_default();
+    let called = words.first().filter(|name| name.contains('/')).map(|name| folder.join(name));
+    let is_stop_script =
+        words.first().is_some_and(|name| name.trim_end_matches(".sh").ends_with("kafka-server-stop"));
+    Some((Program { user, root, is_stop_script, file: undeleted(file), called, folder }, words))
+}
+
+/// Strips the suffix that the kernel appends to the path of a deleted file.
+fn undeleted(path: PathBuf) -> PathBuf {
+    match path.to_str().and_then(|path| path.strip_suffix(" (deleted)")) {
+        Some(path) => path.into(),
+        None => path,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stopping_another_users_node_needs_kafka_server_stop_as_root_and_the_same_container() {
+        let program = |user, script: &str| Program {
+            user,
+            root: Some((1, 2)),
+            is_stop_script: script == "kafka-server-stop",
+            file: "/opt/new/bin/corelog".into(),
+            called: Some(Path::new("/opt/kafka/bin").join(script)),
+            folder: "/".into(),
+        };
+        let (node, script) = (program(999, "kafka-server-start"), program(0, "kafka-server-stop"));
+        assert!(script.may_stop(&node) && program(999, "corelog").may_stop(&node));
+        assert!(!program(0, "corelog").may_stop(&node) && !program(7, "kafka-server-stop").may_stop(&node));
+        let contained = Program { root: Some((3, 4)), ..node.clone() };
+        assert!(!script.may_stop(&contained) && !program(999, "corelog").may_stop(&contained));
+        let upgraded = Program { file: "/opt/old/bin/corelog".into(), ..node };
+        assert!(script.may_stop(&upgraded));
+        assert!(!script.may_stop(&Program { called: Some("/opt/kafka/bin/sleep".into()), ..upgraded }));
+    }
+
+    #[test]
+    fn stop_matches_a_from_env_node_by_its_environment() {
+        use std::io::{Read, Write};
+        use std::process::Stdio;
+        let mut cat = std::process::Command::new("cat");
+        let mut child =
+            cat.env("KAFKA_NODE_ID", "7").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        // The child's environment is readable once it runs.
+        child.stdin.as_mut().unwrap().write_all(b"x").unwrap();
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        let command =
+            cli::parse("corelog", ["start", "--from-env", "/dev/null"].map(str::to_owned).into_iter())
+                .unwrap();
+        let node = Process { pid: child.id() as i32, folder: "/".into(), command };
+        let found = ["1", "7"]
+            .map(|id| node.is_wanted(&StopFilter { node_id: Some(id.to_owned()), process_role: None }));
+        child.wait().unwrap();
+        assert_eq!(found, [false, true]);
+    }
+
+    #[test]
+    fn a_combined_node_is_found_by_its_roles_in_either_order_and_by_each() {
+        let settings = development::settings(&[], Path::new("/nowhere")).expect("the presets are good");
+        let node = &settings.config.node;
+        for roles in ["broker", "controller", "broker,controller", "controller, broker"] {
+            assert!(has_roles(node, roles), "{roles}");
+        }
+        for roles in ["", "broker,", "zookeeper"] {
+            assert!(!has_roles(node, roles), "{roles}");
+        }
+    }
+}

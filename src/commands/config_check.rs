@@ -1,0 +1,244 @@
+//! `corelog config check FILE`: validates a config file without starting a node or reading a log.
+//!
+//! Lists, each with its line, the keys that are rejected, unknown, probably mistaken or without effect.
+//!
+//! Exit code: 0 if a node would start and every key is known, 1 if it would not start, 2 if a key is unknown.
+
+use crate::output;
+use crate::settings::verdict::Verdict;
+use crate::settings::{self, Settings, config_warnings};
+use metadata::config::keys;
+use std::fmt::Write as _;
+
+/// Keys that Kafka 4.0 removed.
+const REMOVED_KEYS: [&str; 22] = [
+    "auto.include.jmx.reporter",
+    "broker.id.generation.enable",
+    "control.plane.listener.name",
+    "controlled.shutdown.max.retries",
+    "controlled.shutdown.retry.backoff.ms",
+    "delegation.token.master.key",
+    "inter.broker.protocol.version",
+    "leader.imbalance.per.broker.percentage",
+    "log.message.downconversion.enable",
+    "log.message.format.version",
+    "log.message.timestamp.difference.max.ms",
+    "metadata.log.dir.id",
+    "metrics.jmx.blacklist",
+    "metrics.jmx.whitelist",
+    "offsets.commit.required.acks",
+    "password.encoder.cipher.algorithm",
+    "password.encoder.iterations",
+    "password.encoder.key.length",
+    "password.encoder.keyfactory.algorithm",
+    "password.encoder.old.secret",
+    "password.encoder.secret",
+    "reserved.broker.max.id",
+];
+
+/// Prints the report and returns the exit code.
+pub fn run(file: &str, overrides: &[(String, String)]) -> u8 {
+    let (report, code) = match settings::load(file, overrides) {
+        Ok(settings) => report(&settings, overrides),
+        Err(why) => (format!("A node would not start:\n  {}\n", output::visible(&why)), 1),
+    };
+    output::print(&report, code)
+}
+
+fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
+    let mut report = String::new();
+    // A row is the key, its printable form and a remark.
+    let mut section = |title: &str, rows: Vec<(&str, String, Option<String>)>| {
+        let line = |key: &str| {
+            let entry = settings.entries.iter().rev().find(|entry| entry.key == key);
+            entry.map(|entry| entry.line).filter(|_| !overrides.iter().any(|(name, _)| name == key))
+        };
+        let mut rows: Vec<_> =
+            rows.into_iter().map(|(key, shown, remark)| (line(key), shown, remark)).collect();
+        rows.sort();
+        if !rows.is_empty() {
+            let _ = writeln!(report, "{title}:");
+        }
+        for (line, key, remark) in rows {
+            let origin = if key.starts_with("-D") { "environment:" } else { "--override" };
+            let location = line.map_or(origin.to_owned(), |line| format!("line {line}:"));
+            let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
+            let _ = writeln!(report, "  {location} {}{remark}", output::visible(&key));
+        }
+    };
+    let (notices, warnings) = (&settings.notices, config_warnings::find(settings));
+    let Verdict { rejected, secured, .. } = settings.verdict();
+    section("Rejected", rejected.iter().map(|one| row(&one.key, Some(one.why))).collect());
+    section(
+        "Unknown keys (ignored)",
+        settings.unknown_keys().map(|it| (it.key, it.printable, it.hint)).collect(),
+    );
+    section("Warnings", warnings.iter().map(|one| row(&one.key, Some(&one.reason))).collect());
+    section(
+        "ACLs are not enforced because authorizer.class.name is unset (ignored)",
+        notices.without_authorizer.iter().map(|key| row(key, None)).collect(),
+    );
+    section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
+    report += &crate::admin::java::report(settings);
+    report.extend(crate::commands::migrate::defaults_notice(&settings.config));
+    if let Some(cause) = crate::services::cruise_control::config_error(settings) {
+        let _ =
+            writeln!(report, "Cruise Control's reporter would be disabled:\n  {}", output::visible(&cause));
+    }
+    let count = settings.entries.len();
+    let insecure = secured.err();
+    if let Some(cause) = &insecure {
+        let _ = writeln!(report, "Security:\n  {}", output::visible(cause));
+    }
+    let (verdict, code) = match (rejected.is_empty() && insecure.is_none(), settings.unknown_keys().next()) {
+        (false, _) => ("A node would not start with these settings.".to_owned(), 1),
+        (true, Some(_)) => {
+            (format!("A node would start with these {count} settings, and ignore the unknown keys."), 2)
+        }
+        (true, None) => (format!("A node would start with these {count} settings."), 0),
+    };
+    (report + &verdict + "\n", code)
+}
+
+fn row<'a>(key: &'a str, remark: Option<&str>) -> (&'a str, String, Option<String>) {
+    (key, key.to_owned(), remark.map(str::to_owned))
+}
+
+/// Suggests a correction for an unknown key.
+pub fn hint(key: &str) -> Option<String> {
+    if key.starts_with("\u{ef}\u{bb}\u{bf}") || key.starts_with('\u{feff}') {
+        return Some("starts with a byte order mark; were two files concatenated?".to_owned());
+    }
+    // Also finds a key that is spelled like a variable of Kafka's container image.
+    let key = key.strip_prefix("KAFKA_").unwrap_or(key).to_ascii_lowercase().replace(['_', '-'], ".");
+    if key.starts_with("zookeeper.") || REMOVED_KEYS.contains(&key.as_str()) {
+        return Some("removed in Kafka 4.0".to_owned());
+    }
+    let synonym = keys::topic_synonym(&key).or_else(|| keys::group_synonym(&key));
+    if let Some(broker) = synonym.filter(|broker| *broker != key) {
+        return Some(format!("a topic or group config; the broker's default is {broker}"));
+    }
+    let own = settings::OWN_KEYS.iter().map(|own| own.name);
+    let known = keys::BROKER.keys().iter().filter(|known| !known.internal).map(|known| known.name).chain(own);
+    let edits_max = 1 + key.len() / 6;
+    let candidates = known.filter(|known| known.len().abs_diff(key.len()) <= edits_max);
+    let (edits, nearest) = candidates.map(|known| (distance(&key, known), known)).min()?;
+    (edits <= edits_max).then(|| format!("did you mean {nearest}?"))
+}
+
+/// The edit distance: insertions, deletions, substitutions and adjacent transpositions.
+fn distance(one: &str, other: &str) -> usize {
+    let (one, other) = (one.as_bytes(), other.as_bytes());
+    let mut before: Vec<usize> = Vec::new();
+    let mut last: Vec<usize> = (0..=other.len()).collect();
+    for (i, a) in one.iter().enumerate() {
+        let mut row = vec![i + 1];
+        for (j, b) in other.iter().enumerate() {
+            let change = last[j] + usize::from(a != b);
+            let mut best = change.min(last[j + 1] + 1).min(row[j] + 1);
+            if i > 0 && j > 0 && *a == other[j - 1] && one[i - 1] == *b {
+                best = best.min(before[j - 1] + 1);
+            }
+            row.push(best);
+        }
+        before = std::mem::replace(&mut last, row);
+    }
+    last[other.len()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(more: &str, overrides: &[(&str, &str)]) -> (String, u8) {
+        let overrides: Vec<_> = overrides.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+        report(&settings::tests::with(more, &overrides), &overrides)
+    }
+
+    #[test]
+    fn config_check_passes_a_fully_honoured_file() {
+        assert_eq!(check("", &[]), ("A node would start with these 5 settings.\n".into(), 0));
+    }
+
+    #[test]
+    fn a_secret_that_is_wrapped_without_a_backslash_is_not_printed() {
+        let more = "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBgkq\nhkiG9w0B==\nlog.dir.s=/x\nstray\n";
+        let (report, _) = check(more, &[]);
+        assert!(!report.contains("MIIE") && !report.contains("hkiG"), "{report}");
+        assert!(report.contains("line 8: [hidden: may be part of ssl.keystore.key;"), "{report}");
+        assert!(report.contains("line 10: stray"), "{report}");
+        for key in ["bearer.auth.token", "basic.auth.user.info", "ssl.key.password"] {
+            let (report, _) = check(&format!("corelog.console.schema.registry.{key}=a:b\nhkiG9w0B\n"), &[]);
+            assert!(report.contains("[hidden") && !report.contains("hkiG"), "{report}");
+        }
+    }
+
+    #[test]
+    fn a_repeated_key_is_still_listed_as_having_no_effect() {
+        let (report, _) = check("num.io.threads=4\nnum.io.threads=16\n", &[]);
+        assert!(report.contains("No effect in Corelog (ignored):\n  line 7: num.io.threads"), "{report}");
+    }
+
+    #[test]
+    fn config_check_knows_kafkas_filter_of_mbeans() {
+        assert_eq!(check("metrics.jmx.exclude=kafka.log:.*\nmetrics.jmx.include=.*\n", &[]).1, 0);
+    }
+
+    #[test]
+    fn config_check_names_the_changed_timestamp_default_on_a_directory_of_kafka_3() {
+        const KEY: &str = "log.message.timestamp.after.max.ms";
+        let dir = std::env::temp_dir().join(format!("corelog-kafka-3-{}", std::process::id()));
+        std::fs::create_dir_all(&dir).unwrap();
+        let names_key = |level: i16, more: &str| {
+            let checkpoint = crate::format::bootstrap::Checkpoint {
+                levels: &[("metadata.version".to_owned(), level)],
+                users: &[],
+                kraft_version: 0,
+                voters: &[],
+                listener: "",
+                now: protocol::Timestamp(0),
+            };
+            std::fs::write(dir.join("bootstrap.checkpoint"), checkpoint.encode().unwrap()).unwrap();
+            check(&format!("log.dirs={}\n{more}", dir.display()), &[]).0.contains(&format!("set {KEY}="))
+        };
+        let named = [names_key(14, ""), names_key(14, &format!("{KEY}=1")), names_key(25, "")];
+        std::fs::remove_dir_all(&dir).unwrap();
+        assert_eq!(named, [true, false, false]);
+    }
+
+    #[test]
+    fn a_byte_order_mark_in_the_middle_of_a_file_is_named() {
+        assert!(hint("\u{ef}\u{bb}\u{bf}num.partitions").unwrap().contains("byte order mark"));
+    }
+
+    #[test]
+    fn config_check_lists_each_ignored_key_with_its_line() {
+        let more = "num.io.threads=9\nlog.retention.hour=1\nzookeeper.connect=a\nretention.ms=5\nsomething.else=1\n\
+                    corelog.shard=2\nKAFKA_NUM_PARTITIONS=2\nclear\\u001b[2J=1\nbroker.rack='a'\nsuper.users=User:a\n";
+        let (printed, code) = check(more, &[("create.topic.policy.class.name", "x")]);
+        assert_eq!(
+            printed,
+            "\
+Rejected:
+  --override create.topic.policy.class.name (policies written in Java cannot be loaded; built in is what fr.syalioune.kafka.policy.TopicPolicyEvaluator does)
+Unknown keys (ignored):
+  line 7: log.retention.hour (did you mean log.retention.hours?)
+  line 8: zookeeper.connect (removed in Kafka 4.0)
+  line 9: retention.ms (a topic or group config; the broker's default is log.retention.ms)
+  line 10: something.else
+  line 11: corelog.shard (did you mean corelog.shards?)
+  line 12: KAFKA_NUM_PARTITIONS (did you mean num.partitions?)
+  line 13: clear\\u{1b}[2J
+Warnings:
+  line 14: broker.rack (the quotes are part of the value; remove them)
+ACLs are not enforced because authorizer.class.name is unset (ignored):
+  line 15: super.users
+No effect in Corelog (ignored):
+  line 6: num.io.threads
+A node would not start with these settings.
+"
+        );
+        assert_eq!(code, 1);
+        assert_eq!(check("log.dir.s=/x\n", &[]).1, 2);
+    }
+}

@@ -1,0 +1,273 @@
+//! `corelog doctor`: checks a host for settings that slow a node down or endanger its data, and recommends
+//! changes.
+//!
+//! The recommended values are in `deploy/tuning.tsv` and come from the `topology` crate; the appliance
+//! applies both.
+//!
+//! Invariants:
+//! - nothing is written, and no directory is created;
+//! - a check whose input is missing or unreadable is skipped, and never counts as passed.
+
+mod disks;
+mod host;
+mod kernel;
+mod layout;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use crate::cli::{self, help};
+use crate::{os, output, settings};
+use host::Host;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+pub const HELP: &str = "\
+Check this host's limits, file systems and kernel settings
+
+Usage: corelog doctor [FILE] [OPTIONS]
+
+Prints what to change and why, and changes nothing. FILE is the node's server.properties, for its log directories
+and CPUs. Without FILE or --dir it is /etc/corelog/server.properties; if that is missing, ./data is checked.
+
+Options:
+  --dir DIR  Check the file system and disks of this directory too; repeatable
+  --pid PID  Check the limits and CPU set of this process, such as a running node. Default: this command's own
+  --json     Print one JSON object
+
+Exit code: 0 if there is nothing to change, 1 on a problem that stops a node or can lose data, 2 if there are
+only warnings.
+";
+
+const PACKAGE_FILE: &str = "/etc/corelog/server.properties";
+
+#[derive(Debug, Default, PartialEq)]
+pub struct Options {
+    file: Option<String>,
+    dirs: Vec<PathBuf>,
+    pid: Option<u32>,
+    is_json: bool,
+}
+
+/// The node settings that the checks need.
+#[derive(Default)]
+struct Node {
+    /// The log dirs, as absolute paths.
+    dirs: Vec<PathBuf>,
+    /// `log.dirs`, without the metadata log dir and those of `--dir`.
+    log_dirs: Vec<PathBuf>,
+    shards: Option<u16>,
+    cpus: Option<Vec<usize>>,
+    wants_epoll: bool,
+    /// `corelog.appends.offload`
+    offloads_appends: Option<bool>,
+    is_pod_without_cpu_limit: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Status {
+    Ok,
+    Skipped,
+    /// Costs latency or throughput.
+    Warning,
+    /// Stops a node, or can lose data.
+    Problem,
+}
+
+/// The result of one check.
+#[derive(Debug)]
+struct Finding {
+    check: &'static str,
+    /// The directory or disk, for checks that run once for each.
+    subject: Option<String>,
+    status: Status,
+    found: String,
+    /// Present for warnings and problems.
+    advice: Option<Advice>,
+}
+
+#[derive(Debug)]
+struct Advice {
+    why: String,
+    change: String,
+}
+
+impl Status {
+    fn name(self) -> &'static str {
+        match self {
+            Status::Ok => "ok",
+            Status::Skipped => "skipped",
+            Status::Warning => "warning",
+            Status::Problem => "problem",
+        }
+    }
+}
+
+impl Finding {
+    fn ok(check: &'static str, found: impl Into<String>) -> Self {
+        Self { check, subject: None, status: Status::Ok, found: found.into(), advice: None }
+    }
+
+    fn skipped(check: &'static str, reason: impl Into<String>) -> Self {
+        Self { status: Status::Skipped, ..Self::ok(check, reason) }
+    }
+
+    fn warn(self, why: &str, change: &str) -> Self {
+        let advice = Some(Advice { why: why.to_owned(), change: change.to_owned() });
+        Self { status: Status::Warning, advice, ..self }
+    }
+
+    fn fail(self, why: &str, change: &str) -> Self {
+        Self { status: Status::Problem, ..self.warn(why, change) }
+    }
+
+    fn about(self, subject: &str) -> Self {
+        Self { subject: Some(subject.to_owned()), ..self }
+    }
+}
+
+pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
+    let mut options = Options::default();
+    while let Some(arg) = args.next() {
+        let (option, attached) =
+            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
+        let mut value = || {
+            let value = attached.map(str::to_owned).or_else(|| args.next()).filter(|value| !value.is_empty());
+            value.ok_or_else(|| help::usage_error("doctor", &format!("{option} needs a value")))
+        };
+        match option {
+            "--help" | "-h" => return Ok(cli::Command::Help(HELP.into())),
+            "--json" if attached.is_none() => options.is_json = true,
+            "--dir" => options.dirs.push(value()?.into()),
+            "--pid" => {
+                let pid =
+                    value()?.parse().map_err(|_| help::usage_error("doctor", "--pid must be a number"))?;
+                options.pid = Some(pid);
+            }
+            _ if options.file.is_none() && !arg.starts_with('-') => options.file = Some(arg.clone()),
+            _ => return Err(help::unexpected("doctor", &arg)),
+        }
+    }
+    Ok(cli::Command::Doctor(options))
+}
+
+/// Prints the report and returns the exit code.
+pub fn run(options: &Options) -> u8 {
+    let host = Host {
+        root: "/".into(),
+        process: options.pid.map_or("self".to_owned(), |pid| pid.to_string()),
+        ring: shards::probe_ring(),
+        is_clock_synchronised: os::is_clock_synchronised(),
+    };
+    let node = match options.pid {
+        Some(pid) if !host.path(&format!("/proc/{pid}")).exists() => {
+            Err(format!("there is no process {pid}"))
+        }
+        _ => read_node(options),
+    };
+    match node {
+        Ok(node) => {
+            let findings = examine(&host, &node);
+            let report = if options.is_json { json(&findings) } else { text(&findings) };
+            output::print(&report, exit_code(&findings))
+        }
+        Err(why) => {
+            output::print_error(&format!("corelog doctor: {}", output::visible(&why)));
+            1
+        }
+    }
+}
+
+fn read_node(options: &Options) -> Result<Node, String> {
+    // The installed package's config directory is not readable by other users. They get an error instead of a
+    // report on `./data`.
+    let is_missing = matches!(Path::new(PACKAGE_FILE).try_exists(), Ok(false));
+    let packaged = (options.dirs.is_empty() && !is_missing).then_some(PACKAGE_FILE);
+    let mut node = Node::default();
+    if let Some(file) = options.file.as_deref().or(packaged) {
+        let settings = settings::load(file, &[])?;
+        let wants_epoll = settings.runtime == Some(shards::Runtime::Epoll);
+        node = Node {
+            dirs: settings.all_dirs(),
+            log_dirs: settings.config.node.log_dirs.iter().map(PathBuf::from).collect(),
+            shards: settings.shards,
+            cpus: settings.cpus,
+            wants_epoll,
+            offloads_appends: settings.offloads_appends,
+            ..node
+        };
+    }
+    node.is_pod_without_cpu_limit = shards::is_pod_without_cpu_limit();
+    node.dirs.extend(options.dirs.iter().cloned());
+    if node.dirs.is_empty() {
+        node.dirs.push("data".into());
+    }
+    for dir in node.dirs.iter_mut().chain(&mut node.log_dirs) {
+        *dir = std::path::absolute(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+    }
+    Ok(node)
+}
+
+fn examine(host: &Host, node: &Node) -> Vec<Finding> {
+    let mut findings = vec![kernel::version(host), kernel::io_uring(host, node)];
+    findings.extend(kernel::limits(host, node));
+    let (of_disks, disks) = disks::check(host, node);
+    findings.extend(of_disks);
+    findings.push(kernel::governor(host));
+    findings.extend(layout::check(host, node, &disks));
+    findings.extend(kernel::huge_pages(host));
+    findings.extend([kernel::clock_sync(host), kernel::clock_source(host)]);
+    findings.extend(kernel::sysctls(host));
+    findings
+}
+
+fn count(findings: &[Finding], status: Status) -> usize {
+    findings.iter().filter(|finding| finding.status == status).count()
+}
+
+fn exit_code(findings: &[Finding]) -> u8 {
+    match (count(findings, Status::Problem), count(findings, Status::Warning)) {
+        (0, 0) => 0,
+        (0, _) => 2,
+        _ => 1,
+    }
+}
+
+fn text(findings: &[Finding]) -> String {
+    let mut text = String::new();
+    for Finding { check, subject, status, found, advice } in findings {
+        let subject = subject.as_ref().map(|subject| format!(" of {subject}")).unwrap_or_default();
+        let _ =
+            writeln!(text, "{:8} {}", status.name(), output::visible(&format!("{check}{subject}: {found}")));
+        if let Some(Advice { why, change }) = advice {
+            let _ = writeln!(text, "{:8}   Why: {why}\n{:8}   Change: {}", "", "", output::visible(change));
+        }
+    }
+    let [problems, warnings, ok, skipped] =
+        [Status::Problem, Status::Warning, Status::Ok, Status::Skipped].map(|status| count(findings, status));
+    let _ = writeln!(text, "\nProblems: {problems}, warnings: {warnings}, ok: {ok}, skipped: {skipped}.");
+    let changes = findings.iter().filter_map(|finding| finding.advice.as_ref());
+    if changes.map(|advice| &advice.change).any(|it| it.starts_with("sysctl ") || it.starts_with("echo ")) {
+        text += "The commands need root and last until a reboot; /etc/sysctl.d and /etc/tmpfiles.d make them permanent.\n";
+    }
+    text
+}
+
+fn json(findings: &[Finding]) -> String {
+    let object = |finding: &Finding| {
+        serde_json::json!({
+            "check": finding.check,
+            "subject": finding.subject,
+            "status": finding.status.name(),
+            "found": finding.found,
+            "why": finding.advice.as_ref().map(|advice| &advice.why),
+            "change": finding.advice.as_ref().map(|advice| &advice.change),
+        })
+    };
+    let report = serde_json::json!({
+        "problems": count(findings, Status::Problem),
+        "warnings": count(findings, Status::Warning),
+        "checks": findings.iter().map(object).collect::<Vec<_>>(),
+    });
+    format!("{report:#}\n")
+}

@@ -1,0 +1,337 @@
+//! `corelog slow-requests` and `corelog clients`. Both read the routes of the web console, so its rules of
+//! access apply, and the nodes decide what the user may see.
+
+mod nodes;
+mod session;
+mod table;
+
+use crate::cli::{self, help};
+use crate::output;
+use nodes::Figures;
+use serde_json::{Value, json};
+
+macro_rules! connection_help {
+    () => {
+        "  --bootstrap-server HOST:PORT  Find each broker's web console through this broker. Needs DescribeConfigs on the cluster
+  --url URL                     The console of one node, which also has its peers. Default: http://localhost:9404
+  --command-config FILE         Client properties: the trust store, and the SASL credentials to sign in with
+  --certificate FILE            On a cluster with mutual TLS, a certificate and its key in PEM. Both are sent to the node
+  --json                        Print one JSON object
+
+It needs Describe on the cluster, and DescribeConfigs to name other principals' clients. Where
+corelog.admin.users applies, set CORELOG_ADMIN_USER=NAME:PASSWORD. Nodes that were not seen are named on standard error.
+
+Exit code: 0 if at least one node was seen, otherwise 1.
+"
+    };
+}
+
+pub const SLOW_REQUESTS_HELP: &str = concat!(
+    "\
+List the slowest requests of the last day, each with its cause
+
+Usage: corelog slow-requests [--bootstrap-server HOST:PORT | --url URL] [OPTIONS]
+
+Requests that are still waiting come first. docs/slow-requests.md has the remedy for each cause. Times of day are UTC.
+
+Options:
+  --last PERIOD                 Such as 10m or 2h, extended to the start of a minute. Default: 24h
+  --cause CAUSE                 Only disk, follower, busy-shard, host, quota, client, coordinator, remote-store or unknown
+  --limit N                     The most requests to list, up to 1000. Default: 20, or 1000 with --json
+",
+    connection_help!()
+);
+
+pub const CLIENTS_HELP: &str = concat!(
+    "\
+List the connected clients with their software, traffic and use of quotas
+
+Usage: corelog clients [--bootstrap-server HOST:PORT | --url URL] [OPTIONS]
+
+A row has the open connections of one client to one node. Rates cover the last 11 to 22 seconds.
+
+Options:
+  --sort COLUMN                 bytes (default), requests, quota or software
+  --limit N                     The most clients to list, up to 1000. Default: 50, or 1000 with --json
+",
+    connection_help!()
+);
+
+const LIMIT_MAX: usize = 1000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Subject {
+    #[default]
+    SlowRequests,
+    Clients,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+enum Sort {
+    #[default]
+    Bytes,
+    Requests,
+    Quota,
+    Software,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub struct Options {
+    subject: Subject,
+    bootstrap_server: Option<String>,
+    url: Option<String>,
+    command_config: Option<String>,
+    certificate: Option<String>,
+    last_s: Option<u32>,
+    cause: Option<&'static str>,
+    sort: Sort,
+    limit: Option<usize>,
+    is_json: bool,
+}
+
+impl Subject {
+    /// The name of the command, and of its route.
+    fn name(self) -> &'static str {
+        match self {
+            Self::SlowRequests => "slow-requests",
+            Self::Clients => "clients",
+        }
+    }
+}
+
+pub fn parse(subject: Subject, mut args: cli::Args) -> Result<cli::Command, String> {
+    let (name, mut options) = (subject.name(), Options { subject, ..Options::default() });
+    while let Some(arg) = args.next() {
+        let (option, attached) =
+            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
+        let wrong = |what: &str| help::usage_error(name, &format!("{option} {what}"));
+        let mut value = || {
+            let value = attached.map(str::to_owned).or_else(|| args.next()).filter(|value| !value.is_empty());
+            value.ok_or_else(|| wrong("needs a value"))
+        };
+        match (option, subject) {
+            ("--help" | "-h", _) => return Ok(cli::Command::Help(help::of(name).unwrap_or_default().into())),
+            ("--json", _) if attached.is_none() => options.is_json = true,
+            ("--bootstrap-server", _) => options.bootstrap_server = Some(value()?),
+            ("--url", _) => options.url = Some(value()?),
+            ("--command-config", _) => options.command_config = Some(value()?),
+            ("--certificate", _) => options.certificate = Some(value()?),
+            ("--limit", _) => {
+                let limit = value()?.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
+                options.limit = Some(limit.ok_or_else(|| wrong("must be a number from 1 to 1000"))?);
+            }
+            ("--last", Subject::SlowRequests) => {
+                let seconds = seconds_of(&value()?);
+                options.last_s =
+                    Some(seconds.ok_or_else(|| wrong("must be a period such as 90s, 10m or 2h"))?);
+            }
+            ("--cause", Subject::SlowRequests) => {
+                let (given, known) = (value()?, shards::report::Cause::NAMES);
+                let cause = known.into_iter().find(|name| *name == given);
+                options.cause =
+                    Some(cause.ok_or_else(|| wrong(&format!("must be one of {}", known.join(", "))))?);
+            }
+            ("--sort", Subject::Clients) => {
+                options.sort = match &*value()? {
+                    "bytes" => Sort::Bytes,
+                    "requests" => Sort::Requests,
+                    "quota" => Sort::Quota,
+                    "software" => Sort::Software,
+                    _ => return Err(wrong("must be bytes, requests, quota or software")),
+                };
+            }
+            _ => return Err(help::unexpected(name, &arg)),
+        }
+    }
+    if options.bootstrap_server.is_some() && options.url.is_some() {
+        return Err(help::usage_error(name, "--bootstrap-server and --url exclude each other"));
+    }
+    Ok(cli::Command::Traffic(options))
+}
+
+/// Prints the list and returns the exit code.
+pub fn run(options: &Options) -> u8 {
+    let name = options.subject.name();
+    let complain = |text: &str| output::print_error(&format!("corelog {name}: {}", output::visible(text)));
+    let mut route = format!("node/{name}?limit={LIMIT_MAX}");
+    route.extend(options.last_s.map(|seconds| format!("&seconds={seconds}")));
+    route.extend(options.cause.map(|cause| format!("&cause={cause}")));
+    route += match options.sort {
+        Sort::Bytes => "",
+        Sort::Requests => "&sort=requests",
+        Sort::Quota => "&sort=quota",
+        Sort::Software => "&sort=software",
+    };
+    let figures = match nodes::read(options, &route) {
+        Ok(figures) => figures,
+        Err(why) => {
+            complain(&why);
+            return 1;
+        }
+    };
+    let report = merge(options, &figures);
+    let code = match options.subject {
+        _ if figures.seen.is_empty() => 1,
+        _ if options.is_json => output::print(&format!("{report:#}\n"), 0),
+        Subject::SlowRequests => output::print(&table::slow_requests(&report, options), 0),
+        Subject::Clients => output::print(&table::clients(&report), 0),
+    };
+    figures.unseen.iter().for_each(|(id, why)| complain(&format!("node {id} was not seen: {why}")));
+    code
+}
+
+/// The nodes' responses as one object, in which each row has its `nodeId`.
+fn merge(options: &Options, figures: &Figures) -> Value {
+    let rows = |list: &str| {
+        let mut rows = Vec::new();
+        for (id, node) in &figures.seen {
+            for row in node[list].as_array().into_iter().flatten().filter(|row| row.is_object()) {
+                let mut row = row.clone();
+                row["nodeId"] = (*id).into();
+                rows.push(row);
+            }
+        }
+        rows
+    };
+    let descending = |mut rows: Vec<Value>, of: &dyn Fn(&Value) -> f64| {
+        rows.sort_by(|one, other| of(other).total_cmp(&of(one)));
+        rows
+    };
+    let sum = |field: &str| figures.seen.values().filter_map(|node| node[field].as_u64()).sum::<u64>();
+    let unseen = figures.unseen.iter().map(|(id, why)| json!({"nodeId": id, "reason": why}));
+    let mut report = json!({
+        "nodes": figures.seen.keys().collect::<Vec<_>>(),
+        "unseen": unseen.collect::<Value>(),
+        "count": sum("count"),
+    });
+    let limit = |default| options.limit.unwrap_or(if options.is_json { LIMIT_MAX } else { default });
+    let (list, mut listed, limit) = match options.subject {
+        Subject::SlowRequests => {
+            let waiting = descending(rows("waiting"), &|row| number(row, "delayMs"));
+            report["waiting"] = waiting.into_iter().take(limit(20)).collect();
+            report["waitingCount"] = sum("waitingCount").into();
+            report["silent"] = rows("silent").into();
+            report["stuck"] = rows("stuck").into();
+            report["causes"] = descending(rows("causes"), &|row| number(row, "count")).into();
+            ("requests", descending(rows("requests"), &|row| number(row, "delayMs")), limit(20))
+        }
+        Subject::Clients => {
+            let bytes = |row: &Value| number(row, "bytesInRate") + number(row, "bytesOutRate");
+            let mut loudest = descending(rows("clients"), &bytes);
+            match options.sort {
+                Sort::Bytes => {}
+                Sort::Requests => loudest = descending(loudest, &|row| number(row, "requestRate")),
+                Sort::Quota => {
+                    loudest = descending(loudest, &|row| fullest_quota(row).map_or(-1.0, |it| it.1))
+                }
+                Sort::Software => {
+                    loudest
+                        .sort_by_cached_key(|row| [&row["software"], &row["version"]].map(Value::to_string));
+                }
+            }
+            ("clients", loudest, limit(50))
+        }
+    };
+    listed.truncate(limit);
+    report[list] = listed.into();
+    report
+}
+
+/// The key of the quota of which a client uses most, and that fraction.
+fn fullest_quota(client: &Value) -> Option<(&str, f64)> {
+    let quotas = client["quotas"].as_array()?.iter().filter(|it| number(it, "limit") > 0.0);
+    let used = quotas.filter_map(|it| Some((it["key"].as_str()?, number(it, "rate") / number(it, "limit"))));
+    used.max_by(|one, other| one.1.total_cmp(&other.1))
+}
+
+fn number(row: &Value, field: &str) -> f64 {
+    row[field].as_f64().unwrap_or_default()
+}
+
+fn seconds_of(period: &str) -> Option<u32> {
+    let units = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400)];
+    units
+        .into_iter()
+        .find_map(|(unit, seconds)| period.strip_suffix(unit)?.parse::<u32>().ok()?.checked_mul(seconds))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(subject: Subject, line: &str) -> Result<Options, String> {
+        match parse(subject, line.split(' ').map(str::to_owned).collect::<Vec<_>>().into_iter())? {
+            cli::Command::Traffic(options) => Ok(options),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn invalid_options_of_slow_requests_are_rejected_by_name() {
+        assert_eq!(read(Subject::SlowRequests, "--last=2h").unwrap().last_s, Some(7200));
+        for (line, words) in [
+            ("--last 10", "--last must be a period"),
+            ("--last 99999999d", "--last must be a period"),
+            ("--limit 0", "from 1 to 1000"),
+            ("--cause dsik", "must be one of disk"),
+            ("--sort bytes", "unexpected argument '--sort'"),
+            ("--url", "--url needs a value"),
+            ("--url a --bootstrap-server b", "exclude each other"),
+        ] {
+            assert!(read(Subject::SlowRequests, line).unwrap_err().contains(words), "{line}");
+        }
+        assert!(shards::report::Cause::NAMES.iter().all(|name| SLOW_REQUESTS_HELP.contains(name)));
+    }
+
+    #[test]
+    fn an_empty_list_names_its_filters() {
+        let options = read(Subject::SlowRequests, "--cause disk --last 1h").unwrap();
+        let text = table::slow_requests(&json!({"count": 0, "nodes": [1]}), &options);
+        assert_eq!(text, "No slow requests with the cause disk on node 1 in this period.\n");
+    }
+
+    #[test]
+    fn waiting_requests_blocked_shards_and_the_watchdog_are_printed_although_no_request_has_ended() {
+        let node = json!({
+            "count": 0,
+            "waitingCount": 4,
+            "waiting": [{"api": "Produce", "delayMs": 3000, "cause": "follower", "culprit": "broker 2", "clientId": "app"}],
+            "silent": [
+                {"core": 0, "cause": "disk", "culprit": "write in /data", "blockedMs": 6000},
+                {"core": 2, "cause": "unknown", "culprit": "core 2 does not respond", "blockedMs": null},
+            ],
+            "stuck": [{"name": "log dir /data"}],
+        });
+        let options = read(Subject::SlowRequests, "--limit 5").unwrap();
+        let report = merge(&options, &Figures { seen: [(1, node)].into(), ..Figures::default() });
+        assert_eq!(
+            table::slow_requests(&report, &options),
+            "\
+Node 1: the watchdog reports that log dir /data is stuck. See docs/sick-nodes.md.
+Node 1: shard 0 has been blocked for 6000 ms (disk: write in /data). Its requests are waiting, and cannot be listed.
+Node 1: core 2 did not respond. Its requests may be waiting, and cannot be listed.
+
+NODE  API      WAITING-MS  CAUSE     CULPRIT   PARTITION  CLIENT-ID  PRINCIPAL  ADDRESS
+1     Produce  3000        follower  broker 2  -          app        -          -
+
+1 of 4 waiting requests on node 1.
+"
+        );
+    }
+
+    #[test]
+    fn the_clients_of_all_nodes_are_sorted_together_and_escaped_for_the_terminal() {
+        let quota = json!([{"key": "producer_byte_rate", "limit": 10, "rate": 9}]);
+        let quiet =
+            json!({"clients": [{"clientId": "\u{1b}[2J\u{202e}\n", "bytesInRate": 1, "quotas": quota}]});
+        let loud = json!({"clients": [7, {"clientId": "loud", "bytesOutRate": 2}]});
+        let figures = Figures { seen: [(1, quiet), (2, loud)].into(), ..Figures::default() };
+        let first = |line| merge(&read(Subject::Clients, line).unwrap(), &figures);
+        assert_eq!(first("--limit 1")["clients"][0]["nodeId"], 2);
+        let text = table::clients(&first("--limit 1 --sort quota"));
+        assert!(
+            text.contains(r"\u{1b}[2J\u{202e}\n") && text.contains("90% of producer_byte_rate"),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,4 @@
+//! The commands that run a node.
+
+pub mod container;
+pub mod strimzi;

@@ -1,0 +1,175 @@
+//! One measurement of the lag. It blocks, so it runs on a worker thread.
+//!
+//! A partition's lag is its high watermark minus the committed offset. Without a commit it counts from the
+//! log start offset, while the group subscribes to the topic. Commits of a deleted topic do not count.
+
+use super::brokers::{Bounds, Brokers, PartitionId, Queries};
+use super::{Lags, Series};
+use crate::view::inter_broker::{InterBroker, query};
+use metadata::image::Image;
+use protocol::{BrokerId, PartitionIndex};
+use shards::Observer;
+use shards::report::positions::Positions;
+use shards::report::{Report, ReportRequest};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+/// The maximum number of partitions, summed over all pairs of group and topic. It bounds the memory and the
+/// duration of a measurement.
+const PARTITIONS_COUNT_MAX: usize = 500_000;
+const SHARE_GROUPS_COUNT_MAX: usize = 1000;
+/// The maximum length of a reported group id, which is repeated as a label in each of the group's series.
+const GROUP_ID_SIZE_MAX: usize = 1000;
+
+pub struct Measurer {
+    observer: Observer,
+    node: BrokerId,
+    brokers: Brokers,
+}
+
+/// The positions of the groups in the topics that exist.
+#[derive(Default)]
+struct Groups {
+    /// By group and topic.
+    topics: BTreeMap<(Arc<str>, Arc<str>), Position>,
+    share_groups: Vec<Arc<str>>,
+    partitions_count: usize,
+    omitted: usize,
+}
+
+struct Position {
+    is_subscribed: bool,
+    /// The committed offsets, by partition index.
+    offsets: Vec<Option<i64>>,
+}
+
+impl Measurer {
+    pub fn new(observer: Observer, node_id: i32) -> Self {
+        Self { observer, node: BrokerId(node_id), brokers: Brokers::default() }
+    }
+
+    /// `None` if a shard does not respond.
+    pub fn measure(&mut self) -> Option<Lags> {
+        let cluster = InterBroker::read(&self.observer)?;
+        let groups = self.read_groups(&cluster.image)?;
+        let mut queries = groups.queries_by_leader(&cluster.image);
+        let leads_some = queries.remove(&self.node).is_some();
+        let mut bounds = if leads_some { self.read_local_bounds(&cluster.image)? } else { HashMap::new() };
+        if !groups.share_groups.is_empty() {
+            queries.entry(self.node).or_default().share_groups.clone_from(&groups.share_groups);
+        }
+        let mut lags = Lags { series: Vec::new(), omitted: groups.omitted + groups.share_groups.len() };
+        for results in self.brokers.query(&cluster, queries) {
+            bounds.extend(results.bounds);
+            lags.series.extend(results.share_series);
+            lags.omitted = lags.omitted.saturating_sub(results.share_groups_count);
+        }
+        for ((group, topic), position) in groups.topics {
+            let uncommitted = position.offsets.iter().filter(|offset| offset.is_none()).count() as i64;
+            let mut series = Series { group, topic: Arc::clone(&topic), uncommitted, ..Series::default() };
+            for (partition, offset) in position.consumed() {
+                let bounds = bounds.get(&(Arc::clone(&topic), partition));
+                let lag = bounds.and_then(|it| Some(it.end? - offset.or(it.start)?));
+                series.add_partition(lag);
+                if let (None, Some(lag @ 1..)) = (offset, lag) {
+                    series.uncommitted_lag = series.uncommitted_lag.saturating_add(lag);
+                }
+            }
+            lags.series.push(series);
+        }
+        Some(lags)
+    }
+
+    fn read_groups(&self, image: &Image) -> Option<Groups> {
+        let mut groups = Groups::default();
+        for shard in 0..self.observer.cores_count() - 1 {
+            let mut request = Some(ReportRequest::Positions(None));
+            while let Some(current) = request {
+                let Report::Positions { slice, next } = query(&self.observer, shard, current)? else {
+                    return None;
+                };
+                groups.add(slice, image);
+                request = next.is_some().then_some(ReportRequest::Positions(next));
+            }
+        }
+        Some(groups)
+    }
+
+    /// Reads the log start offsets and high watermarks of local partitions from the shards. It uses no
+    /// connection, since a broker may be unable to reach its own advertised address.
+    fn read_local_bounds(&self, image: &Image) -> Option<HashMap<PartitionId, Bounds>> {
+        let mut bounds = HashMap::new();
+        for (shard, request) in self.observer.partitions_of(image) {
+            let Report::Partitions(partitions) = query(&self.observer, shard, request)? else { return None };
+            bounds.extend(partitions.into_iter().filter(|it| it.is_led).map(|it| {
+                (
+                    (it.topic, it.partition),
+                    Bounds { start: Some(it.log_start.0), end: Some(it.high_watermark.0) },
+                )
+            }));
+        }
+        Some(bounds)
+    }
+}
+
+impl Groups {
+    fn add(&mut self, slice: Positions, image: &Image) {
+        for group in slice.share_groups {
+            if group.len() <= GROUP_ID_SIZE_MAX && self.share_groups.len() < SHARE_GROUPS_COUNT_MAX {
+                self.share_groups.push(group);
+            } else {
+                self.omitted += 1;
+            }
+        }
+        for mut found in slice.topics {
+            let Some(topic) = image.topic_named(&found.topic) else { continue };
+            found.commits.retain(|it| it.offset >= 0 && (it.topic_id.is_zero() || it.topic_id == topic.id));
+            if found.commits.is_empty() && !found.is_subscribed {
+                continue;
+            }
+            let count = topic.partitions.len();
+            let fits = found.group.len() <= GROUP_ID_SIZE_MAX
+                && self.partitions_count + count <= PARTITIONS_COUNT_MAX;
+            let position = match self.topics.entry((found.group, Arc::clone(&topic.name))) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) if fits => {
+                    self.partitions_count += count;
+                    entry.insert(Position { is_subscribed: found.is_subscribed, offsets: vec![None; count] })
+                }
+                Entry::Vacant(_) => {
+                    self.omitted += 1;
+                    continue;
+                }
+            };
+            for commit in found.commits {
+                if let Some(offset) = position.offsets.get_mut(commit.partition as usize) {
+                    *offset = Some(commit.offset);
+                }
+            }
+        }
+    }
+
+    fn queries_by_leader(&self, image: &Image) -> BTreeMap<BrokerId, Queries> {
+        let mut by_leader: BTreeMap<BrokerId, Queries> = BTreeMap::new();
+        for ((_, name), position) in &self.topics {
+            let Some(topic) = image.topic_named(name) else { continue };
+            for (index, offset) in position.consumed() {
+                let Some(partition) = topic.partitions.get(&PartitionIndex(index)) else { continue };
+                let queries = by_leader.entry(partition.leader).or_default();
+                queries.ends.insert((Arc::clone(name), index), partition.leader_epoch);
+                if offset.is_none() {
+                    queries.starts.insert((Arc::clone(name), index));
+                }
+            }
+        }
+        by_leader
+    }
+}
+
+impl Position {
+    /// The partitions that count towards the lag, with their committed offsets.
+    fn consumed(&self) -> impl Iterator<Item = (i32, Option<i64>)> {
+        (0..).zip(self.offsets.iter().copied()).filter(|(_, offset)| self.is_subscribed || offset.is_some())
+    }
+}
