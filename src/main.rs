@@ -58,7 +58,7 @@ fn main() -> ExitCode {
     let code = match command {
         Command::Help(text) => output::print(&text, 0),
         Command::Version => {
-            let (own, kafka) = (env!("CARGO_PKG_VERSION"), settings::KAFKA_VERSION);
+            let (own, kafka) = (env!("CARGO_PKG_VERSION"), view::KAFKA_VERSION);
             let commit = env!("CORELOG_COMMIT");
             output::print(&format!("corelog {own} (Apache Kafka {kafka}) commit {commit}\n"), 0)
         }

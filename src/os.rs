@@ -1,15 +1,16 @@
 //! Safe wrappers for system calls that the standard library lacks: record locks, signal masks, sending a
-//! signal, host names, allocator settings.
+//! signal, host names, allocator settings. Also the wall clock and a random seed.
 //!
 //! Invariant: every function is safe to call from any thread, with any argument.
 
+use protocol::{Rng, Timestamp};
 use std::ffi::{CStr, CString, OsString};
 use std::fs::File;
-use std::io;
+use std::io::{self, Read};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Replaces this process with the same program and other arguments. It uses the path that it was executed by,
 /// from which the kernel takes the process's name. Unlike `Command::exec`, a failure changes nothing.
@@ -268,6 +269,24 @@ pub fn processor_time() -> Duration {
     // SAFETY: the call writes only to `used`, which outlives it.
     let failed = unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut used) };
     if failed == 0 { Duration::new(used.tv_sec as u64, used.tv_nsec as u32) } else { Duration::ZERO }
+}
+
+pub fn wall_clock() -> Timestamp {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+/// A generator seeded by the operating system.
+pub fn rng() -> Rng {
+    let mut seed = [0; 8];
+    let is_read = std::fs::File::open("/dev/urandom").and_then(|mut f| f.read_exact(&mut seed)).is_ok();
+    if !is_read {
+        // Ids must differ between machines and starts. The fallback seed uses the clock and a stack address.
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        seed = ((since.as_nanos() as u64) ^ (&raw const seed as u64) ^ u64::from(std::process::id()) << 32)
+            .to_le_bytes();
+    }
+    Rng::new(u64::from_le_bytes(seed))
 }
 
 #[cfg(test)]

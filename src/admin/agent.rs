@@ -8,9 +8,9 @@
 //! - a node that waits for the quorum is STARTING, so that the operator may restart it with a new config.
 
 use crate::admin::server::{HttpResponse, json, text, unresponsive_error};
-use crate::admin::{BACKLOG, Lifecycle, connections};
+use crate::admin::{BACKLOG, connections};
 use crate::log;
-use crate::view::{State, check_liveness};
+use crate::view::{Lifecycle, State, check_liveness};
 use console::Peer;
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};

@@ -26,57 +26,44 @@ pub use console::{config as console_view, url as console_url};
 
 use crate::log;
 use crate::metrics::bean_filter;
-use crate::settings::Settings;
-use crate::view::{Facts, State, lag};
+use crate::view::{Facts, Lifecycle, lag};
 use listener::{ADMIN, Listener, REPORTER};
+use metadata::config::static_config::StaticConfig;
 use server::{Endpoint, Server};
 use shards::Observer;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 
-/// Shares the node's lifecycle state with the admin server.
-#[derive(Clone)]
-pub struct Lifecycle(Arc<AtomicU8>);
-
-impl Lifecycle {
-    fn starting() -> Lifecycle {
-        Lifecycle(Arc::new(AtomicU8::new(State::Starting as u8)))
-    }
-
-    /// The node serves clients.
-    pub fn ready(&self) {
-        self.0.store(State::Ready as u8, Ordering::Relaxed);
-    }
-
-    /// Shutdown has begun.
-    pub fn stopping(&self) {
-        self.0.store(State::Stopping as u8, Ordering::Relaxed);
-    }
-
-    pub fn state(&self) -> State {
-        [State::Starting, State::Ready, State::Stopping][usize::from(self.0.load(Ordering::Relaxed))]
-    }
+pub struct Config {
+    /// In the order in which they bind.
+    pub listeners: Vec<Listener>,
+    pub java: java::Config,
+    pub lag_series_max: usize,
+    pub console: Option<::console::config::Config>,
+    pub console_view: console_view::Config,
 }
 
 /// Starts the admin server if a listener is configured. It runs until the process exits. The channel gets the
 /// console's URL once it is served.
-pub fn start(settings: &Settings, cluster: &str, observer: Observer) -> (Lifecycle, Receiver<String>) {
+pub fn start(
+    config: Config,
+    file: &StaticConfig,
+    cluster: &str,
+    observer: Observer,
+) -> (Lifecycle, Receiver<String>) {
     let (lifecycle, (url_sender, console_url)) = (Lifecycle::starting(), channel());
-    let (listeners, java) = (settings.http_listeners(), settings.java.clone());
+    let Config { listeners, java, lag_series_max, console, console_view: view } = config;
     if listeners.is_empty() && !java.names_port() {
         return (lifecycle, console_url);
     }
-    let facts = Arc::new(Facts::new(settings, cluster));
-    let (console, lag_series_max, own_lifecycle) =
-        (settings.console.clone(), settings.lag_series_max, lifecycle.clone());
-    let is_admin_configured = settings.config.originals().contains_key(ADMIN.address);
-    let reporter = reporter::Reporter::new(settings.config.originals());
-    let view = settings.console_view.clone();
-    let originals = settings.config.originals().clone();
+    let facts = Arc::new(Facts::new(file, cluster));
+    let own_lifecycle = lifecycle.clone();
+    let originals = file.originals().clone();
+    let is_admin_configured = originals.contains_key(ADMIN.address);
+    let reporter = reporter::Reporter::new(&originals);
     let serve = move || {
         let new =
             |config| console::Service::new(config, &view, observer.clone(), &facts, own_lifecycle.clone());

@@ -11,7 +11,9 @@ pub mod stop;
 
 use crate::commands::inspect::remote::RemoteOptions;
 use crate::commands::{cluster, traffic};
+use crate::format::{FormatArgs, InitialVoters};
 use crate::log::{Format, Level};
+use crate::node::start_script::PROCESS_ARGUMENT;
 
 #[derive(Debug, PartialEq)]
 pub enum Command {
@@ -90,29 +92,6 @@ pub enum Storage {
     RandomUuid,
 }
 
-/// Arguments of `storage format`.
-#[derive(Debug, Default, PartialEq)]
-pub struct FormatArgs {
-    pub config: String,
-    pub cluster_id: String,
-    pub add_scram: Vec<String>,
-    pub is_ignoring_formatted: bool,
-    pub release_version: Option<String>,
-    pub features: Vec<String>,
-    pub voters: InitialVoters,
-}
-
-/// The mutually exclusive quorum options of `storage format`.
-#[derive(Debug, Default, PartialEq)]
-pub enum InitialVoters {
-    #[default]
-    Unspecified,
-    Standalone,
-    /// `--no-initial-controllers`: the node joins a quorum that others form.
-    Absent,
-    Given(String),
-}
-
 /// The text is Kafka's.
 const SCRIPT_START_USAGE: &str =
     "USAGE: kafka-server-start.sh [-daemon] server.properties [--override property=value]*";
@@ -149,11 +128,6 @@ const STORAGE_OPTIONS: [(&[&str], &str, char, bool); 9] = [
 
 /// The Kafka scripts that this binary replaces, besides the tools.
 pub const SCRIPTS: [&str; 3] = ["kafka-server-start.sh", "kafka-server-stop.sh", "kafka-storage.sh"];
-
-/// What a node adds to the command line of `kafka-server-start.sh`. Scripts search the process list for
-/// `kafka.Kafka`, and Kafka's stop script also for `java`. It has the form of an override, since the stop
-/// script of 0.2.0 finds only a node whose command line it can parse.
-pub const PROCESS_ARGUMENT: &str = "--override=without=java kafka.Kafka";
 
 /// Parses the command line. `name` is `argv[0]`, which may include a path.
 pub fn parse(name: &str, args: impl Iterator<Item = String>) -> Result<Command, String> {

@@ -7,34 +7,7 @@
 use crate::output;
 use crate::settings::verdict::Verdict;
 use crate::settings::{self, Settings, config_warnings};
-use metadata::config::keys;
 use std::fmt::Write as _;
-
-/// Keys that Kafka 4.0 removed.
-const REMOVED_KEYS: [&str; 22] = [
-    "auto.include.jmx.reporter",
-    "broker.id.generation.enable",
-    "control.plane.listener.name",
-    "controlled.shutdown.max.retries",
-    "controlled.shutdown.retry.backoff.ms",
-    "delegation.token.master.key",
-    "inter.broker.protocol.version",
-    "leader.imbalance.per.broker.percentage",
-    "log.message.downconversion.enable",
-    "log.message.format.version",
-    "log.message.timestamp.difference.max.ms",
-    "metadata.log.dir.id",
-    "metrics.jmx.blacklist",
-    "metrics.jmx.whitelist",
-    "offsets.commit.required.acks",
-    "password.encoder.cipher.algorithm",
-    "password.encoder.iterations",
-    "password.encoder.key.length",
-    "password.encoder.keyfactory.algorithm",
-    "password.encoder.old.secret",
-    "password.encoder.secret",
-    "reserved.broker.max.id",
-];
 
 /// Prints the report and returns the exit code.
 pub fn run(file: &str, overrides: &[(String, String)]) -> u8 {
@@ -79,9 +52,9 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         notices.without_authorizer.iter().map(|key| row(key, None)).collect(),
     );
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
-    report += &crate::admin::java::report(settings);
+    report += &settings.java_report();
     report.extend(crate::commands::migrate::defaults_notice(&settings.config));
-    if let Some(cause) = crate::services::cruise_control::config_error(settings) {
+    if let Some(cause) = crate::services::cruise_control::config_error(&settings.config) {
         let _ =
             writeln!(report, "Cruise Control's reporter would be disabled:\n  {}", output::visible(&cause));
     }
@@ -102,48 +75,6 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
 
 fn row<'a>(key: &'a str, remark: Option<&str>) -> (&'a str, String, Option<String>) {
     (key, key.to_owned(), remark.map(str::to_owned))
-}
-
-/// Suggests a correction for an unknown key.
-pub fn hint(key: &str) -> Option<String> {
-    if key.starts_with("\u{ef}\u{bb}\u{bf}") || key.starts_with('\u{feff}') {
-        return Some("starts with a byte order mark; were two files concatenated?".to_owned());
-    }
-    // Also finds a key that is spelled like a variable of Kafka's container image.
-    let key = key.strip_prefix("KAFKA_").unwrap_or(key).to_ascii_lowercase().replace(['_', '-'], ".");
-    if key.starts_with("zookeeper.") || REMOVED_KEYS.contains(&key.as_str()) {
-        return Some("removed in Kafka 4.0".to_owned());
-    }
-    let synonym = keys::topic_synonym(&key).or_else(|| keys::group_synonym(&key));
-    if let Some(broker) = synonym.filter(|broker| *broker != key) {
-        return Some(format!("a topic or group config; the broker's default is {broker}"));
-    }
-    let own = settings::OWN_KEYS.iter().map(|own| own.name);
-    let known = keys::BROKER.keys().iter().filter(|known| !known.internal).map(|known| known.name).chain(own);
-    let edits_max = 1 + key.len() / 6;
-    let candidates = known.filter(|known| known.len().abs_diff(key.len()) <= edits_max);
-    let (edits, nearest) = candidates.map(|known| (distance(&key, known), known)).min()?;
-    (edits <= edits_max).then(|| format!("did you mean {nearest}?"))
-}
-
-/// The edit distance: insertions, deletions, substitutions and adjacent transpositions.
-fn distance(one: &str, other: &str) -> usize {
-    let (one, other) = (one.as_bytes(), other.as_bytes());
-    let mut before: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=other.len()).collect();
-    for (i, a) in one.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, b) in other.iter().enumerate() {
-            let change = last[j] + usize::from(a != b);
-            let mut best = change.min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && *a == other[j - 1] && one[i - 1] == *b {
-                best = best.min(before[j - 1] + 1);
-            }
-            row.push(best);
-        }
-        before = std::mem::replace(&mut last, row);
-    }
-    last[other.len()]
 }
 
 #[cfg(test)]
@@ -204,11 +135,6 @@ mod tests {
         let named = [names_key(14, ""), names_key(14, &format!("{KEY}=1")), names_key(25, "")];
         std::fs::remove_dir_all(&dir).unwrap();
         assert_eq!(named, [true, false, false]);
-    }
-
-    #[test]
-    fn a_byte_order_mark_in_the_middle_of_a_file_is_named() {
-        assert!(hint("\u{ef}\u{bb}\u{bf}num.partitions").unwrap().contains("byte order mark"));
     }
 
     #[test]

@@ -5,8 +5,8 @@
 
 use crate::cli::Storage;
 use crate::format::Plan;
-use crate::output;
 use crate::settings::{self, Settings, config_warnings};
+use crate::{os, output};
 use protocol::Uuid;
 use std::fmt::Write as _;
 use storage::meta_properties::MetaProperties;
@@ -15,7 +15,7 @@ use tools::commands::features;
 /// Runs one command and returns the exit code.
 pub fn run(command: &Storage) -> u8 {
     let done = match command {
-        Storage::RandomUuid => Ok((format!("{}\n", Uuid::random(&mut settings::rng())), 0)),
+        Storage::RandomUuid => Ok((format!("{}\n", Uuid::random(&mut os::rng())), 0)),
         Storage::VersionMapping { release_version } => {
             features::version_mapping(release_version.as_deref()).map(|t| (t, 0))
         }
@@ -27,9 +27,9 @@ pub fn run(command: &Storage) -> u8 {
             {
                 output::print_error(&format!("Warning: {}: {}", warning.key, warning.reason));
             }
-            let mut rng = settings::rng();
+            let mut rng = os::rng();
             let plan = Plan::new(args, &settings, &mut rng)?;
-            plan.run(&mut rng, settings::wall_clock(), &mut std::io::stdout()).map(|()| (String::new(), 0))
+            plan.run(&mut rng, os::wall_clock(), &mut std::io::stdout()).map(|()| (String::new(), 0))
         }),
     };
     match done {

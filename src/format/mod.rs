@@ -8,7 +8,6 @@ pub mod add_scram;
 pub mod bootstrap;
 pub mod log_dirs;
 
-use crate::cli::{FormatArgs, InitialVoters};
 use crate::settings::Settings;
 use bootstrap::{Checkpoint, FILE, FOLDER, Voter};
 use metadata::features::{FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
@@ -19,6 +18,29 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use storage::meta_properties::MetaProperties;
+
+/// Arguments of `storage format`.
+#[derive(Debug, Default, PartialEq)]
+pub struct FormatArgs {
+    pub config: String,
+    pub cluster_id: String,
+    pub add_scram: Vec<String>,
+    pub is_ignoring_formatted: bool,
+    pub release_version: Option<String>,
+    pub features: Vec<String>,
+    pub voters: InitialVoters,
+}
+
+/// The mutually exclusive quorum options of `storage format`.
+#[derive(Debug, Default, PartialEq)]
+pub enum InitialVoters {
+    #[default]
+    Unspecified,
+    Standalone,
+    /// `--no-initial-controllers`: the node joins a quorum that others form.
+    Absent,
+    Given(String),
+}
 
 /// A validated format command.
 #[derive(Debug)]

@@ -5,10 +5,9 @@
 //!
 //! Invariant: a directory is formatted only when it is missing or empty.
 
-use crate::cli::{FormatArgs, InitialVoters};
-use crate::format::{Plan, bootstrap};
-use crate::output;
+use crate::format::{FormatArgs, InitialVoters, Plan, bootstrap};
 use crate::settings::{self, Settings};
+use crate::{os, output};
 use metadata::config::Props;
 use protocol::Uuid;
 use std::path::Path;
@@ -96,14 +95,14 @@ pub fn prepare(overrides: &[(String, String)]) -> Result<Settings, String> {
             std::fs::create_dir_all(dir)
                 .map_err(|e| format!("{} cannot be made: {e}. {ELSEWHERE}", dir.display()))?;
         }
-        let mut rng = settings::rng();
+        let mut rng = os::rng();
         let args = FormatArgs {
             cluster_id: Uuid::random(&mut rng).to_string(),
             voters: InitialVoters::Standalone,
             ..FormatArgs::default()
         };
         let plan = Plan::new(&args, &settings, &mut rng)?;
-        plan.run(&mut rng, settings::wall_clock(), &mut std::io::sink())
+        plan.run(&mut rng, os::wall_clock(), &mut std::io::sink())
             .map_err(|why| format!("{why}. {ELSEWHERE}"))?;
     }
     Ok(settings)
@@ -176,7 +175,7 @@ pub fn welcome(
          {corelog} console-consumer --bootstrap-server {bootstrap_server} --topic greetings --from-beginning --max-messages 1\n\n\
          Ctrl-C stops it.\n",
         env!("CARGO_PKG_VERSION"),
-        settings::KAFKA_VERSION,
+        crate::view::KAFKA_VERSION,
         addresses(false, "0.0.0.0").join(", "),
         addresses(true, "0.0.0.0").join(", "),
         node.log_dirs.join(", "),

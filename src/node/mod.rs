@@ -13,12 +13,11 @@ mod state_reports;
 mod systemd;
 mod thread_dump;
 
-use crate::admin::{self, Lifecycle};
 use crate::format::log_dirs::LogDirs;
 use crate::services::{self, Host};
-use crate::settings::{self, Settings, config_warnings, environment};
-use crate::view::Facts;
-use crate::{log, os, output};
+use crate::settings::{Settings, config_warnings, environment};
+use crate::view::{Facts, Lifecycle};
+use crate::{admin, log, os, output};
 use shards::assemble::{self, Parts};
 use shards::{Notice, Observer, Running};
 use std::sync::Arc;
@@ -49,11 +48,11 @@ pub fn run(
     let signals = signal::listen().map_err(|e| format!("no thread for signals: {e}"))?;
     forward(signals, events.clone());
     let retention_hold = retention_hold::start()?;
-    let mut rng = settings::rng();
+    let mut rng = os::rng();
     protocol::map::seed_maps(rng.next_u64());
     let node = &settings.config.node;
     let how = settings.how_to_format();
-    let dirs = LogDirs::open(&settings.all_dirs(), node, &how, &mut rng, settings::wall_clock())?;
+    let dirs = LogDirs::open(&settings.all_dirs(), node, &how, &mut rng, os::wall_clock())?;
     log::info(
         "log directories are locked",
         &[("cluster", &dirs.cluster_id), ("node", &node.id), ("dirs", &dirs.dirs.len())],
@@ -79,12 +78,13 @@ pub fn run(
         resolve: kafka_client::providers::resolve_dynamic,
         notify: Arc::new(move |core, notice| on_notice(&events, core.0, notice)),
     };
-    let services = services::enabled(settings);
+    let services = services::enabled(&settings.config, settings.cpus.as_deref());
     let (mut running, observer) = assemble::start(parts).map_err(|e| e.to_string())?;
     thread_dump::watch(observer.clone());
-    let services = Host::new(services, observer.clone(), Facts::new(settings, &dirs.cluster_id));
-    let (lifecycle, console_url) = admin::start(settings, &dirs.cluster_id, observer.clone());
-    state_reports::start(&observer, &lifecycle, Facts::new(settings, &dirs.cluster_id));
+    let services = Host::new(services, observer.clone(), Facts::new(&settings.config, &dirs.cluster_id));
+    let (lifecycle, console_url) =
+        admin::start(settings.admin_server(), &settings.config, &dirs.cluster_id, observer.clone());
+    state_reports::start(&observer, &lifecycle, Facts::new(&settings.config, &dirs.cluster_id));
     on_started(&observer, &lifecycle);
     if let Some(why) = running.fallback() {
         // The default seccomp profiles of container runtimes block io_uring.

@@ -3,7 +3,7 @@
 //! appliance keeps one there, so that the cap is in place before any step of the clock.
 
 use crate::log;
-use crate::settings::wall_clock;
+use crate::os::wall_clock;
 use protocol::Timestamp;
 use shards::assemble::RetentionHold;
 use std::io::ErrorKind;

@@ -1,7 +1,6 @@
 //! Emulates `kafka-server-start.sh`: `-daemon`, the files in `LOG_DIR`, the words in the process list, and
 //! the log messages that start scripts and test containers wait for.
 
-use crate::cli::PROCESS_ARGUMENT;
 use crate::settings::Settings;
 use crate::{log, os, output};
 use std::ffi::OsString;
@@ -12,6 +11,11 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+
+/// What a node adds to the command line of `kafka-server-start.sh`. Scripts search the process list for
+/// `kafka.Kafka`, and Kafka's stop script also for `java`. It has the form of an override, since the stop
+/// script of 0.2.0 finds only a node whose command line it can parse.
+pub const PROCESS_ARGUMENT: &str = "--override=without=java kafka.Kafka";
 
 /// Above this size `server.log` becomes `server.log.1`, replacing the previous one.
 const SERVER_LOG_BYTES_MAX: u64 = 100 << 20;

@@ -6,9 +6,8 @@
 //!
 //! Invariant: only the quorum's loop is queried. While that does not respond, no report is sent.
 
-use crate::admin::Lifecycle;
 use crate::log;
-use crate::view::{Facts, State};
+use crate::view::{Facts, Lifecycle, State};
 use protocol::BrokerId;
 use shards::Observer;
 use shards::report::{CoreReport, Report, ReportRequest};

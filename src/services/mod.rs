@@ -14,10 +14,10 @@ mod singleton;
 pub mod strays;
 
 use crate::log;
-use crate::settings::Settings;
 use crate::view::Facts;
 use kafka_client::failure::Exception;
 use kafka_client::warning::{self, Subject};
+use metadata::config::static_config::StaticConfig;
 use retry::Retry;
 use shards::Observer;
 use std::collections::BTreeMap;
@@ -69,14 +69,14 @@ pub struct Host {
 static HEALTH: Mutex<BTreeMap<&str, bool>> = Mutex::new(BTreeMap::new());
 
 /// The services that the settings enable. Call it before the shards are pinned to their CPUs.
-pub fn enabled(settings: &Settings) -> Vec<Box<dyn Service>> {
+pub fn enabled(config: &StaticConfig, cpus: Option<&[usize]>) -> Vec<Box<dyn Service>> {
     let mut services: Vec<Box<dyn Service>> = Vec::new();
-    if cruise_control::is_enabled(&settings.config) {
-        services.push(Box::new(cruise_control::Reporter::new(settings)));
+    if cruise_control::is_enabled(config) {
+        services.push(Box::new(cruise_control::Reporter::new(config, cpus)));
     }
-    if settings.config.node.is_broker {
-        services.push(Box::new(balancer::Balancer::new(settings)));
-        services.push(Box::new(strays::Counter::new(settings)));
+    if config.node.is_broker {
+        services.push(Box::new(balancer::Balancer::new(config)));
+        services.push(Box::new(strays::Counter::new(config)));
     }
     services
 }

@@ -2,7 +2,7 @@
 //! stray that an operator has removed by hand.
 
 use crate::services::{Context, Failure, Service};
-use crate::settings::Settings;
+use metadata::config::static_config::StaticConfig;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -30,8 +30,8 @@ pub fn totals() -> MutexGuard<'static, BTreeMap<String, Total>> {
 }
 
 impl Counter {
-    pub fn new(settings: &Settings) -> Self {
-        Self { log_dirs: settings.config.node.log_dirs.iter().map(PathBuf::from).collect() }
+    pub fn new(config: &StaticConfig) -> Self {
+        Self { log_dirs: config.node.log_dirs.iter().map(PathBuf::from).collect() }
     }
 }
 

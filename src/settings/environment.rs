@@ -3,7 +3,7 @@
 //!
 //! Invariant: values are never logged, because they may hold secrets.
 
-use crate::admin::java::options;
+use crate::admin::java::options::{self, is_service_link};
 use crate::log;
 use crate::settings::Settings;
 use std::collections::BTreeMap;
@@ -22,10 +22,26 @@ enum Purpose {
     JvmTuning,
 }
 
+/// A message that is logged once the log is open.
+#[derive(Debug)]
+pub struct Note {
+    pub is_warning: bool,
+    pub message: &'static str,
+    pub fields: Vec<(&'static str, String)>,
+}
+
+impl Note {
+    fn log(&self) {
+        let fields: Vec<log::Field> = self.fields.iter().map(|(name, value)| (*name, value as _)).collect();
+        let write = if self.is_warning { log::warn } else { log::info };
+        write(self.message, &fields);
+    }
+}
+
 /// Logs the variables that have no effect, in one message per purpose.
 pub fn report(settings: &Settings) {
     if let Some(notes) = &settings.container_notes {
-        return notes.iter().for_each(crate::start::container::Note::log);
+        return notes.iter().for_each(Note::log);
     }
     let mut by_purpose: BTreeMap<Purpose, Vec<String>> = BTreeMap::new();
     for (name, value) in std::env::vars_os() {
@@ -50,14 +66,6 @@ pub fn report(settings: &Settings) {
         let write = if purpose == Purpose::JvmTuning { log::info } else { log::warn };
         write("environment variables have no effect", &[("variables", &names.join(",")), ("hint", &hint)]);
     }
-}
-
-/// Kubernetes sets these in every pod for a service whose name starts with "kafka".
-pub fn is_service_link(name: &str, value: &str) -> bool {
-    (name.ends_with("_PORT") && value.starts_with("tcp://"))
-        || name.ends_with("_SERVICE_HOST")
-        || name.contains("_SERVICE_PORT")
-        || (name.contains("_PORT_") && name.contains("_TCP"))
 }
 
 pub fn are_all_read(java_options: &str) -> bool {

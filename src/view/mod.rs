@@ -10,10 +10,11 @@ pub mod process;
 pub mod raft_rates;
 
 use crate::log;
-use crate::settings::{Settings, wall_clock};
+use crate::os::wall_clock;
 use crate::view::lag::Lags;
 use crate::view::process::Process;
 use crate::view::raft_rates::RaftRates;
+use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;
 use protocol::BrokerId;
 use shards::metrics::{ApiCounts, TopicCounts};
@@ -23,9 +24,13 @@ use shards::report::{
 use shards::{Observation, Observer, Snapshot, Traffic};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
+
+/// The Kafka release that Corelog is compatible with.
+pub const KAFKA_VERSION: &str = "4.4.0";
 
 /// The timeout of a query to an event loop. A healthy loop responds quickly, and a hung loop must not block
 /// the health check that detects it.
@@ -50,8 +55,8 @@ pub struct Facts {
 }
 
 impl Facts {
-    pub fn new(settings: &Settings, cluster: &str) -> Self {
-        let node = &settings.config.node;
+    pub fn new(config: &StaticConfig, cluster: &str) -> Self {
+        let node = &config.node;
         Self {
             cluster: cluster.to_owned(),
             node_id: node.id,
@@ -82,6 +87,30 @@ impl State {
             State::Ready => 3,
             State::Stopping => 6,
         }
+    }
+}
+
+/// Shares the node's lifecycle state with the admin server.
+#[derive(Clone)]
+pub struct Lifecycle(Arc<AtomicU8>);
+
+impl Lifecycle {
+    pub fn starting() -> Lifecycle {
+        Lifecycle(Arc::new(AtomicU8::new(State::Starting as u8)))
+    }
+
+    /// The node serves clients.
+    pub fn ready(&self) {
+        self.0.store(State::Ready as u8, Ordering::Relaxed);
+    }
+
+    /// Shutdown has begun.
+    pub fn stopping(&self) {
+        self.0.store(State::Stopping as u8, Ordering::Relaxed);
+    }
+
+    pub fn state(&self) -> State {
+        [State::Starting, State::Ready, State::Stopping][usize::from(self.0.load(Ordering::Relaxed))]
     }
 }
 
@@ -448,5 +477,5 @@ pub async fn check_liveness(observer: &Observer) -> Result<(), Unresponsive> {
 }
 
 fn days_until(time_s: i64) -> f64 {
-    (time_s - crate::settings::wall_clock().0 / 1000) as f64 / 86_400.0
+    (time_s - wall_clock().0 / 1000) as f64 / 86_400.0
 }

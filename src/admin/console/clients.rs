@@ -5,7 +5,7 @@
 
 use super::query::Query;
 use super::readings::{self, INTERVAL_MIN, round, silent};
-use crate::settings::wall_clock;
+use crate::os::wall_clock;
 use console::call::Failure;
 use protocol::Mono;
 use serde_json::{Value, json};

@@ -8,10 +8,9 @@
 
 use super::readings::{self, Counters, Interval, QUERY_TIMEOUT, silent};
 use super::sample::Sample;
-use crate::admin::Lifecycle;
 use crate::log;
-use crate::settings::wall_clock;
-use crate::view::State;
+use crate::os::wall_clock;
+use crate::view::{Lifecycle, State};
 use console::call::Failure;
 use serde_json::Value;
 use shards::report::{Cause, Report, ReportRequest, SlowRequest, WatchdogReport};

@@ -20,8 +20,7 @@ mod readings;
 mod sample;
 mod slow;
 
-use crate::admin::Lifecycle;
-use crate::view::Facts;
+use crate::view::{Facts, Lifecycle};
 use console::call::{Failure, Kind};
 use console::config::Config;
 use console::{Console, Peer, Response, Route};

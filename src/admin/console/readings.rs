@@ -3,7 +3,7 @@
 //! Shards count nothing for the console: a partition's rates come from the growth of its log. A reading is
 //! taken once a minute for the history, and when a request needs it. All requests of an interval share it.
 
-use crate::settings::wall_clock;
+use crate::os::wall_clock;
 use crate::view::process::Process;
 use console::call::Failure;
 use metadata::image::Image;

@@ -21,9 +21,9 @@ use crate::admin::access::Users;
 use crate::admin::listener::{self, ADMIN, EXPORTER, JOLOKIA, Keys, Listener};
 use crate::metrics::exporter::{self, Exporter};
 use crate::output;
-use crate::settings::Settings;
 use connector::Connector;
 use metadata::config::error::ConfigError;
+use metadata::config::relations::NodeConfig;
 use metadata::config::{Props, own};
 use options::{Agent, AgentKind, Options};
 use passwords::Passwords;
@@ -340,15 +340,14 @@ impl Security {
 }
 
 /// The section of `config check`; empty if the options name no port.
-pub fn report(settings: &Settings) -> String {
+pub fn report(config: &Config, own: &[Listener], node: &NodeConfig) -> String {
     let mut report = String::new();
-    let own = settings.http_listeners();
-    for mut port in settings.java.ports(&own) {
+    for mut port in config.ports(own) {
         let is_taken = |host: &Option<String>, number| {
             let address = u16::try_from(number).map(|it| options::address(host.as_deref().unwrap_or(""), it));
             port.is_open() && address.is_ok_and(|address| listener::overlap(&address, &port.address))
         };
-        if settings.config.node.listeners.iter().any(|it| is_taken(&it.host, i64::from(it.port))) {
+        if node.listeners.iter().any(|it| is_taken(&it.host, i64::from(it.port))) {
             port.state = State::Closed("one of Kafka's listeners has this port".into());
         }
         let title = match port.name {
@@ -356,9 +355,9 @@ pub fn report(settings: &Settings) -> String {
             name if name == JOLOKIA.name => "Jolokia agent",
             _ => "JMX exporter agent",
         };
-        let line = format!("{}: {}", format!("{title} {}", port.address).trim_end(), port.verdict(&own));
+        let line = format!("{}: {}", format!("{title} {}", port.address).trim_end(), port.verdict(own));
         let _ = writeln!(report, "  {}", output::visible(&line));
-        for note in port.other_service(&own).into_iter().chain(port.notes()) {
+        for note in port.other_service(own).into_iter().chain(port.notes()) {
             let _ = writeln!(report, "    {}", output::visible(&note));
         }
     }

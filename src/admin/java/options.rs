@@ -3,7 +3,6 @@
 //! Invariant: `Debug` shows no option, since options hold passwords.
 
 use crate::admin::listener::{is_wildcard, overlap};
-use crate::settings::environment::is_service_link;
 use metadata::config::Props;
 use std::fmt;
 use tls::jvm::{VARIABLES, words};
@@ -123,6 +122,14 @@ pub fn address(host: &str, port: u16) -> String {
         host if host.contains(':') => format!("[{host}]:{port}"),
         host => format!("{host}:{port}"),
     }
+}
+
+/// Kubernetes sets these in every pod for a service whose name starts with "kafka".
+pub fn is_service_link(name: &str, value: &str) -> bool {
+    (name.ends_with("_PORT") && value.starts_with("tcp://"))
+        || name.ends_with("_SERVICE_HOST")
+        || name.contains("_SERVICE_PORT")
+        || (name.contains("_PORT_") && name.contains("_TCP"))
 }
 
 /// Whether a Java option configures one of the ports.

@@ -45,7 +45,7 @@ impl Files {
         let pairs: Props = pairs.map(|(name, value)| (name.into(), value.into())).collect();
         let mut settings = crate::settings::tests::with(config, &[]);
         settings.java.options = Options::read(&pairs, pairs.contains_key("CLUSTER_ID"));
-        let report = report(&settings).replace(self.0.to_str().unwrap(), "DIR");
+        let report = settings.java_report().replace(self.0.to_str().unwrap(), "DIR");
         assert!(
             report.contains(expected) && report.is_empty() == expected.is_empty(),
             "{variables}\n{report}"

@@ -9,8 +9,7 @@
 use super::resize::resize;
 use super::secure::{self, CLIENT_FILE, Secrets};
 use crate::admin::console_view::{PEERS, SECRET};
-use crate::cli::FormatArgs;
-use crate::format::Plan;
+use crate::format::{FormatArgs, Plan};
 use crate::node::signal;
 use crate::settings::{self, Settings};
 use crate::{admin, os, output};
@@ -210,7 +209,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
             check_port(port).map_err(|why| format!("{why}. Choose other ports with --port"))?;
         }
     }
-    let mut rng = settings::rng();
+    let mut rng = os::rng();
     std::fs::create_dir_all(&dir).map_err(failed)?;
     File::create(dir.join(INCOMPLETE)).map_err(failed)?;
     let secrets = spec.is_secure.then(|| Secrets::create(&dir)).transpose()?;
@@ -232,7 +231,7 @@ fn prepare(spec: &ClusterOptions) -> Result<Vec<PathBuf>, String> {
                 .map_err(failed)?;
         }
         let settings = load(&folder, &[])?;
-        Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
+        Plan::new(&args, &settings, &mut rng)?.run(&mut rng, os::wall_clock(), &mut std::io::sink())?;
     }
     std::fs::remove_file(dir.join(INCOMPLETE)).map_err(failed)?;
     Ok(folders(count).collect())

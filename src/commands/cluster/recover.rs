@@ -38,12 +38,12 @@ WARNING: everything that the lost controllers committed after this offset is los
 /// Returns the report to print.
 pub fn run(file: &str, is_forced: bool) -> Result<String, String> {
     let settings = settings::load(file, &[])?;
-    let (node, now) = (&settings.config.node, Now { mono: Mono(0), wall: settings::wall_clock() });
+    let (node, now) = (&settings.config.node, Now { mono: Mono(0), wall: os::wall_clock() });
     let dir = Path::new(&node.metadata_log_dir);
     if LogDirs::is_in_use(dir) {
         return Err(format!("a node is running on {}. Stop all nodes of the cluster first", dir.display()));
     }
-    let lock = || LogDirs::open(&[dir.to_owned()], node, "", &mut settings::rng(), now.wall);
+    let lock = || LogDirs::open(&[dir.to_owned()], node, "", &mut os::rng(), now.wall);
     let locked = is_forced.then(lock).transpose()?;
     let (image, unread) = shards::examine::salvage(&StdDisk, dir)?;
     let at = image.provenance;

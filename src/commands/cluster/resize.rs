@@ -9,11 +9,10 @@ use super::local::{FILE, PORTS_PER_NODE, START_REQUEST, check_port, escaped, loa
 use super::secure::write_private;
 use crate::admin::console_view::PEERS;
 use crate::admin::listener::ADMIN;
-use crate::cli::FormatArgs;
-use crate::format::Plan;
 use crate::format::log_dirs::LogDirs;
-use crate::output;
+use crate::format::{FormatArgs, Plan};
 use crate::settings::{self, Settings};
+use crate::{os, output};
 use metadata::config::{Props, properties};
 use metadata::image::Image;
 use protocol::BrokerId;
@@ -127,8 +126,8 @@ fn format_node(first: &Settings, folder: &Path, props: &Props) -> Result<(), Str
     created.map_err(|error| format!("{}: {error}", folder.display()))?;
     write_private(&folder.join(FILE), lines.concat().as_bytes())?;
     let log_dirs = ("log.dirs".to_owned(), folder.join("data").to_string_lossy().into_owned());
-    let (settings, mut rng) = (load(folder, &[log_dirs])?, settings::rng());
-    Plan::new(&args, &settings, &mut rng)?.run(&mut rng, settings::wall_clock(), &mut std::io::sink())?;
+    let (settings, mut rng) = (load(folder, &[log_dirs])?, os::rng());
+    Plan::new(&args, &settings, &mut rng)?.run(&mut rng, os::wall_clock(), &mut std::io::sink())?;
     write_private(&folder.join(START_REQUEST), &[])
 }
 

@@ -26,7 +26,7 @@ pub struct Secrets {
 impl Secrets {
     /// Writes the CA's certificate and the client properties into the cluster's directory.
     pub fn create(dir: &Path) -> Result<Self, String> {
-        let year = kafka_client::calendar::parts(crate::settings::wall_clock().0).year;
+        let year = kafka_client::calendar::parts(crate::os::wall_clock().0).year;
         let authority = Authority::new("Corelog local CA", year as i32)?;
         let secrets = Self { authority, admin_password: password()?, node_password: password()? };
         write_private(&dir.join(CA_FILE), secrets.authority.certificate.as_bytes())?;

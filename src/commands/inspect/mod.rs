@@ -10,7 +10,7 @@ pub mod remote;
 mod takeover;
 
 use crate::format::log_dirs::LogDirs;
-use crate::{log, output, settings};
+use crate::{log, os, output};
 use metadata::image::Image;
 use metadata::records::ResourceKind;
 use overlay::Overlay;
@@ -89,7 +89,7 @@ impl LogScan {
                 producer_expiration_ms: i64::MAX,
                 ..LogConfig::default()
             },
-            now: settings::wall_clock(),
+            now: os::wall_clock(),
             clean,
             recovery_point: Offset::ZERO,
             log_start: of(&found.log_starts, &partition.name),

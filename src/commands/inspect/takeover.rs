@@ -8,6 +8,7 @@ use super::overlay::{Change, Overlay};
 use super::{may_have_gaps, of, quorum_faults};
 use crate::commands::migrate;
 use crate::format::log_dirs::LogDirs;
+use crate::os;
 use crate::settings;
 use crate::settings::verdict::{self, Dynamic, Host};
 use metadata::config::Props;
@@ -98,7 +99,7 @@ fn scan(dirs: &[&Path], found: &mut Findings) -> Result<(), String> {
         held.push(LockedDir { path: dir.clone(), id, restarted: None });
     }
     let first = first.ok_or("no directory was named")?;
-    let (disk, now) = (Overlay::default(), settings::wall_clock());
+    let (disk, now) = (Overlay::default(), os::wall_clock());
     let mut partitions = Vec::new();
     for dir in &dirs {
         let listed = open_log_dir(&StdDisk, dir).and_then(|mut listed| {
@@ -235,7 +236,7 @@ fn changes(dir: &Path, found: &LogDir, image: &Image, out: &mut Findings) {
         }
         let rules = OpenRules {
             config: LogConfig { has_gaps: may_have_gaps(name, found, image), ..LogConfig::default() },
-            now: settings::wall_clock(),
+            now: os::wall_clock(),
             clean: found.clean_shutdown.is_some(),
             recovery_point: of(&found.recovery_points, name).unwrap_or(Offset::ZERO),
             log_start: of(&found.log_starts, name),
@@ -328,7 +329,7 @@ fn truncations(
 fn metadata_truncations(partition: &PartitionDir) -> Vec<String> {
     let rules = OpenRules {
         config: LogConfig::default(),
-        now: settings::wall_clock(),
+        now: os::wall_clock(),
         clean: false,
         // Only the last segment is read.
         recovery_point: Offset(i64::MAX),

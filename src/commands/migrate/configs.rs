@@ -4,7 +4,6 @@
 
 use super::report::{Report, Severity, list};
 use super::survey::Node;
-use crate::commands::config_check;
 use crate::settings::config_warnings::{self, NO_TOPOLOGY_PLUGIN, TOPOLOGY_PLUGIN_KEY};
 use crate::settings::verdict::{self, Dynamic, Host, Verdict};
 use crate::settings::{self, Settings};
@@ -260,5 +259,5 @@ fn printable(key: &str) -> &str {
     let is_word =
         |word: &str| word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c));
     let is_key = key.contains('.') && key.split('.').all(is_word);
-    if is_key || config_check::hint(key).is_some() { key } else { "[hidden: may be part of a secret]" }
+    if is_key || settings::hint::of(key).is_some() { key } else { "[hidden: may be part of a secret]" }
 }

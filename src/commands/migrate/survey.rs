@@ -295,7 +295,7 @@ impl Survey {
 
     /// ListOffsets finds such a record without the permission to read it.
     fn find_future_timestamps(&mut self, cluster: &mut Cluster, report: &mut Report) {
-        let limit = crate::settings::wall_clock().0 + upgrade::TIMESTAMP_AHEAD_MS_MAX;
+        let limit = crate::os::wall_clock().0 + upgrade::TIMESTAMP_AHEAD_MS_MAX;
         let is_affected =
             |it: &&Topic| self.topic_configs.get(&it.name).is_some_and(|it| it.loses_future_timestamps);
         let affected: Vec<&Topic> = self.topics.iter().filter(is_affected).collect();

@@ -83,7 +83,7 @@ impl Figures {
     fn add(&mut self, mut session: Session<'_>, route: &str) -> Result<(), String> {
         session.sign_in()?;
         // The nonce keeps the console from returning a peer's response to an earlier command.
-        let route = format!("{route}&nodes=all&nonce={}", crate::settings::wall_clock().0);
+        let route = format!("{route}&nodes=all&nonce={}", crate::os::wall_clock().0);
         let deadline = Instant::now() + PEERS_TIMEOUT;
         let is_pending = |node: &Value| node["figures"].is_null() && node["error"].is_null();
         let response = loop {

@@ -3,9 +3,8 @@
 
 use super::table;
 use super::values::{of_shards, quorum, times};
-use crate::settings::KAFKA_VERSION;
-use crate::view::View;
 use crate::view::metric::{CORE_TIME, Metric, Out, Value, attribute, gauge, histogram, total};
+use crate::view::{KAFKA_VERSION, View};
 use protocol::{ApiKey, ErrorCode};
 use shards::metrics::{ApiCounts, Histogram};
 use shards::report::Stage;

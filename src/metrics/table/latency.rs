@@ -2,7 +2,7 @@
 
 use super::table;
 use super::values::cores;
-use crate::settings::wall_clock;
+use crate::os::wall_clock;
 use crate::view::View;
 use crate::view::metric::{Metric, Out, Value, attribute, gauge, meter};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

@@ -13,7 +13,7 @@ mod services;
 mod values;
 mod watchdog;
 
-use crate::settings::KAFKA_VERSION;
+use crate::view::KAFKA_VERSION;
 use crate::view::metric::{
     CORE_TIME, MICROSECONDS, Metric, Value, attribute, gauge, histogram, meter, ratio, timer, total,
 };

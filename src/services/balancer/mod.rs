@@ -14,7 +14,6 @@ pub mod report;
 
 use crate::services::singleton::Candidates;
 use crate::services::{Context, Failure, Service, retry};
-use crate::settings::Settings;
 use crate::view::inter_broker::InterBroker;
 use config::Config;
 use kafka_client::admin::configs::Resource;
@@ -22,6 +21,7 @@ use kafka_client::balance::{self, Driver, Status, Task};
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
 use metadata::config::Props;
+use metadata::config::static_config::StaticConfig;
 use metadata::image::Image;
 use protocol::BrokerId;
 use report::State;
@@ -82,8 +82,8 @@ impl Service for Balancer {
 }
 
 impl Balancer {
-    pub fn new(settings: &Settings) -> Self {
-        let (id, file) = (BrokerId(settings.config.node.id), config::merge([settings.config.originals()]));
+    pub fn new(config: &StaticConfig) -> Self {
+        let (id, file) = (BrokerId(config.node.id), config::merge([config.originals()]));
         Self { id, file, active: None, failing_since: None }
     }
 

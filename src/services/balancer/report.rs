@@ -1,7 +1,7 @@
 //! The balancer's state on this broker, for the log, the metrics and the console.
 
 use crate::log;
-use crate::settings::wall_clock;
+use crate::os::wall_clock;
 use kafka_client::balance::{Event, MoveStatus, Status};
 use planner::Move;
 use serde_json::{Value, json};

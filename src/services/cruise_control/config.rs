@@ -213,7 +213,7 @@ mod tests {
             ("reporter.security.protocol=TLS", "security.protocol"),
             ("reporter.security.protocol=SSL reporter.ssl.truststore.location=/absent", "/absent"),
         ] {
-            let error = config_error(&settings(line));
+            let error = config_error(&settings(line).config);
             assert!(error.as_ref().is_some_and(|error| error.contains(named)), "{line}: {error:?}");
         }
     }
@@ -237,7 +237,7 @@ mod tests {
         let settings = settings("reporter.linger.ms=5 reporter.create.retries=3 reporter.lingr.ms=5");
         let unknown: Vec<_> = settings.unknown_keys().map(|it| it.key).collect();
         assert_eq!(unknown, ["cruise.control.metrics.reporter.lingr.ms"]);
-        assert_eq!(config_error(&settings), None);
+        assert_eq!(config_error(&settings.config), None);
     }
 
     #[test]

@@ -13,12 +13,13 @@ mod topic;
 
 pub use config::{CLASS, PRODUCER_PREFIX, is_enabled, is_key, warning};
 
+use crate::os::wall_clock;
 use crate::services::{Context, Failure, Service};
-use crate::settings::{Settings, wall_clock};
 use crate::view::{Parts, State, View};
 use config::Config;
 use kafka_client::failure::Exception;
 use kafka_client::producer::{Producer, ProducerRecord};
+use metadata::config::static_config::StaticConfig;
 use record::Metric;
 use std::time::Duration;
 
@@ -33,17 +34,17 @@ pub struct Reporter {
 }
 
 /// Why the settings would disable the reporter.
-pub fn config_error(settings: &Settings) -> Option<String> {
-    let config = is_enabled(&settings.config).then(|| Config::read(&settings.config))?;
+pub fn config_error(config: &StaticConfig) -> Option<String> {
+    let config = is_enabled(config).then(|| Config::read(config))?;
     config.and_then(|mut config| config.check_producer()).err()
 }
 
 impl Reporter {
-    pub fn new(settings: &Settings) -> Self {
+    pub fn new(config: &StaticConfig, cpus: Option<&[usize]>) -> Self {
         Self {
-            config: Config::read(&settings.config),
+            config: Config::read(config),
             is_checked: false,
-            cpus_count: settings.cpus.as_ref().map_or_else(cpu::allowed_count, Vec::len),
+            cpus_count: cpus.map_or_else(cpu::allowed_count, <[usize]>::len),
             producer: None,
             baseline: None,
         }

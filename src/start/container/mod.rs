@@ -21,8 +21,9 @@ pub use storage::holds_partitions;
 
 use crate::admin::java;
 use crate::cli::{self, Command, StartOptions, help};
-use crate::log::{self, Level};
+use crate::log::Level;
 use crate::output;
+use crate::settings::environment::Note;
 use crate::settings::{self, Settings};
 use metadata::config::{Props, properties};
 use std::collections::BTreeMap;
@@ -45,14 +46,6 @@ pub struct Args {
     /// `--save`: write the settings there and start nothing.
     save: Option<String>,
     pub options: StartOptions,
-}
-
-/// A message that is logged once the log is open.
-#[derive(Debug)]
-pub struct Note {
-    is_warning: bool,
-    message: &'static str,
-    fields: Vec<(&'static str, String)>,
 }
 
 /// The settings under construction.
@@ -147,14 +140,6 @@ fn save(mut draft: Draft, args: &Args, path: &str) -> Result<(), String> {
 impl Args {
     fn uses_own_file(&self) -> bool {
         self.file.is_none() && Path::new(OWN_FILE).exists()
-    }
-}
-
-impl Note {
-    pub fn log(&self) {
-        let fields: Vec<log::Field> = self.fields.iter().map(|(name, value)| (*name, value as _)).collect();
-        let write = if self.is_warning { log::warn } else { log::info };
-        write(self.message, &fields);
     }
 }
 

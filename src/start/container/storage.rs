@@ -4,12 +4,11 @@
 //! such a directory. The node would treat those partitions as strays.
 
 use super::{Draft, files};
-use crate::cli::{FormatArgs, InitialVoters};
-use crate::format::{Plan, add_scram, bootstrap};
+use crate::format::{FormatArgs, InitialVoters, Plan, add_scram, bootstrap};
 use crate::log::Level;
 use crate::node::development;
 use crate::os;
-use crate::settings::{self, Settings};
+use crate::settings::Settings;
 use metadata::config::relations::NodeConfig;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -125,9 +124,9 @@ pub fn maybe_format(draft: &mut Draft, settings: &Settings) -> Result<(), String
     let users = draft.format.scram_users.iter();
     let users =
         users.map(|((mechanism, name), password)| add_scram::with_password(mechanism, name, password));
-    let mut rng = settings::rng();
+    let mut rng = os::rng();
     let plan = Plan::new(&args, settings, &mut rng)?.with_users(users.collect::<Result<_, _>>()?);
-    plan.run(&mut rng, settings::wall_clock(), &mut std::io::sink()).map_err(|why| {
+    plan.run(&mut rng, os::wall_clock(), &mut std::io::sink()).map_err(|why| {
         format!("{why}. The log dirs must be on a volume that user {} can write", os::user_id())
     })?;
     for dir in new {

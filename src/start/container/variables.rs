@@ -4,6 +4,7 @@
 //! the image or a Kubernetes service.
 
 use super::Draft;
+use crate::admin::java::options::is_service_link;
 use crate::log::Level;
 use crate::settings::environment;
 use metadata::config::properties;
@@ -20,7 +21,7 @@ pub fn apply(draft: &mut Draft) -> Result<(), String> {
     }
     let mut variables: Vec<_> = std::mem::take(&mut draft.variables).into_iter().collect();
     variables.retain(|(name, value)| {
-        !environment::is_service_link(name, value) && !["KAFKA_HOME", "KAFKA_VERSION"].contains(&&**name)
+        !is_service_link(name, value) && !["KAFKA_HOME", "KAFKA_VERSION"].contains(&&**name)
     });
     variables.sort_by_key(|(name, _)| name.starts_with(BITNAMI));
     for (name, value) in variables {

@@ -140,7 +140,7 @@ fn jmx_options_and_metrics_config_open_their_ports() {
     let report = |variables: &[_]| {
         let pod = Fixture::new("java-ports", variables);
         pod.write("metrics-config.json", "{}");
-        crate::admin::java::report(&pod.load("").unwrap())
+        pod.load("").unwrap().java_report()
     };
     let open = report(&variables);
     assert!(

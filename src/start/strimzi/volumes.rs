@@ -6,9 +6,8 @@
 
 use super::fields::STORAGE;
 use super::{Pod, metadata_log};
-use crate::cli::FormatArgs;
-use crate::format::Plan;
-use crate::settings::{self, Settings};
+use crate::format::{FormatArgs, Plan};
+use crate::settings::Settings;
 use crate::start::container;
 use crate::{log, os};
 use std::path::{Path, PathBuf};
@@ -51,10 +50,10 @@ fn format(pod: &Pod, settings: &Settings, cluster_id: String, new: &[PathBuf]) -
     let release_version = Some(pod.value("metadata.version")?);
     let args =
         FormatArgs { cluster_id, release_version, is_ignoring_formatted: true, ..FormatArgs::default() };
-    let mut rng = settings::rng();
+    let mut rng = os::rng();
     let plan =
         Plan::new(&args, settings, &mut rng).map_err(|why| format!("spec.kafka.metadataVersion: {why}"))?;
-    plan.run(&mut rng, settings::wall_clock(), &mut std::io::sink()).map_err(|why| {
+    plan.run(&mut rng, os::wall_clock(), &mut std::io::sink()).map_err(|why| {
         let hint = "see fsGroup in spec.kafka.template.pod.securityContext";
         format!("{STORAGE}: {why}. User {} must be able to write the volume; {hint}", os::user_id())
     })?;

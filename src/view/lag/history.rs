@@ -5,10 +5,9 @@
 
 use super::Lags;
 use super::measure::Measurer;
-use crate::admin::Lifecycle;
 use crate::log;
-use crate::settings::wall_clock;
-use crate::view::State;
+use crate::os::wall_clock;
+use crate::view::{Lifecycle, State};
 use shards::Observer;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, Once, PoisonError};
