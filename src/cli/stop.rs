@@ -8,13 +8,52 @@
 //! stops the nodes of other users. A node in a container is never stopped from outside, though its user id
 //! and path may be those of the host.
 
-use crate::cli::{self, Command, StopFilter};
+use crate::args::{Exit, Reader};
+use crate::cli::{self, Command};
 use crate::node::development;
 use crate::start::container;
 use crate::{os, output, settings};
 use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+pub const HELP: &str = "\
+Stop the nodes that run on this machine
+
+Usage: corelog stop [--node-id N] [--process-role ROLE]
+
+Sends SIGTERM to every node that runs this executable as this user, and returns without waiting for the
+controlled shutdown. Run by root as kafka-server-stop.sh, it also stops the nodes of other users.
+
+Options:
+  --node-id N          Stop only the node with this node.id
+  --process-role ROLE  Stop only nodes with these roles: broker, controller, or broker,controller
+
+Exit code: 0 if a node was signalled, 1 if none was found.
+";
+
+/// Selects the nodes to stop; all of them by default.
+#[derive(Debug, Default, PartialEq)]
+pub struct StopFilter {
+    pub node_id: Option<String>,
+    pub process_role: Option<String>,
+}
+
+pub fn parse(words: &[String]) -> Result<StopFilter, Exit> {
+    let (mut args, mut wanted) = (Reader::new(HELP, words), StopFilter::default());
+    while args.next().is_some() {
+        match args.name() {
+            "--node-id" => wanted.node_id = Some(args.script_value()?),
+            "--process-role" => wanted.process_role = Some(args.script_value()?),
+            "--help" | "-h" => return Err(Exit::Help(HELP.into())),
+            _ => return Err(args.unexpected()),
+        }
+    }
+    if wanted.node_id.is_some() {
+        wanted.process_role = None; // As in Kafka's script, the node id takes precedence.
+    }
+    Ok(wanted)
+}
 
 /// Sends SIGTERM to the selected nodes and prints each. The exit code is 1 if there is none.
 pub fn run(wanted: &StopFilter) -> u8 {

@@ -4,13 +4,52 @@
 //!
 //! Exit code: 0 if a node would start and every key is known, 1 if it would not start, 2 if a key is unknown.
 
-use crate::output;
+use crate::args::{self, Exit, Reader};
 use crate::settings::verdict::Verdict;
 use crate::settings::{self, Settings, config_warnings};
+use crate::{output, start};
 use std::fmt::Write as _;
 
+pub const HELP: &str = "\
+Report which settings of a file are rejected, unknown or without effect
+
+Usage: corelog config check FILE [--override KEY=VALUE]...
+
+Also warns of likely mistakes, such as a key that is set twice. Starts nothing and reads no log directory.
+
+Exit code: 0 if a node would start and every key is known, 1 if it would not start, 2 if a key is unknown.
+";
+
+#[derive(Debug, PartialEq)]
+pub struct Options {
+    file: String,
+    overrides: Vec<(String, String)>,
+}
+
+/// Parses the arguments after `config`.
+pub fn parse(words: &[String]) -> Result<Options, Exit> {
+    let (mut args, mut operands, mut overrides) = (Reader::new(HELP, words), Vec::new(), Vec::new());
+    while let Some(word) = args.next() {
+        match word {
+            "--help" | "-h" => return Err(Exit::Help(HELP.into())),
+            _ if args.name() == "--override" => overrides.push(start::read_override(&mut args)?),
+            _ if !word.starts_with("--") => operands.push(word),
+            _ if operands.is_empty() => {
+                let hint = "\nFor the configs of topics and brokers, use `corelog configs`.";
+                return Err((args::unexpected(HELP, word) + hint).into());
+            }
+            _ => return Err(args.unexpected()),
+        }
+    }
+    match operands[..] {
+        ["check", file] => Ok(Options { file: file.to_owned(), overrides }),
+        [] | ["check"] => Err(args.error("FILE is missing")),
+        ["check", _, other, ..] | [other, ..] => Err(args::unexpected(HELP, other).into()),
+    }
+}
+
 /// Prints the report and returns the exit code.
-pub fn run(file: &str, overrides: &[(String, String)]) -> u8 {
+pub fn run(Options { file, overrides }: &Options) -> u8 {
     let (report, code) = match settings::load(file, overrides) {
         Ok(settings) => report(&settings, overrides),
         Err(why) => (format!("A node would not start:\n  {}\n", output::visible(&why)), 1),

@@ -3,11 +3,38 @@
 //!
 //! Invariant: only symbolic links are replaced.
 
-use crate::{cli, output};
+use crate::args::{self, Exit};
+use crate::output;
 use std::fmt::Write as _;
 use std::io::ErrorKind;
 use std::os::unix::fs::symlink;
 use std::path::Path;
+
+pub const HELP: &str = "\
+Create links that are named after Kafka's scripts
+
+Usage: corelog link-tools DIR
+
+Called through such a link, for example kafka-topics.sh or kafka-topics, this executable acts as that script.
+Existing links are replaced. Other files are left alone and reported, with exit code 1.
+";
+
+/// The Kafka scripts that this binary replaces, besides the tools.
+const SCRIPTS: [&str; 3] = ["kafka-server-start.sh", "kafka-server-stop.sh", "kafka-storage.sh"];
+
+pub fn scripts() -> impl Iterator<Item = &'static str> {
+    SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script))
+}
+
+/// Returns the directory.
+pub fn parse(words: &[String]) -> Result<String, Exit> {
+    args::check_help(HELP, words)?;
+    match words {
+        [] => Err(args::usage_error(HELP, "DIR is missing").into()),
+        [dir] if !dir.starts_with('-') => Ok(dir.clone()),
+        [.., last] => Err(args::unexpected(HELP, last).into()),
+    }
+}
 
 /// Creates all links in a directory. Returns the exit code, which is 1 if any link failed.
 pub fn run(dir: &str) -> u8 {
@@ -29,8 +56,7 @@ pub fn run(dir: &str) -> u8 {
 /// Returns the links that were created, one per line, and the exit code.
 fn create_links(target: &Path, dir: &Path) -> (String, u8) {
     let (mut created, mut code) = (String::new(), 0);
-    let scripts = cli::SCRIPTS.into_iter().chain(tools::TOOLS.iter().map(|tool| tool.script));
-    for script in scripts.flat_map(|script| [script, script.trim_end_matches(".sh")]) {
+    for script in scripts().flat_map(|script| [script, script.trim_end_matches(".sh")]) {
         let link = dir.join(script);
         match create_link(target, &link) {
             Ok(()) => drop(writeln!(created, "{}", link.display())),
@@ -69,11 +95,11 @@ mod tests {
         let names: Vec<String> =
             entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         std::fs::remove_dir_all(&dir).unwrap();
-        assert_eq!((code, names.len()), (0, 2 * (cli::SCRIPTS.len() + tools::TOOLS.len())));
-        let read = |name: &str| cli::parse(name, ["--help".to_owned()].into_iter());
+        assert_eq!((code, names.len()), (0, 2 * (SCRIPTS.len() + tools::TOOLS.len())));
+        let read = |name: &str| crate::cli::parse(name, ["--help".to_owned()].into_iter());
         for bare in names.iter().filter_map(|name| name.strip_suffix(".sh")) {
             assert!(names.iter().any(|name| name == bare), "{bare}");
-            assert!(read(bare).is_ok(), "{bare}");
+            assert!(!matches!(read(bare), Err(Exit::Error(_))), "{bare}");
             assert_eq!(read(bare), read(&format!("{bare}.sh")));
         }
     }

@@ -26,7 +26,7 @@ impl Tree {
     fn new() -> Self {
         let mut tree = Self::default();
         tree.add_help("corelog", &help::overview());
-        for (name, text) in help::COMMANDS {
+        for (name, text) in help::commands() {
             tree.add_help(&format!("corelog {name}"), text);
         }
         for tool in tools::help::all() {
@@ -273,7 +273,7 @@ mod tests {
     fn every_completed_command_exists() {
         for path in Tree::new().0.keys() {
             let words = path.split(' ').skip(1).chain(["--help"]).map(str::to_owned);
-            assert!(cli::parse("corelog", words).is_ok(), "{path}");
+            assert!(!matches!(cli::parse("corelog", words), Err(crate::args::Exit::Error(_))), "{path}");
         }
     }
 }

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 /// The file name and text of every page.
 pub fn pages() -> Vec<(String, String)> {
-    let own = help::COMMANDS.iter().map(|(name, text)| (*name, (*text).to_owned()));
+    let own = help::commands().map(|(name, text)| (name, text.to_owned()));
     let mut commands: Vec<(&str, String)> = own.collect();
     for tool in tools::help::all() {
         // `cluster` is both a command of ours and one of Kafka's tools. Its page has both texts.
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn every_word_of_a_commands_help_is_on_its_page() {
         let pages = pages();
-        let own = help::COMMANDS.iter().map(|(name, text)| (format!("-{name}"), (*text).to_owned()));
+        let own = help::commands().map(|(name, text)| (format!("-{name}"), text.to_owned()));
         let tools = tools::help::all().map(|tool| (format!("-{}", tool.name), tools::help::text(tool)));
         for (name, text) in own.chain(tools).chain([(String::new(), help::overview())]) {
             let file = format!("corelog{}.1", name.replace(' ', "-"));

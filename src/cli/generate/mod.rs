@@ -6,7 +6,7 @@
 mod completions;
 mod man;
 
-use crate::cli::{self, help};
+use crate::args::{self, Exit};
 use crate::output;
 use std::path::Path;
 
@@ -33,18 +33,17 @@ pub enum Output {
     Man(String),
 }
 
-pub fn parse(args: cli::Args) -> Result<cli::Command, String> {
-    let words: Vec<&str> = args.as_slice().iter().map(String::as_str).collect();
-    Ok(cli::Command::Generate(match words[..] {
-        _ if words.iter().any(|word| cli::is_help(word)) => return Ok(cli::Command::Help(HELP.into())),
+pub fn parse(words: &[String]) -> Result<Output, Exit> {
+    args::check_help(HELP, words)?;
+    Ok(match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["bash"] => Output::Bash,
         ["zsh"] => Output::Zsh,
         ["fish"] => Output::Fish,
         ["man", dir] if !dir.is_empty() && !dir.starts_with('-') => Output::Man(dir.to_owned()),
-        ["man"] => return Err(help::usage_error("generate", "DIR is missing")),
-        [] => return Err(help::usage_error("generate", "COMMAND is missing: bash, zsh, fish or man")),
-        [.., last] => return Err(help::unexpected("generate", last)),
-    }))
+        ["man"] => return Err(args::usage_error(HELP, "DIR is missing").into()),
+        [] => return Err(args::usage_error(HELP, "COMMAND is missing: bash, zsh, fish or man").into()),
+        [.., last] => return Err(args::unexpected(HELP, last).into()),
+    })
 }
 
 /// Returns the exit code.

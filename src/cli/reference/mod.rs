@@ -103,9 +103,7 @@ fn treatment(key: &Key) -> String {
 #[test]
 fn the_command_reference_matches_the_help() {
     let mut body = format!("```text\n{}```\n", help::overview());
-    body.extend(
-        help::COMMANDS.iter().map(|(name, text)| format!("\n## corelog {name}\n\n```text\n{text}```\n")),
-    );
+    body.extend(help::commands().map(|(name, text)| format!("\n## corelog {name}\n\n```text\n{text}```\n")));
     body.extend(tools::help::all().map(|tool| format!("\n{}", tools::help::markdown(tool))));
     check("cli.md", "Commands", &body);
 }

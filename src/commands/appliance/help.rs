@@ -1,5 +1,7 @@
 //! The help of `corelog appliance`. A command accepts the options that its text lists.
 
+pub const HELPS: &[&str] = &[OVERVIEW, KEYS, SIGN, STATUS, LOGS, DOCTOR, APPLY, UPDATE, ROLLBACK, REBOOT];
+
 pub const OVERVIEW: &str = "\
 Operate appliances over the network
 
@@ -19,7 +21,7 @@ Commands:
 A NODE is HOST or HOST:PORT; the default port is 9406. See docs/appliance-fleet.md.
 ";
 
-pub const KEYS: &str = "\
+const KEYS: &str = "\
 Create the keys of a fleet
 
 Usage: corelog appliance keys DIR
@@ -55,7 +57,7 @@ Exit code: 0 if every node is done, 1 at the first failure.
     };
 }
 
-pub const SIGN: &str = concat!(
+const SIGN: &str = concat!(
     "\
 Sign an update
 
@@ -66,7 +68,7 @@ Verifies FILE, an update.tar, and adds or replaces its signature.
     keys_option!()
 );
 
-pub const STATUS: &str = concat!(
+const STATUS: &str = concat!(
     "\
 Show the state of nodes
 
@@ -80,7 +82,7 @@ broker is ready, and its disks, clock and network have no problem.
 "
 );
 
-pub const LOGS: &str = concat!(
+const LOGS: &str = concat!(
     "\
 Print a node's log
 
@@ -92,7 +94,7 @@ Usage: corelog appliance logs NODE --keys DIR [--follow | --previous]
 "
 );
 
-pub const DOCTOR: &str = concat!(
+const DOCTOR: &str = concat!(
     "\
 Check the limits, file systems and kernel settings of nodes
 
@@ -108,7 +110,7 @@ warnings.
 "
 );
 
-pub const APPLY: &str = concat!(
+const APPLY: &str = concat!(
     "\
 Replace the config files of nodes, one node at a time
 
@@ -124,7 +126,7 @@ change. It rolls the file back unless this command reaches the node again and fi
     rolling_options!()
 );
 
-pub const UPDATE: &str = concat!(
+const UPDATE: &str = concat!(
     "\
 Install a signed update, one node at a time
 
@@ -138,7 +140,7 @@ Each node installs FILE while its broker runs, reboots into it, and falls back u
     rolling_options!()
 );
 
-pub const ROLLBACK: &str = concat!(
+const ROLLBACK: &str = concat!(
     "\
 Return to the previous release, one node at a time
 
@@ -152,7 +154,7 @@ Each node reboots into the release in its other slot, and falls back unless the 
     rolling_options!()
 );
 
-pub const REBOOT: &str = concat!(
+const REBOOT: &str = concat!(
     "\
 Reboot nodes, one at a time
 

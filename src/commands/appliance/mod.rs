@@ -3,9 +3,10 @@
 //! Invariant: control characters in a node's text are escaped before they reach the terminal.
 
 mod health;
-pub mod help;
+mod help;
 mod options;
 
+pub use help::HELPS;
 pub use options::{Options, parse};
 
 use crate::output;

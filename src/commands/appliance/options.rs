@@ -1,6 +1,7 @@
 //! Parses the command line of `corelog appliance`. It reads no file.
 
-use crate::cli::{self, help};
+use super::help::{HELPS, OVERVIEW};
+use crate::args::{self, Exit, Reader};
 use kafka_client::address::Address;
 use std::net::Ipv6Addr;
 
@@ -51,48 +52,39 @@ const ACTIONS: [(&str, Action); 9] = [
     ("reboot", Action::Reboot),
 ];
 
-pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
-    let word = args.next().ok_or(super::help::OVERVIEW.trim_end())?;
-    if cli::is_help(&word) {
-        return Ok(cli::Command::Help(super::help::OVERVIEW.into()));
-    }
-    let Some((_, action)) = ACTIONS.into_iter().find(|(name, _)| *name == word) else {
-        let hint = help::suggestion(&word, ACTIONS.map(|(name, _)| name));
-        return Err(help::usage_error("appliance", &format!("unknown command '{word}'{hint}")));
+pub fn parse(words: &[String]) -> Result<Options, Exit> {
+    let (word, rest) = words.split_first().ok_or_else(|| OVERVIEW.trim_end().to_owned())?;
+    args::check_help(OVERVIEW, &words[..1])?;
+    let Some((_, action)) = ACTIONS.into_iter().find(|(name, _)| name == word) else {
+        let hint = args::suggestion(word, ACTIONS.map(|(name, _)| name));
+        return Err(args::usage_error(OVERVIEW, &format!("unknown command '{word}'{hint}")).into());
     };
-    let command = format!("appliance {word}");
-    let text = help::of(&command).expect("every action has a help text");
-    if args.as_slice().iter().any(|arg| cli::is_help(arg)) {
-        return Ok(cli::Command::Help(text.into()));
-    }
-    let wrong = |mistake: String| help::usage_error(&command, &mistake);
+    let help = HELPS.iter().find(|help| args::command_of(help) == format!("appliance {word}"));
+    let help = help.expect("every action has a help text");
+    args::check_help(help, rest)?;
+    let wrong = |mistake: String| Exit::Error(args::usage_error(help, &mistake));
+    let mut args = Reader::new(help, rest);
     let mut options = Options { action, timeout_seconds: 1800, ..Options::default() };
-    while let Some(arg) = args.next() {
-        let (name, attached) = arg.split_once('=').map_or((&*arg, None), |(name, it)| (name, Some(it)));
-        let mut value = || {
-            let value = attached.map(str::to_owned).or_else(|| args.next()).filter(|it| !it.is_empty());
-            value.ok_or_else(|| wrong(format!("{name} needs a value")))
-        };
-        match (name, attached) {
-            _ if !arg.starts_with('-') => options.add_operand(&arg).map_err(wrong)?,
-            _ if !text.contains(&format!("\n  {name} ")) => return Err(help::unexpected(&command, &arg)),
-            ("--keys", _) => options.keys = Some(value()?),
-            ("--bootstrap-server", _) => options.bootstrap_server = Some(value()?),
-            ("--command-config", _) => options.command_config = Some(value()?),
-            ("--new-address", _) => options.new_address = Some(node(&value()?).map_err(wrong)?),
+    while let Some(word) = args.next() {
+        match (args.name(), args.is_bare()) {
+            _ if !word.starts_with('-') => options.add_operand(word).map_err(wrong)?,
+            (name, _) if !help.contains(&format!("\n  {name} ")) => return Err(args.unexpected()),
+            ("--keys", _) => options.keys = Some(args.value()?),
+            ("--bootstrap-server", _) => options.bootstrap_server = Some(args.value()?),
+            ("--command-config", _) => options.command_config = Some(args.value()?),
+            ("--new-address", _) => options.new_address = Some(node(&args.value()?).map_err(wrong)?),
             ("--timeout", _) => {
-                let seconds = value()?.parse().ok().filter(|seconds| *seconds > 0);
-                options.timeout_seconds =
-                    seconds.ok_or_else(|| wrong("--timeout needs seconds, at least 1".into()))?;
+                let seconds = args.value()?.parse().ok().filter(|seconds| *seconds > 0);
+                options.timeout_seconds = seconds.ok_or_else(|| args.invalid("needs seconds, at least 1"))?;
             }
-            ("--allow-downgrade", None) => options.allows_downgrade = true,
-            ("--follow", None) => options.follows = true,
-            ("--previous", None) => options.is_previous = true,
-            ("--dry-run", None) => options.is_dry_run = true,
-            ("--force", None) => options.is_forced = true,
-            ("--together", None) => options.is_together = true,
-            ("--json", None) => options.is_json = true,
-            _ => return Err(wrong(format!("{name} takes no value"))),
+            ("--allow-downgrade", true) => options.allows_downgrade = true,
+            ("--follow", true) => options.follows = true,
+            ("--previous", true) => options.is_previous = true,
+            ("--dry-run", true) => options.is_dry_run = true,
+            ("--force", true) => options.is_forced = true,
+            ("--together", true) => options.is_together = true,
+            ("--json", true) => options.is_json = true,
+            _ => return Err(args.invalid("takes no value")),
         }
     }
     let mistake = match (action, options.paths.len(), options.nodes.len()) {
@@ -101,9 +93,9 @@ pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
         (_, _, 0) if !matches!(action, Action::Keys | Action::Sign) => "NODE is missing",
         _ if options.is_previous && options.follows => "--previous cannot be combined with --follow",
         (_, _, 2..) if options.new_address.is_some() => "--new-address is for one node only",
-        _ => return Ok(cli::Command::Appliance(options)),
+        _ => return Ok(options),
     };
-    Err(wrong(mistake.into()))
+    Err(args.error(mistake))
 }
 
 impl Options {
@@ -141,17 +133,11 @@ fn node(word: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn read(line: &str) -> Result<cli::Command, String> {
-        parse(line.split(' ').map(String::from).collect::<Vec<_>>().into_iter())
-    }
+    use crate::args::tests::{error, words};
 
     #[test]
     fn nodes_get_the_default_port() {
-        let Ok(cli::Command::Appliance(options)) = read("apply a=x b:1=y=z --keys=k fd00::1=v [::1]:2=w")
-        else {
-            panic!("rejected");
-        };
+        let options = parse(&words("apply a=x b:1=y=z --keys=k fd00::1=v [::1]:2=w")).unwrap();
         assert_eq!(options.nodes, ["a:9406", "b:1", "[fd00::1]:9406", "[::1]:2"]);
         assert_eq!(options.paths, ["x", "y=z", "v", "w"]);
     }
@@ -174,7 +160,7 @@ mod tests {
             ("logs a --previous --follow", "cannot be combined"),
             ("sign", "FILE is missing"),
         ] {
-            let error = read(line).unwrap_err();
+            let error = error(parse(&words(line)));
             assert!(error.contains(expected), "{line}: {error}");
         }
     }

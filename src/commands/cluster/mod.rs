@@ -8,8 +8,68 @@ mod recover;
 mod resize;
 mod secure;
 
-use crate::cli::{self, Args, StartOptions, help, start_option};
-use crate::output;
+use crate::args::{self, Exit, Reader};
+use crate::{output, start};
+
+pub const HELPS: &[&str] = &[HELP, START, RECOVER];
+
+const HELP: &str = "\
+Run a local cluster, or maintain a running one
+
+Usage: corelog cluster COMMAND [OPTIONS]
+
+Commands:
+  start            Run a cluster on this machine, for experiments and tests
+  status           Show brokers, quorum, disks, moves and problems
+  balance          Even out replicas, leaders and load, as after adding a broker
+  decommission     Move every replica off a broker, and unregister it
+  strays           List and delete stray partition directories
+  drain            Move all leadership off a broker
+  restore          Give a drained broker its leadership back
+  fill             Plan a new broker's share of every topic
+  check-downgrade  List the feature levels that prevent a downgrade
+  recover          Rebuild the quorum after a majority of controllers is lost
+
+From kafka-cluster.sh: cluster-id, list-endpoints, api-versions, unregister, unregister-controller.
+
+Run `corelog cluster COMMAND --help` for the options.
+";
+
+const START: &str = "\
+Run a cluster on this machine, for experiments and tests
+
+Usage: corelog cluster start [OPTIONS]
+
+Starts one process per node, on loopback, and stops them on Ctrl-C. Every node is a broker, and the first
+three are also controllers. A directory that already holds a cluster keeps its nodes, ports and data.
+For such a directory, a higher -n adds brokers, and a lower one deletes the last nodes if they are
+decommissioned. Both also work from a second terminal while the cluster runs.
+
+Options:
+  -n NODES              Number of nodes, 1 to 32. Default: 3, or as many as DIR holds
+  --dir DIR             Holds each node's server.properties, data and server.log. Default: ./cluster
+  --port PORT           The first node's client port. Default: 9092
+  --secure              Create the cluster with TLS, SCRAM and ACLs. Writes DIR/admin.properties for clients
+  --override KEY=VALUE  Override a setting on all nodes, for this run; repeatable
+
+Default ports:
+  node  clients  controller  metrics
+  1     9092     9093        9094
+  2     9102     9103        9104
+  3     9112     9113        9114
+";
+
+const RECOVER: &str = "\
+Rebuild the quorum after a majority of controllers is lost
+
+Usage: corelog cluster recover FILE [--force]
+
+Prints the last epoch and offset in the metadata log of the stopped node that FILE configures. Follow the
+procedure in docs/recovery.md: this can lose acknowledged records.
+
+Options:
+  --force  Make this controller the only voter, with the metadata that it has
+";
 
 #[derive(Debug, PartialEq)]
 pub enum Command {
@@ -17,31 +77,28 @@ pub enum Command {
     Recover { file: String, is_forced: bool },
 }
 
-/// Parses the arguments after `cluster`; `None` if they are for `kafka-cluster.sh`.
-pub fn parse(words: &[String]) -> Option<Result<cli::Command, String>> {
-    let Some((word, rest)) = words.split_first() else { return Some(Err(help::CLUSTER.trim_end().into())) };
-    let args = rest.to_vec();
-    let (text, command) = match word.as_str() {
-        "--help" | "-h" => return Some(Ok(cli::Command::Help(help::CLUSTER.into()))),
-        "start" => (help::CLUSTER_START, start(args.into_iter())),
-        "recover" => (help::CLUSTER_RECOVER, recover(args)),
-        _ if word.starts_with('-') || kafkas_commands().any(|name| name == word) => return None,
-        _ => {
-            let tool = tools::find(&format!("cluster {word}")).ok_or_else(|| {
-                let known =
-                    ["start", "recover"].into_iter().chain(maintenance_commands()).chain(kafkas_commands());
-                help::usage_error(
-                    "cluster",
-                    &format!("unknown command '{word}'{}", help::suggestion(word, known)),
-                )
-            });
-            return Some(tool.map(|tool| cli::Command::Tool { name: tool.name, args }));
-        }
-    };
-    if rest.iter().any(|arg| cli::is_help(arg)) {
-        return Some(Ok(cli::Command::Help(text.into())));
+/// The name and the arguments of the tool that runs `cluster WORDS`; `None` if the words are for [`parse`].
+pub fn find_tool(words: &[String]) -> Option<(&'static str, &[String])> {
+    let (word, rest) = words.split_first().filter(|(word, _)| !args::is_help(word))?;
+    if word.starts_with('-') || kafkas_commands().any(|name| name == word) {
+        return Some((tools::commands::cluster_tool::TOOL.name, words));
     }
-    Some(command.map(cli::Command::Cluster))
+    tools::find(&format!("cluster {word}")).map(|tool| (tool.name, rest))
+}
+
+pub fn parse(words: &[String]) -> Result<Command, Exit> {
+    let (word, rest) = words.split_first().ok_or_else(|| HELP.trim_end().to_owned())?;
+    match word.as_str() {
+        "--help" | "-h" => Err(Exit::Help(HELP.into())),
+        "start" => parse_start(rest),
+        "recover" => parse_recover(rest),
+        _ => {
+            let known =
+                ["start", "recover"].into_iter().chain(maintenance_commands()).chain(kafkas_commands());
+            let hint = args::suggestion(word, known);
+            Err(args::usage_error(HELP, &format!("unknown command '{word}'{hint}")).into())
+        }
+    }
 }
 
 fn kafkas_commands() -> impl Iterator<Item = &'static str> {
@@ -70,7 +127,9 @@ pub fn run(command: &Command) -> u8 {
     })
 }
 
-fn start(mut args: Args) -> Result<Command, String> {
+fn parse_start(words: &[String]) -> Result<Command, Exit> {
+    args::check_help(START, words)?;
+    let mut args = Reader::new(START, words);
     let mut spec = local::ClusterOptions {
         count: None,
         dir: "cluster".into(),
@@ -78,40 +137,38 @@ fn start(mut args: Args) -> Result<Command, String> {
         is_secure: false,
         overrides: Vec::new(),
     };
-    let mut options = StartOptions::default();
-    while let Some(arg) = args.next() {
-        let (option, attached) =
-            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
-        let wrong = |mistake: &str| help::usage_error("cluster start", &format!("{option} {mistake}"));
-        let mut value =
-            || attached.map(str::to_owned).or_else(|| args.next()).ok_or_else(|| wrong("needs a value"));
-        let number = |text: String, max: u16| {
-            let number = text.parse().ok().filter(|number| (1..=max).contains(number));
-            number.ok_or_else(|| wrong(&format!("must be a number from 1 to {max}, not '{text}'")))
-        };
-        match option {
-            "-n" => spec.count = Some(number(value()?, local::NODES_MAX)?),
-            "--dir" => spec.dir = value()?,
-            "--port" => spec.port = Some(number(value()?, 65_000)?),
-            "--secure" if attached.is_none() => spec.is_secure = true,
-            "--override" => _ = start_option(&arg, &mut args, &mut options)?,
-            _ => return Err(help::unexpected("cluster start", &arg)),
+    let value = |args: &mut Reader<'_>| {
+        args.maybe_value().map(str::to_owned).ok_or_else(|| args.invalid("needs a value"))
+    };
+    let number = |args: &mut Reader<'_>, max: u16| {
+        let text = value(args)?;
+        let number = text.parse().ok().filter(|number| (1..=max).contains(number));
+        number.ok_or_else(|| args.invalid(&format!("must be a number from 1 to {max}, not '{text}'")))
+    };
+    while args.next().is_some() {
+        match args.name() {
+            "-n" => spec.count = Some(number(&mut args, local::NODES_MAX)?),
+            "--dir" => spec.dir = value(&mut args)?,
+            "--port" => spec.port = Some(number(&mut args, 65_000)?),
+            "--secure" if args.is_bare() => spec.is_secure = true,
+            "--override" => spec.overrides.push(start::read_override(&mut args)?),
+            _ => return Err(args.unexpected()),
         }
     }
-    Ok(Command::Start(local::ClusterOptions { overrides: options.overrides, ..spec }))
+    Ok(Command::Start(spec))
 }
 
-fn recover(args: Vec<String>) -> Result<Command, String> {
-    let (mut file, mut is_forced) = (None, false);
-    for arg in args {
-        match arg.as_str() {
+fn parse_recover(words: &[String]) -> Result<Command, Exit> {
+    args::check_help(RECOVER, words)?;
+    let (mut args, mut file, mut is_forced) = (Reader::new(RECOVER, words), None, false);
+    while let Some(word) = args.next() {
+        match word {
             "--force" => is_forced = true,
-            _ if file.is_none() && !arg.starts_with('-') => file = Some(arg),
-            _ => return Err(help::unexpected("cluster recover", &arg)),
+            _ if file.is_none() && !word.starts_with('-') => file = Some(word.to_owned()),
+            _ => return Err(args.unexpected()),
         }
     }
-    let file = file.ok_or_else(|| help::usage_error("cluster recover", "FILE is missing"))?;
-    Ok(Command::Recover { file, is_forced })
+    Ok(Command::Recover { file: file.ok_or_else(|| args.error("FILE is missing"))?, is_forced })
 }
 
 #[cfg(test)]
@@ -120,7 +177,7 @@ mod tests {
 
     #[test]
     fn the_help_names_every_command() {
-        let words: Vec<_> = help::CLUSTER.split([' ', '\n', ',', '.']).collect();
+        let words: Vec<_> = HELP.split([' ', '\n', ',', '.']).collect();
         assert!(kafkas_commands().count() > 0 && maintenance_commands().count() > 0);
         for name in kafkas_commands().chain(maintenance_commands()) {
             assert!(words.contains(&name), "{name}");

@@ -16,7 +16,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use crate::cli::{self, help};
+use crate::args::{Exit, Reader};
 use crate::{os, output, settings};
 use host::Host;
 use std::fmt::Write as _;
@@ -126,29 +126,21 @@ impl Finding {
     }
 }
 
-pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
-    let mut options = Options::default();
-    while let Some(arg) = args.next() {
-        let (option, attached) =
-            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
-        let mut value = || {
-            let value = attached.map(str::to_owned).or_else(|| args.next()).filter(|value| !value.is_empty());
-            value.ok_or_else(|| help::usage_error("doctor", &format!("{option} needs a value")))
-        };
-        match option {
-            "--help" | "-h" => return Ok(cli::Command::Help(HELP.into())),
-            "--json" if attached.is_none() => options.is_json = true,
-            "--dir" => options.dirs.push(value()?.into()),
+pub fn parse(words: &[String]) -> Result<Options, Exit> {
+    let (mut args, mut options) = (Reader::new(HELP, words), Options::default());
+    while let Some(word) = args.next() {
+        match args.name() {
+            "--help" | "-h" => return Err(Exit::Help(HELP.into())),
+            "--json" if args.is_bare() => options.is_json = true,
+            "--dir" => options.dirs.push(args.value()?.into()),
             "--pid" => {
-                let pid =
-                    value()?.parse().map_err(|_| help::usage_error("doctor", "--pid must be a number"))?;
-                options.pid = Some(pid);
+                options.pid = Some(args.value()?.parse().map_err(|_| args.invalid("must be a number"))?)
             }
-            _ if options.file.is_none() && !arg.starts_with('-') => options.file = Some(arg.clone()),
-            _ => return Err(help::unexpected("doctor", &arg)),
+            _ if options.file.is_none() && !word.starts_with('-') => options.file = Some(word.to_owned()),
+            _ => return Err(args.unexpected()),
         }
     }
-    Ok(cli::Command::Doctor(options))
+    Ok(options)
 }
 
 /// Prints the report and returns the exit code.

@@ -430,16 +430,16 @@ fn a_directory_name_is_escaped_in_both_reports() {
 
 #[test]
 fn options_are_parsed_and_mistakes_named() {
-    let read = |line: &str| parse(line.split(' ').map(str::to_owned).collect::<Vec<_>>().into_iter());
+    let read = |line: &str| parse(&crate::args::tests::words(line));
     let options =
         Options { file: Some("a=b".into()), dirs: vec!["x".into(), "y".into()], pid: Some(7), is_json: true };
-    assert_eq!(read("--dir x a=b --dir=y --pid 7 --json"), Ok(cli::Command::Doctor(options)));
+    assert_eq!(read("--dir x a=b --dir=y --pid 7 --json"), Ok(options));
     for (line, words) in [
         ("--dir", "--dir needs a value"),
         ("--pid ../1", "--pid must be a number"),
         ("--jsno", "Did you mean '--json'?"),
         ("a b", "unexpected argument 'b'"),
     ] {
-        assert!(read(line).unwrap_err().contains(words), "{line}");
+        assert!(crate::args::tests::error(read(line)).contains(words), "{line}");
     }
 }

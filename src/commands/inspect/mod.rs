@@ -5,9 +5,12 @@
 //!
 //! Exit code: 0 if healthy, 1 if nothing can be read or a node would not start, 2 for corruption.
 
+mod options;
 mod overlay;
-pub mod remote;
+mod remote;
 mod takeover;
+
+pub use options::{HELP, Options, parse};
 
 use crate::format::log_dirs::LogDirs;
 use crate::{log, os, output};
@@ -28,7 +31,11 @@ use storage::names::{self, DirKind, DirName};
 use storage::{Disk, LogConfig};
 
 /// Prints the report and returns the exit code.
-pub fn run(dirs: &[String], takes_over: bool) -> u8 {
+pub fn run(options: &Options) -> u8 {
+    let (dirs, takes_over) = match options {
+        Options::Dirs { dirs, takes_over } => (dirs, *takes_over),
+        Options::Remote(options) => return remote::run(options),
+    };
     shards::examine::raise_descriptor_limit();
     let dirs: Vec<&Path> = dirs.iter().map(Path::new).collect();
     let (text, code) = match takes_over {

@@ -22,7 +22,7 @@ mod workload;
 
 pub use upgrade::{defaults_notice, takeover_notice};
 
-use crate::cli::{self, help};
+use crate::args::{self, Exit, Reader};
 use crate::output;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
@@ -72,50 +72,47 @@ pub struct Options {
     is_json: bool,
 }
 
-pub fn parse(mut args: cli::Args) -> Result<cli::Command, String> {
-    if args.as_slice().iter().any(|arg| cli::is_help(arg)) {
-        return Ok(cli::Command::Help(HELP.into()));
-    }
+pub fn parse(words: &[String]) -> Result<Options, Exit> {
+    args::check_help(HELP, words)?;
+    let mut args = Reader::new(HELP, words);
     match args.next() {
-        Some(word) if word == "check" => {}
-        Some(word) => return Err(help::unexpected(NAME, &word)),
-        None => return Err(help::usage_error(NAME, "the command is missing")),
+        Some("check") => {}
+        Some(_) => return Err(args.unexpected()),
+        None => return Err(args.error("the command is missing")),
     }
+    let value = |args: &mut Reader<'_>| match args.value()? {
+        value if value.starts_with("--") => Err(args.invalid("needs a value")),
+        value => Ok(value),
+    };
     let mut options = Options::default();
-    while let Some(arg) = args.next() {
-        let (option, attached) =
-            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
-        let wrong = |what: &str| help::usage_error(NAME, &format!("{option} {what}"));
-        let mut value = || {
-            let value = attached.map(str::to_owned).or_else(|| args.next());
-            value.filter(|it| !it.is_empty() && !it.starts_with("--")).ok_or_else(|| wrong("needs a value"))
-        };
-        match option {
-            "--json" if attached.is_none() => options.is_json = true,
-            "--bootstrap-server" => options.bootstrap_server = value()?,
-            "--command-config" => options.command_config = Some(value()?),
-            "--controller-config" => options.controller_config = Some(value()?),
+    while args.next().is_some() {
+        match args.name() {
+            "--json" if args.is_bare() => options.is_json = true,
+            "--bootstrap-server" => options.bootstrap_server = value(&mut args)?,
+            "--command-config" => options.command_config = Some(value(&mut args)?),
+            "--controller-config" => options.controller_config = Some(value(&mut args)?),
             "--jmx" | "--jolokia" => {
-                for address in value()?.split(',') {
-                    let source = protocols::Source::parse(address.trim(), option == "--jolokia");
-                    options.sources.push(source.map_err(wrong)?);
+                for address in value(&mut args)?.split(',') {
+                    let source = protocols::Source::parse(address.trim(), args.name() == "--jolokia");
+                    options.sources.push(source.map_err(|why| args.invalid(why))?);
                 }
             }
-            "--workload" => options.workload = Some(value()?),
+            "--workload" => options.workload = Some(value(&mut args)?),
             "--workload-seconds" => {
-                let seconds = value()?.parse().ok().filter(|seconds| (1..=86_400).contains(seconds));
-                options.workload_s = Some(seconds.ok_or_else(|| wrong("must be a number from 1 to 86400"))?);
+                let seconds = value(&mut args)?.parse().ok().filter(|seconds| (1..=86_400).contains(seconds));
+                options.workload_s =
+                    Some(seconds.ok_or_else(|| args.invalid("must be a number from 1 to 86400"))?);
             }
-            _ => return Err(help::unexpected(NAME, &arg)),
+            _ => return Err(args.unexpected()),
         }
     }
     if options.bootstrap_server.is_empty() {
-        return Err(help::usage_error(NAME, "--bootstrap-server is missing"));
+        return Err(args.error("--bootstrap-server is missing"));
     }
     if options.workload_s.is_some() && options.workload.is_none() {
-        return Err(help::usage_error(NAME, "--workload-seconds needs --workload"));
+        return Err(args.error("--workload-seconds needs --workload"));
     }
-    Ok(cli::Command::Migrate(options))
+    Ok(options)
 }
 
 /// Prints the report and returns the exit code.

@@ -5,7 +5,7 @@ mod nodes;
 mod session;
 mod table;
 
-use crate::cli::{self, help};
+use crate::args::{Exit, Reader};
 use crate::output;
 use nodes::Figures;
 use serde_json::{Value, json};
@@ -99,54 +99,48 @@ impl Subject {
     }
 }
 
-pub fn parse(subject: Subject, mut args: cli::Args) -> Result<cli::Command, String> {
-    let (name, mut options) = (subject.name(), Options { subject, ..Options::default() });
-    while let Some(arg) = args.next() {
-        let (option, attached) =
-            arg.split_once('=').map_or((&*arg, None), |(name, value)| (name, Some(value)));
-        let wrong = |what: &str| help::usage_error(name, &format!("{option} {what}"));
-        let mut value = || {
-            let value = attached.map(str::to_owned).or_else(|| args.next()).filter(|value| !value.is_empty());
-            value.ok_or_else(|| wrong("needs a value"))
-        };
-        match (option, subject) {
-            ("--help" | "-h", _) => return Ok(cli::Command::Help(help::of(name).unwrap_or_default().into())),
-            ("--json", _) if attached.is_none() => options.is_json = true,
-            ("--bootstrap-server", _) => options.bootstrap_server = Some(value()?),
-            ("--url", _) => options.url = Some(value()?),
-            ("--command-config", _) => options.command_config = Some(value()?),
-            ("--certificate", _) => options.certificate = Some(value()?),
+pub fn parse(subject: Subject, words: &[String]) -> Result<Options, Exit> {
+    let help = if subject == Subject::Clients { CLIENTS_HELP } else { SLOW_REQUESTS_HELP };
+    let (mut args, mut options) = (Reader::new(help, words), Options { subject, ..Options::default() });
+    while args.next().is_some() {
+        match (args.name(), subject) {
+            ("--help" | "-h", _) => return Err(Exit::Help(help.into())),
+            ("--json", _) if args.is_bare() => options.is_json = true,
+            ("--bootstrap-server", _) => options.bootstrap_server = Some(args.value()?),
+            ("--url", _) => options.url = Some(args.value()?),
+            ("--command-config", _) => options.command_config = Some(args.value()?),
+            ("--certificate", _) => options.certificate = Some(args.value()?),
             ("--limit", _) => {
-                let limit = value()?.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
-                options.limit = Some(limit.ok_or_else(|| wrong("must be a number from 1 to 1000"))?);
+                let limit = args.value()?.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
+                options.limit = Some(limit.ok_or_else(|| args.invalid("must be a number from 1 to 1000"))?);
             }
             ("--last", Subject::SlowRequests) => {
-                let seconds = seconds_of(&value()?);
+                let seconds = seconds_of(&args.value()?);
                 options.last_s =
-                    Some(seconds.ok_or_else(|| wrong("must be a period such as 90s, 10m or 2h"))?);
+                    Some(seconds.ok_or_else(|| args.invalid("must be a period such as 90s, 10m or 2h"))?);
             }
             ("--cause", Subject::SlowRequests) => {
-                let (given, known) = (value()?, shards::report::Cause::NAMES);
+                let (given, known) = (args.value()?, shards::report::Cause::NAMES);
                 let cause = known.into_iter().find(|name| *name == given);
                 options.cause =
-                    Some(cause.ok_or_else(|| wrong(&format!("must be one of {}", known.join(", "))))?);
+                    Some(cause.ok_or_else(|| args.invalid(&format!("must be one of {}", known.join(", "))))?);
             }
             ("--sort", Subject::Clients) => {
-                options.sort = match &*value()? {
+                options.sort = match &*args.value()? {
                     "bytes" => Sort::Bytes,
                     "requests" => Sort::Requests,
                     "quota" => Sort::Quota,
                     "software" => Sort::Software,
-                    _ => return Err(wrong("must be bytes, requests, quota or software")),
+                    _ => return Err(args.invalid("must be bytes, requests, quota or software")),
                 };
             }
-            _ => return Err(help::unexpected(name, &arg)),
+            _ => return Err(args.unexpected()),
         }
     }
     if options.bootstrap_server.is_some() && options.url.is_some() {
-        return Err(help::usage_error(name, "--bootstrap-server and --url exclude each other"));
+        return Err(args.error("--bootstrap-server and --url exclude each other"));
     }
-    Ok(cli::Command::Traffic(options))
+    Ok(options)
 }
 
 /// Prints the list and returns the exit code.
@@ -259,11 +253,8 @@ fn seconds_of(period: &str) -> Option<u32> {
 mod tests {
     use super::*;
 
-    fn read(subject: Subject, line: &str) -> Result<Options, String> {
-        match parse(subject, line.split(' ').map(str::to_owned).collect::<Vec<_>>().into_iter())? {
-            cli::Command::Traffic(options) => Ok(options),
-            other => panic!("{other:?}"),
-        }
+    fn read(subject: Subject, line: &str) -> Result<Options, Exit> {
+        parse(subject, &crate::args::tests::words(line))
     }
 
     #[test]
@@ -278,7 +269,7 @@ mod tests {
             ("--url", "--url needs a value"),
             ("--url a --bootstrap-server b", "exclude each other"),
         ] {
-            assert!(read(Subject::SlowRequests, line).unwrap_err().contains(words), "{line}");
+            assert!(crate::args::tests::error(read(Subject::SlowRequests, line)).contains(words), "{line}");
         }
         assert!(shards::report::Cause::NAMES.iter().all(|name| SLOW_REQUESTS_HELP.contains(name)));
     }

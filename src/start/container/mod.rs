@@ -20,11 +20,12 @@ pub use files::exec_with;
 pub use storage::holds_partitions;
 
 use crate::admin::java;
-use crate::cli::{self, Command, StartOptions, help};
+use crate::args::{Exit, Reader};
 use crate::log::Level;
 use crate::output;
 use crate::settings::environment::Note;
 use crate::settings::{self, Settings};
+use crate::start::{self, StartOptions};
 use metadata::config::{Props, properties};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -66,31 +67,27 @@ struct Draft {
 }
 
 /// Parses the arguments of `start`, which include `--from-env`.
-pub fn parse(mut words: cli::Args) -> Result<Command, String> {
-    let mut args = Args::default();
-    while let Some(word) = words.next() {
-        if cli::is_help(&word) {
-            return Ok(Command::Help(help::START.into()));
-        } else if word == "--save" {
-            args.save = Some(words.next().ok_or("corelog: --save needs a value")?);
-        } else if let Some(path) = word.strip_prefix("--save=") {
-            args.save = Some(path.to_owned());
-        } else if word == "--from-env" || cli::start_option(&word, &mut words, &mut args.options)? {
-        } else if args.file.is_none() && !word.starts_with('-') {
-            args.file = Some(word);
-        } else {
-            return Err(help::usage_error("start", &format!("unexpected argument '{word}' with --from-env")));
+pub fn parse(words: &[String]) -> Result<Args, Exit> {
+    let (mut reader, mut args) = (Reader::new(start::HELP, words), Args::default());
+    while let Some(word) = reader.next() {
+        match word {
+            "--help" | "-h" => return Err(Exit::Help(start::HELP.into())),
+            "--from-env" => {}
+            _ if reader.name() == "--save" => args.save = Some(reader.script_value()?),
+            _ if args.options.read(&mut reader)? => {}
+            _ if args.file.is_none() && !word.starts_with('-') => args.file = Some(word.to_owned()),
+            _ => return Err(reader.error(&format!("unexpected argument '{word}' with --from-env"))),
         }
     }
-    Ok(Command::StartFromEnv(args))
+    Ok(args)
 }
 
-/// Prepares the node and runs it with `start`. Returns the exit code.
-pub fn run(mut args: Args, start: fn(Result<Settings, String>, &StartOptions) -> u8) -> u8 {
+/// Prepares the node and runs it. Returns the exit code.
+pub fn run(mut args: Args) -> u8 {
     if !args.uses_own_file()
         && let Err(why) = files::maybe_exec_with_java_options()
     {
-        return start(Err(why), &args.options);
+        return start::run(Err(why), &args.options);
     }
     if let Some(path) = &args.save {
         let saved = save(Draft::of_process(), &args, path);
@@ -103,11 +100,11 @@ pub fn run(mut args: Args, start: fn(Result<Settings, String>, &StartOptions) ->
             let _ = std::env::set_current_dir(OWN_HOME);
         }
         let settings = settings::load(OWN_FILE, &args.options.overrides);
-        return start(settings.and_then(|it| storage::check_owner(&it).map(|()| it)), &args.options);
+        return start::run(settings.and_then(|it| storage::check_owner(&it).map(|()| it)), &args.options);
     }
     let draft = Draft::of_process();
     args.options.log_level = args.options.log_level.or(variables::log_level(&draft.variables));
-    start(prepare(draft, &args), &args.options)
+    start::run(prepare(draft, &args), &args.options)
 }
 
 /// The settings of a running node, from its arguments, its working directory and the text of its

@@ -111,8 +111,7 @@ fn a_variable_beats_the_mounted_file_and_an_override_beats_both() {
     let root = Root::new();
     root.write("mnt/shared/config/server.properties", "a=file\nb=file\nc=file");
     let mut draft = root.draft("KAFKA_B=variable|KAFKA_C=variable");
-    let words = ["--from-env", "--override", "c=flag"].map(str::to_owned).to_vec();
-    let Ok(Command::StartFromEnv(args)) = parse(words.into_iter()) else { panic!("not parsed") };
+    let args = parse(&["--from-env", "--override", "c=flag"].map(str::to_owned)).unwrap();
     draft.resolve(&args).unwrap();
     assert_eq!(["a", "b", "c"].map(|key| &*draft.props[key]), ["file", "variable", "flag"]);
 }

@@ -16,7 +16,7 @@ mod tests;
 mod volumes;
 
 use crate::admin::agent::{self, Agent};
-use crate::cli::{self, Command, help};
+use crate::args::{self, Exit, Reader};
 use crate::node::{self, signal};
 use crate::start::container;
 use crate::{log, os, output};
@@ -64,37 +64,32 @@ struct Pod {
     variables: Props,
 }
 
-pub fn parse(mut words: cli::Args) -> Result<Command, String> {
-    if words.as_slice().iter().any(|word| cli::is_help(word)) {
-        return Ok(Command::Help(HELP.into()));
-    }
+pub fn parse(words: &[String]) -> Result<Args, Exit> {
+    args::check_help(HELP, words)?;
+    let mut reader = Reader::new(HELP, words);
     let mut args = Args {
-        probe: match words.next().as_deref() {
+        probe: match reader.next() {
             Some("run") => None,
             Some("live") => Some(agent::LIVE),
             Some("ready") => Some(agent::READY),
-            Some(other) => return Err(help::unexpected("strimzi", other)),
-            None => return Err(help::usage_error("strimzi", "the command is missing")),
+            Some(_) => return Err(reader.unexpected()),
+            None => return Err(reader.error("the command is missing")),
         },
         config_dir: "/opt/kafka/custom-config".into(),
         agent_listener: (Ipv4Addr::UNSPECIFIED, 8443).into(),
         probe_listener: (Ipv4Addr::LOCALHOST, 8080).into(),
     };
-    while let Some(word) = words.next() {
-        let (option, value) = match word.split_once('=') {
-            Some((option, value)) => (option, Some(value.to_owned())),
-            None => (&*word, words.next()),
-        };
-        let needs = |what| help::usage_error("strimzi", &format!("{option} needs {what}"));
-        let address = value.as_ref().and_then(|text| text.parse().ok()).ok_or_else(|| needs("IP:PORT"));
-        match option {
-            "--config-dir" => args.config_dir = value.ok_or_else(|| needs("a value"))?.into(),
+    while reader.next().is_some() {
+        let value = reader.maybe_value();
+        let address = value.and_then(|text| text.parse().ok()).ok_or_else(|| reader.invalid("needs IP:PORT"));
+        match reader.name() {
+            "--config-dir" => args.config_dir = value.ok_or_else(|| reader.invalid("needs a value"))?.into(),
             "--agent-listener" => args.agent_listener = address?,
             "--probe-listener" => args.probe_listener = address?,
-            _ => return Err(help::unexpected("strimzi", &word)),
+            _ => return Err(reader.unexpected()),
         }
     }
-    Ok(Command::Strimzi(args))
+    Ok(args)
 }
 
 /// Returns the exit code.

@@ -3,7 +3,10 @@
 //! The output, streams and exit codes match Kafka's. Where Kafka prints a stack trace, only the message is
 //! printed.
 
-use crate::cli::Storage;
+mod options;
+
+pub use options::{HELPS, Storage, parse};
+
 use crate::format::Plan;
 use crate::settings::{self, Settings, config_warnings};
 use crate::{os, output};
