@@ -9,6 +9,8 @@
 
 #[path = "tidy/docs.rs"]
 mod docs;
+#[path = "tidy/floors.rs"]
+mod floors;
 #[path = "tidy/format.rs"]
 mod format;
 #[path = "tidy/keys.rs"]
@@ -256,7 +258,7 @@ fn code_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut pending = false;
     text.lines().enumerate().filter_map(move |(i, line)| {
         let trimmed = line.trim_start();
-        if pending && trimmed.starts_with("mod ") && trimmed.ends_with('{') {
+        if pending && trimmed.trim_start_matches("pub ").starts_with("mod ") && trimmed.ends_with('{') {
             in_tests = true;
         }
         pending = trimmed.starts_with("#[cfg(test)]") || (pending && trimmed.starts_with('#'));
