@@ -15,7 +15,7 @@ use std::fmt::{Display, Write as _};
 use std::io::IsTerminal;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use writer::Writer;
 
 pub use protocol::logging::Level;
@@ -70,8 +70,9 @@ pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> 
     let fallback = if std::io::stderr().is_terminal() { Format::Human } else { Format::Logfmt };
     let level = level.or(env_level).unwrap_or(Level::Info);
     let format = format.or(env_format).unwrap_or(fallback);
-    let missing =
-        move |count: u64| line(format, now_ms(), Level::Warn, "dropped log messages", &[("count", &count)]);
+    let missing = move |count: u64| {
+        line(format, os::wall_clock().0, Level::Warn, "dropped log messages", &[("count", &count)])
+    };
     let writer = Writer::start(std::io::stderr(), missing)
         .map_err(|e| format!("corelog: failed to start the log writer thread: {e}"))?;
     let _ = LOG.set(Log { level, format, writer });
@@ -93,8 +94,9 @@ pub fn init(level: Option<Level>, format: Option<Format>) -> Result<(), String> 
 
 /// Also writes every further line to `file`.
 pub fn copy_to(file: impl std::io::Write + Send + 'static) -> std::io::Result<()> {
-    let missing =
-        |count: u64| line(Format::Kafka, now_ms(), Level::Warn, "dropped log messages", &[("count", &count)]);
+    let missing = |count: u64| {
+        line(Format::Kafka, os::wall_clock().0, Level::Warn, "dropped log messages", &[("count", &count)])
+    };
     let _ = COPY.set(Writer::start(file, missing)?);
     Ok(())
 }
@@ -162,15 +164,11 @@ fn write(level: Level, message: &str, fields: &[Field]) {
 
 impl Log {
     fn put(&self, level: Level, message: &str, fields: &[Field]) {
-        self.writer.put(line(self.format, now_ms(), level, message, fields));
+        self.writer.put(line(self.format, os::wall_clock().0, level, message, fields));
         if let Some(copy) = COPY.get() {
-            copy.put(line(Format::Kafka, now_ms(), level, message, fields));
+            copy.put(line(Format::Kafka, os::wall_clock().0, level, message, fields));
         }
     }
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
 }
 
 fn line(format: Format, ms: i64, level: Level, message: &str, fields: &[Field]) -> String {

@@ -15,7 +15,6 @@ use crate::metrics::table::TABLE;
 use crate::view::{Parts, View};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Bounds a bulk request.
 const REQUESTS_MAX: usize = 1_000;
@@ -454,8 +453,8 @@ fn unsupported(what: &str) -> RequestError {
 }
 
 /// The Unix time in seconds, Jolokia's unit.
-fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
+fn now() -> i64 {
+    crate::os::wall_clock().0 / 1000
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::admin::console_view::{PEERS, SECRET};
 use crate::admin::listener::METRICS;
 use crate::metrics::bean_filter;
 use crate::services::cruise_control;
-use crate::settings::{OWN_KEYS, Settings};
+use crate::settings::{Settings, is_own_key};
 use metadata::config::key::{Class, Listener};
 use metadata::config::properties::Entry;
 use metadata::config::{keys, policy, prometheus_reporter};
@@ -38,7 +38,7 @@ pub fn is_path(key: &str) -> bool {
 pub fn find(settings: &Settings) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for (key, value) in settings.config.originals() {
-        let is_known = keys::is_known(key) || OWN_KEYS.iter().any(|own| own.name == key);
+        let is_known = keys::is_known(key) || is_own_key(key);
         let reasons = [
             is_known.then(|| misread(key, value.trim())).flatten().map(str::to_owned),
             inactive(settings, key, value).map(str::to_owned),

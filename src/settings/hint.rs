@@ -1,5 +1,6 @@
 //! Guesses what an unknown key was meant to be.
 
+use kafka_client::warning::edit_distance;
 use metadata::config::keys;
 
 /// Keys that Kafka 4.0 removed.
@@ -42,32 +43,12 @@ pub fn of(key: &str) -> Option<String> {
     if let Some(broker) = synonym.filter(|broker| *broker != key) {
         return Some(format!("a topic or group config; the broker's default is {broker}"));
     }
-    let own = super::OWN_KEYS.iter().map(|own| own.name);
+    let own = super::OWN_KEYS.iter().map(|(name, ..)| *name);
     let known = keys::BROKER.keys().iter().filter(|known| !known.internal).map(|known| known.name).chain(own);
     let edits_max = 1 + key.len() / 6;
     let candidates = known.filter(|known| known.len().abs_diff(key.len()) <= edits_max);
-    let (edits, nearest) = candidates.map(|known| (distance(&key, known), known)).min()?;
+    let (edits, nearest) = candidates.map(|known| (edit_distance(&key, known), known)).min()?;
     (edits <= edits_max).then(|| format!("did you mean {nearest}?"))
-}
-
-/// The edit distance: insertions, deletions, substitutions and adjacent transpositions.
-fn distance(one: &str, other: &str) -> usize {
-    let (one, other) = (one.as_bytes(), other.as_bytes());
-    let mut before: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=other.len()).collect();
-    for (i, a) in one.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, b) in other.iter().enumerate() {
-            let change = last[j] + usize::from(a != b);
-            let mut best = change.min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && *a == other[j - 1] && one[i - 1] == *b {
-                best = best.min(before[j - 1] + 1);
-            }
-            row.push(best);
-        }
-        before = std::mem::replace(&mut last, row);
-    }
-    last[other.len()]
 }
 
 #[cfg(test)]

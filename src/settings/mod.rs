@@ -10,7 +10,7 @@ mod own_keys;
 pub mod sasl;
 pub mod verdict;
 
-pub use own_keys::OWN_KEYS;
+pub use own_keys::{OWN_KEYS, is_own_key};
 
 use crate::admin::listener::{ADMIN, Listener, METRICS};
 use crate::admin::{self, console_view, java, reporter};
@@ -103,7 +103,7 @@ impl Settings {
 
     /// The keys that neither Kafka nor Corelog has, in the order of the notices.
     pub fn unknown_keys(&self) -> impl Iterator<Item = UnknownKey<'_>> {
-        let unknown = self.notices.unknown.iter().filter(|key| !OWN_KEYS.iter().any(|own| own.name == *key));
+        let unknown = self.notices.unknown.iter().filter(|key| !is_own_key(key));
         let unknown = unknown.filter(|key| !crate::metrics::bean_filter::KEYS.contains(&key.as_str()));
         let unknown = unknown.filter(|key| {
             !(key.starts_with("listener.name.") && key.splitn(4, '.').nth(3) == Some(tls::CRL_LOCATION))

@@ -2,6 +2,7 @@
 //! never stops the start, since no data depends on it.
 
 use crate::admin::access::Users;
+use crate::admin::java::options;
 use crate::admin::listener::{Listener, REPORTER};
 use metadata::config::Props;
 use metadata::config::prometheus_reporter::{self, ALLOWLIST, Allowlist, LISTENER, LISTENER_ENABLE};
@@ -58,11 +59,9 @@ fn read_listener(props: &Props) -> Result<Option<Listener>, Warning> {
 fn address(url: &str) -> Option<String> {
     let (host, port) = url.strip_prefix("http://")?.rsplit_once(':')?;
     let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().ok()?);
-    host.chars().all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c)).then(|| match host {
-        "" => format!("0.0.0.0:{port}"),
-        _ if host.contains(':') => format!("[{host}]:{port}"),
-        _ => format!("{host}:{port}"),
-    })
+    host.chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c))
+        .then(|| options::address(host, port))
 }
 
 #[cfg(test)]

@@ -41,7 +41,9 @@ Kafka ignores them, so they can stay in a shared file.
 |---|---|---|
 "
     .to_owned();
-    body.extend(OWN_KEYS.iter().map(|own| format!("| `{}` | {} | {} |\n", own.name, own.doc[0], own.doc[1])));
+    body.extend(
+        OWN_KEYS.iter().map(|(name, default, meaning)| format!("| `{name}` | {default} | {meaning} |\n")),
+    );
     let update = |key: &Key| {
         let mode = match key.update {
             Update::ReadOnly => "read-only",

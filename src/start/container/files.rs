@@ -4,7 +4,7 @@
 //! that ends in `.file`, keeps that meaning.
 
 use super::{Draft, secrets, variables};
-use crate::settings::OWN_KEYS;
+use crate::settings::is_own_key;
 use metadata::config::keys;
 use std::io::Read;
 use std::os::unix::process::CommandExt;
@@ -68,6 +68,6 @@ pub fn read(variable: &str, path: &Path) -> Result<String, String> {
 fn names_key(variable: &str) -> bool {
     variables::key_of(variable).is_some_and(|key| match keys::listener_base(&key) {
         Some(_) => keys::broker_key(&key).is_some(),
-        None => keys::is_known(&key) || OWN_KEYS.iter().any(|own| own.name == key),
+        None => keys::is_known(&key) || is_own_key(&key),
     })
 }

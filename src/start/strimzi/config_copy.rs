@@ -6,7 +6,7 @@
 
 use super::{Pod, config};
 use crate::services::cruise_control;
-use crate::settings::{self, OWN_KEYS};
+use crate::settings::{self, is_own_key};
 use metadata::config::{keys, properties};
 use std::fs::{self, File};
 use std::io::Write;
@@ -35,7 +35,7 @@ fn is_key(text: &str) -> bool {
 fn is_public(key: &str, value: &str) -> bool {
     let reference = value.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
     let is_known = keys::broker_key(key).is_some()
-        || OWN_KEYS.iter().any(|own| own.name == key)
+        || is_own_key(key)
         || cruise_control::is_key(key)
         || key.ends_with(".class");
     let has_user_info = value.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
