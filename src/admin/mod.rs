@@ -1,9 +1,12 @@
 //! The admin server: metrics and health checks over HTTP, on a thread of its own.
 //!
 //! It serves `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers, and
-//! `/jolokia/` for JMX collectors. Values come from a `view` of the node, and `metrics` renders
-//! them. `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a
-//! Strimzi pod. `java/` decides which ports of Kafka's Java options open, and `jmx/` serves the JMX port.
+//! `/jolokia/` for JMX collectors. Values come from a `view` of the node, and `metrics` renders them.
+//! `console/` serves the web console, on the admin listener only. `agent.rs` has the routes of a Strimzi pod.
+//! `java/` decides which ports of Kafka's Java options open, and `jmx/` serves the JMX port.
+//!
+//! What may block runs on background threads: the console's calls, the JMX exporter's rules, and measuring
+//! the lag of groups.
 //!
 //! Shards are queried asynchronously, and serve clients with or without this server. A port that is in use is
 //! logged.

@@ -1,6 +1,6 @@
 //! The share sessions of a broker (KIP-932): one per group and member, with its epoch and its partitions.
 //!
-//! One shard opens, changes and closes them all, so a request may come on any connection of any shard. Other
+//! Shard 0 opens, changes and closes them all, so a request may come on any connection of any shard. Other
 //! requests only advance the [`SharedSession`] that their connection remembers. A session ends when its
 //! client closes it or when the connection that opened it closes. Whether the member belongs to the group is
 //! not checked, as in Kafka.

@@ -1,5 +1,5 @@
-//! The checkpoint files of the log dirs that a shard owns. Entries are merged as they arrive, and files are
-//! rewritten in full.
+//! The checkpoint files of the log dirs that a shard owns, which is shard *dir mod shards*. Entries are
+//! merged as they arrive, and files are rewritten in full.
 //!
 //! A job writes a temporary file, syncs it, renames it and syncs the directory. The job owns the table
 //! meanwhile, so the shard pays only for changed entries, and new entries wait for the next write. The clean
