@@ -150,7 +150,7 @@ pub fn may_block_append(file: &FileRef) -> bool {
     })
 }
 
-/// Starts the write-back of a range, once no inline append to the file is under way.
+/// Starts the write-back of a range, once no inline append to the file is in flight.
 ///
 /// Write-back allocates blocks with the file's extents locked, and may read a bitmap or wait for the journal
 /// meanwhile. On a saturated disk that takes up to a second, for which an append to the file sleeps.
@@ -161,7 +161,7 @@ pub fn start_write_back(file: &FileRef, range: std::ops::Range<u64>) {
     }
 }
 
-/// Keeps [`start_write_back`] off the file while the result lives; `None` if it is under way.
+/// Keeps [`start_write_back`] off the file while the result lives; `None` if it is in flight.
 pub fn try_lock_extents(file: &FileRef) -> Option<Option<MutexGuard<'_, ()>>> {
     real(file).map_or(Some(None), |file| file.extents.try_lock().ok().map(Some))
 }
