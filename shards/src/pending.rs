@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use broker::connections::timing::cause_of_stall;
 use broker::messages::ids::CoreId;
-use broker::node::stalls::Stall;
+use broker::node::stalls::{Cores, Stall};
 use broker::report::{Cause, PendingRequest, Report, ReportRequest, SlowRequest};
 
 use crate::observer::Observer;

@@ -4,7 +4,6 @@
 //! report stalls a core, however many partitions, topics and groups it has.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 
 pub use coordinator::positions;
@@ -25,6 +24,7 @@ use crate::metrics::{
     TopicCounts,
 };
 pub use crate::node::group_events::GroupEvent;
+pub use crate::node::log_dirs::log_dir_name;
 use crate::node::stalls::Stall;
 use crate::node::{Identity, Node};
 
@@ -509,13 +509,6 @@ impl Report {
         let next = from + SLICE_COUNT;
         Self::Topics { rows, next: (next < topics.slots_count()).then_some(next) }
     }
-}
-
-/// A log dir as Kafka names it to clients and in metrics: absolute, and without a slash at its end.
-#[must_use]
-pub fn log_dir_name(path: &Path) -> String {
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
-    path.components().as_path().display().to_string()
 }
 
 /// Builds the report requests for all replicas of this broker, grouped by owning shard and split into slices.

@@ -532,7 +532,7 @@ impl Machine for Shard {
 
     fn on_turn_end(&mut self, turn: &TurnEnd<'_>, effects: &mut Effects) {
         self.requests.connections().on_turn_end(&mut self.node, turn, effects);
-        self.node.slow_disk.maybe_warn(&self.node.identity, effects);
+        self.node.slow_disk.maybe_warn(effects);
         self.node.loggers.filter(effects);
     }
 

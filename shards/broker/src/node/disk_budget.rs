@@ -275,7 +275,7 @@ impl Node {
         let latency_ns = span.ns().saturating_sub(paused_ns);
         self.disk_budget(dir).on_latency(span.to, latency_ns);
         if let Some(operation) = awaited.filter(|_| latency_ns >= self.slow_request_ns) {
-            self.slow_disk.record(span.to, dir, operation, latency_ns);
+            self.slow_disk.record(span.to, &self.identity.dirs[usize::from(dir)].path, operation, latency_ns);
         }
     }
 

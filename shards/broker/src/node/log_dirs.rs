@@ -2,6 +2,8 @@
 //!
 //! Invariant: a failed log dir stays offline until the node restarts.
 
+use std::path::Path;
+
 use protocol::Mono;
 
 /// How often a core at most tells a disk's budget of its appends, so that an append writes no shared memory.
@@ -81,4 +83,11 @@ impl LogDirs {
     pub fn spare_bytes(&mut self, dir: u16) -> &mut u64 {
         &mut self.dirs[usize::from(dir)].spare_bytes
     }
+}
+
+/// A log dir as Kafka names it to clients and in metrics: absolute, and without a slash at its end.
+#[must_use]
+pub fn log_dir_name(path: &Path) -> String {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
+    path.components().as_path().display().to_string()
 }

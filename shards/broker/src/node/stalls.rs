@@ -6,6 +6,7 @@
 //! Invariant: a core records a stall before it sends the responses that the stall has delayed.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicU64, AtomicUsize, fence};
@@ -14,9 +15,10 @@ use protocol::{BrokerId, Mono, PartitionIndex, Uuid};
 
 use super::Identity;
 use super::activity::DirActivity;
+use super::log_dirs::log_dir_name;
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::slow::{DiskOperation, NAME_SIZE_MAX, Task, Work};
-use crate::messages::trace::Span;
+use crate::messages::trace::{Span, Trace};
 
 const ENTRIES_COUNT: u64 = 128;
 /// A stall extends one of this many newest entries if that is of the same kind and ended at most
@@ -78,6 +80,17 @@ struct Entry {
     kind: [AtomicU64; WORDS_COUNT],
 }
 
+/// What the cause of a request needs to know of the node. Any thread may call it.
+pub trait Cores {
+    fn stalls(&self) -> &Stalls;
+    /// The shard of the request's partition.
+    fn owner_of(&self, trace: &Trace) -> Option<CoreId>;
+    /// The names of the log dirs, and last that of the metadata log's.
+    fn dir_names(&self) -> Vec<Arc<str>>;
+    /// The turn that a shard has been in for far too long, if it is in one.
+    fn unfinished_turn(&self, core: CoreId, now: Mono) -> Option<Stall>;
+}
+
 impl Stall {
     #[must_use]
     pub fn new(core: CoreId, kind: StallKind, span: Span) -> Self {
@@ -92,12 +105,24 @@ impl InlineWrite {
     }
 }
 
-impl Identity {
-    /// The turn that a shard has been in for far too long, if it is in one.
-    #[must_use]
-    pub fn unfinished_turn(&self, core: CoreId, now: Mono) -> Option<Stall> {
+impl Cores for Arc<Identity> {
+    fn stalls(&self) -> &Stalls {
+        &self.shared.stalls
+    }
+
+    fn owner_of(&self, trace: &Trace) -> Option<CoreId> {
+        self.shared.owners.assigned(trace.partition?)
+    }
+
+    fn dir_names(&self) -> Vec<Arc<str>> {
+        let metadata_dir = self.metadata_dir.parent().unwrap_or(Path::new(""));
+        let dirs = self.dirs.iter().map(|dir| &*dir.path);
+        dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect()
+    }
+
+    fn unfinished_turn(&self, core: CoreId, now: Mono) -> Option<Stall> {
         let loads = Some(&self.shared.loads).filter(|it| core.0 < self.shards && it.is_stalled(core, now))?;
-        let address = self.shared.stalls.0[usize::from(core.0)].inline_write.0.load(Relaxed);
+        let address = self.shared.stalls.inline_write(core).0.load(Relaxed);
         let dir = self.dirs.iter().position(|dir| Arc::as_ptr(&dir.activity).addr() == address);
         let kind = dir.map_or(StallKind::Unfinished, |dir| StallKind::Blocked(dir as u16));
         Some(Stall::new(core, kind, Span::new(loads.turn_began(core)?, now))).filter(|it| it.span.ns() > 0)
@@ -111,6 +136,10 @@ impl Stalls {
         let entries = || (0..ENTRIES_COUNT).map(|_| Entry::default()).collect();
         let ring = |_| Ring { count: AtomicU64::new(0), entries: entries(), inline_write: Arc::default() };
         Self((0..=shards).map(ring).collect())
+    }
+
+    pub fn shards(&self) -> impl Iterator<Item = CoreId> {
+        (0..self.0.len() as u16 - 1).map(CoreId)
     }
 
     #[must_use]

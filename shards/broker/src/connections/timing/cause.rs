@@ -12,7 +12,6 @@
 //! the delay, the cause is unknown. Requests that a stall has delayed alike share the result of the first,
 //! which bounds the cost while all are slow. Nothing else in the broker decides a cause.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use protocol::{ApiKey, Mono};
@@ -22,9 +21,7 @@ use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::quota::QuotaKind;
 use crate::messages::slow::{Cause, DiskOperation, Stage, Times};
 use crate::messages::trace::{Awaited, Span, Trace};
-use crate::node::stalls::{Stall, StallKind};
-use crate::node::{Identity, Node};
-use crate::report::log_dir_name;
+use crate::node::stalls::{Cores, Stall, StallKind};
 
 /// Another party needs no more turns of this node than this. So a long series of short turns, in each of
 /// which the party was served, does not excuse it.
@@ -73,14 +70,15 @@ struct Charges(Vec<(Cause, u64)>);
 impl Causes {
     pub(super) fn explain(
         &mut self,
-        node: &Node,
+        cores: &impl Cores,
+        core: CoreId,
         connection: &ConnectionTiming,
         request: &Finished,
         sending: Span,
     ) -> Cause {
         let (trace, times) = (&request.trace, request.times(sending));
         let Some(head) = trace.head else { return Cause::Unknown };
-        let owner = owner_of(&node.identity, trace);
+        let owner = cores.owner_of(trace);
         let partition = trace.partition.filter(|_| trace.awaited.is_some_and(hides_followers));
         let kind = (head.key, request.is_replica_fetch, owner, trace.dir, trace.awaited);
         let span = Span::new(trace.arrived, sending.to);
@@ -98,11 +96,11 @@ impl Causes {
             return last.cause.clone();
         }
         if self.dirs.is_empty() {
-            self.dirs = dir_names(&node.identity);
+            self.dirs = cores.dir_names();
         }
         self.stalls.clear();
-        collect(&node.identity, node.core, trace, span, &mut self.stalls);
-        let (core, stalls, dirs) = (node.core, &self.stalls[..], &self.dirs[..]);
+        collect(cores, core, trace, span, &mut self.stalls);
+        let (stalls, dirs) = (&self.stalls[..], &self.dirs[..]);
         let cause =
             Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier, dirs }.cause();
         if is_shared {
@@ -114,22 +112,22 @@ impl Causes {
 
 /// The cause of a request's time so far. `stalls` are the operations in flight that it may wait for.
 pub(super) fn of_pending(
-    identity: &Identity,
+    cores: &impl Cores,
     core: CoreId,
     request: &Finished,
     (sending, was_blocked): (Span, bool),
     mut stalls: Vec<Stall>,
 ) -> Cause {
     let (trace, times) = (&request.trace, request.times(sending));
-    collect(identity, core, trace, Span::new(trace.arrived, sending.to), &mut stalls);
-    let (owner, stalls, dirs) = (owner_of(identity, trace), &stalls[..], &dir_names(identity)[..]);
+    collect(cores, core, trace, Span::new(trace.arrived, sending.to), &mut stalls);
+    let (owner, stalls, dirs) = (cores.owner_of(trace), &stalls[..], &cores.dir_names()[..]);
     Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier: None, dirs }.cause()
 }
 
 /// The cause of the requests that wait for the core or the operation of `stall`.
 #[must_use]
-pub fn of_stall(identity: &Identity, stall: &Stall) -> Cause {
-    cause_of(stall, &dir_names(identity))
+pub fn of_stall(cores: &impl Cores, stall: &Stall) -> Cause {
+    cause_of(stall, &cores.dir_names())
 }
 
 impl Evidence<'_> {
@@ -278,17 +276,17 @@ impl Charges {
 const BYPASSED_NS: u64 = 60_000_000_000;
 
 /// Adds the stalls of the cores that a request on `core` may have waited for, and sorts all by core.
-fn collect(identity: &Identity, core: CoreId, trace: &Trace, span: Span, stalls: &mut Vec<Stall>) {
+fn collect(cores: &impl Cores, core: CoreId, trace: &Trace, span: Span, stalls: &mut Vec<Stall>) {
     let needs_all = trace.awaited.is_some_and(|it| matches!(it, Awaited::Follower(_)) || hides_followers(it));
-    let owner = owner_of(identity, trace);
-    identity.shared.stalls.collect(core, span, stalls);
-    let others = (0..identity.shards).map(CoreId).filter(|other| *other != core);
+    let owner = cores.owner_of(trace);
+    cores.stalls().collect(core, span, stalls);
+    let others = cores.stalls().shards().filter(|other| *other != core);
     for other in others.filter(|other| needs_all || Some(*other) == owner) {
         let first = stalls.len();
-        identity.shared.stalls.collect(other, span, stalls);
+        cores.stalls().collect(other, span, stalls);
         let is_awaited =
             |turn: &Stall| Some(other) == owner || Span::new(turn.span.from, span.from).ns() < BYPASSED_NS;
-        if let Some(turn) = identity.unfinished_turn(other, span.to).filter(is_awaited) {
+        if let Some(turn) = cores.unfinished_turn(other, span.to).filter(is_awaited) {
             // The earlier laps of the turn are in the ring.
             let recorded = stalls[first..].iter().filter(|stall| stops_core(stall));
             let from = recorded.fold(turn.span.from, |from, stall| from.max(stall.span.to));
@@ -296,16 +294,6 @@ fn collect(identity: &Identity, core: CoreId, trace: &Trace, span: Span, stalls:
         }
     }
     stalls.sort_by_key(|stall| stall.core.0);
-}
-
-fn owner_of(identity: &Identity, trace: &Trace) -> Option<CoreId> {
-    trace.partition.and_then(|key| identity.shared.owners.assigned(key))
-}
-
-fn dir_names(identity: &Identity) -> Vec<Arc<str>> {
-    let dirs = identity.dirs.iter().map(|dir| &*dir.path);
-    let metadata_dir = identity.metadata_dir.parent().unwrap_or(Path::new(""));
-    dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect()
 }
 
 fn cause_of(stall: &Stall, dirs: &[Arc<str>]) -> Cause {

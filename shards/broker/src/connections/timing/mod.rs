@@ -18,8 +18,9 @@ mod slow_log;
 
 use std::collections::VecDeque;
 use std::path::Path;
+use std::time::Duration;
 
-use protocol::{Mono, Now};
+use protocol::{Mono, Now, Timestamp};
 
 use self::blocked::Blocked;
 use self::cause::Causes;
@@ -28,9 +29,10 @@ use self::slow_log::SlowLog;
 use super::{Connection, Connections};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
-use crate::messages::ids::{ConnId, RequestRef};
+use crate::messages::ids::{ConnId, PartitionKey, RequestRef};
 use crate::messages::quota::QuotaKind;
-use crate::messages::slow::{Cause, Task, Times, Work, printable};
+use crate::messages::request_head::RequestHead;
+use crate::messages::slow::{Cause, SlowRequest, Task, Times, Work, printable};
 use crate::messages::trace::{Backlog, Delay, Span, Trace, TurnEnd, Worker};
 use crate::node::Node;
 use crate::node::stalls::StallKind;
@@ -109,6 +111,32 @@ impl Finished {
         *inconsistent = Some(Box::new((*self, sending)));
     }
 
+    /// The request without a number, an end or a cause.
+    pub(super) fn describe(
+        &self,
+        node: &Node,
+        client: &Client,
+        head: RequestHead,
+        sending: Span,
+    ) -> SlowRequest {
+        let named = |key: PartitionKey| Some((node.topic(key.topic)?.name.clone(), key.partition.0));
+        SlowRequest {
+            shard: node.core.0,
+            number: 0,
+            ended_at: Timestamp::NONE,
+            api: head.key,
+            version: head.version,
+            client_id: printable(&client.id),
+            principal: printable(&client.principal),
+            address: client.address,
+            listener: node.listener(client.listener).name.clone(),
+            partition: self.trace.partition.and_then(named),
+            times: self.times(sending),
+            delay: Duration::from_nanos(self.delay_ns(sending)),
+            cause: Cause::Unknown,
+        }
+    }
+
     #[inline]
     fn times(&self, sending: Span) -> Times {
         let Trace { arrived, started, remote_ns, client_ns, .. } = self.trace;
@@ -181,14 +209,18 @@ impl Timing {
         request: &Finished,
         sending: Span,
     ) {
-        let (times, delay_ns) = (request.times(sending), request.delay_ns(sending));
+        let (Some(head), delay_ns) = (request.trace.head, request.delay_ns(sending)) else { return };
         if node.loggers.logs_requests() {
-            request_log::log(node, client, &request.trace, &times, effects);
+            let described = request.describe(node, client, head, sending);
+            let protocol = node.listener(client.listener).protocol.name();
+            request_log::log(described, client, &request.trace, protocol, effects);
         }
         if delay_ns >= node.slow_request_ns {
-            let cause = self.causes.explain(node, connection, request, sending);
+            let cause = self.causes.explain(&node.identity, node.core, connection, request, sending);
             client.traffic.slow_requests += 1;
-            self.slow.record((now, node, effects), client, &request.trace, (times, delay_ns), &cause);
+            node.metrics.latency.slow[cause.index()] += 1;
+            let describe = || request.describe(node, client, head, sending);
+            self.slow.record(now, (&cause, delay_ns), describe, effects);
             connection.last_slow = Some((Span::new(request.trace.arrived, sending.to), cause));
         }
     }

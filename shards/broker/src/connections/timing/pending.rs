@@ -5,17 +5,16 @@
 //! [`PendingRequest::explain`] on its own thread. Nothing is counted or kept.
 
 use std::cmp::Reverse;
-use std::time::Duration;
 
 use protocol::Mono;
 
-use super::{Finished, cause, slow_log};
+use super::{Finished, cause};
 use crate::connections::{Connection, Connections};
 use crate::messages::ids::{ConnId, CoreId, PartitionKey, RequestRef};
 use crate::messages::slow::{DiskOperation, SlowRequest, Stage};
 use crate::messages::trace::{Awaited, Dependency, Span, Trace};
-use crate::node::stalls::{Stall, StallKind};
-use crate::node::{Identity, Node};
+use crate::node::Node;
+use crate::node::stalls::{Cores, Stall, StallKind};
 use crate::report::{OngoingStall, PendingRequest, Report};
 
 /// A core lists this many requests that wait for their clients, and as many others.
@@ -53,12 +52,7 @@ impl Connections {
                 let running = Span::new(trace.started, sending.to);
                 let is_blocked = timing.blocked.explains(running, times.0[Stage::Send as usize]);
                 let describe = move || PendingRequest {
-                    request: slow_log::describe(
-                        node,
-                        client,
-                        (head, &trace),
-                        (times, Duration::from_nanos(delay_ns)),
-                    ),
+                    request: request.describe(node, client, head, sending),
                     trace,
                     completed,
                     sending,
@@ -99,7 +93,7 @@ impl PendingRequest {
     /// The request with the cause of its time so far. `ongoing` is what the shards have reported for the
     /// partitions of all pending requests.
     #[must_use]
-    pub fn explain(self, identity: &Identity, ongoing: &[OngoingStall]) -> SlowRequest {
+    pub fn explain(self, cores: &impl Cores, ongoing: &[OngoingStall]) -> SlowRequest {
         let Self { request, mut trace, completed, sending, is_blocked, is_replica_fetch, dependency } = self;
         let own = ongoing.iter().filter(|(key, _)| key.is_none() || *key == trace.partition);
         let mut stalls: Vec<Stall> = own.map(|(_, stall)| stall.clone()).collect();
@@ -119,7 +113,7 @@ impl PendingRequest {
             }
         }
         let so_far = so_far(trace, completed, is_replica_fetch);
-        let cause = cause::of_pending(identity, core, &so_far, (sending, is_blocked), stalls);
+        let cause = cause::of_pending(cores, core, &so_far, (sending, is_blocked), stalls);
         SlowRequest { times: so_far.times(sending), cause, ..request }
     }
 }

@@ -11,7 +11,7 @@ use crate::report::{ConnectionReport, Report, SLICE_COUNT};
 impl Connections {
     #[must_use]
     pub fn report_slow_requests(&self, after: u64) -> Report {
-        Report::SlowRequests(self.timing.slow.report(after))
+        Report::SlowRequests(self.timing.slow.report(after, SLICE_COUNT))
     }
 
     /// One slice of the connections, starting after `behind`.

@@ -2,15 +2,13 @@
 //!
 //! Invariant: nothing of a request's or a response's body is logged but its size and a partition's name.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::slow::{Stage, Times, printable};
+use crate::messages::slow::{SlowRequest, Stage, printable};
 use crate::messages::trace::Trace;
-use crate::node::Node;
 
 /// By [`Stage`].
 const STAGES: [&str; 6] = [
@@ -22,16 +20,16 @@ const STAGES: [&str; 6] = [
     "sendTimeMs",
 ];
 
-pub fn log(node: &Node, client: &Client, trace: &Trace, times: &Times, effects: &mut Effects) {
-    let (Some(head), listener) = (trace.head, node.listener(client.listener)) else { return };
+pub fn log(request: SlowRequest, client: &Client, trace: &Trace, protocol: &str, effects: &mut Effects) {
+    let (Some(head), times) = (trace.head, request.times) else { return };
     let mut fields = vec![
         ("requestApiKey", head.key.code().to_string()),
         ("requestApiVersion", head.version.to_string()),
         ("correlationId", head.correlation_id.to_string()),
-        ("clientId", printable(&client.id)),
+        ("clientId", request.client_id),
         ("requestApiKeyName", constant_case(head.key.name())),
     ];
-    fields.extend(partition_of(node, trace).map(|(topic, index)| ("partition", format!("{topic}-{index}"))));
+    fields.extend(request.partition.map(|(topic, index)| ("partition", format!("{topic}-{index}"))));
     fields.extend([
         ("requestSizeInBytes", trace.request_size.to_string()),
         ("responseSizeInBytes", trace.response_size.to_string()),
@@ -40,18 +38,13 @@ pub fn log(node: &Node, client: &Client, trace: &Trace, times: &Times, effects: 
     ]);
     fields.extend(STAGES.into_iter().zip(Stage::ALL.map(|stage| milliseconds(times.of(stage)))));
     fields.extend([
-        ("securityProtocol", listener.protocol.name().to_owned()),
-        ("principal", printable(&client.principal)),
-        ("listener", listener.name.clone()),
+        ("securityProtocol", protocol.to_owned()),
+        ("principal", request.principal),
+        ("listener", request.listener),
         ("softwareName", printable(&client.software.0)),
         ("softwareVersion", printable(&client.software.1)),
     ]);
     effects.log(Level::Debug, "Completed request", fields);
-}
-
-pub fn partition_of(node: &Node, trace: &Trace) -> Option<(Arc<str>, i32)> {
-    let key = trace.partition?;
-    Some((Arc::clone(&node.topic(key.topic)?.name), key.partition.0))
 }
 
 pub fn milliseconds(time: Duration) -> String {

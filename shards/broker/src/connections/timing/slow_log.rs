@@ -1,4 +1,4 @@
-//! Counts the slow requests of a core, keeps the worst of the last seconds, and logs a few.
+//! Keeps a core's worst slow requests of the last seconds, and logs a few.
 //!
 //! Each cause has its own limits, so that a throttled client cannot hide a slow disk. A request that is
 //! neither kept nor logged allocates nothing here. The admin server collects the requests and keeps them
@@ -9,17 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::logging::Window;
-use protocol::{Mono, Now, Timestamp};
+use protocol::{Mono, Now};
 
-use super::request_log::{milliseconds, partition_of};
-use crate::messages::client::Client;
+use super::request_log::milliseconds;
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::request_head::RequestHead;
-use crate::messages::slow::{Cause, SlowRequest, Stage, Times, printable};
-use crate::messages::trace::Trace;
-use crate::node::Node;
-use crate::report::SLICE_COUNT;
+use crate::messages::slow::{Cause, SlowRequest, Stage};
 
 const PERIOD_MS: i64 = 5_000;
 const PERIODS_COUNT: usize = 6;
@@ -46,28 +41,24 @@ struct Period {
 impl SlowLog {
     pub fn record(
         &mut self,
-        (now, node, effects): (Now, &mut Node, &mut Effects),
-        client: &Client,
-        trace: &Trace,
-        (times, delay_ns): (Times, u64),
-        cause: &Cause,
+        now: Now,
+        (cause, delay_ns): (&Cause, u64),
+        describe: impl FnOnce() -> SlowRequest,
+        effects: &mut Effects,
     ) {
-        let (Some(head), delay) = (trace.head, Duration::from_nanos(delay_ns)) else { return };
         self.count += 1;
-        node.metrics.latency.slow[cause.index()] += 1;
         if self.periods.back().is_none_or(|period| period.end <= now.mono) {
             self.periods.push_back(Period { end: now.mono.after_ms(PERIOD_MS), worst: Default::default() });
             self.periods.drain(..self.periods.len().saturating_sub(PERIODS_COUNT));
         }
         let worst = &mut self.periods.back_mut().expect("a period was added above").worst[cause.index()];
-        let rank = worst.partition_point(|other| other.delay >= delay);
+        let rank = worst.partition_point(|other| other.delay >= Duration::from_nanos(delay_ns));
         let suppressed = self.warnings[cause.index()].admit(now.mono, LOG_WINDOW_MS, LOGGED_COUNT_MAX);
         if rank == KEPT_COUNT_MAX && suppressed.is_none() {
             return;
         }
-        let described = describe(node, client, (head, trace), (times, delay));
         let request =
-            SlowRequest { number: self.count, ended_at: now.wall, cause: cause.clone(), ..described };
+            SlowRequest { number: self.count, ended_at: now.wall, cause: cause.clone(), ..describe() };
         if let Some(suppressed) = suppressed {
             effects.log(Level::Warn, "slow request", fields(&request, suppressed));
         }
@@ -75,40 +66,16 @@ impl SlowLog {
         worst.truncate(KEPT_COUNT_MAX);
     }
 
-    /// One slice of the requests whose number is above `after`.
-    pub fn report(&self, after: u64) -> Vec<Arc<SlowRequest>> {
+    /// The first requests whose number is above `after`.
+    pub fn report(&self, after: u64, count_max: usize) -> Vec<Arc<SlowRequest>> {
         if after >= self.count {
             return Vec::new();
         }
         let all = self.periods.iter().flat_map(|period| period.worst.iter().flatten());
         let mut requests: Vec<_> = all.filter(|request| request.number > after).cloned().collect();
         requests.sort_unstable_by_key(|request| request.number);
-        requests.truncate(SLICE_COUNT);
+        requests.truncate(count_max);
         requests
-    }
-}
-
-/// The request without a number, an end or a cause.
-pub fn describe(
-    node: &Node,
-    client: &Client,
-    (head, trace): (RequestHead, &Trace),
-    (times, delay): (Times, Duration),
-) -> SlowRequest {
-    SlowRequest {
-        shard: node.core.0,
-        number: 0,
-        ended_at: Timestamp::NONE,
-        api: head.key,
-        version: head.version,
-        client_id: printable(&client.id),
-        principal: printable(&client.principal),
-        address: client.address,
-        listener: node.listener(client.listener).name.clone(),
-        partition: partition_of(node, trace),
-        times,
-        delay,
-        cause: Cause::Unknown,
     }
 }
 
