@@ -111,21 +111,23 @@ const TESTING: &[&str] = &["protocol", "client", "bodies", "protocol-codegen", "
 /// For each module of `broker`, the modules that it may import. All may import `messages`, which has a rule
 /// of its own; `shard` connects the modules.
 const MODULES: &[(&str, &[&str])] = &[
-    ("node", &[]),
-    ("connections", &["node"]),
+    ("timing", &[]),
+    ("node", &["timing"]),
+    ("connections", &["timing", "node"]),
     ("peers", &["node", "connections"]),
     ("health", &["node", "peers"]),
-    ("partitions", &["node", "health"]),
+    ("partitions", &["timing", "node", "health"]),
     ("coordinators", &["node", "partitions", "peers"]),
     ("share", &["node", "partitions", "coordinators", "peers"]),
     ("tiered", &["node", "partitions", "peers"]),
     ("replicas", &["node", "partitions", "peers"]),
     ("broker_lifecycle", &["node", "connections", "peers", "health"]),
-    ("api", &["node", "connections", "partitions", "coordinators", "peers", "broker_lifecycle"]),
-    ("quorum", &["node", "connections", "peers", "health", "broker_lifecycle", "api"]),
+    ("api", &["timing", "node", "connections", "partitions", "coordinators", "peers", "broker_lifecycle"]),
+    ("quorum", &["timing", "node", "connections", "peers", "health", "broker_lifecycle", "api"]),
     (
         "shard",
         &[
+            "timing",
             "node",
             "connections",
             "partitions",
@@ -178,10 +180,11 @@ const ATOMICS: &[&str] = &[
     "shards/broker/src/node/retention_hold.rs",
     "shards/broker/src/node/shared.rs",
     "shards/broker/src/node/slow_broker.rs",
-    "shards/broker/src/node/stalls.rs",
+    "shards/broker/src/node/timing.rs",
     "shards/broker/src/partitions/page_cache.rs",
     "shards/broker/src/share/sessions.rs",
     "shards/broker/src/share/waits.rs",
+    "shards/broker/src/timing/stalls.rs",
     "storage/src/file.rs",
 ];
 

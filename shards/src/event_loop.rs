@@ -25,9 +25,9 @@ use broker::messages::event::Event;
 use broker::messages::ids::CoreId;
 use broker::messages::mesh::Mesh;
 use broker::messages::peer::DialError;
-use broker::messages::slow::Task;
-use broker::messages::trace::{STALL_NS_MIN, Span, TurnEnd, Worker};
 use broker::report::ReportRequest;
+use broker::timing::slow::Task;
+use broker::timing::trace::{STALL_NS_MIN, Span, TurnEnd, Worker};
 use broker::turn;
 use protocol::{Mono, Now};
 

@@ -27,7 +27,7 @@ use broker::messages::event::Event;
 use broker::messages::ids::{ConnId, Token};
 use broker::messages::io::{IoFailure, IoResult, io_failure, sync_result};
 use broker::messages::log::LogLine;
-use broker::node::stalls::InlineWrite;
+use broker::timing::stalls::InlineWrite;
 use bytes::Bytes;
 use protocol::Mono;
 use storage::{Disk, FileRef};

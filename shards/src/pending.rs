@@ -7,10 +7,10 @@ use std::cmp::Reverse;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use broker::connections::timing::cause_of_stall;
 use broker::messages::ids::CoreId;
-use broker::node::stalls::{Cores, Stall};
 use broker::report::{Cause, PendingRequest, Report, ReportRequest, SlowRequest};
+use broker::timing::cause;
+use broker::timing::stalls::{Cores, Stall};
 
 use crate::observer::Observer;
 
@@ -49,7 +49,7 @@ impl Observer {
                 pending.count += count;
             } else {
                 let turn = self.blocked_turn(core);
-                let cause = turn.as_ref().map(|turn| cause_of_stall(&self.identity, turn));
+                let cause = turn.as_ref().map(|turn| cause::of_stall(&self.identity, turn));
                 pending.silent.push(SilentCore {
                     core,
                     cause: cause.unwrap_or(Cause::SilentCore(core as u16)),

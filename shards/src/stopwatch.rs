@@ -5,7 +5,7 @@
 //! when the thread may have run for [`STALL_NS_MIN`] since the last sample.
 
 use broker::machine::Machine;
-use broker::messages::trace::{Delay, STALL_NS_MIN, Span, Worker};
+use broker::timing::trace::{Delay, STALL_NS_MIN, Span, Worker};
 use protocol::Mono;
 
 use crate::files::timing::{Place, SlowOperation, SlowOperations};

@@ -25,6 +25,7 @@ pub mod report;
 pub mod shard;
 pub mod share;
 pub mod tiered;
+pub mod timing;
 pub mod turn;
 pub mod txn_verification;
 

@@ -10,9 +10,9 @@ use protocol::{Mono, Now};
 
 use crate::messages::effect::Effects;
 use crate::messages::event::Event;
-use crate::messages::trace::{Delay, Span, TurnEnd};
-use crate::node::stalls::InlineWrite;
 use crate::report::{Report, ReportRequest};
+use crate::timing::stalls::InlineWrite;
+use crate::timing::trace::{Delay, Span, TurnEnd};
 
 /// A core's state machine. Only the event loop has mutable access to it.
 pub trait Machine {

@@ -17,8 +17,8 @@ use protocol::{ApiKey, ErrorCode};
 use storage::jobs::open::OpenReport;
 
 use crate::messages::request_head::RequestHead;
-pub use crate::messages::slow::LatencyCounts;
-use crate::messages::slow::{Stage, Times};
+pub use crate::timing::slow::LatencyCounts;
+use crate::timing::slow::{Stage, Times};
 
 /// The unit of request times, in nanoseconds. A shift is cheaper than a division into microseconds.
 pub const TIME_NS: u64 = 1 << TIME_SHIFT;

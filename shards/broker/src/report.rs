@@ -15,9 +15,7 @@ use security::sasl::external::Mechanisms;
 use crate::messages::ids::{ConnId, CoreId, PartitionKey};
 pub use crate::messages::quota::{QuotaKind, QuotaReport};
 use crate::messages::series::Series;
-pub use crate::messages::slow::{Cause, DiskOperation, NAME_SIZE_MAX, SlowRequest, Stage, Task, Times, Work};
 use crate::messages::telemetry::ClientAttributes;
-use crate::messages::trace::{Dependency, Span, Trace};
 pub use crate::messages::volume::Volume;
 use crate::metrics::{
     ApiCounts, FaultCounts, Histogram, LoadTimes, Metrics, RejectedCounts, ReplicationCounts, ShareCounts,
@@ -25,8 +23,9 @@ use crate::metrics::{
 };
 pub use crate::node::group_events::GroupEvent;
 pub use crate::node::log_dirs::log_dir_name;
-use crate::node::stalls::Stall;
 use crate::node::{Identity, Node};
+pub use crate::timing::pending::{OngoingStall, PendingRequest};
+pub use crate::timing::slow::{Cause, DiskOperation, NAME_SIZE_MAX, SlowRequest, Stage, Task, Times, Work};
 
 /// The most entries in one slice.
 pub const SLICE_COUNT: usize = 256;
@@ -121,22 +120,6 @@ pub enum Report {
         next: Option<usize>,
     },
 }
-
-/// A slow request that has not ended, with what `connections/timing/pending.rs` needs to find its cause.
-pub struct PendingRequest {
-    pub(crate) request: SlowRequest,
-    pub(crate) trace: Trace,
-    /// When its response was complete, or the time of the report.
-    pub(crate) completed: Mono,
-    pub(crate) sending: Span,
-    /// The send buffer was full for most of the send time.
-    pub(crate) is_blocked: bool,
-    pub(crate) is_replica_fetch: bool,
-    pub(crate) dependency: Dependency,
-}
-
-/// An operation in flight, with its partition if it has one.
-pub type OngoingStall = (Option<PartitionKey>, Stall);
 
 /// An open connection of a client or of another node.
 #[derive(Clone, Debug)]

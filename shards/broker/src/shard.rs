@@ -30,8 +30,6 @@ use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::Timer;
-use crate::messages::trace::{Delay, Span, TurnEnd};
-use crate::node::stalls::InlineWrite;
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::partitions::maintenance::checkpoints::Dirs;
@@ -42,6 +40,8 @@ use crate::replicas::Replicas;
 use crate::report::{Report, ReportRequest};
 use crate::share::Shares;
 use crate::tiered::Tiered;
+use crate::timing::stalls::InlineWrite;
+use crate::timing::trace::{Delay, Span, TurnEnd};
 use crate::turn::Turn;
 
 /// The modules of one shard.

@@ -13,10 +13,10 @@ use crate::messages::effect::Effects;
 use crate::messages::event::Event;
 use crate::messages::ids::ConnId;
 use crate::messages::mesh::Mesh;
-use crate::messages::slow::Task;
-use crate::messages::trace::{Span, TurnEnd, Worker};
 use crate::node::Node;
 use crate::partitions::Partitions;
+use crate::timing::slow::Task;
+use crate::timing::trace::{Span, TurnEnd, Worker};
 
 /// The parts of a shard that a module may use while it handles an event.
 pub struct Turn<'a> {

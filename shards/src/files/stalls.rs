@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use broker::messages::trace::STALL_NS_MIN;
+use broker::timing::trace::STALL_NS_MIN;
 use protocol::Mono;
 
 /// The thresholds for moving appends to worker threads and back.

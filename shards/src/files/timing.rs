@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use broker::messages::slow::DiskOperation;
-use broker::messages::trace::{STALL_NS_MIN, Span};
+use broker::timing::slow::DiskOperation;
+use broker::timing::trace::{STALL_NS_MIN, Span};
 use storage::FileRef;
 
 use super::disk;

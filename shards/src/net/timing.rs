@@ -8,7 +8,7 @@
 
 use std::os::fd::AsFd;
 
-use broker::messages::trace::{Backlog, Span};
+use broker::timing::trace::{Backlog, Span};
 use protocol::Mono;
 
 use super::conn::Conn;

@@ -9,8 +9,8 @@ use super::gather::Gather;
 use super::waiting::Wait;
 use crate::messages::ids::PartitionKey;
 use crate::messages::partition::ShardResponse;
-use crate::messages::trace::{Awaited, Dependency, Trace};
 use crate::node::Node;
+use crate::timing::trace::{Awaited, Dependency, Trace};
 
 /// After a shorter wait, the request keeps the last partition that it was sent to.
 const PARTITION_NAMED_AFTER_NS: u64 = 1_000_000;

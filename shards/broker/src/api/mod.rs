@@ -60,11 +60,11 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
 use crate::messages::request_head::RequestHead;
-use crate::messages::trace::Trace;
 use crate::messages::usage::Access;
 use crate::node::moves::REQUEST_VOTES;
 use crate::node::{ListenerKind, Node};
 use crate::partitions::Partitions;
+use crate::timing::trace::Trace;
 
 /// The context of a request handler on a shard.
 pub struct Cx<'a> {

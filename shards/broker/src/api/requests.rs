@@ -37,10 +37,10 @@ use crate::messages::peer::PeerError;
 use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
 use crate::messages::timer::Timer;
-use crate::messages::trace::{Dependency, Trace};
 use crate::node::{Identity, Node};
 use crate::partitions::Partitions;
 use crate::report::{Report, ShardReport};
+use crate::timing::trace::{Dependency, Trace};
 use crate::turn::Turn;
 
 /// A shard's client connections and pending requests.

@@ -6,8 +6,8 @@ use protocol::{ApiKey, Mono};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::slow::printable;
 use crate::node::Node;
+use crate::timing::slow::printable;
 
 /// Logs the first such request of each client id, API and version. Any other frame is ignored.
 #[cold]

@@ -28,7 +28,8 @@ mod authorization;
 pub mod client;
 pub(crate) mod moves;
 pub mod reply;
-pub mod timing;
+mod report;
+mod timing;
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -38,11 +39,12 @@ use bytes::BytesMut;
 use protocol::{Map, Mono};
 
 use crate::connections::reply::FileRange;
-use crate::connections::timing::{ConnectionTiming, Timing};
+use crate::connections::timing::Timing;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
-use crate::messages::trace::Trace;
+use crate::timing::ConnectionTiming;
+use crate::timing::trace::Trace;
 
 /// The most Produces in flight per connection; later ones are queued. Kafka handles one at a time, so a
 /// client never needs more than its own `max.in.flight`, which is usually 5.

@@ -31,11 +31,9 @@ pub mod security;
 pub mod series;
 pub mod share;
 pub mod share_session;
-pub mod slow;
 pub mod telemetry;
 pub mod tiered;
 pub mod timer;
-pub mod trace;
 pub mod usage;
 pub mod volume;
 

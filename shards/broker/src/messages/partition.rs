@@ -92,7 +92,20 @@ impl PartitionRequest {
 use super::idle::IdleSnapshot;
 use super::ids::PartitionKey;
 use super::share::ShareResponse;
-use super::trace::Progress;
+
+/// How far a batch had come on the partition's owner, and when.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Progress {
+    /// When the batch began to wait only for replicas; `NEVER` if it did not have to.
+    pub written_at: Mono,
+    /// The last replica that it waited for.
+    pub follower: BrokerId,
+    pub dir: Option<u16>,
+}
+
+impl Progress {
+    pub const NONE: Self = Self { written_at: Mono::NEVER, follower: BrokerId::NONE, dir: None };
+}
 
 /// The transactional id of a Produce request, and the request's version.
 #[derive(PartialEq, Eq, Debug)]

@@ -21,9 +21,9 @@ use protocol::Mono;
 use super::Node;
 use super::bucket::Bucket;
 use super::log_dirs::Condition;
-use super::stalls::StallKind;
-use crate::messages::slow::DiskOperation;
-use crate::messages::trace::{STALL_NS_MIN, Span};
+use crate::timing::slow::DiskOperation;
+use crate::timing::stalls::StallKind;
+use crate::timing::trace::{STALL_NS_MIN, Span};
 
 /// In bytes a second, like all rates here.
 pub const RATE_MIN: u64 = 16 << 20;

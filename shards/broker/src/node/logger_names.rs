@@ -23,7 +23,7 @@ pub(super) const LOGGERS: [(&str, &str); 181] = [
     ("kafka.network.Processor", "api/"),
     ("kafka.network.RequestChannel$", "api/"),
     ("kafka.network.SocketServer", "api/"),
-    ("kafka.request.logger", "connections/timing/request_log"),
+    ("kafka.request.logger", "timing/request_log"),
     ("kafka.server.BrokerServer", "broker_lifecycle/"),
     ("kafka.server.ConfigAdminManager", "-"),
     ("kafka.server.ControllerApis", "quorum/"),

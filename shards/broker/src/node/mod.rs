@@ -26,8 +26,7 @@ pub mod retention_hold;
 pub mod scrub;
 pub mod shared;
 pub mod slow_broker;
-pub mod slow_disk;
-pub mod stalls;
+mod timing;
 pub mod token_credentials;
 
 use std::collections::VecDeque;
@@ -61,7 +60,6 @@ use crate::messages::mesh::{Mesh, MetadataUpdate};
 use crate::messages::meter::Window;
 use crate::messages::security::SecurityValidator;
 use crate::messages::timer::{Timer, Wheel};
-use crate::messages::trace::{STALL_NS_MIN, Span};
 use crate::metrics::{Metrics, TopicSlot};
 use crate::node::authentication::Authentication;
 use crate::node::found::FoundPartitions;
@@ -69,6 +67,7 @@ use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
 use crate::node::moves::PendingMove;
 use crate::node::quotas::Quotas;
+use crate::timing::slow_disk::SlowDisk;
 
 /// What a listener is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -327,7 +326,7 @@ pub struct Node {
     /// The last listener that the I/O layer has begun to open.
     opening: Option<Endpoint>,
     pub log_limiter: log_limiter::LogLimiter,
-    pub slow_disk: slow_disk::SlowDisk,
+    pub slow_disk: SlowDisk,
     pub group_events: group_events::GroupEvents,
     /// Indexed by `ListenerId`: the static listeners, then those added at run time.
     listeners: Vec<Arc<Listener>>,
@@ -386,7 +385,7 @@ impl Node {
             validator: None,
             opening: None,
             log_limiter: log_limiter::LogLimiter::default(),
-            slow_disk: slow_disk::SlowDisk::default(),
+            slow_disk: SlowDisk::default(),
             group_events: group_events::GroupEvents::default(),
             outbox: VecDeque::new(),
             pending_moves: Vec::new(),
@@ -445,21 +444,6 @@ impl Node {
     pub fn set_stuck(&mut self, shard: CoreId, is_stuck: bool) {
         self.stuck_shards.retain(|other| *other != shard);
         self.stuck_shards.extend(is_stuck.then_some(shard));
-    }
-
-    /// Remembers a wait that took long, for the requests that it may have delayed.
-    pub fn maybe_record_stall(&self, kind: &stalls::StallKind, from: Mono, to: Mono) {
-        if Span::new(from, to).ns() >= STALL_NS_MIN {
-            self.identity.shared.stalls.record(self.core, kind, Span::new(from, to));
-        }
-    }
-
-    /// Like [`Self::maybe_record_stall`], for a wait for a follower. Most take a round trip, and would fill
-    /// the ring.
-    pub fn maybe_record_replication(&self, key: PartitionKey, follower: BrokerId, span: Span) {
-        if span.ns() >= self.slow_request_ns / 4 {
-            self.maybe_record_stall(&stalls::StallKind::Replication(key, follower), span.from, span.to);
-        }
     }
 
     /// Queues a message for a core, which may be this one.

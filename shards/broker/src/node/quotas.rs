@@ -17,7 +17,7 @@ use std::sync::Arc;
 use crate::messages::ids::CoreId;
 use crate::messages::meter::{Meter, Window};
 use crate::messages::quota::{QuotaKind, QuotaMeter, QuotaReport};
-use crate::messages::slow::printable;
+use crate::timing::slow::printable;
 use metadata::access::{self, QuotaKey};
 use metadata::config::static_quotas::{MinFreeSpace, StaticQuotas};
 use metadata::image::Image;

@@ -13,8 +13,8 @@ use super::replica_counts::ReplicaCounts;
 use super::retention_hold::RetentionHold;
 use super::scrub::ScrubLimits;
 use super::slow_broker::SlowBroker;
-use super::stalls::Stalls;
 use crate::messages::idle::StaleCounts;
+use crate::timing::stalls::Stalls;
 
 pub struct Shared {
     /// The replication throttles, by `Side`.

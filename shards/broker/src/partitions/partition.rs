@@ -32,8 +32,7 @@ use crate::error;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{PartitionKey, Requester, Token};
 use crate::messages::io::IoResult;
-use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, ShardResponse};
-use crate::messages::trace::Progress;
+use crate::messages::partition::{Acks, ErrorDetails, PartitionChange, Progress, ShardResponse};
 use crate::metrics::TopicSlot;
 
 use super::assignment::Assignment;

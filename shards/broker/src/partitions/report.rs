@@ -8,11 +8,11 @@ use super::Partitions;
 use super::lifecycle::{Entry, ReplicaState};
 use super::partition::{Partition, Role};
 use crate::messages::ids::{CoreId, PartitionKey};
-use crate::messages::trace::Span;
 use crate::metrics::{ScrubCounts, TailCounts};
 use crate::node::Node;
-use crate::node::stalls::{Stall, StallKind};
 use crate::report::{CleanerReport, OngoingStall, PartitionReport, SLICE_COUNT};
+use crate::timing::stalls::{Stall, StallKind};
+use crate::timing::trace::Span;
 
 impl Partitions {
     /// Reports the open and offline partitions among the first [`SLICE_COUNT`] keys.

@@ -25,7 +25,7 @@ use crate::messages::ids::{Issuer, PartitionKey, Requester, Token};
 use crate::messages::partition::{Acks, ShardResponse, Transactional};
 use crate::messages::timer::Timer;
 use crate::node::Node;
-use crate::node::stalls::StallKind;
+use crate::timing::stalls::StallKind;
 use crate::txn_verification::{Decided, ProducerPartition};
 
 /// A batch of a Produce that is part of a transaction.

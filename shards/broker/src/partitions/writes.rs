@@ -22,14 +22,14 @@ use crate::messages::io::{IoFailure, IoResult, io_result, sync_result};
 use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::log::Level;
 use crate::messages::partition::{PartitionRequest, ShardResponse};
-use crate::messages::slow::DiskOperation;
 use crate::messages::timer::Timer;
-use crate::messages::trace::Span;
 use crate::node::Node;
-use crate::node::stalls::StallKind;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::cleaner::Cleaner;
 use crate::partitions::maintenance::idle::Idle;
+use crate::timing::slow::DiskOperation;
+use crate::timing::stalls::StallKind;
+use crate::timing::trace::Span;
 
 /// Spare lists of write buffers that are kept.
 const SPARE_MAX: usize = 256;

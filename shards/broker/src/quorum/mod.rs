@@ -63,10 +63,10 @@ use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
 use crate::messages::security::SecurityUpdate;
-use crate::messages::trace::{Delay, Dependency, Span, TurnEnd};
 use crate::node::{Identity, Node};
 use crate::peers::links::Links;
 use crate::report::{RaftCounts, Report, ReportRequest};
+use crate::timing::trace::{Delay, Dependency, Span, TurnEnd};
 
 /// The rate limit on log messages that remote nodes can trigger: a count per window.
 const FAULT_LOGS_COUNT_MAX: u64 = 10;

@@ -18,8 +18,8 @@ use crate::messages::job::{JobQueue, JobResult};
 use crate::messages::peer::PeerError;
 use crate::messages::quorum::QuorumJobResult;
 use crate::messages::request_head::RequestHead;
-use crate::messages::trace::Awaited;
 use crate::node::ListenerKind;
+use crate::timing::trace::Awaited;
 
 /// The most request bytes that start in one pass, and the minimum that a request counts for.
 const PUMPED_SIZE_MAX: usize = 64 << 10;

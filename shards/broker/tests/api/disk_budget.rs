@@ -1,8 +1,8 @@
 //! The budget for a disk's background work: what lowers it, and what waits for it.
 
 use broker::machine::Machine;
-use broker::messages::trace::{Delay, Span};
 use broker::node::disk_budget::{Background, DiskBudget, RATE_INITIAL};
+use broker::timing::trace::{Delay, Span};
 use metadata::records::Record;
 use sim::assemble::Shape;
 use sim::faults::{Kind, Reason};

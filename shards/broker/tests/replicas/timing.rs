@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use broker::messages::client::ANONYMOUS;
 use broker::messages::ids::PartitionKey;
-use broker::messages::trace::{Delay, Span, Worker};
 use broker::node::loggers;
 use broker::report::{Report, ReportRequest, SlowRequest, Stage, Task};
+use broker::timing::trace::{Delay, Span, Worker};
 use broker::{ConnId, CoreId, Effects, Event, Machine, turn};
 use metadata::access::QuotaEntity;
 use metadata::records::{Record, Resource};

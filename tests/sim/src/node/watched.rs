@@ -6,7 +6,7 @@
 use broker::machine::Machine;
 use broker::messages::event::Event;
 use broker::messages::mesh::Mesh;
-use broker::messages::trace::{Span, TurnEnd};
+use broker::timing::trace::{Span, TurnEnd};
 use broker::{Effects, Shard};
 use metadata::image::Image;
 use protocol::{Mono, Now};

@@ -27,11 +27,11 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::ShardResponse;
 use crate::messages::timer::Timer;
-use crate::messages::trace::Span;
-use crate::node::stalls::{Stall, StallKind};
 use crate::node::{Identity, Node};
 use crate::partitions::partition::{Partition, delete_records_error};
 use crate::report::OngoingStall;
+use crate::timing::stalls::{Stall, StallKind};
+use crate::timing::trace::Span;
 
 /// An upper bound on the bytes of a checkpoint line, excluding the topic name.
 const NUMBERS_BYTES_MAX: u64 = 32;

@@ -20,8 +20,7 @@ use super::{Partition, Produce};
 use crate::messages::effect::Effects;
 use crate::messages::ids::{PartitionKey, RequesterKind};
 use crate::messages::log::Level;
-use crate::messages::partition::ShardResponse;
-use crate::messages::trace::Progress;
+use crate::messages::partition::{Progress, ShardResponse};
 use crate::node::Node;
 use crate::partitions::Partitions;
 

@@ -5,12 +5,12 @@ use protocol::{BrokerId, ErrorCode, Mono};
 
 use super::{Partition, Produce, error_response};
 use crate::messages::ids::Requester;
-use crate::messages::partition::ShardResponse;
-use crate::messages::slow::DiskOperation;
-use crate::messages::trace::{Progress, Span};
+use crate::messages::partition::{Progress, ShardResponse};
 use crate::node::Node;
-use crate::node::stalls::StallKind;
 use crate::partitions::replication::isr::CommitWait;
+use crate::timing::slow::DiskOperation;
+use crate::timing::stalls::StallKind;
+use crate::timing::trace::Span;
 
 impl Produce {
     /// The error response for a batch that this leader can no longer acknowledge.

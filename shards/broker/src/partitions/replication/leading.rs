@@ -18,13 +18,13 @@ use crate::messages::log::Level;
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchParams, FetchResult, FetchingReplica, ShardResponse};
 use crate::messages::timer::Timer;
-use crate::messages::trace::Span;
 use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::partitions::events::broker_list;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::{Partition, Role, delete_records_error};
+use crate::timing::trace::Span;
 
 /// How long DeleteRecords waits for a checkpoint that cannot be written, whatever its timeout.
 const CHECKPOINT_WAIT_MS_MAX: i64 = 30_000;

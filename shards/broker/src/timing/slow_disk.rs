@@ -6,9 +6,9 @@ use std::path::Path;
 use protocol::Mono;
 use protocol::logging::Window;
 
+use super::slow::DiskOperation;
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::slow::DiskOperation;
 
 /// A core warns once in this time.
 const WINDOW_MS: i64 = 10_000;

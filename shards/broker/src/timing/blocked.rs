@@ -3,10 +3,10 @@
 
 use protocol::Mono;
 
-use crate::messages::trace::Span;
+use super::trace::Span;
 
 #[derive(Default)]
-pub(super) struct Blocked {
+pub struct Blocked {
     /// Set while the buffer is full.
     since: Option<Mono>,
     /// The sum of the earlier times for the responses in flight, and when the last of those times ended.

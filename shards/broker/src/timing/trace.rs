@@ -6,9 +6,9 @@ use std::path::Path;
 
 use protocol::{BrokerId, Mono, Now};
 
-use super::ids::{ConnId, PartitionKey};
-use super::request_head::RequestHead;
 use super::slow::{DiskOperation, Task};
+use crate::messages::ids::{ConnId, PartitionKey};
+use crate::messages::request_head::RequestHead;
 
 /// Work and disk operations that take less are not worth remembering.
 pub const STALL_NS_MIN: u64 = 2_000_000;
@@ -71,16 +71,6 @@ pub enum Dependency {
     Replication,
     /// A read from this log dir, which is in flight since then.
     Read(u16, Mono),
-}
-
-/// How far a batch had come on the partition's owner, and when.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Progress {
-    /// When the batch began to wait only for replicas; `NEVER` if it did not have to.
-    pub written_at: Mono,
-    /// The last replica that it waited for.
-    pub follower: BrokerId,
-    pub dir: Option<u16>,
 }
 
 /// Who an event's work is done for.
@@ -167,8 +157,4 @@ impl Trace {
             self.requested.extend(Span::new(span.from, now.min(deadline)));
         }
     }
-}
-
-impl Progress {
-    pub const NONE: Self = Self { written_at: Mono::NEVER, follower: BrokerId::NONE, dir: None };
 }

@@ -1,4 +1,4 @@
-//! The times of a request, and the record of a slow one with its cause. `connections/timing/` produces them.
+//! The times of a request, and the record of a slow one with its cause.
 //!
 //! Invariant: text that a client has chosen is at most [`NAME_SIZE_MAX`] bytes and has no control characters.
 

@@ -16,12 +16,12 @@ use std::sync::Arc;
 
 use protocol::{ApiKey, Mono};
 
+use super::slow::{Cause, DiskOperation, Stage, Times};
+use super::stalls::{Cores, Stall, StallKind};
+use super::trace::{Awaited, Span, Trace};
 use super::{ConnectionTiming, Finished};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::quota::QuotaKind;
-use crate::messages::slow::{Cause, DiskOperation, Stage, Times};
-use crate::messages::trace::{Awaited, Span, Trace};
-use crate::node::stalls::{Cores, Stall, StallKind};
 
 /// Another party needs no more turns of this node than this. So a long series of short turns, in each of
 /// which the party was served, does not excuse it.
@@ -29,7 +29,7 @@ const TURNS_NEEDED_MAX: u64 = 16;
 
 /// What a core keeps from one slow request to the next.
 #[derive(Default)]
-pub(super) struct Causes {
+pub struct Causes {
     stalls: Vec<Stall>,
     dirs: Vec<Arc<str>>,
     last: Option<Explained>,
@@ -68,7 +68,7 @@ struct Evidence<'a> {
 struct Charges(Vec<(Cause, u64)>);
 
 impl Causes {
-    pub(super) fn explain(
+    pub fn explain(
         &mut self,
         cores: &impl Cores,
         core: CoreId,
@@ -352,7 +352,7 @@ mod tests {
     use super::*;
     use crate::messages::ids::ConnId;
     use crate::messages::request_head::RequestHead;
-    use crate::messages::slow::{Task, Work};
+    use crate::timing::slow::{Task, Work};
 
     fn at(ms: i64) -> Mono {
         Mono(0).after_ms(ms)

@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use super::slow::{SlowRequest, Stage, printable};
+use super::trace::Trace;
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::slow::{SlowRequest, Stage, printable};
-use crate::messages::trace::Trace;
 
 /// By [`Stage`].
 const STAGES: [&str; 6] = [

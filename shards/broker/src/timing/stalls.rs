@@ -6,19 +6,15 @@
 //! Invariant: a core records a stall before it sends the responses that the stall has delayed.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicU64, AtomicUsize, fence};
 
 use protocol::{BrokerId, Mono, PartitionIndex, Uuid};
 
-use super::Identity;
-use super::activity::DirActivity;
-use super::log_dirs::log_dir_name;
+use super::slow::{DiskOperation, NAME_SIZE_MAX, Task, Work};
+use super::trace::{Span, Trace};
 use crate::messages::ids::{CoreId, PartitionKey};
-use crate::messages::slow::{DiskOperation, NAME_SIZE_MAX, Task, Work};
-use crate::messages::trace::{Span, Trace};
 
 const ENTRIES_COUNT: u64 = 128;
 /// A stall extends one of this many newest entries if that is of the same kind and ended at most
@@ -56,11 +52,11 @@ pub struct Stall {
     pub longest_ns: u64,
 }
 
-/// The log dir to which a shard is writing inline, as the address of its [`DirActivity`]; 0 for none. If the
+/// The log dir to which a shard is writing inline, as the address of its `DirActivity`; 0 for none. If the
 /// write hangs, the shard cannot record that itself.
 #[derive(Default)]
 #[repr(align(128))]
-pub struct InlineWrite(AtomicUsize);
+pub struct InlineWrite(pub(crate) AtomicUsize);
 
 pub struct Stalls(Box<[Ring]>);
 
@@ -95,37 +91,6 @@ impl Stall {
     #[must_use]
     pub fn new(core: CoreId, kind: StallKind, span: Span) -> Self {
         Self { core, kind, span, longest_ns: span.ns() }
-    }
-}
-
-impl InlineWrite {
-    #[inline]
-    pub fn set(&self, dir: Option<&Arc<DirActivity>>) {
-        self.0.store(dir.map_or(0, |dir| Arc::as_ptr(dir).addr()), Relaxed);
-    }
-}
-
-impl Cores for Arc<Identity> {
-    fn stalls(&self) -> &Stalls {
-        &self.shared.stalls
-    }
-
-    fn owner_of(&self, trace: &Trace) -> Option<CoreId> {
-        self.shared.owners.assigned(trace.partition?)
-    }
-
-    fn dir_names(&self) -> Vec<Arc<str>> {
-        let metadata_dir = self.metadata_dir.parent().unwrap_or(Path::new(""));
-        let dirs = self.dirs.iter().map(|dir| &*dir.path);
-        dirs.chain([metadata_dir]).map(|dir| log_dir_name(dir).into()).collect()
-    }
-
-    fn unfinished_turn(&self, core: CoreId, now: Mono) -> Option<Stall> {
-        let loads = Some(&self.shared.loads).filter(|it| core.0 < self.shards && it.is_stalled(core, now))?;
-        let address = self.shared.stalls.inline_write(core).0.load(Relaxed);
-        let dir = self.dirs.iter().position(|dir| Arc::as_ptr(&dir.activity).addr() == address);
-        let kind = dir.map_or(StallKind::Unfinished, |dir| StallKind::Blocked(dir as u16));
-        Some(Stall::new(core, kind, Span::new(loads.turn_began(core)?, now))).filter(|it| it.span.ns() > 0)
     }
 }
 

@@ -1,26 +1,57 @@
-//! Finds the requests that are slow already and have not ended: the oldest of each connection.
-//!
-//! A connection's core does not know what a partition of another shard waits for, and either may be blocked.
-//! So the admin server collects the requests, then the operations in flight of their partitions, and calls
-//! [`PendingRequest::explain`] on its own thread. Nothing is counted or kept.
+//! Reports a core's connections and slow requests to the admin server. Of the requests that have not ended,
+//! only the oldest of each connection is looked at.
 
 use std::cmp::Reverse;
 
-use protocol::Mono;
+use protocol::{Mono, Timestamp};
 
-use super::{Finished, cause};
-use crate::connections::{Connection, Connections};
-use crate::messages::ids::{ConnId, CoreId, PartitionKey, RequestRef};
-use crate::messages::slow::{DiskOperation, SlowRequest, Stage};
-use crate::messages::trace::{Awaited, Dependency, Span, Trace};
+use super::{Connection, Connections};
+use crate::messages::ids::{ConnId, RequestRef};
 use crate::node::Node;
-use crate::node::stalls::{Cores, Stall, StallKind};
-use crate::report::{OngoingStall, PendingRequest, Report};
+use crate::report::{ConnectionReport, PendingRequest, Report, SLICE_COUNT};
+use crate::timing::pending::so_far;
+use crate::timing::slow::{Stage, printable};
+use crate::timing::trace::{Dependency, Span, Trace};
 
 /// A core lists this many requests that wait for their clients, and as many others.
 const LISTED_COUNT_MAX: usize = 32;
 
 impl Connections {
+    #[must_use]
+    pub fn report_slow_requests(&self, after: u64) -> Report {
+        Report::SlowRequests(self.timing.slow.report(after, SLICE_COUNT))
+    }
+
+    /// One slice of the connections, starting after `behind`.
+    #[must_use]
+    pub fn report(&self, node: &Node, behind: Option<ConnId>) -> Report {
+        // The quorum's core counts no quotas.
+        let is_shard = node.core != node.identity.quorum();
+        let now = is_shard.then(|| node.identity.shared.loads.turn_began(node.core).unwrap_or_default());
+        let mut conns: Vec<_> =
+            self.connections.keys().copied().filter(|conn| Some(*conn) > behind).collect();
+        let next = (conns.len() > SLICE_COUNT).then(|| *conns.select_nth_unstable(SLICE_COUNT - 1).1);
+        let connections = conns.iter().take(SLICE_COUNT).filter_map(|conn| self.connections.get(conn));
+        let rows = connections.map(|connection @ Connection { client, .. }| ConnectionReport {
+            client_id: printable(&client.id),
+            principal: printable(&client.principal),
+            address: client.address,
+            listener: node.listener(client.listener).name.clone(),
+            software_name: printable(&client.software.0),
+            software_version: printable(&client.software.1),
+            is_follower: client.is_follower,
+            connected_at: Timestamp(client.traffic.connected_ms),
+            volume: client.traffic.volume,
+            slow_requests: client.traffic.slow_requests
+                + now.map_or(0, |now| connection.overdue_count(node, now)),
+            throttled_ms: client.traffic.throttled_ms,
+            quotas: now.filter(|_| !client.is_follower).map_or_else(Vec::new, |now| {
+                node.quotas.report_client(&node.image, (client.user(), &client.id), now)
+            }),
+        });
+        Report::Connections { rows: rows.collect(), next }
+    }
+
     /// `stamp` ends the current wait of a request at the given time, in a copy of its trace.
     #[must_use]
     pub fn report_pending(
@@ -74,7 +105,7 @@ impl Connections {
 
 impl Connection {
     /// The responses that will count as slow once the client has read them.
-    pub(super) fn overdue_count(&self, node: &Node, now: Mono) -> u64 {
+    fn overdue_count(&self, node: &Node, now: Mono) -> u64 {
         let is_overdue = |from: Mono| Span::new(from, now).ns() >= node.slow_request_ns;
         let unsent = self.timing.unsent.iter().filter(|(it, from)| !it.is_replica_fetch && is_overdue(*from));
         // A streamed response is resumed for each piece.
@@ -82,43 +113,4 @@ impl Connection {
         let streamed = self.started.front().filter(|it| !self.client.is_follower && is_streaming(&it.trace));
         unsent.count() as u64 + u64::from(streamed.is_some())
     }
-}
-
-impl PendingRequest {
-    #[must_use]
-    pub fn partition(&self) -> Option<PartitionKey> {
-        self.trace.partition
-    }
-
-    /// The request with the cause of its time so far. `ongoing` is what the shards have reported for the
-    /// partitions of all pending requests.
-    #[must_use]
-    pub fn explain(self, cores: &impl Cores, ongoing: &[OngoingStall]) -> SlowRequest {
-        let Self { request, mut trace, completed, sending, is_blocked, is_replica_fetch, dependency } = self;
-        let own = ongoing.iter().filter(|(key, _)| key.is_none() || *key == trace.partition);
-        let mut stalls: Vec<Stall> = own.map(|(_, stall)| stall.clone()).collect();
-        let core = CoreId(request.shard);
-        match dependency {
-            Dependency::None => {}
-            Dependency::Replication => {
-                for stall in &stalls {
-                    if let StallKind::Replication(_, follower) = stall.kind {
-                        trace.on_waited(Awaited::Follower(follower), stall.span.from, Mono::NEVER, completed);
-                    }
-                }
-            }
-            Dependency::Read(dir, from) => {
-                let kind = StallKind::Disk(dir, DiskOperation::Read);
-                stalls.push(Stall::new(core, kind, Span::new(from, completed)));
-            }
-        }
-        let so_far = so_far(trace, completed, is_replica_fetch);
-        let cause = cause::of_pending(cores, core, &so_far, (sending, is_blocked), stalls);
-        SlowRequest { times: so_far.times(sending), cause, ..request }
-    }
-}
-
-/// The request as if it had ended. A throttle time delays only later requests.
-fn so_far(trace: Trace, completed: Mono, is_replica_fetch: bool) -> Finished {
-    Finished { conn: ConnId(0), trace, completed, throttle_ms: 0, quota: None, is_replica_fetch }
 }

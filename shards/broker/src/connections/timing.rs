@@ -1,58 +1,29 @@
 //! Times the requests of a core, from when they could have been read until their responses are in the socket.
 //!
-//! A request carries a [`Trace`]. Once its response is queued it is [`Finished`], and the end of the turn,
-//! which knows when the loop sent, splits its time into stages and counts them. Only a slow request costs
-//! more: [`cause`] explains it, and [`slow_log`] keeps and logs it. [`pending`] reports those that have not
-//! ended. No clock is read here.
-//!
-//! Invariants:
-//! - every request that `Metrics::request` has counted is timed exactly once;
-//! - no stage is negative, and the stages add up to the total.
+//! Invariant: every request that `Metrics::request` has counted is timed exactly once.
 
-mod blocked;
-mod cause;
-mod pending;
-mod report;
-mod request_log;
-mod slow_log;
-
-use std::collections::VecDeque;
 use std::path::Path;
 use std::time::Duration;
 
 use protocol::{Mono, Now, Timestamp};
 
-use self::blocked::Blocked;
-use self::cause::Causes;
-pub use self::cause::of_stall as cause_of_stall;
-use self::slow_log::SlowLog;
 use super::{Connection, Connections};
 use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::ids::{ConnId, PartitionKey, RequestRef};
-use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
-use crate::messages::slow::{Cause, SlowRequest, Task, Times, Work, printable};
-use crate::messages::trace::{Backlog, Delay, Span, Trace, TurnEnd, Worker};
 use crate::node::Node;
-use crate::node::stalls::StallKind;
+use crate::timing::cause::Causes;
+use crate::timing::slow::{Cause, SlowRequest, Task, Work, printable};
+use crate::timing::slow_log::SlowLog;
+use crate::timing::stalls::StallKind;
+use crate::timing::trace::{Backlog, Delay, Span, Trace, TurnEnd, Worker};
+use crate::timing::{ConnectionTiming, Finished, request_log};
 
 /// The most unsent responses of a connection that are followed. The time of an older one ends early.
 const UNSENT_COUNT_MAX: usize = 64;
 /// The capacity of the list of finished requests that is kept between turns.
 const FINISHED_KEPT_MAX: usize = 4096;
-
-/// A request that has its response.
-#[derive(Clone, Copy, Debug)]
-pub struct Finished {
-    conn: ConnId,
-    trace: Trace,
-    /// When its response was complete; `NEVER` until the pass has ended.
-    completed: Mono,
-    throttle_ms: u32,
-    quota: Option<QuotaKind>,
-    is_replica_fetch: bool,
-}
 
 /// A core's share of the timing.
 #[derive(Default)]
@@ -65,28 +36,13 @@ pub(super) struct Timing {
     departed: Vec<(ConnId, Client, ConnectionTiming)>,
     /// The connections with a backlog.
     backlogged_count: usize,
-    slow: SlowLog,
+    pub(super) slow: SlowLog,
     causes: Causes,
     inconsistent: Inconsistent,
 }
 
 /// A request whose stages did not add up, and when it was sent.
 type Inconsistent = Option<Box<(Finished, Span)>>;
-
-/// A connection's share of the timing.
-#[derive(Default)]
-pub(super) struct ConnectionTiming {
-    /// The frames of the pass at the first time have been in the socket since the second.
-    waited: (Mono, Mono),
-    /// No request could have started earlier: the client was throttled, or had asked for a wait.
-    pub(super) free_at: Mono,
-    /// The bytes that the socket has not taken.
-    backlog_size: usize,
-    blocked: Blocked,
-    /// The requests whose responses are in the backlog, each with the time of the first attempt to send it.
-    unsent: VecDeque<(Finished, Mono)>,
-    last_slow: Option<(Span, Cause)>,
-}
 
 impl Finished {
     /// Counts the request's times. Returns whether [`Timing::examine`] has anything to do.
@@ -135,42 +91,6 @@ impl Finished {
             delay: Duration::from_nanos(self.delay_ns(sending)),
             cause: Cause::Unknown,
         }
-    }
-
-    #[inline]
-    fn times(&self, sending: Span) -> Times {
-        let Trace { arrived, started, remote_ns, client_ns, .. } = self.trace;
-        Times([
-            Span::new(arrived, started).ns(),
-            Span::new(started, self.completed).ns().saturating_sub(remote_ns + client_ns),
-            remote_ns,
-            self.throttle_ns(),
-            Span::new(self.completed, sending.from).ns(),
-            sending.ns() + client_ns,
-        ])
-    }
-
-    fn throttle_ns(&self) -> u64 {
-        u64::from(self.throttle_ms) * 1_000_000
-    }
-
-    fn total_ns(&self, ended: Mono) -> u64 {
-        Span::new(self.trace.arrived, ended).ns() + self.throttle_ns()
-    }
-
-    /// What counts towards being slow. A follower may take its time to read a response, as it does while it
-    /// catches up over a slow network. If it is in sync, the produces that wait for it name it.
-    fn delay_ns(&self, sending: Span) -> u64 {
-        let reading_ns = if self.is_replica_fetch { sending.ns() + self.trace.client_ns } else { 0 };
-        self.total_ns(sending.to).saturating_sub(self.trace.requested.ns() + reading_ns)
-    }
-}
-
-impl ConnectionTiming {
-    /// When a frame of the pass at `now` could have been read.
-    #[inline]
-    pub(super) fn arrival(&self, now: Mono) -> Mono {
-        if self.waited.0 == now { self.waited.1 } else { now }
     }
 }
 

@@ -12,9 +12,9 @@ use protocol::logging::Window;
 use protocol::{Mono, Now};
 
 use super::request_log::milliseconds;
+use super::slow::{Cause, SlowRequest, Stage};
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
-use crate::messages::slow::{Cause, SlowRequest, Stage};
 
 const PERIOD_MS: i64 = 5_000;
 const PERIODS_COUNT: usize = 6;
