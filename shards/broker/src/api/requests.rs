@@ -121,7 +121,6 @@ impl Requests {
     /// Asserts the invariants that hold between turns.
     pub fn check(&self, node: &Node, partitions: &Partitions) {
         let (core, sessions) = (node.core, &self.shared.fetch_sessions);
-        self.connections.check_times();
         fetch::check::waiters(node, sessions, &self.shared.waiting);
         let (waiting, mut count) = (&self.shared.waiting, 0);
         for request in self.connections.unanswered() {

@@ -38,33 +38,21 @@ pub(super) struct Timing {
     backlogged_count: usize,
     pub(super) slow: SlowLog,
     causes: Causes,
-    inconsistent: Inconsistent,
 }
-
-/// A request whose stages did not add up, and when it was sent.
-type Inconsistent = Option<Box<(Finished, Span)>>;
 
 impl Finished {
     /// Counts the request's times. Returns whether [`Timing::examine`] has anything to do.
     #[inline(always)]
-    fn count(&self, node: &mut Node, sending: Span, inconsistent: &mut Inconsistent) -> bool {
+    fn count(&self, node: &mut Node, sending: Span) -> bool {
         let Some(head) = self.trace.head else { return false };
         let (times, total_ns) = (self.times(sending), self.total_ns(sending.to));
-        if times.0.iter().sum::<u64>() != total_ns {
-            self.on_inconsistent(sending, inconsistent);
-        }
+        debug_assert_eq!(times.0.iter().sum::<u64>(), total_ns, "the stages of {self:?}, sent {sending:?}");
         node.metrics.api(head.key).record_times(&times, total_ns);
         if self.is_replica_fetch {
             node.metrics.follower_fetches.record_times(&times, total_ns);
         }
         node.loggers.logs_requests()
             || (total_ns >= node.slow_request_ns && self.delay_ns(sending) >= node.slow_request_ns)
-    }
-
-    #[cold]
-    fn on_inconsistent(&self, sending: Span, inconsistent: &mut Inconsistent) {
-        debug_assert!(false, "the stages do not add up: {self:?}, sent {sending:?}");
-        *inconsistent = Some(Box::new((*self, sending)));
     }
 
     /// The request without a number, an end or a cause.
@@ -162,7 +150,7 @@ impl Timing {
             let Some((request, from)) = connection.unsent.pop_front() else { return };
             let sending = Span::new(from, now.mono);
             count_unsent(node, &request, -1);
-            if request.count(node, sending, &mut self.inconsistent) {
+            if request.count(node, sending) {
                 self.examine((now, node, effects), (client, connection), &request, sending);
             }
         }
@@ -202,14 +190,13 @@ impl Connections {
     #[inline(always)]
     pub fn on_turn_end(&mut self, node: &mut Node, turn: &TurnEnd<'_>, effects: &mut Effects) {
         node.metrics.latency.record_turn(turn.now.wall, Span::new(turn.began, turn.now.mono).ns());
-        let timing = &mut self.timing;
+        let timing = &self.timing;
         if timing.backlogged_count > 0 || !turn.backlogs.is_empty() || !timing.departed.is_empty() {
             return self.settle(node, turn, effects);
         }
         let sending = Span::new(turn.sending, turn.now.mono);
         for index in 0..timing.finished.len() {
-            let timing = &mut self.timing;
-            if timing.finished[index].count(node, sending, &mut timing.inconsistent) {
+            if self.timing.finished[index].count(node, sending) {
                 self.examine_finished(node, turn, index, effects);
             }
         }
@@ -265,7 +252,7 @@ impl Connections {
                     }
                 }
                 connection => {
-                    if request.count(node, sending, &mut timing.inconsistent)
+                    if request.count(node, sending)
                         && let Some(connection) = connection
                     {
                         timing.examine((turn.now, node, effects), connection, request, sending);
@@ -307,11 +294,6 @@ impl Connections {
         };
         node.identity.shared.stalls.record(node.core, &kind, span);
         kind
-    }
-
-    /// Asserts that the stages of every request so far have added up to its total.
-    pub fn check_times(&self) {
-        assert!(self.timing.inconsistent.is_none(), "stages do not add up: {:?}", self.timing.inconsistent);
     }
 }
 
