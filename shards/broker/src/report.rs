@@ -24,7 +24,7 @@ use crate::metrics::{
 pub use crate::node::group_events::GroupEvent;
 pub use crate::node::log_dirs::log_dir_name;
 use crate::node::{Identity, Node};
-pub use crate::timing::pending::{OngoingStall, PendingRequest};
+pub use crate::timing::cause::{OngoingStall, PendingRequest};
 pub use crate::timing::slow::{Cause, DiskOperation, NAME_SIZE_MAX, SlowRequest, Stage, Task, Times, Work};
 
 /// The most entries in one slice.

@@ -9,8 +9,8 @@ use super::{Connection, Connections};
 use crate::messages::ids::{ConnId, RequestRef};
 use crate::node::Node;
 use crate::report::{ConnectionReport, PendingRequest, Report, SLICE_COUNT};
-use crate::timing::pending::so_far;
-use crate::timing::slow::{Stage, printable};
+use crate::timing::Finished;
+use crate::timing::slow::printable;
 use crate::timing::trace::{Dependency, Span, Trace};
 
 /// A core lists this many requests that wait for their clients, and as many others.
@@ -77,21 +77,17 @@ impl Connections {
                 _ => continue,
             };
             let Some(head) = trace.head else { continue };
-            let request = so_far(trace, completed, client.replicates(head.key));
-            let (times, delay_ns) = (request.times(sending), request.delay_ns(sending));
+            let is_replica_fetch = client.replicates(head.key);
+            // A throttle time delays only later requests.
+            let so_far = Finished { conn, trace, completed, throttle_ms: 0, quota: None, is_replica_fetch };
+            let delay_ns = so_far.delay_ns(sending);
             if delay_ns >= node.slow_request_ns {
-                let running = Span::new(trace.started, sending.to);
-                let is_blocked = timing.blocked.explains(running, times.0[Stage::Send as usize]);
-                let describe = move || PendingRequest {
-                    request: request.describe(node, client, head, sending),
-                    trace,
-                    completed,
-                    sending,
-                    is_blocked,
-                    is_replica_fetch: request.is_replica_fetch,
-                    dependency,
+                let was_blocked = timing.was_blocked(&so_far, sending);
+                let describe = move || {
+                    let described = so_far.describe(node, client, head, sending);
+                    PendingRequest { described, so_far, sending, was_blocked, dependency }
                 };
-                slow[usize::from(is_blocked)].push((delay_ns, describe));
+                slow[usize::from(was_blocked)].push((delay_ns, describe));
             }
         }
         let count = slow.iter().map(Vec::len).sum();

@@ -67,7 +67,7 @@ use crate::node::log_dirs::LogDirs;
 use crate::node::loggers::Loggers;
 use crate::node::moves::PendingMove;
 use crate::node::quotas::Quotas;
-use crate::timing::slow_disk::SlowDisk;
+use crate::timing::slow_log::SlowDisk;
 
 /// What a listener is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -16,9 +16,9 @@ use std::sync::Arc;
 
 use protocol::{ApiKey, Mono};
 
-use super::slow::{Cause, DiskOperation, Stage, Times};
+use super::slow::{Cause, DiskOperation, SlowRequest, Stage, Times};
 use super::stalls::{Cores, Stall, StallKind};
-use super::trace::{Awaited, Span, Trace};
+use super::trace::{Awaited, Dependency, Span, Trace};
 use super::{ConnectionTiming, Finished};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::quota::QuotaKind;
@@ -34,6 +34,20 @@ pub struct Causes {
     dirs: Vec<Arc<str>>,
     last: Option<Explained>,
 }
+
+/// A slow request that has not ended. Its core does not know what a partition of another shard waits for, so
+/// the admin server asks that shard too, and explains the request on its own thread.
+pub struct PendingRequest {
+    pub(crate) described: SlowRequest,
+    /// The request as if it had ended at the time of the report.
+    pub(crate) so_far: Finished,
+    pub(crate) sending: Span,
+    pub(crate) was_blocked: bool,
+    pub(crate) dependency: Dependency,
+}
+
+/// An operation in flight, with its partition if it has one.
+pub type OngoingStall = (Option<PartitionKey>, Stall);
 
 /// A request whose cause owes nothing to its connection, so that similar requests can share it.
 struct Explained {
@@ -83,8 +97,7 @@ impl Causes {
         let kind = (head.key, request.is_replica_fetch, owner, trace.dir, trace.awaited);
         let span = Span::new(trace.arrived, sending.to);
         let earlier = connection.last_slow.as_ref().filter(|(earlier, _)| earlier.within(span).ns() > 0);
-        let was_blocked =
-            connection.blocked.explains(Span::new(trace.started, sending.to), times.0[Stage::Send as usize]);
+        let was_blocked = connection.was_blocked(request, sending);
         let is_shared = earlier.is_none() && !was_blocked && request.throttle_ms == 0;
         let is_near = |one: u64, other: u64| one.abs_diff(other) <= request.delay_ns(sending) / 8;
         if let Some(last) = &self.last
@@ -110,18 +123,40 @@ impl Causes {
     }
 }
 
-/// The cause of a request's time so far. `stalls` are the operations in flight that it may wait for.
-pub(super) fn of_pending(
-    cores: &impl Cores,
-    core: CoreId,
-    request: &Finished,
-    (sending, was_blocked): (Span, bool),
-    mut stalls: Vec<Stall>,
-) -> Cause {
-    let (trace, times) = (&request.trace, request.times(sending));
-    collect(cores, core, trace, Span::new(trace.arrived, sending.to), &mut stalls);
-    let (owner, stalls, dirs) = (cores.owner_of(trace), &stalls[..], &cores.dir_names()[..]);
-    Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier: None, dirs }.cause()
+impl PendingRequest {
+    #[must_use]
+    pub fn partition(&self) -> Option<PartitionKey> {
+        self.so_far.trace.partition
+    }
+
+    /// The request with the cause of its time so far. `ongoing` is what the shards have reported for the
+    /// partitions of all pending requests.
+    #[must_use]
+    pub fn explain(self, cores: &impl Cores, ongoing: &[OngoingStall]) -> SlowRequest {
+        let Self { described, mut so_far, sending, was_blocked, dependency } = self;
+        let (core, completed, trace) = (CoreId(described.shard), so_far.completed, &mut so_far.trace);
+        let own = ongoing.iter().filter(|(key, _)| key.is_none() || *key == trace.partition);
+        let mut stalls: Vec<Stall> = own.map(|(_, stall)| stall.clone()).collect();
+        match dependency {
+            Dependency::None => {}
+            Dependency::Replication => {
+                for stall in &stalls {
+                    if let StallKind::Replication(_, follower) = stall.kind {
+                        trace.on_waited(Awaited::Follower(follower), stall.span.from, Mono::NEVER, completed);
+                    }
+                }
+            }
+            Dependency::Read(dir, from) => {
+                let kind = StallKind::Disk(dir, DiskOperation::Read);
+                stalls.push(Stall::new(core, kind, Span::new(from, completed)));
+            }
+        }
+        collect(cores, core, trace, Span::new(trace.arrived, sending.to), &mut stalls);
+        let (owner, stalls, dirs) = (cores.owner_of(trace), &stalls[..], &cores.dir_names()[..]);
+        let (request, times, earlier) = (&so_far, so_far.times(sending), None);
+        let evidence = Evidence { request, times, sending, was_blocked, core, owner, stalls, earlier, dirs };
+        SlowRequest { times, cause: evidence.cause(), ..described }
+    }
 }
 
 /// The cause of the requests that wait for the core or the operation of `stall`.

@@ -14,10 +14,8 @@
 
 mod blocked;
 pub mod cause;
-pub mod pending;
 pub mod request_log;
 pub mod slow;
-pub mod slow_disk;
 pub mod slow_log;
 pub mod stalls;
 pub mod trace;
@@ -94,5 +92,10 @@ impl ConnectionTiming {
     #[inline]
     pub fn arrival(&self, now: Mono) -> Mono {
         if self.waited.0 == now { self.waited.1 } else { now }
+    }
+
+    /// Whether the send buffer was full for most of the request's send time.
+    pub fn was_blocked(&self, Finished { trace, .. }: &Finished, sending: Span) -> bool {
+        self.blocked.explains(Span::new(trace.started, sending.to), sending.ns() + trace.client_ns)
     }
 }

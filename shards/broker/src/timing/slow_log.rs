@@ -4,7 +4,9 @@
 //! neither kept nor logged allocates nothing here. The admin server collects the requests and keeps them
 //! longer.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ use protocol::logging::Window;
 use protocol::{Mono, Now};
 
 use super::request_log::milliseconds;
-use super::slow::{Cause, SlowRequest, Stage};
+use super::slow::{Cause, DiskOperation, SlowRequest, Stage};
 use crate::messages::effect::Effects;
 use crate::messages::log::Level;
 
@@ -30,6 +32,15 @@ pub struct SlowLog {
     /// The last periods that had a slow request, oldest first.
     periods: VecDeque<Period>,
     warnings: [Window; Cause::NAMES.len()],
+}
+
+/// Warns of slow appends and syncs, once in a window. A broker that only follows has no slow request that
+/// would name its disk.
+#[derive(Default)]
+pub struct SlowDisk {
+    /// The last of this turn: its end, log dir and nanoseconds.
+    pending: Cell<Option<(Mono, String, DiskOperation, u64)>>,
+    warnings: Window,
 }
 
 struct Period {
@@ -76,6 +87,27 @@ impl SlowLog {
         requests.sort_unstable_by_key(|request| request.number);
         requests.truncate(count_max);
         requests
+    }
+}
+
+impl SlowDisk {
+    pub fn record(&self, ended_at: Mono, dir: &Path, operation: DiskOperation, latency_ns: u64) {
+        self.pending.set(Some((ended_at, dir.display().to_string(), operation, latency_ns)));
+    }
+
+    #[inline]
+    pub fn maybe_warn(&mut self, effects: &mut Effects) {
+        if let Some((ended_at, dir, operation, latency_ns)) = self.pending.take()
+            && let Some(suppressed) = self.warnings.admit(ended_at, LOG_WINDOW_MS, 1)
+        {
+            let mut fields = vec![
+                ("dir", dir),
+                ("operation", operation.name().to_owned()),
+                ("total_ms", (latency_ns / 1_000_000).to_string()),
+            ];
+            fields.extend((suppressed > 0).then(|| ("suppressed", suppressed.to_string())));
+            effects.log(Level::Warn, "slow disk operation", fields);
+        }
     }
 }
 
