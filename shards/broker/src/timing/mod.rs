@@ -1,4 +1,4 @@
-//! Times requests, and gives a slow one its cause. No clock is read here.
+//! Times requests, and gives a slow one its cause. The only clock here is the one that a pass is given.
 //!
 //! A request carries a [`Trace`]. Once its response is queued it is [`Finished`], and the end of the turn
 //! splits its time into stages. Only a slow request costs more: [`cause`] matches it against the [`stalls`]
@@ -14,6 +14,7 @@
 
 mod blocked;
 pub mod cause;
+pub mod laps;
 pub mod request_log;
 pub mod slow;
 pub mod slow_log;
