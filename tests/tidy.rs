@@ -184,6 +184,8 @@ const ATOMICS: &[&str] = &[
     "shards/broker/src/partitions/page_cache.rs",
     "shards/broker/src/share/sessions.rs",
     "shards/broker/src/share/waits.rs",
+    "shards/broker/src/timing/mod.rs",
+    "shards/broker/src/timing/seqlock.rs",
     "shards/broker/src/timing/stalls.rs",
     "storage/src/file.rs",
 ];

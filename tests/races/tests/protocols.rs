@@ -7,8 +7,10 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use loom::sync::atomic::AtomicBool;
 use loom::thread::spawn;
 use protocol::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Uuid};
+use races::atomic::REMOVED_FENCE;
 use races::idle::{EndState, IdleKey, IdleSnapshot, StaleCounts};
 use races::ids::{CoreId, PartitionKey};
+use races::seqlock::SeqLock;
 use races::share_session::{Holder, ShardStatus, SharedSession};
 use races::slow_broker::{PROBATION_FETCH_WAIT_MS, SlowBroker};
 
@@ -207,4 +209,18 @@ fn of_two_followers_that_report_their_probation_one_gets_it() {
         let (has_one, has_two) = race(&slot, report(1), report(2));
         has_one != has_two
     }));
+}
+
+/// A core overwrites an entry of its ring of stalls while another core reads it.
+#[test]
+fn a_seqlock_returns_the_words_of_one_write_and_needs_both_fences() {
+    let holds_without = |fence| {
+        REMOVED_FENCE.set(fence);
+        always(|| {
+            let lock = Arc::new(SeqLock::new([1, 2]));
+            let (read, ()) = race(&lock, SeqLock::read, |lock| lock.write([3, 4]));
+            matches!(read, None | Some([1, 2] | [3, 4])) && lock.read() == Some([3, 4])
+        })
+    };
+    assert_eq!([Some(Release), Some(Acquire), None].map(holds_without), [false, false, true]);
 }

@@ -16,12 +16,15 @@ mod blocked;
 pub mod cause;
 pub mod laps;
 pub mod request_log;
+mod seqlock;
 pub mod slow;
 pub mod slow_log;
 pub mod stalls;
 pub mod trace;
 
 use std::collections::VecDeque;
+// `tests/races` compiles `seqlock` with loom's atomics in place of these.
+use std::sync::atomic;
 
 use protocol::Mono;
 

@@ -8,10 +8,11 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicU64, AtomicUsize, fence};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 
 use protocol::{BrokerId, Mono, PartitionIndex, Uuid};
 
+use super::seqlock::SeqLock;
 use super::slow::{DiskOperation, NAME_SIZE_MAX, Task, Work};
 use super::trace::{Span, Trace};
 use crate::messages::ids::{CoreId, PartitionKey};
@@ -66,15 +67,8 @@ struct Ring {
     inline_write: Arc<InlineWrite>,
 }
 
-#[derive(Default)]
-struct Entry {
-    /// Odd while the entry is being written.
-    version: AtomicU64,
-    from: AtomicU64,
-    longest_ns: AtomicU64,
-    to: AtomicU64,
-    kind: [AtomicU64; WORDS_COUNT],
-}
+/// The words of the kind, then the start, the end and `longest_ns`.
+type Entry = SeqLock<{ WORDS_COUNT + 3 }>;
 
 /// What the cause of a request needs to know of the node. Any thread may call it.
 pub trait Cores {
@@ -98,7 +92,7 @@ impl Stalls {
     /// For the shards and the quorum's core.
     #[must_use]
     pub fn new(shards: u16) -> Self {
-        let entries = || (0..ENTRIES_COUNT).map(|_| Entry::default()).collect();
+        let entries = || (0..ENTRIES_COUNT).map(|_| Entry::new([0; _])).collect();
         let ring = |_| Ring { count: AtomicU64::new(0), entries: entries(), inline_write: Arc::default() };
         Self((0..=shards).map(ring).collect())
     }
@@ -115,46 +109,31 @@ impl Stalls {
     /// Only `core` itself may call this.
     pub fn record(&self, core: CoreId, kind: &StallKind, span: Span) {
         let (ring, words) = (&self.0[usize::from(core.0)], encode(kind));
-        let continued = ring.newest_first().take(MERGED_COUNT as usize).find(|entry| {
-            span.from.0 <= entry.to.load(Relaxed).saturating_add(MERGED_GAP_NS)
-                && entry.kind.iter().map(|word| word.load(Relaxed)).eq(words)
+        let continued = ring.newest_first().take(MERGED_COUNT as usize).find_map(|entry| {
+            let [known @ .., from, to, longest_ns] = entry.read()?;
+            let is_continued = span.from.0 <= to.saturating_add(MERGED_GAP_NS) && known == words;
+            is_continued.then_some((entry, [from, to, longest_ns]))
         });
         let count = ring.count.load(Relaxed);
-        let entry = continued.unwrap_or(&ring.entries[(count % ENTRIES_COUNT) as usize]);
-        entry.version.fetch_add(1, Relaxed);
-        fence(Release);
-        if continued.is_some() {
-            entry.longest_ns.fetch_max(span.ns(), Relaxed);
-            entry.to.fetch_max(span.to.0, Relaxed);
-            entry.from.fetch_min(span.from.0, Relaxed);
-        } else {
-            entry.longest_ns.store(span.ns(), Relaxed);
-            entry.from.store(span.from.0, Relaxed);
-            entry.to.store(span.to.0, Relaxed);
-            entry.kind.iter().zip(words).for_each(|(word, value)| word.store(value, Relaxed));
-        }
-        entry.version.fetch_add(1, Release);
+        let oldest = &ring.entries[(count % ENTRIES_COUNT) as usize];
+        let (entry, [from, to, longest_ns]) = continued.unwrap_or((oldest, [u64::MAX, 0, 0]));
+        let times = [from.min(span.from.0), to.max(span.to.0), longest_ns.max(span.ns())];
+        entry.write(words.into_iter().chain(times));
         ring.count.store(count + u64::from(continued.is_none()), Release);
     }
 
     /// Appends the stalls of `core` that overlap `span`.
     pub fn collect(&self, core: CoreId, span: Span, stalls: &mut Vec<Stall>) {
         let mut earlier_count = 0;
-        for entry in self.0[usize::from(core.0)].newest_first() {
-            let version = entry.version.load(Acquire);
-            let own = Span::new(Mono(entry.from.load(Relaxed)), Mono(entry.to.load(Relaxed)));
+        let entries = self.0[usize::from(core.0)].newest_first().filter_map(Entry::read);
+        for [words @ .., from, to, longest_ns] in entries {
+            let own = Span::new(Mono(from), Mono(to));
             // Only merging puts entries out of the order of their ends.
             earlier_count = if own.to < span.from { earlier_count + 1 } else { 0 };
             if earlier_count > MERGED_COUNT {
                 return;
             }
-            if own.within(span).ns() == 0 {
-                continue;
-            }
-            let longest_ns = entry.longest_ns.load(Relaxed);
-            let words = std::array::from_fn(|index| entry.kind[index].load(Relaxed));
-            fence(Acquire);
-            if version.is_multiple_of(2) && entry.version.load(Relaxed) == version {
+            if own.within(span).ns() > 0 {
                 stalls.push(Stall { core, kind: decode(&words), span: own, longest_ns });
             }
         }
