@@ -18,9 +18,10 @@ use metadata::delta::Delta;
 use protocol::enums::{AclOperation, ResourceType};
 use protocol::{BrokerId, Mono};
 
+use super::entries::metrics_slot;
 use super::idle_cache::IdleCache;
 use super::wait::{FetchEntry, FetchWait};
-use super::{metrics_slot, proceed, retry_partition};
+use super::{proceed, retry_partition};
 use crate::api::waiting::Wait;
 use crate::api::{Cx, Outcome};
 use crate::messages::fetch_session::{FetchScope, FollowerSession};

@@ -16,6 +16,7 @@
 
 pub mod check;
 pub mod cold;
+mod entries;
 pub mod idle_cache;
 pub mod idle_partitions;
 mod remote;
@@ -24,32 +25,25 @@ pub mod session;
 pub mod stream;
 pub mod wait;
 
-use std::hash::BuildHasher;
-use std::sync::Arc;
-
 use bytes::BytesMut;
-use protocol::client::fetch::{FetchPartitionView, FetchRequestView};
-use protocol::enums::{AclOperation, ResourceType};
+use protocol::client::fetch::FetchRequestView;
+use protocol::enums::AclOperation;
 use protocol::wire::Reader;
 use protocol::writers::{FetchPartitionEntry, FetchResponseWriter};
-use protocol::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Map, Offset, PartitionIndex, Uuid};
+use protocol::{BrokerEpoch, BrokerId, ErrorCode, Offset};
 
 use super::{Cx, Outcome};
 use crate::api::fetch::session::{Opening, SessionCache};
 use crate::api::fetch::wait::{CorruptionState, FetchEntry, FetchWait, Stage};
 use crate::api::waiting::{Wait, Waiting};
-use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
-use crate::messages::fetch_session::{
-    CachedPartition, FetchPosition, FetchSession, SessionTransfer, TopicRef, session_size,
-};
+use crate::messages::fetch_session::{FetchSession, SessionTransfer};
 use crate::messages::idle::IdleKey;
 use crate::messages::ids::{CoreId, Issuer, PartitionKey, RequestRef, Requester};
 use crate::messages::mesh::Mesh;
 use crate::messages::partition::{FetchResult, FetchedBy, FetchingReplica, PartitionRequest, ShardResponse};
 use crate::messages::quota::QuotaKind;
-use crate::metrics::TopicSlot;
-use crate::node::{Node, TopicEntry};
+use crate::node::Node;
 use crate::partitions::Partitions;
 use crate::turn::Turn;
 
@@ -132,7 +126,7 @@ fn begin(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening) -> 
     if fetch.is_from_follower() && cx.now.mono < cx.fetch_sessions.expedited_until {
         fetch.deadline = fetch.deadline.min(cx.now.mono.after_ms(idle_partitions::EXPEDITED_WAIT_MS));
     }
-    collect(cx, request, opening, &mut fetch);
+    entries::collect(cx, request, opening, &mut fetch);
     if !(0..=1).contains(&request.isolation_level) && fetch.entries.iter().any(|entry| entry.result.is_none())
     {
         if !fetch.incremental {
@@ -321,270 +315,6 @@ fn fetched_by(cx: &Cx<'_>, request: &FetchRequestView<'_>) -> FetchedBy {
     let neighbour = cx.node.selects_by_rack.then(in_rack).flatten();
     // This broker as the neighbour redirects nowhere, but shows a follower that the consumer has a rack.
     FetchedBy::Consumer { neighbour: Some(neighbour.map_or(cx.node.identity.id, |broker| broker.id)) }
-}
-
-/// Builds the partition entries from the request, or from the session that it continues.
-fn collect(cx: &mut Cx<'_>, request: &FetchRequestView<'_>, opening: &Opening, fetch: &mut FetchWait) {
-    let update = update_session(cx, request, opening, fetch);
-    let topics = Topics {
-        node: cx.node,
-        client: cx.client,
-        by_id: cx.head.version >= 13,
-        is_replica: fetch.is_from_follower(),
-    };
-    if let Some(SessionUpdate { is_over, skips_idle }) = update
-        && let Some(session) = cx.fetch_sessions.get(fetch.session)
-    {
-        collect_from_session(&topics, session, skips_idle, fetch);
-        if is_over {
-            cx.fetch_sessions.remove(fetch.session);
-            (fetch.session, fetch.incremental) = (0, false);
-        }
-    } else {
-        collect_from_request(&topics, request, &mut cx.scratch.fetched, fetch);
-    }
-    reject_absent(&topics, fetch);
-}
-
-/// The topics as one fetcher names and may read them. Each is looked up once, since names may be long and
-/// partitions many.
-struct Topics<'a> {
-    node: &'a Node,
-    client: &'a Client,
-    by_id: bool,
-    is_replica: bool,
-}
-
-impl<'a> Topics<'a> {
-    fn find(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
-        if self.by_id { self.node.topic(id) } else { self.node.topic_named(name) }
-    }
-
-    /// A follower needs ClusterAction, and a consumer needs Read on each topic.
-    fn may_read(&self, name: &str) -> bool {
-        match self.is_replica {
-            true => self.client.is_follower,
-            false => self.client.allows(self.node, AclOperation::Read, ResourceType::Topic, name),
-        }
-    }
-
-    fn readable(&self, name: &str, id: Uuid) -> Option<&'a Arc<TopicEntry>> {
-        self.find(name, id).filter(|known| self.may_read(&known.name))
-    }
-}
-
-struct SessionUpdate {
-    /// The session ends with this fetch.
-    is_over: bool,
-    skips_idle: bool,
-}
-
-/// Applies the request to its session. Returns `None` if it has none.
-fn update_session(
-    cx: &mut Cx<'_>,
-    request: &FetchRequestView<'_>,
-    opening: &Opening,
-    fetch: &mut FetchWait,
-) -> Option<SessionUpdate> {
-    let is_authorized_follower = cx.client.is_follower;
-    // Counting decodes the request again, so it is done only for sessions.
-    let count = || request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>();
-    let by_id = cx.head.version >= 13;
-    let session = match opening {
-        Opening::Incremental(id) => {
-            fetch.session = *id;
-            fetch.incremental = true;
-            cx.fetch_sessions.get(*id)
-        }
-        Opening::Full => {
-            let sizes =
-                request.topics.iter().map(|topic| session_size(topic.topic.len(), topic.partitions.len()));
-            let weight = if is_authorized_follower { usize::MAX } else { count() };
-            cx.fetch_sessions.create(by_id, weight, sizes.sum(), cx.now.mono).map(|(id, session)| {
-                fetch.session = id;
-                session.follower_state = is_authorized_follower.then(Box::default);
-                session
-            })
-        }
-        Opening::Sessionless | Opening::Error(_) => None,
-    }?;
-    cx.client.fetch_session = fetch.session;
-    let size_before = session.size();
-    for topic in request.topics {
-        let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-        session.update_partitions(
-            reference,
-            topic.partitions.iter().map(|part| (part.partition, position(&part))),
-        );
-    }
-    // Removals follow additions, so a partition in both lists is removed. A full fetch removes nothing.
-    for topic in request.forgotten_topics_data.into_iter().filter(|_| fetch.incremental) {
-        let reference = TopicRef { name: topic.topic.to_lossy().into(), id: topic.topic_id };
-        session.forget(&reference, topic.partitions.iter());
-    }
-    if !is_authorized_follower {
-        session.follower_state = None;
-    }
-    // Replacing invalid UTF-8 can make a name longer than it was in the request.
-    let is_over = (fetch.incremental && session.is_empty())
-        || (session.size() > size_before && cx.fetch_sessions.is_overfull());
-    // The errors of an invalid request depend on idle partitions too.
-    let is_valid = request.max_bytes >= 0 && (0..=1).contains(&request.isolation_level);
-    let skips_idle = idle_partitions::begin(cx, fetch, is_valid && !is_over);
-    Some(SessionUpdate { is_over, skips_idle })
-}
-
-fn collect_from_request(
-    topics: &Topics<'_>,
-    request: &FetchRequestView<'_>,
-    seen: &mut Map<(u64, i32), u32>,
-    fetch: &mut FetchWait,
-) {
-    for topic in request.topics {
-        let name = topic.topic.to_lossy();
-        let known = topics.readable(&name, topic.topic_id);
-        let index = fetch.topic(&name, topic.topic_id, metrics_slot(known));
-        let mut mark = None;
-        for partition in topic.partitions {
-            if !is_repeated(fetch, seen, index, &mut mark, &partition) {
-                let key = key_in(known, partition.partition);
-                fetch.add_entry(index, partition.partition, position(&partition), key, 0);
-            }
-        }
-    }
-    seen.clear();
-}
-
-fn collect_from_session(
-    topics: &Topics<'_>,
-    session: &mut FetchSession,
-    skips_idle: bool,
-    fetch: &mut FetchWait,
-) {
-    let mut last: Option<(&Arc<TopicRef>, _, _)> = None;
-    let awake = skips_idle.then_some(std::mem::take(&mut session.awake));
-    let mut add = |session_slot, member| {
-        let member: &CachedPartition = member;
-        let (_, index, known) = *match &mut last {
-            Some(last) if Arc::ptr_eq(last.0, &member.topic) => last,
-            last => {
-                let TopicRef { name, id } = &*member.topic;
-                let is_authorized = session.idle_topics.contains_key(&member.number);
-                let known = if is_authorized { topics.find(name, *id) } else { topics.readable(name, *id) };
-                last.insert((&member.topic, fetch.topic(name, *id, metrics_slot(known)), known))
-            }
-        };
-        fetch.add_entry(
-            index,
-            member.partition,
-            member.position,
-            key_in(known, member.partition),
-            session_slot,
-        );
-    };
-    match awake {
-        Some(awake) => {
-            awake
-                .into_iter()
-                .filter_map(|at| Some((at, session.member(at)?)))
-                .for_each(|(at, it)| add(at, it));
-            fetch.has_idle_partitions = fetch.entries.len() < session.len();
-        }
-        None => session.members().for_each(|(session_slot, member)| add(session_slot, member)),
-    }
-    for index in 0..fetch.entries.len() {
-        let id = fetch.id(fetch.entries[index].topic);
-        let entry = &mut fetch.entries[index];
-        let was_there = session.find(entry.session_slot, entry.key.is_some());
-        if was_there && entry.key.is_none() && topics.by_id && topics.node.topic(id).is_none() {
-            // The session knew the topic by this id.
-            let mut result = FetchResult::error(ErrorCode::InconsistentTopicId);
-            result.aborted = Some(Box::default());
-            entry.result = Some(result);
-        }
-    }
-}
-
-/// Whether the fetch already has this partition. If so, the first entry takes the later fetch position.
-/// `mark` caches the topic's hash.
-fn is_repeated(
-    fetch: &mut FetchWait,
-    seen: &mut Map<(u64, i32), u32>,
-    topic: u32,
-    mark: &mut Option<u64>,
-    partition: &FetchPartitionView,
-) -> bool {
-    // Most fetches have one partition, so the first is hashed only when a second follows.
-    let Some(front) = fetch.entries.first() else { return false };
-    let mark_of =
-        |seen: &Map<(u64, i32), u32>, topic| seen.hasher().hash_one((fetch.name(topic), fetch.id(topic)));
-    if seen.is_empty() {
-        let mark = mark_of(seen, front.topic);
-        seen.insert((mark, front.partition), 0);
-    }
-    let mark = *mark.get_or_insert_with(|| mark_of(seen, topic));
-    let new = fetch.entries.len() as u32;
-    let first = *seen.entry((mark, partition.partition)).or_insert(new);
-    if first == new {
-        return false;
-    }
-    let of = fetch.entries[first as usize].topic;
-    // The hashes of two topics may collide.
-    let is_same = of == topic || (fetch.id(of) == fetch.id(topic) && fetch.name(of) == fetch.name(topic));
-    if is_same {
-        fetch.entries[first as usize].position = position(partition);
-    }
-    is_same
-}
-
-fn position(partition: &FetchPartitionView) -> FetchPosition {
-    FetchPosition {
-        offset: Offset(partition.fetch_offset),
-        max_bytes: partition.partition_max_bytes,
-        // Fetch treats every negative epoch as absent; other APIs do so only for -1.
-        leader_epoch: LeaderEpoch(partition.current_leader_epoch.max(-1)),
-        last_fetched_epoch: LeaderEpoch(partition.last_fetched_epoch),
-        log_start: Offset(partition.log_start_offset),
-        hw: Offset(partition.high_watermark),
-    }
-}
-
-/// The topic's slot in the metrics.
-fn metrics_slot(known: Option<&Arc<TopicEntry>>) -> TopicSlot {
-    known.map_or_else(TopicSlot::default, |known| known.metrics_slot)
-}
-
-/// Returns `None` if the topic or the partition does not exist.
-fn key_in(known: Option<&Arc<TopicEntry>>, partition: i32) -> Option<PartitionKey> {
-    let known = known.filter(|known| (0..known.partitions).contains(&partition))?;
-    Some(PartitionKey { topic: known.id, partition: PartitionIndex(partition) })
-}
-
-/// Fails unknown and unauthorized partitions and moves them to the end. A client without Read on a topic does
-/// not learn whether the topic exists.
-fn reject_absent(topics: &Topics<'_>, fetch: &mut FetchWait) {
-    for index in 0..fetch.entries.len() {
-        if fetch.entries[index].key.is_some() || fetch.entries[index].result.is_some() {
-            continue;
-        }
-        let topic = fetch.entries[index].topic;
-        let name = match topics.by_id {
-            true => topics.node.topic(fetch.id(topic)).map(|known| &*known.name),
-            false => Some(fetch.name(topic)),
-        };
-        let code = match name {
-            Some(name) if !topics.may_read(name) => ErrorCode::TopicAuthorizationFailed,
-            Some(_) => ErrorCode::UnknownTopicOrPartition,
-            None => ErrorCode::UnknownTopicId,
-        };
-        let mut result = FetchResult::error(code);
-        result.aborted = Some(Box::default());
-        fetch.entries[index].result = Some(result);
-    }
-    if !fetch.entries.is_sorted_by_key(FetchEntry::is_absent) {
-        fetch.entries.sort_by_key(FetchEntry::is_absent);
-        (0..).zip(&mut fetch.entries).for_each(|(id, entry)| entry.id = id);
-    }
 }
 
 /// Sends a request to the owning shard of every partition that has no result yet.
