@@ -46,9 +46,9 @@ pub struct Metrics {
     last: Option<ApiKey>,
     pub topics: Topics,
     /// Partitions in Fetch responses, with or without an error.
-    pub fetch_rows: u64,
+    pub fetch_entries: u64,
     /// Partitions produced to without an error.
-    pub produce_rows: u64,
+    pub produce_entries: u64,
     /// How long syncs of logs took, in microseconds.
     pub syncs: Histogram,
     /// Fetches that timed out before reaching `min_bytes`.
@@ -379,12 +379,12 @@ impl Metrics {
         let mut whole = api.clone();
         let requests: u64 = api.requests.iter().sum();
         if key == ApiKey::Produce {
-            whole.successes += self.produce_rows;
+            whole.successes += self.produce_entries;
         }
         if key == ApiKey::Fetch {
             // Every top-level or partition code that was not counted as an error is a success.
             let errors: u64 = api.errors.iter().map(|(_, count)| count).sum();
-            whole.successes += (requests - api.pending() + self.fetch_rows).saturating_sub(errors);
+            whole.successes += (requests - api.pending() + self.fetch_entries).saturating_sub(errors);
         }
         whole
     }

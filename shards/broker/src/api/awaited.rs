@@ -32,8 +32,10 @@ impl Wait {
         let mut is_reading = false;
         match self {
             Self::Gather(gather) => {
-                let index =
-                    gather.topics().flat_map(|(_, _, rows)| rows).position(|row| row.result.is_none());
+                let index = gather
+                    .topics()
+                    .flat_map(|(_, _, entries)| entries)
+                    .position(|entry| entry.result.is_none());
                 // The entries of a request to coordinators are not partitions.
                 if matches!(
                     gather.head.key,
@@ -119,10 +121,10 @@ fn last_partition(gather: &Gather, node: &Node) -> Option<PartitionKey> {
 
 fn partition_at(gather: &Gather, index: usize, node: &Node) -> Option<PartitionKey> {
     let mut entries =
-        gather.topics().flat_map(|(name, id, rows)| rows.iter().map(move |row| (name, id, row)));
-    let (name, id, row) = entries.nth(index)?;
+        gather.topics().flat_map(|(name, id, entries)| entries.iter().map(move |entry| (name, id, entry)));
+    let (name, id, entry) = entries.nth(index)?;
     let topic = node.topic_named(name).map_or(id, |topic| topic.id);
-    Some(PartitionKey { topic, partition: PartitionIndex(row.partition) })
+    Some(PartitionKey { topic, partition: PartitionIndex(entry.partition) })
 }
 
 /// The log dir of a replica, as far as a shard that does not own it can tell.

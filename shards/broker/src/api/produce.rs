@@ -41,7 +41,7 @@ use crate::partitions::partition::error_response;
 
 /// A batch that has been located in the request but not yet dispatched.
 pub struct PlannedBatch {
-    row: u32,
+    entry: u32,
     key: PartitionKey,
     /// The position of the records field in the request body.
     at: usize,
@@ -85,39 +85,39 @@ fn plan(
     let mut is_unauthorized = false;
     let admin = client.id == ADMIN_CLIENT;
     for topic in request.topic_data {
-        let entry = if cx.head.version >= 13 {
+        let known = if cx.head.version >= 13 {
             node.topic(topic.topic_id)
         } else {
             topic.name.to_str().and_then(|name| node.topic_named(name))
         };
         let name = topic.name.to_lossy();
         gather.topic(&name, topic.topic_id);
-        let denied = match entry {
-            Some(entry) => !client.allows_write(node, entry),
+        let denied = match known {
+            Some(known) => !client.allows_write(node, known),
             None => cx.head.version < 13 && !writes(client, ResourceType::Topic, &name),
         };
         for partition in topic.partition_data {
-            let row = gather.add_entry(partition.index);
+            let entry = gather.add_entry(partition.index);
             is_unauthorized |= !may_transact && partition.records.is_some_and(is_transactional);
             let partition_error = match denied {
                 true => Some(ErrorCode::TopicAuthorizationFailed),
-                false => partition_error(entry, cx.head.version, partition.index, &request, admin),
+                false => partition_error(known, cx.head.version, partition.index, &request, admin),
             };
             if let Some(code) = partition_error {
-                gather.fill(row, error_response(code, None));
+                gather.fill(entry, error_response(code, None));
                 continue;
             }
-            let entry = entry.expect("an unknown topic was rejected above");
+            let known = known.expect("an unknown topic was rejected above");
             let Some(records) = partition.records else {
-                gather.fill(row, error_response(ErrorCode::InvalidRecord, None));
+                gather.fill(entry, error_response(ErrorCode::InvalidRecord, None));
                 continue;
             };
             planned.push(PlannedBatch {
-                row,
-                key: PartitionKey { topic: entry.id, partition: PartitionIndex(partition.index) },
+                entry,
+                key: PartitionKey { topic: known.id, partition: PartitionIndex(partition.index) },
                 at: records.as_ptr() as usize - body.as_ptr() as usize,
                 len: records.len(),
-                topic: Arc::clone(entry),
+                topic: Arc::clone(known),
             });
         }
     }
@@ -148,8 +148,8 @@ fn with_partitions(
     if planned.len() < 2 || !transaction.adds_partitions() {
         return transaction;
     }
-    let transactional = planned.iter().filter(|row| is_transactional(&body[row.at..row.at + row.len]));
-    let partitions = transactional.map(|row| row.key).collect();
+    let transactional = planned.iter().filter(|it| is_transactional(&body[it.at..it.at + it.len]));
+    let partitions = transactional.map(|batch| batch.key).collect();
     Arc::new(Transactional { id: transaction.id.clone(), version: transaction.version, partitions })
 }
 
@@ -160,7 +160,7 @@ fn is_transactional(records: &[u8]) -> bool {
 
 /// Whether the transactional batches have more than one producer id or epoch.
 fn names_two_producers(body: &[u8], planned: &[PlannedBatch]) -> bool {
-    let batches = planned.iter().filter_map(|row| BatchView::parse(&body[row.at..row.at + row.len]).ok());
+    let batches = planned.iter().filter_map(|it| BatchView::parse(&body[it.at..it.at + it.len]).ok());
     let mut producers = batches
         .filter(|batch| batch.is_transactional() && batch.producer_id().0 >= 0)
         .map(|batch| (batch.producer_id(), batch.producer_epoch()));
@@ -169,26 +169,26 @@ fn names_two_producers(body: &[u8], planned: &[PlannedBatch]) -> bool {
 }
 
 fn partition_error(
-    entry: Option<&Arc<TopicEntry>>,
+    known: Option<&Arc<TopicEntry>>,
     version: i16,
     partition: i32,
     request: &ProduceRequestView<'_>,
     admin: bool,
 ) -> Option<ErrorCode> {
-    let Some(entry) = entry else {
+    let Some(known) = known else {
         return Some(if version >= 13 {
             ErrorCode::UnknownTopicId
         } else {
             ErrorCode::UnknownTopicOrPartition
         });
     };
-    if partition < 0 || partition >= entry.partitions {
+    if partition < 0 || partition >= known.partitions {
         return Some(ErrorCode::UnknownTopicOrPartition);
     }
     if !(-1..=1).contains(&request.acks) {
         return Some(ErrorCode::InvalidRequiredAcks);
     }
-    if !admin && INTERNAL.contains(&&*entry.name) {
+    if !admin && INTERNAL.contains(&&*known.name) {
         return Some(ErrorCode::InvalidTopicException);
     }
     None
@@ -213,9 +213,9 @@ const COMPRESSED_COST: usize = 16;
 fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &[PlannedBatch]) {
     let (mut consumed, mut inline_cost, mut rest) = (0, 0, Vec::new());
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
-        planned.iter().map(|planned| (planned.key, planned.row)).collect()
+        planned.iter().map(|planned| (planned.key, planned.entry)).collect()
     });
-    for (index, &PlannedBatch { row, key, at, len, ref topic }) in planned.iter().enumerate() {
+    for (index, &PlannedBatch { entry, key, at, len, ref topic }) in planned.iter().enumerate() {
         body.advance(at - consumed);
         let mut records = if index + 1 < planned.len() {
             body.split_to(len)
@@ -225,8 +225,8 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
             std::mem::take(&mut body)
         };
         consumed = at + len;
-        if last_of.as_ref().is_some_and(|last_of| last_of.get(&key) != Some(&row)) {
-            gather.fill(row, ShardResponse::Superseded);
+        if last_of.as_ref().is_some_and(|last_of| last_of.get(&key) != Some(&entry)) {
+            gather.fill(entry, ShardResponse::Superseded);
             continue;
         }
         cx.client.record_use(key, Access::Unrepeatable);
@@ -237,17 +237,17 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
         } else {
             inline_cost += cost_of(&records);
             if inline_cost > INLINE_COST_MAX {
-                rest.push((row, key, records, rules));
+                rest.push((entry, key, records, rules));
                 continue;
             }
             validate_inline(&mut records, &rules, &mut cx.scratch.codec)
         };
         let Some(verdict) = verdict else {
-            validate_in_job(cx, vec![(row, key, records, rules)]);
+            validate_in_job(cx, vec![(entry, key, records, rules)]);
             continue;
         };
-        if let Some(result) = admit(cx, gather, row, key, records, verdict) {
-            gather.fill(row, result);
+        if let Some(result) = admit(cx, gather, entry, key, records, verdict) {
+            gather.fill(entry, result);
         }
     }
     if !rest.is_empty() {
@@ -260,9 +260,9 @@ fn validate_in_job(cx: &mut Cx<'_>, batches: Vec<(u32, PartitionKey, BytesMut, V
     let request = cx.request;
     cx.validating += batches.len() as u32;
     cx.effects.codec_job(move |scratch| {
-        let validated = batches.into_iter().map(|(row, key, mut records, rules)| {
+        let validated = batches.into_iter().map(|(entry, key, mut records, rules)| {
             let verdict = validate(&mut records, &rules, scratch);
-            ValidatedBatch { request, row, key, records, verdict }
+            ValidatedBatch { request, entry, key, records, verdict }
         });
         JobResult::Validated(validated.collect())
     });
@@ -279,7 +279,7 @@ fn cost_of(records: &[u8]) -> usize {
 fn admit(
     cx: &mut Cx<'_>,
     gather: &Gather,
-    row: u32,
+    entry: u32,
     key: PartitionKey,
     mut records: BytesMut,
     verdict: Result<BatchSummary, Reject>,
@@ -292,7 +292,7 @@ fn admit(
             if !crate::error::names_log_start(&reject, cx.head.version) {
                 return Some(error_response(error, why));
             }
-            return cx.send_to_owner(row, key, PartitionRequest::Rejected { error, details: why });
+            return cx.send_to_owner(entry, key, PartitionRequest::Rejected { error, details: why });
         }
     };
     records.truncate(verdict.batch_size);
@@ -301,7 +301,7 @@ fn admit(
     };
     let (acks, transaction) = (gather.produce_acks(), gather.transaction.clone());
     cx.send_to_owner(
-        row,
+        entry,
         key,
         PartitionRequest::Produce { records, info, acks, timeout_ms: gather.timeout_ms, transaction },
     )
@@ -309,10 +309,10 @@ fn admit(
 
 /// Dispatches a batch that a job has validated.
 pub fn on_validated(cx: &mut Cx<'_>, mut gather: Box<Gather>, validated: ValidatedBatch) -> Outcome {
-    let ValidatedBatch { row, key, records, verdict, .. } = validated;
-    let result = admit(cx, &gather, row, key, records, verdict);
+    let ValidatedBatch { entry, key, records, verdict, .. } = validated;
+    let result = admit(cx, &gather, entry, key, records, verdict);
     if let Some(result) = result {
-        gather.fill(row, result);
+        gather.fill(entry, result);
     }
     cx.wait_for(gather)
 }
@@ -367,7 +367,7 @@ fn validate(
 fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
     let is_plain = !gather.repeats && gather.all_produced();
     if is_plain {
-        cx.node.metrics.produce_rows += gather.entries_count() as u64;
+        cx.node.metrics.produce_entries += gather.entries_count() as u64;
     } else {
         count(cx.node, gather);
     }
@@ -380,13 +380,13 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
         let writer = if gather.repeats {
             put_merged(out, version, gather, &mut leaders)?
         } else {
-            let topics = gather.topics().filter(|(_, _, rows)| !rows.is_empty());
+            let topics = gather.topics().filter(|(_, _, entries)| !entries.is_empty());
             let mut writer = ProduceResponseWriter::begin(out, version, topics.clone().count())?;
-            for (name, id, rows) in topics {
-                writer.topic(out, name, id, rows.len())?;
-                for row in rows {
-                    put_row(out, &mut writer, row, || {
-                        (version >= 10).then(|| leaders.name(name, id, row.partition))
+            for (name, id, entries) in topics {
+                writer.topic(out, name, id, entries.len())?;
+                for entry in entries {
+                    put_entry(out, &mut writer, entry, || {
+                        (version >= 10).then(|| leaders.name(name, id, entry.partition))
                     })?;
                 }
             }
@@ -406,12 +406,14 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
 /// Updates the metrics per partition, for a request with errors or duplicates.
 #[cold]
 fn count(node: &mut Node, gather: &Gather) {
-    for (name, id, rows) in gather.topics() {
-        let entry = node.topic_named(name).or_else(|| node.topic(id));
-        let place = entry.map_or_else(TopicSlot::default, |entry| entry.metrics_slot);
-        for row in rows {
-            match row.result {
-                Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => node.metrics.produce_rows += 1,
+    for (name, id, entries) in gather.topics() {
+        let known = node.topic_named(name).or_else(|| node.topic(id));
+        let place = known.map_or_else(TopicSlot::default, |known| known.metrics_slot);
+        for entry in entries {
+            match entry.result {
+                Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => {
+                    node.metrics.produce_entries += 1
+                }
                 Some(ShardResponse::Produce { error, .. }) => node.metrics.produce_failed(place, error),
                 _ => {}
             }
@@ -429,43 +431,43 @@ fn put_merged(
     let mut indexes: Map<(&str, Uuid), usize> = Map::default();
     let mut merged: Vec<(&str, Uuid, Vec<&GatherEntry>)> = Vec::new();
     let mut encoded: Set<(usize, i32)> = Set::default();
-    for (name, id, rows) in gather.topics() {
-        let mut rows =
-            rows.iter().filter(|row| !matches!(row.result, Some(ShardResponse::Superseded))).peekable();
-        if rows.peek().is_none() {
+    for (name, id, entries) in gather.topics() {
+        let mut entries =
+            entries.iter().filter(|it| !matches!(it.result, Some(ShardResponse::Superseded))).peekable();
+        if entries.peek().is_none() {
             continue;
         }
         let place = *indexes.entry((name, id)).or_insert_with(|| {
             merged.push((name, id, Vec::new()));
             merged.len() - 1
         });
-        merged[place].2.extend(rows.filter(|row| encoded.insert((place, row.partition))));
+        merged[place].2.extend(entries.filter(|entry| encoded.insert((place, entry.partition))));
     }
     let mut writer = ProduceResponseWriter::begin(out, version, merged.len())?;
-    for (name, id, rows) in merged {
-        writer.topic(out, name, id, rows.len())?;
-        for row in rows {
-            put_row(out, &mut writer, row, || {
-                (version >= 10).then(|| leaders.name(name, id, row.partition))
+    for (name, id, entries) in merged {
+        writer.topic(out, name, id, entries.len())?;
+        for entry in entries {
+            put_entry(out, &mut writer, entry, || {
+                (version >= 10).then(|| leaders.name(name, id, entry.partition))
             })?;
         }
     }
     Ok(writer)
 }
 
-fn put_row(
+fn put_entry(
     out: &mut Vec<u8>,
     writer: &mut ProduceResponseWriter,
-    row: &GatherEntry,
+    entry: &GatherEntry,
     leader: impl FnOnce() -> Option<(i32, i32)>,
 ) -> Result<(), EncodeError> {
     let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why, .. }) =
-        &row.result
+        &entry.result
     else {
         return Ok(());
     };
     let mut encoded = ProducePartitionEntry {
-        index: row.partition,
+        index: entry.partition,
         error_code: error.code(),
         base_offset: base_offset.0,
         log_append_time_ms: log_append_time.0,

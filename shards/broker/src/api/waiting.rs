@@ -189,7 +189,7 @@ impl Wait {
             (Self::Fetch(fetch), Wake::Complete) => fetch::proceed(cx, fetch),
             (Self::Fetch(fetch), Wake::Fired(row)) => fetch::retry_partition(cx, fetch, row),
             (Self::Fetch(fetch), Wake::IdlePartitionWoken(slot, key)) => {
-                fetch::idle_partitions::add_row(cx, fetch, slot, key)
+                fetch::idle_partitions::add_entry(cx, fetch, slot, key)
             }
             (Self::Fetch(fetch), Wake::Expedite) => fetch::idle_partitions::expedite(cx, fetch),
             (Self::Share(share), Wake::Response(row, ShardResponse::Share(response))) => {

@@ -122,7 +122,7 @@ pub struct TokenCredential {
 /// A batch of a Produce request that was validated on a worker thread.
 pub struct ValidatedBatch {
     pub request: RequestRef,
-    pub(crate) row: u32,
+    pub(crate) entry: u32,
     pub(crate) key: PartitionKey,
     pub(crate) records: BytesMut,
     pub(crate) verdict: Result<BatchSummary, Reject>,

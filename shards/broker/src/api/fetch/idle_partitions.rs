@@ -155,7 +155,7 @@ fn may_redirect_to(node: &Node, neighbour: BrokerId, key: PartitionKey) -> bool 
 }
 
 /// Adds a woken partition to the pending fetch of its session.
-pub fn add_row(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64, key: PartitionKey) -> Outcome {
+pub fn add_entry(cx: &mut Cx<'_>, mut fetch: Box<FetchWait>, slot: u64, key: PartitionKey) -> Outcome {
     let Some(member) = cx.fetch_sessions.get(fetch.session).and_then(|session| session.take_awake(slot))
     else {
         return proceed(cx, fetch);

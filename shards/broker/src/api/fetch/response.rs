@@ -176,7 +176,7 @@ fn put_body(
                 }
             }
         }
-        metrics.fetch_rows += count as u64;
+        metrics.fetch_entries += count as u64;
         index = end;
     }
     let endpoints = leaders.endpoints(&node.listener(listener).name, |node_id, host, port, rack| {
