@@ -43,8 +43,7 @@ use crate::connections::timing::Timing;
 use crate::messages::client::Client;
 use crate::messages::effect::{Effect, Effects};
 use crate::messages::ids::{ConnId, ListenerId, RequestRef};
-use crate::timing::ConnectionTiming;
-use crate::timing::trace::Trace;
+use crate::timing::trace::{ConnectionTiming, Trace};
 
 /// The most Produces in flight per connection; later ones are queued. Kafka handles one at a time, so a
 /// client never needs more than its own `max.in.flight`, which is usually 5.

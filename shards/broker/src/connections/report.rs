@@ -9,9 +9,8 @@ use super::{Connection, Connections};
 use crate::messages::ids::{ConnId, RequestRef};
 use crate::node::Node;
 use crate::report::{ConnectionReport, PendingRequest, Report, SLICE_COUNT};
-use crate::timing::Finished;
 use crate::timing::slow::printable;
-use crate::timing::trace::{Dependency, Span, Trace};
+use crate::timing::trace::{Dependency, Finished, Span, Trace};
 
 /// A core lists this many requests that wait for their clients, and as many others.
 const LISTED_COUNT_MAX: usize = 32;

@@ -14,11 +14,11 @@ use crate::messages::ids::{ConnId, PartitionKey, RequestRef};
 use crate::messages::request_head::RequestHead;
 use crate::node::Node;
 use crate::timing::cause::Causes;
+use crate::timing::request_log;
 use crate::timing::slow::{Cause, SlowRequest, Task, Work, printable};
 use crate::timing::slow_log::SlowLog;
 use crate::timing::stalls::StallKind;
-use crate::timing::trace::{Backlog, Delay, Span, Trace, TurnEnd, Worker};
-use crate::timing::{ConnectionTiming, Finished, request_log};
+use crate::timing::trace::{Backlog, ConnectionTiming, Delay, Finished, Span, Trace, TurnEnd, Worker};
 
 /// The most unsent responses of a connection that are followed. The time of an older one ends early.
 const UNSENT_COUNT_MAX: usize = 64;

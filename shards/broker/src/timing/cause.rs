@@ -18,8 +18,7 @@ use protocol::{ApiKey, Mono};
 
 use super::slow::{Cause, DiskOperation, SlowRequest, Stage, Times};
 use super::stalls::{Cores, Stall, StallKind};
-use super::trace::{Awaited, Dependency, Span, Trace};
-use super::{ConnectionTiming, Finished};
+use super::trace::{Awaited, ConnectionTiming, Dependency, Finished, Span, Trace};
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::messages::quota::QuotaKind;
 

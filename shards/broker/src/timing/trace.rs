@@ -2,12 +2,15 @@
 //!
 //! Invariant: `arrived <= started <= resumed`, and every remote wait lies between `started` and `resumed`.
 
+use std::collections::VecDeque;
 use std::path::Path;
 
 use protocol::{BrokerId, Mono, Now};
 
-use super::slow::{DiskOperation, Task};
+use super::blocked::Blocked;
+use super::slow::{Cause, DiskOperation, Task, Times};
 use crate::messages::ids::{ConnId, PartitionKey};
+use crate::messages::quota::QuotaKind;
 use crate::messages::request_head::RequestHead;
 
 /// Work and disk operations that take less are not worth remembering.
@@ -61,6 +64,33 @@ pub struct Trace {
     pub dir: Option<u16>,
     pub request_size: u32,
     pub response_size: u32,
+}
+
+/// A request that has its response.
+#[derive(Clone, Copy, Debug)]
+pub struct Finished {
+    pub conn: ConnId,
+    pub trace: Trace,
+    /// When its response was complete; `NEVER` until the pass has ended.
+    pub completed: Mono,
+    pub throttle_ms: u32,
+    pub quota: Option<QuotaKind>,
+    pub is_replica_fetch: bool,
+}
+
+/// A connection's share of the timing.
+#[derive(Default)]
+pub struct ConnectionTiming {
+    /// The frames of the pass at the first time have been in the socket since the second.
+    pub waited: (Mono, Mono),
+    /// No request could have started earlier: the client was throttled, or had asked for a wait.
+    pub free_at: Mono,
+    /// The bytes that the socket has not taken.
+    pub backlog_size: usize,
+    pub blocked: Blocked,
+    /// The requests whose responses are in the backlog, each with the time of the first attempt to send it.
+    pub unsent: VecDeque<(Finished, Mono)>,
+    pub last_slow: Option<(Span, Cause)>,
 }
 
 /// What a pending request depends on, beyond what its stamps tell.
@@ -156,5 +186,48 @@ impl Trace {
         } else if span.from < deadline {
             self.requested.extend(Span::new(span.from, now.min(deadline)));
         }
+    }
+}
+
+impl Finished {
+    #[inline]
+    pub fn times(&self, sending: Span) -> Times {
+        let Trace { arrived, started, remote_ns, client_ns, .. } = self.trace;
+        Times([
+            Span::new(arrived, started).ns(),
+            Span::new(started, self.completed).ns().saturating_sub(remote_ns + client_ns),
+            remote_ns,
+            self.throttle_ns(),
+            Span::new(self.completed, sending.from).ns(),
+            sending.ns() + client_ns,
+        ])
+    }
+
+    fn throttle_ns(&self) -> u64 {
+        u64::from(self.throttle_ms) * 1_000_000
+    }
+
+    pub fn total_ns(&self, ended: Mono) -> u64 {
+        Span::new(self.trace.arrived, ended).ns() + self.throttle_ns()
+    }
+
+    /// What counts towards being slow. A follower may take its time to read a response, as it does while it
+    /// catches up over a slow network. If it is in sync, the produces that wait for it name it.
+    pub fn delay_ns(&self, sending: Span) -> u64 {
+        let reading_ns = if self.is_replica_fetch { sending.ns() + self.trace.client_ns } else { 0 };
+        self.total_ns(sending.to).saturating_sub(self.trace.requested.ns() + reading_ns)
+    }
+}
+
+impl ConnectionTiming {
+    /// When a frame of the pass at `now` could have been read.
+    #[inline]
+    pub fn arrival(&self, now: Mono) -> Mono {
+        if self.waited.0 == now { self.waited.1 } else { now }
+    }
+
+    /// Whether the send buffer was full for most of the request's send time.
+    pub fn was_blocked(&self, Finished { trace, .. }: &Finished, sending: Span) -> bool {
+        self.blocked.explains(Span::new(trace.started, sending.to), sending.ns() + trace.client_ns)
     }
 }
