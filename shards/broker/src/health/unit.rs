@@ -40,13 +40,13 @@ pub(super) struct Unit {
     pub blocks_writes: bool,
     pub health: Health,
     /// A shard's turn; or a log dir's writes, syncs and jobs.
-    stalls: [Stall; 3],
+    stalls: [StallTimer; 3],
     /// The earliest time of the next probe; `NEVER` while one is in flight.
     pub probe_at: Mono,
 }
 
 #[derive(Default)]
-struct Stall {
+struct StallTimer {
     progress: Option<u64>,
     ms: i64,
 }
@@ -155,7 +155,7 @@ impl Unit {
     }
 }
 
-impl Stall {
+impl StallTimer {
     /// `progress` is `None` while there is no work, and otherwise changes whenever work completes.
     fn sample(&mut self, progress: Option<u64>, elapsed_ms: i64, timeout_ms: i64) -> Pace {
         self.ms = if progress.is_some() && progress == self.progress { self.ms + elapsed_ms } else { 0 };

@@ -30,8 +30,8 @@ pub const RATE_MIN: u64 = 16 << 20;
 pub const RATE_INITIAL: u64 = 64 << 20;
 pub const WAIT_MS_MAX: i64 = 1_000;
 const WINDOW_NS: u64 = 100_000_000;
-/// A device is idle this long after its last append for a client.
-const IDLE_NS: u64 = 5_000_000_000;
+/// The budget applies for this long after the device's last append for a client.
+const APPLIES_NS: u64 = 5_000_000_000;
 /// Unused budget is kept for this long.
 const CREDIT_SECONDS_MAX: f64 = 0.02;
 /// A latency is slow above both this and three times the usual one. A sync that meets the write-back of a
@@ -58,7 +58,7 @@ pub struct DiskBudget {
     bucket: Bucket,
     /// By [`Background`]: its own work, at the rate of its floor.
     floors: [Bucket; Background::Other as usize],
-    busy_until: AtomicU64,
+    applies_until: AtomicU64,
     /// The latest time until which a step was told to wait.
     waited_until: AtomicU64,
     window_from: AtomicU64,
@@ -97,7 +97,7 @@ impl Default for DiskBudget {
         Self {
             bucket: Bucket::default(),
             floors: Default::default(),
-            busy_until: 0.into(),
+            applies_until: 0.into(),
             waited_until: 0.into(),
             window_from: 0.into(),
             appended_bytes: 0.into(),
@@ -109,7 +109,7 @@ impl Default for DiskBudget {
 }
 
 impl DiskBudget {
-    /// The rate that applies while the device [is busy](Self::is_busy).
+    /// The rate while the budget [applies](Self::applies).
     #[must_use]
     pub fn rate(&self) -> u64 {
         let control = self.control();
@@ -117,16 +117,16 @@ impl DiskBudget {
     }
 
     #[must_use]
-    pub fn is_busy(&self, now: Mono) -> bool {
-        now.0 < self.busy_until.load(Relaxed)
+    pub fn applies(&self, now: Mono) -> bool {
+        now.0 < self.applies_until.load(Relaxed)
     }
 
     /// Counts the bytes that a step of background work has read or written, and returns when it may take the
-    /// next. Callers of one kind get ever later times, so they take turns.
+    /// next. Callers of one kind get ever later times, so they alternate.
     pub fn charge(&self, now: Mono, kind: Background, bytes: u64) -> Mono {
         self.maybe_end_window(now);
         self.background_bytes.fetch_add(bytes, Relaxed);
-        if bytes == 0 || !self.is_busy(now) {
+        if bytes == 0 || !self.applies(now) {
             return now;
         }
         let add_to = |bucket: &Bucket, rate| {
@@ -149,7 +149,7 @@ impl DiskBudget {
 
     /// Counts bytes that were appended for producers, on a leader or an in-sync follower.
     pub fn on_appended(&self, now: Mono, bytes: u64) {
-        self.busy_until.fetch_max(now.0 + IDLE_NS, Relaxed);
+        self.applies_until.fetch_max(now.0 + APPLIES_NS, Relaxed);
         self.appended_bytes.fetch_add(bytes, Relaxed);
         // Only appends that take long are timed.
         self.on_latency(now, 1);

@@ -14,7 +14,7 @@ use super::retention_hold::RetentionHold;
 use super::scrub::ScrubLimits;
 use super::slow_broker::SlowBroker;
 use crate::messages::idle::StaleCounts;
-use crate::timing::stalls::Stalls;
+use crate::timing::stalls::StallRings;
 
 pub struct Shared {
     /// The replication throttles, by `Side`.
@@ -34,7 +34,7 @@ pub struct Shared {
     pub fetch_sessions_count: Arc<AtomicUsize>,
     pub loads: Loads,
     pub stale_counts: StaleCounts,
-    pub stalls: Stalls,
+    pub stalls: StallRings,
     pub old_clients: OldClients,
 }
 
@@ -55,7 +55,7 @@ impl Shared {
             fetch_sessions_count: Arc::default(),
             loads: Loads::new(shards),
             stale_counts: StaleCounts::new(shards),
-            stalls: Stalls::new(shards),
+            stalls: StallRings::new(shards),
             old_clients: OldClients::default(),
         }
     }

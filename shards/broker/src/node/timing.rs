@@ -10,7 +10,7 @@ use super::activity::DirActivity;
 use super::log_dirs::log_dir_name;
 use super::{Identity, Node};
 use crate::messages::ids::{CoreId, PartitionKey};
-use crate::timing::stalls::{Cores, InlineWrite, Stall, StallKind, Stalls};
+use crate::timing::stalls::{Cores, InlineWrite, Stall, StallKind, StallRings};
 use crate::timing::trace::{STALL_NS_MIN, Span, Trace};
 
 impl InlineWrite {
@@ -21,7 +21,7 @@ impl InlineWrite {
 }
 
 impl Cores for Arc<Identity> {
-    fn stalls(&self) -> &Stalls {
+    fn stalls(&self) -> &StallRings {
         &self.shared.stalls
     }
 

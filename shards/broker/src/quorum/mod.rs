@@ -211,7 +211,7 @@ pub struct Quorum {
     feed: publish::Feed,
     withheld: publish::Withheld,
     placement: placement::Placement,
-    stall: stall::Stall,
+    stall: stall::MetadataStall,
     space: space::Space,
     diskless: Option<Box<diskless::Diskless>>,
     /// Until when a leader that stops waits for its successor.
@@ -253,7 +253,7 @@ impl Quorum {
             probes: probes::Probes::default(),
             feed: publish::Feed::Waiting,
             withheld: publish::Withheld::default(),
-            stall: stall::Stall::default(),
+            stall: stall::MetadataStall::default(),
             space: space::Space::default(),
             diskless: None,
             hand_over_by: None,

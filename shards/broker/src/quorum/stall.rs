@@ -33,7 +33,7 @@ use crate::messages::log::Level;
 const BLOCKED_EFFECTS_COUNT_MAX: usize = 4_096;
 
 #[derive(Default)]
-pub(super) struct Stall {
+pub(super) struct MetadataStall {
     health: MetadataHealth,
     disk: DiskWait,
     /// A failure other than a pending disk operation. It ends with the next applied record.
@@ -53,7 +53,7 @@ enum DiskWait {
     Hung,
 }
 
-impl Stall {
+impl MetadataStall {
     pub(super) fn on_failure(&mut self, reason: &'static str) {
         self.failure = Some(reason);
     }

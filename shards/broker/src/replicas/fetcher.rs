@@ -266,7 +266,7 @@ impl Fetcher {
         let size_max = match &mut self.purpose {
             Purpose::CatchUp(pace) if now < pace.paused_until => return Some(pace.paused_until),
             Purpose::CatchUp(pace) => {
-                pace.on_fetch(now, turn.node.identity.dirs.iter().any(|dir| dir.budget.is_busy(now)))
+                pace.on_fetch(now, turn.node.identity.dirs.iter().any(|dir| dir.budget.applies(now)))
             }
             Purpose::Tail | Purpose::Bulk => i32::MAX,
         };

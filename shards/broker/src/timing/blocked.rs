@@ -1,5 +1,5 @@
 //! Measures for how long a connection's send buffer was full, which tells a client that does not read from a
-//! response that waited for its turn. Any large response fills the buffer for a moment.
+//! response that waited for its core. Any large response fills the buffer for a moment.
 
 use protocol::Mono;
 

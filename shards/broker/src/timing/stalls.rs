@@ -59,7 +59,7 @@ pub struct Stall {
 #[repr(align(128))]
 pub struct InlineWrite(pub(crate) AtomicUsize);
 
-pub struct Stalls(Box<[Ring]>);
+pub struct StallRings(Box<[Ring]>);
 
 struct Ring {
     count: AtomicU64,
@@ -72,7 +72,7 @@ type Entry = SeqLock<{ WORDS_COUNT + 3 }>;
 
 /// What the cause of a request needs to know of the node. Any thread may call it.
 pub trait Cores {
-    fn stalls(&self) -> &Stalls;
+    fn stalls(&self) -> &StallRings;
     /// The shard of the request's partition.
     fn owner_of(&self, trace: &Trace) -> Option<CoreId>;
     /// The names of the log dirs, and last that of the metadata log's.
@@ -88,7 +88,7 @@ impl Stall {
     }
 }
 
-impl Stalls {
+impl StallRings {
     /// For the shards and the quorum's core.
     #[must_use]
     pub fn new(shards: u16) -> Self {
@@ -212,7 +212,7 @@ mod tests {
         Span::new(Mono(0).after_ms(from), Mono(0).after_ms(to))
     }
 
-    fn found(stalls: &Stalls, span: Span) -> Vec<(StallKind, Span)> {
+    fn found(stalls: &StallRings, span: Span) -> Vec<(StallKind, Span)> {
         let mut found = Vec::new();
         stalls.collect(CoreId(1), span, &mut found);
         found.into_iter().rev().map(|stall| (stall.kind, stall.span)).collect()
@@ -238,7 +238,7 @@ mod tests {
             client("", "10.0.0.7:65535"),
             client(&"é".repeat(NAME_SIZE_MAX / 2), "[2001:db8::1]:9"),
         ];
-        let stalls = Stalls::new(1);
+        let stalls = StallRings::new(1);
         kinds.iter().for_each(|kind| stalls.record(CoreId(1), kind, ms(1, 5)));
         assert_eq!(found(&stalls, ms(0, 9)), kinds.map(|kind| (kind, ms(1, 5))));
         assert_eq!(found(&stalls, ms(5, 9)), []);
@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn lasting_stall_takes_one_entry_and_old_entries_are_overwritten() {
-        let stalls = Stalls::new(1);
+        let stalls = StallRings::new(1);
         (0..1000).for_each(|at| stalls.record(CoreId(1), &StallKind::Host, ms(at * 3, at * 3 + 2)));
         assert_eq!(found(&stalls, ms(0, 9000)), [(StallKind::Host, ms(0, 2999))]);
         (400..600).for_each(|at| stalls.record(CoreId(1), &StallKind::Host, ms(at * 10, at * 10 + 2)));

@@ -129,7 +129,7 @@ pub struct TurnEnd<'a> {
     /// When the loop began to send responses.
     pub sending: Mono,
     pub now: Now,
-    /// The connections that have sent, or have waited for their turn to send, and that had or have a backlog.
+    /// The connections that have sent, or have waited to send, and that had or have a backlog.
     pub backlogs: &'a [Backlog],
 }
 

@@ -45,7 +45,7 @@ fn a_slow_sync_halves_the_budget_of_all_log_dirs_of_the_device() {
     let mut rig = Rig::shards_of(Shape { dirs: vec![0, 1], ..Shape::with(&[]) });
     rig.topic("t", 1, 1);
     set(&mut rig, &[("flush.messages", "1")]);
-    assert!(!budget(&rig).is_busy(rig.now().mono));
+    assert!(!budget(&rig).applies(rig.now().mono));
     rig.produce_sized("t", 0, 1);
     rig.hold().syncs = true;
     let sent = produce(&mut rig, 1, 1_000);
@@ -53,7 +53,7 @@ fn a_slow_sync_halves_the_budget_of_all_log_dirs_of_the_device() {
     assert_eq!(code(&mut rig, sent), None);
     rig.release();
     assert_eq!(code(&mut rig, sent), Some(0));
-    assert!(budget(&rig).is_busy(rig.now().mono));
+    assert!(budget(&rig).applies(rig.now().mono));
     assert_eq!(rig.lines("slow disk operation"), 1);
     for dir in &rig.running().identity.dirs {
         assert_eq!(dir.budget.rate() / 1_000_000, RATE_INITIAL / 2 / 1_000_000);
