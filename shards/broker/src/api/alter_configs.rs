@@ -372,31 +372,20 @@ type Results = Map<(i8, String), (i16, Option<String>)>;
 /// Merges the broker's verdicts with the controller's response.
 pub fn finish(cx: &mut Cx<'_>, rows: Vec<Row>, body: &[u8]) -> Outcome {
     let (mut reader, version) = (Reader::new(body), cx.head.version);
-    let results = if cx.head.key == ApiKey::IncrementalAlterConfigs {
-        incremental::IncrementalAlterConfigsResponse::decode(&mut reader, version).map(|response| {
-            let responses = response.responses.into_iter();
-            responses
-                .map(|r| {
-                    let results = (r.error_code, r.error_message.map(Cow::into_owned));
-                    ((r.resource_type, r.resource_name.into_owned()), results)
-                })
-                .collect::<Results>()
-        })
-    } else {
-        legacy::AlterConfigsResponse::decode(&mut reader, version).map(|response| {
-            let responses = response.responses.into_iter();
-            responses
-                .map(|r| {
-                    let results = (r.error_code, r.error_message.map(Cow::into_owned));
-                    ((r.resource_type, r.resource_name.into_owned()), results)
-                })
-                .collect::<Results>()
-        })
+    let mut results = Results::default();
+    let mut add = |kind, name: Cow<'_, str>, code, message: Option<Cow<'_, str>>| {
+        results.insert((kind, name.into_owned()), (code, message.map(Cow::into_owned)));
     };
-    match results {
-        Ok(results) => respond(cx, rows, &results),
-        Err(_) => Outcome::Close,
+    if cx.head.key == ApiKey::IncrementalAlterConfigs {
+        let decoded = incremental::IncrementalAlterConfigsResponse::decode(&mut reader, version);
+        let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else { return Outcome::Close };
+        responses.for_each(|it| add(it.resource_type, it.resource_name, it.error_code, it.error_message));
+    } else {
+        let decoded = legacy::AlterConfigsResponse::decode(&mut reader, version);
+        let Ok(responses) = decoded.map(|it| it.responses.into_iter()) else { return Outcome::Close };
+        responses.for_each(|it| add(it.resource_type, it.resource_name, it.error_code, it.error_message));
     }
+    respond(cx, rows, &results)
 }
 
 fn respond(cx: &mut Cx<'_>, rows: Vec<Row>, results: &Results) -> Outcome {

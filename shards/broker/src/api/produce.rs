@@ -383,12 +383,7 @@ fn finish(cx: &mut Cx<'_>, gather: &mut Gather) -> Outcome {
             let topics = gather.topics().filter(|(_, _, entries)| !entries.is_empty());
             let mut writer = ProduceResponseWriter::begin(out, version, topics.clone().count())?;
             for (name, id, entries) in topics {
-                writer.topic(out, name, id, entries.len())?;
-                for entry in entries {
-                    put_entry(out, &mut writer, entry, || {
-                        (version >= 10).then(|| leaders.name(name, id, entry.partition))
-                    })?;
-                }
+                put_topic(out, version, &mut writer, (name, id), entries.iter(), &mut leaders)?;
             }
             writer
         };
@@ -409,12 +404,11 @@ fn count(node: &mut Node, gather: &Gather) {
     for (name, id, entries) in gather.topics() {
         let known = node.topic_named(name).or_else(|| node.topic(id));
         let place = known.map_or_else(TopicSlot::default, |known| known.metrics_slot);
+        let metrics = &mut node.metrics;
         for entry in entries {
             match entry.result {
-                Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => {
-                    node.metrics.produce_entries += 1
-                }
-                Some(ShardResponse::Produce { error, .. }) => node.metrics.produce_failed(place, error),
+                Some(ShardResponse::Produce { error: ErrorCode::None, .. }) => metrics.produce_entries += 1,
+                Some(ShardResponse::Produce { error, .. }) => metrics.produce_failed(place, error),
                 _ => {}
             }
         }
@@ -445,41 +439,41 @@ fn put_merged(
     }
     let mut writer = ProduceResponseWriter::begin(out, version, merged.len())?;
     for (name, id, entries) in merged {
-        writer.topic(out, name, id, entries.len())?;
-        for entry in entries {
-            put_entry(out, &mut writer, entry, || {
-                (version >= 10).then(|| leaders.name(name, id, entry.partition))
-            })?;
-        }
+        put_topic(out, version, &mut writer, (name, id), entries.into_iter(), leaders)?;
     }
     Ok(writer)
 }
 
-fn put_entry(
+fn put_topic<'a>(
     out: &mut Vec<u8>,
+    version: i16,
     writer: &mut ProduceResponseWriter,
-    entry: &GatherEntry,
-    leader: impl FnOnce() -> Option<(i32, i32)>,
+    (name, id): (&str, Uuid),
+    entries: impl ExactSizeIterator<Item = &'a GatherEntry>,
+    leaders: &mut Leaders<'_>,
 ) -> Result<(), EncodeError> {
-    let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details: why, .. }) =
-        &entry.result
-    else {
-        return Ok(());
-    };
-    let mut encoded = ProducePartitionEntry {
-        index: entry.partition,
-        error_code: error.code(),
-        base_offset: base_offset.0,
-        log_append_time_ms: log_append_time.0,
-        log_start_offset: log_start.0,
-        record_errors: why.as_ref().map_or(&[], |why| &why.records),
-        error_message: why.as_ref().and_then(|why| why.message.as_deref()),
-        ..ProducePartitionEntry::default()
-    };
-    if *error == ErrorCode::NotLeaderOrFollower
-        && let Some(leader) = leader()
-    {
-        (encoded.current_leader.leader_id, encoded.current_leader.leader_epoch) = leader;
+    writer.topic(out, name, id, entries.len())?;
+    for GatherEntry { partition, result } in entries {
+        let Some(ShardResponse::Produce { error, base_offset, log_append_time, log_start, details, .. }) =
+            result
+        else {
+            continue;
+        };
+        let mut encoded = ProducePartitionEntry {
+            index: *partition,
+            error_code: error.code(),
+            base_offset: base_offset.0,
+            log_append_time_ms: log_append_time.0,
+            log_start_offset: log_start.0,
+            record_errors: details.as_ref().map_or(&[], |why| &why.records),
+            error_message: details.as_ref().and_then(|why| why.message.as_deref()),
+            ..ProducePartitionEntry::default()
+        };
+        if *error == ErrorCode::NotLeaderOrFollower && version >= 10 {
+            let leader = &mut encoded.current_leader;
+            (leader.leader_id, leader.leader_epoch) = leaders.name(name, id, *partition);
+        }
+        writer.partition(out, &encoded)?;
     }
-    writer.partition(out, &encoded)
+    Ok(())
 }

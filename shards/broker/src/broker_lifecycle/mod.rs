@@ -674,12 +674,6 @@ impl Lifecycle {
         self.broadcast(node, || Mesh::Stop);
         node.send(self.identity.quorum(), Mesh::Stop);
     }
-
-    /// Whether the broker is shutting down and should start no new work.
-    #[must_use]
-    pub fn is_stopping(&self) -> bool {
-        matches!(self.state, State::Leaving | State::Closing | State::Stopped)
-    }
 }
 
 /// The likely cause of a rejection that a retry will not overcome. The response has no error message.

@@ -53,7 +53,7 @@ pub enum Background {
     Other,
 }
 
-#[derive(Debug)]
+#[derive(Default, Debug)]
 pub struct DiskBudget {
     bucket: Bucket,
     /// By [`Background`]: its own work, at the rate of its floor.
@@ -65,9 +65,12 @@ pub struct DiskBudget {
     appended_bytes: AtomicU64,
     background_bytes: AtomicU64,
     latency_ns_max: AtomicU64,
-    /// The fields of a [`Control`].
-    control: [AtomicU64; 5],
+    control: SharedControl,
 }
+
+/// The fields of a [`Control`].
+#[derive(Debug)]
+struct SharedControl([AtomicU64; 5]);
 
 /// What happened between two adjustments.
 #[derive(Clone, Copy)]
@@ -92,19 +95,9 @@ struct Control {
     calm_count: u64,
 }
 
-impl Default for DiskBudget {
+impl Default for SharedControl {
     fn default() -> Self {
-        Self {
-            bucket: Bucket::default(),
-            floors: Default::default(),
-            applies_until: 0.into(),
-            waited_until: 0.into(),
-            window_from: 0.into(),
-            appended_bytes: 0.into(),
-            background_bytes: 0.into(),
-            latency_ns_max: 0.into(),
-            control: [RATE_INITIAL, 0, 0, 0, CALM_COUNT_MAX].map(AtomicU64::new),
-        }
+        Self([RATE_INITIAL, 0, 0, 0, CALM_COUNT_MAX].map(AtomicU64::new))
     }
 }
 
@@ -179,15 +172,13 @@ impl DiskBudget {
             has_waited: self.waited_until.load(Relaxed) > from,
         });
         let Control { rate, append_rate, usual_ns, last_slow_ns, calm_count } = control;
-        for (field, value) in self.control.iter().zip([rate, append_rate, usual_ns, last_slow_ns, calm_count])
-        {
-            field.store(value, Relaxed);
-        }
+        let values = [rate, append_rate, usual_ns, last_slow_ns, calm_count];
+        self.control.0.iter().zip(values).for_each(|(field, value)| field.store(value, Relaxed));
     }
 
     fn control(&self) -> Control {
         let [rate, append_rate, usual_ns, last_slow_ns, calm_count] =
-            self.control.each_ref().map(|field| field.load(Relaxed));
+            self.control.0.each_ref().map(|field| field.load(Relaxed));
         Control { rate, append_rate, usual_ns, last_slow_ns, calm_count }
     }
 }
