@@ -5,7 +5,7 @@
 //!
 //! Sending a small range from the file costs two system calls; sending it from the tail adds none. The price
 //! is one copy per write, and one more per fetch that spans several writes. A log without a reader at its end
-//! pays neither.
+//! pays neither. ShareFetch always uses the file.
 //!
 //! Invariants:
 //! - A log's entries are its latest writes to one file handle, without a gap. Any other write drops them, so

@@ -1,8 +1,9 @@
 //! The cache of incremental fetch sessions (KIP-227), which keep a client's partitions between its requests.
 //!
 //! The low bits of a session id name its home shard, since a client may continue a session on another
-//! connection. A session moves with its connection and returns home when that closes. The rules are those of
-//! Kafka's `FetchManager` and `FetchSessionCache`:
+//! connection. A session moves with its connection and returns home when that closes; until then other
+//! connections do not find it. A pending fetch completes at once if it loses its session. The rules are those
+//! of Kafka's `FetchManager` and `FetchSessionCache`:
 //! - Epoch 0 closes the named session, if any, and opens a new one. Epoch -1 closes it and fetches without a
 //!   session.
 //! - Any other epoch must be the next one (INVALID_FETCH_SESSION_EPOCH) of an existing session
