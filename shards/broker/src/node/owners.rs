@@ -50,9 +50,10 @@ impl Owners {
         self.slot(key).compare_exchange(EMPTY, shard.0, Relaxed, Relaxed).map_or_else(CoreId, |_| shard)
     }
 
-    /// The shard that the partition hashes to. It is the same on all nodes with the same shard count.
+    /// The shard that the partition hashes to. It is the same on all nodes with the same shard count, and for
+    /// all partitions of a slot, so that it matters little which of them has come first.
     pub(crate) fn by_hash(&self, key: PartitionKey) -> CoreId {
-        CoreId((key.mixed() % u64::from(self.shards)) as u16)
+        CoreId(key.mixed() as u16 % self.shards)
     }
 
     #[cold]

@@ -5,24 +5,25 @@
 //! nothing. Knows nothing of traffic, and never moves a partition.
 //!
 //! A follower's shard has one connection to each leader, which can move only if the leader has those
-//! partitions on one shard too. So every broker computes the same plan for the leaders of all brokers, and
-//! follows it where that keeps its own shards even. Plans agree among brokers that have the same shard count,
-//! and have seen the same topic creations and deletions or started on the same image.
+//! partitions on one shard too. So every broker computes a [`Plan`] for the whole cluster, and follows it
+//! where that keeps its own shards even.
 
-use metadata::delta::{Delta, TopicDelta};
+mod plan;
+
+use std::cmp::Reverse;
+
+use metadata::delta::Delta;
 use metadata::topics::Partition;
-use protocol::{BrokerId, Map};
+use protocol::BrokerId;
 
 use crate::messages::ids::{CoreId, PartitionKey};
 use crate::node::owners::Owners;
+use plan::{LEADERS_PERCENT_MAX, Plan, REPLICAS_PERCENT_MAX, count_max, starting_at, tally};
 
 /// How many more [`Owners`] slots a shard may get than the shard with the fewest. A slot outlives its
 /// partition and fixes the owner of later partitions. So the least loaded shard must not collect all slots
 /// while topics are repeatedly created and deleted.
 const SLOTS_LEAD_MAX: u32 = 64;
-
-/// The plan is followed until a shard has this percentage of the mean replica count per shard.
-const PLANNED_PERCENT_MAX: u32 = 115;
 
 /// Chooses the owners of new replicas.
 pub struct Placement {
@@ -34,22 +35,23 @@ pub struct Placement {
     plan: Plan,
 }
 
-/// A planned shard for each partition of the cluster. Each preferred leader's partitions are spread evenly
-/// over the shards.
-#[derive(Default)]
-struct Plan {
-    shards: Map<PartitionKey, u16>,
-    /// By preferred leader and shard.
-    counts: Map<BrokerId, Vec<u32>>,
-    /// The partition count per shard, over all leaders. It breaks ties, which also balances the shards of
-    /// brokers that replicate most partitions.
-    totals: Vec<u32>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     PreferredLeader,
     Other,
+}
+
+struct NewReplica {
+    key: PartitionKey,
+    rank: Rank,
+    owner: Option<usize>,
+}
+
+/// What a shard may have once all replicas of a delta are placed.
+struct Limits {
+    leaders: u32,
+    replicas: u32,
+    slots: u32,
 }
 
 impl Placement {
@@ -57,121 +59,108 @@ impl Placement {
     #[must_use]
     pub fn new(broker: BrokerId, shards: u16) -> Self {
         let shards = usize::from(shards.max(1));
-        Self { broker, counts: vec![[0; 2]; shards], slots: vec![0; shards], plan: Plan::default() }
+        Self { broker, counts: vec![[0; 2]; shards], slots: vec![0; shards], plan: Plan::new(shards) }
     }
 
     /// Gives an owner to each new replica. Takes every delta that the shards get, in the same order and
     /// before they do.
     pub fn place(&mut self, owners: &Owners, delta: &Delta) {
+        if self.counts.len() > 1 {
+            self.plan.update(owners, delta);
+        }
+        let mut new = self.recount(owners, delta);
+        if new.is_empty() {
+            return;
+        }
+        let limits = self.limits(&new);
+        new.sort_unstable_by_key(|replica| (replica.rank, replica.key));
+        let mut groups: Vec<_> =
+            new.chunk_by_mut(|a, b| (a.rank, a.key.topic) == (b.rank, b.key.topic)).collect();
+        groups.sort_by_key(|group| (group[0].rank, Reverse(group.len())));
+        // A replica that leaves the plan must not take the place of one that could follow it.
+        groups.iter_mut().for_each(|group| self.follow_plan(owners, group, &limits));
+        groups.iter_mut().for_each(|group| self.fill_emptiest(owners, group, &limits));
+    }
+
+    /// Updates the counts of the replicas that have an owner, and returns the others.
+    fn recount(&mut self, owners: &Owners, delta: &Delta) -> Vec<NewReplica> {
         let mut new = Vec::new();
         for topic in &delta.topics {
-            if self.counts.len() > 1 {
-                self.plan.update(owners, self.counts.len(), topic);
-            }
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
                 if let Some(rank) = self.rank(change.before.as_deref()) {
-                    let count = self.count(owners.of(key), rank);
+                    let count = &mut self.counts[usize::from(owners.of(key).0)][rank as usize];
                     *count = count.saturating_sub(1);
                 }
                 match (self.rank(change.after.as_deref()), owners.assigned(key)) {
-                    (Some(rank), Some(owner)) => *self.count(owner, rank) += 1,
-                    (Some(rank), None) => new.push((key, rank)),
+                    (Some(rank), Some(owner)) => self.counts[usize::from(owner.0)][rank as usize] += 1,
+                    (Some(rank), None) => new.push(NewReplica { key, rank, owner: None }),
                     (None, _) => {}
                 }
             }
         }
-        let shards = self.counts.len() as u32;
-        let total = self.counts.iter().flatten().sum::<u32>() + new.len() as u32;
-        let planned_count_max = total.div_ceil(shards).max(total * PLANNED_PERCENT_MAX / 100 / shards);
-        for of_topic in new.chunk_by(|(a, _), (b, _)| a.topic == b.topic) {
-            for rank in [Rank::PreferredLeader, Rank::Other] {
-                let keys = of_topic.iter().filter(|(_, its)| *its == rank).map(|(key, _)| *key);
-                self.spread(owners, &keys.collect::<Vec<_>>(), rank, planned_count_max);
+        new
+    }
+
+    fn limits(&self, new: &[NewReplica]) -> Limits {
+        let shards = self.counts.len();
+        let new_leaders = new.iter().filter(|replica| replica.rank == Rank::PreferredLeader).count() as u32;
+        let leaders = self.counts.iter().map(|[leaders, _]| leaders).sum::<u32>() + new_leaders;
+        let replicas = self.counts.iter().flatten().sum::<u32>() + new.len() as u32;
+        let slots_min = self.slots.iter().min().expect("there is a shard");
+        Limits {
+            leaders: count_max(leaders, shards, LEADERS_PERCENT_MAX),
+            replicas: count_max(replicas, shards, REPLICAS_PERCENT_MAX),
+            slots: slots_min + (new.len() / shards) as u32 + SLOTS_LEAD_MAX,
+        }
+    }
+
+    /// `group` has the new replicas of one topic and rank. A single topic may carry all the traffic, so no
+    /// shard gets more than its share of them. What all shards get alike is not checked against the limits.
+    fn follow_plan(&mut self, owners: &Owners, group: &mut [NewReplica], limits: &Limits) {
+        let shards = self.counts.len();
+        let share = (group.len() / shards) as u32..group.len().div_ceil(shards) as u32;
+        let mut of_topic = vec![0; shards];
+        for replica in group {
+            let Some(shard) = self.plan.shard(replica.key) else { continue };
+            let [leaders, others] = self.counts[shard];
+            let is_within_limits = self.slots[shard] < limits.slots
+                && match replica.rank {
+                    // A leader that leaves the plan parts from all its followers, so they make way instead.
+                    Rank::PreferredLeader => leaders < limits.leaders,
+                    Rank::Other => leaders + others < limits.replicas,
+                };
+            if of_topic[shard] < if is_within_limits { share.end } else { share.start } {
+                of_topic[self.assign(owners, replica, shard)] += 1;
             }
         }
     }
 
-    /// A single topic may carry all the traffic, so its replicas go to different shards even if one shard has
-    /// far fewer replicas than the others. Ties go to the shard that the partition hashes to.
-    fn spread(&mut self, owners: &Owners, keys: &[PartitionKey], rank: Rank, planned_count_max: u32) {
+    /// Places the rest of a group. Ties go to the shard that the partition hashes to.
+    fn fill_emptiest(&mut self, owners: &Owners, group: &mut [NewReplica], limits: &Limits) {
         let shards = self.counts.len();
-        let mut of_topic = vec![0u32; shards];
-        for &key in keys {
-            let first = usize::from(owners.by_hash(key).0);
-            let slots_max = self.slots.iter().min().expect("there is a shard") + SLOTS_LEAD_MAX;
-            let emptiest = (first..shards).chain(0..first).min_by_key(|shard| {
-                let counts = self.counts[*shard];
-                (
-                    of_topic[*shard],
-                    self.slots[*shard] >= slots_max,
-                    counts[rank as usize],
-                    counts[0] + counts[1],
-                )
-            });
-            let emptiest = emptiest.expect("there is a shard");
-            let planned = self.plan.shards.get(&key).map(|shard| usize::from(*shard)).filter(|shard| {
+        let mut of_topic = tally(shards, group.iter().map(|replica| replica.owner));
+        for replica in group.iter_mut().filter(|replica| replica.owner.is_none()) {
+            let emptiest = starting_at(owners.by_hash(replica.key), shards).min_by_key(|shard| {
                 let [leaders, others] = self.counts[*shard];
-                (of_topic[*shard] as usize) < keys.len().div_ceil(shards)
-                    && self.slots[*shard] < slots_max
-                    && leaders + others < planned_count_max
-                    && (rank == Rank::Other || leaders <= self.counts[emptiest][0])
+                let of_rank = if replica.rank == Rank::PreferredLeader { leaders } else { 0 };
+                (of_topic[*shard], self.slots[*shard] >= limits.slots, of_rank, leaders + others)
             });
-            let owner = owners.assign(key, CoreId(planned.unwrap_or(emptiest) as u16));
-            of_topic[usize::from(owner.0)] += 1;
-            self.slots[usize::from(owner.0)] += 1;
-            *self.count(owner, rank) += 1;
+            of_topic[self.assign(owners, replica, emptiest.expect("there is a shard"))] += 1;
         }
+    }
+
+    /// Returns the owner, which is not `shard` if another partition has just taken the slot.
+    fn assign(&mut self, owners: &Owners, replica: &mut NewReplica, shard: usize) -> usize {
+        let owner = usize::from(owners.assign(replica.key, CoreId(shard as u16)).0);
+        self.slots[owner] += 1;
+        self.counts[owner][replica.rank as usize] += 1;
+        *replica.owner.insert(owner)
     }
 
     /// `None` without a replica on this broker.
     fn rank(&self, partition: Option<&Partition>) -> Option<Rank> {
         let index = partition?.replicas.iter().position(|id| *id == self.broker)?;
         Some(if index == 0 { Rank::PreferredLeader } else { Rank::Other })
-    }
-
-    fn count(&mut self, shard: CoreId, rank: Rank) -> &mut u32 {
-        &mut self.counts[usize::from(shard.0)][rank as usize]
-    }
-}
-
-impl Plan {
-    /// Updates the plan. Its only broker-specific input is the shard count, so that brokers compute the same
-    /// plan.
-    fn update(&mut self, owners: &Owners, shards: usize, topic: &TopicDelta) {
-        let leader = |partition: Option<&Partition>| partition?.replicas.first().copied();
-        let mut of_topic: Map<BrokerId, Vec<u32>> = Map::default();
-        let mut topic_totals = vec![0_u32; shards];
-        self.totals.resize(shards, 0);
-        for change in &topic.partitions {
-            let (before, after) = (leader(change.before.as_deref()), leader(change.after.as_deref()));
-            if before == after {
-                continue;
-            }
-            let key = PartitionKey { topic: topic.topic.id, partition: change.key };
-            // A partition keeps its shard when its preferred leader changes, as its replicas do.
-            let kept = self.shards.remove(&key).map(usize::from);
-            if let Some((before, shard)) = before.zip(kept)
-                && let Some(counts) = self.counts.get_mut(&before)
-            {
-                counts[shard] = counts[shard].saturating_sub(1);
-                self.totals[shard] = self.totals[shard].saturating_sub(1);
-                if counts.iter().all(|count| *count == 0) {
-                    self.counts.remove(&before);
-                }
-            }
-            let Some(after) = after else { continue };
-            let counts = self.counts.entry(after).or_insert_with(|| vec![0; shards]);
-            let of_topic = of_topic.entry(after).or_insert_with(|| vec![0; shards]);
-            let first = usize::from(owners.by_hash(key).0);
-            let fill = |at: &usize| (of_topic[*at], counts[*at], topic_totals[*at], self.totals[*at]);
-            let emptiest = || (first..shards).chain(0..first).min_by_key(fill);
-            let shard = kept.or_else(emptiest).expect("there is a shard");
-            of_topic[shard] += 1;
-            counts[shard] += 1;
-            topic_totals[shard] += 1;
-            self.totals[shard] += 1;
-            self.shards.insert(key, shard as u16);
-        }
     }
 }

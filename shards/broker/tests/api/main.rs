@@ -27,6 +27,7 @@ mod modern_groups;
 mod offsets;
 mod partition_deletion;
 mod placement;
+mod placement_across_restarts;
 mod power_loss;
 mod producers;
 mod quotas;
