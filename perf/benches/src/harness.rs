@@ -131,6 +131,12 @@ impl Harness {
 
     /// Publishes these metadata records to the shard.
     pub fn apply(&mut self, records: &[Record]) {
+        self.push_metadata(records);
+        self.run();
+    }
+
+    /// Does the quorum's part of a metadata change, and queues the result for the next turn.
+    pub fn push_metadata(&mut self, records: &[Record]) {
         let replay = &mut self.replay;
         for record in records {
             replay.apply(record).expect("the records are consistent");
@@ -141,7 +147,6 @@ impl Harness {
         let (image, delta) = replay.publish().expect("there is something to publish");
         let published = Arc::new(MetadataUpdate { image: Arc::new(image), delta, offset });
         self.push(Event::Mesh { from: CoreId(1), message: Mesh::MetadataPublished(published) });
-        self.run();
     }
 
     /// Queues an event for the next turn.
@@ -324,7 +329,9 @@ fn broker() -> Broker {
     }
 }
 
-fn partition() -> Partition {
+/// A partition whose only replica is on the harness's broker.
+#[must_use]
+pub fn partition() -> Partition {
     Partition {
         replicas: vec![ID],
         directories: vec![Uuid([2; 16])],

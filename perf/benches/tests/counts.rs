@@ -12,6 +12,8 @@ use benches::harness::{self, Harness};
 use benches::profile::Profile;
 use broker::report::SLICE_COUNT;
 use metadata::records::{Record, Resource, ResourceKind};
+use metadata::topics::Partition;
+use protocol::{BrokerId, PartitionIndex, Uuid};
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
@@ -83,6 +85,39 @@ fn a_config_change_allocates_nothing_for_other_share_groups() {
         allocations::totals().0 - before
     });
     assert!(beside < alone + 200, "{alone} allocations alone, {beside} beside 200 groups");
+}
+
+/// The topics have configs of their own, which are costly to resolve.
+#[test]
+fn a_change_of_leaders_allocates_nothing_for_each_partition_that_the_shard_does_not_own() {
+    let [few, many] = [10_u128, 1_000].map(|topics_count| {
+        let ids = (0..topics_count).map(|number| Uuid((1_000 + number).to_be_bytes()));
+        let led_by = |leader| {
+            let replicas = vec![BrokerId(2), BrokerId(3)];
+            let (isr, directories) = (replicas.clone(), vec![Uuid::ZERO; 2]);
+            let state = Partition { replicas, isr, directories, leader, ..harness::partition() };
+            let keys = ids.clone().flat_map(|topic| (0..5).map(move |index| (topic, PartitionIndex(index))));
+            keys.map(move |(topic, index)| Record::Partition {
+                topic,
+                index,
+                partition: state.clone().into(),
+            })
+        };
+        let topics = ids.clone().flat_map(|id| {
+            let (name, key) = (format!("t{id}"), "retention.ms".to_owned());
+            let config =
+                Record::Config { resource: Resource::topic(&name), key, value: Some("1".to_owned()) };
+            [Record::Topic { name: name.into(), id }, config]
+        });
+        let mut harness = Harness::new(1, 0);
+        harness.apply(&topics.chain(led_by(BrokerId(2))).collect::<Vec<_>>());
+        harness.push_metadata(&led_by(BrokerId(3)).collect::<Vec<_>>());
+        let before = (allocations::totals(), harness.counts);
+        harness.run();
+        assert_eq!((harness.counts.turns, harness.counts.jobs), (before.1.turns + 1, before.1.jobs));
+        allocations::totals().0 - before.0.0
+    });
+    assert!(many <= few && few < 10, "{few} allocations for 50 partitions, {many} for 5,000");
 }
 
 #[test]

@@ -516,9 +516,12 @@ impl Node {
                 if self.by_name.get(&topic.topic.name).is_some_and(|entry| entry.id == topic.topic.id) {
                     self.by_name.remove(&topic.topic.name);
                 }
-            } else {
-                let entry =
-                    self.entry(&topic.topic.name, topic.topic.id, topic.topic.partitions.len() as i32);
+                continue;
+            }
+            // A change of leaders or replicas leaves the entry as it is.
+            let partitions = topic.topic.partitions.len() as i32;
+            if self.by_id.get(&topic.topic.id).is_none_or(|known| known.partitions != partitions) {
+                let entry = self.entry(&topic.topic.name, topic.topic.id, partitions);
                 self.insert(entry);
             }
         }

@@ -28,7 +28,6 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use metadata::delta::TopicChange;
 use metadata::topics::{self, directory};
 use protocol::{BrokerId, ErrorCode, LeaderEpoch, Map, Now, PartitionIndex};
 use storage::names::DirName;
@@ -186,7 +185,10 @@ impl Partitions {
         for topic in &published.delta.topics {
             for change in &topic.partitions {
                 let key = PartitionKey { topic: topic.topic.id, partition: change.key };
-                if self.identity.shared.owners.assigned(key).is_none() && !is_wanted(node, key) {
+                // The delta has the answer, which spares every shard a search of the image for each change.
+                let is_wanted =
+                    change.after.as_ref().is_some_and(|it| it.replicas.contains(&self.identity.id));
+                if !is_wanted && self.identity.shared.owners.assigned(key).is_none() {
                     // The partition has never been on this broker. Its shard is chosen when it is assigned.
                     continue;
                 }
@@ -195,7 +197,6 @@ impl Partitions {
                     self.moves.take_preferred(&topic.topic.name, key);
                     continue;
                 }
-                let is_wanted = topic.kind != TopicChange::Deleted && is_wanted(node, key);
                 match (is_wanted, self.entries.contains_key(&key)) {
                     (true, false) => self.enter(key, Arc::clone(&topic.topic.name)),
                     (true, true) => self.apply_role(now, node, key, effects),
