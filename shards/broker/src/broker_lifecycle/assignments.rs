@@ -83,10 +83,18 @@ impl Assignments {
         }
         let id = self.identity.id;
         // Drops removed replicas. An assignment that matches the metadata stays, since an earlier one may
-        // still be in flight.
-        self.open.retain(|key, _| {
-            node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.contains(&id))
-        });
+        // still be in flight. Only as many are checked as fill this request, since a broker may have a
+        // hundred requests' worth.
+        let mut removed = Vec::new();
+        for (index, key) in self.open.keys().enumerate() {
+            if index - removed.len() == PARTITIONS_MAX {
+                break;
+            }
+            if !node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.contains(&id)) {
+                removed.push(*key);
+            }
+        }
+        removed.iter().for_each(|key| _ = self.open.remove(key));
         if self.is_empty() || node.broker_epoch == BrokerEpoch::NONE {
             return;
         }
