@@ -35,6 +35,23 @@ fn echo_requests_are_served_with_any_shard_count_on_every_runtime() {
 }
 
 #[test]
+fn connections_of_other_brokers_do_not_keep_clients_from_a_core() {
+    let node = start(Runtime::Epoll, 2, |setup| {
+        setup.listeners.push(listener("BROKERS"));
+        setup.inter_broker = Some(broker::ListenerId(1));
+    });
+    let core_of = |mut client: Client| (client.call(b'W', b""), client);
+    let mut brokers: Vec<_> = (0..4).map(|_| core_of(Client::to(node.running.addresses()[1]))).collect();
+    brokers.retain(|(core, _)| *core == [0, 0]);
+    eventually("the node has seen the disconnects", || {
+        node.running.stats().iter().map(|core| core.connections).sum::<u64>() == 2
+    });
+    let clients = [(); 2].map(|()| core_of(node.connect()));
+    assert_ne!(clients[0].0, clients[1].0);
+    node.stop();
+}
+
+#[test]
 fn new_connection_goes_to_the_core_with_the_fewest_connections() {
     for runtime in ALL {
         let node = start(runtime, 4, |_| {});

@@ -63,6 +63,13 @@ impl Load {
         self.clients.fetch_add(u32::from(is_client), Ordering::Relaxed);
     }
 
+    /// A new connection goes to the core that ranks lowest. Other brokers' connections do not keep a client
+    /// away, since they move on to the shards of their partitions.
+    fn rank(&self, is_client: bool) -> (u32, u32) {
+        let clients = if is_client { self.clients.load(Ordering::Relaxed) } else { 0 };
+        (clients, self.connections.load(Ordering::Relaxed))
+    }
+
     /// A connection has ended, or has moved away.
     pub fn left(&self, is_client: bool) {
         self.connections.fetch_sub(1, Ordering::Relaxed);
@@ -353,8 +360,8 @@ impl Acceptor {
     fn hand_over(&mut self, listener: ListenerId, socket: OwnedFd, address: std::net::SocketAddr) {
         // If all shards are stuck, the connection waits for one, unless other brokers have taken over.
         let willing = self.shards.iter().filter(|host| !host.inbox.is_rejecting());
-        let least =
-            willing.min_by_key(|host| (host.inbox.is_stuck(), host.load.connections.load(Ordering::Relaxed)));
+        let is_client = self.inter_broker != Some(listener);
+        let least = willing.min_by_key(|host| (host.inbox.is_stuck(), host.load.rank(is_client)));
         let host = match &self.quorum {
             Some(quorum) if self.listeners.get(listener).for_controller || self.shards.is_empty() => {
                 Some(quorum)
@@ -362,7 +369,7 @@ impl Acceptor {
             _ => least,
         };
         let Some(host) = host else { return self.quotas_of(listener).released(listener, address.ip()) };
-        let (is_client, name) = (self.inter_broker != Some(listener), &self.listeners.get(listener).name);
+        let name = &self.listeners.get(listener).name;
         host.load.joined(is_client);
         let secured = self.secured.iter().find(|secured| secured.listener.endpoint.name == *name);
         match secured.and_then(|secured| secured.handshakes.as_ref()) {
