@@ -215,8 +215,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             self.sockets.adopt(moving, self.now.mono, &mut self.backend, &mut self.events);
         }
         if self.busy.is_due(self.now.mono) {
-            let percent = self.busy.measure(self.now.mono, crate::sys::thread::cpu_time());
-            self.events.extend(percent.map(|busy_percent| Event::Load { busy_percent }));
+            let busy_percent = self.busy.measure(self.now.mono, crate::sys::thread::cpu_time());
+            self.events.push(Event::Load { busy_percent });
         }
         if self.lifecycle != Lifecycle::Running {
             // Closes the connections that were handed over in the meantime.

@@ -4,16 +4,18 @@
 //! it sent to the old shard can be overtaken from the new one.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use protocol::Mono;
 
 use super::auth::Auth;
 use super::{Connections, Gate, State};
+use crate::messages::client::Client;
 use crate::messages::effect::Effects;
 use crate::messages::ids::ConnId;
 use crate::messages::moves::ConnectionState;
 
-/// A saturated shard moves at most one in this many of its active connections at a time, rounded up.
+/// A shard that needs relief moves at most one in this many of its active connections at a time, rounded up.
 const SHED_ONE_IN: usize = 8;
 
 pub(crate) enum Departure {
@@ -77,20 +79,45 @@ impl Connections {
         connection.maybe_read(conn, effects);
     }
 
-    /// The connections that a saturated shard moves to other shards: those with the most requests since the
-    /// last call. A shard's only active connection is not moved.
-    pub(crate) fn most_active(&mut self, now: Mono) -> Vec<ConnId> {
+    /// The connections that move to relieve this shard: the scattered clients with the most requests since
+    /// the last call, and then any others if it is saturated. A shard's only active connection is not moved.
+    pub(crate) fn most_active(&mut self, now: Mono, is_saturated: bool) -> Vec<ConnId> {
         let (mut movable, mut active_count) = (Vec::new(), 0_usize);
         for (conn, connection) in &mut self.connections {
             let before = std::mem::replace(&mut connection.ranked_sequence, connection.first_sequence);
             let requests_count = connection.first_sequence.wrapping_sub(before);
             active_count += usize::from(requests_count > 0);
-            if requests_count > 0 && connection.client.affinity.is_settled(now) {
-                movable.push((Reverse(requests_count), *conn));
+            let is_scattered = is_scattered(&connection.client);
+            if requests_count > 0
+                && (is_scattered || is_saturated)
+                && connection.client.affinity.is_settled(now)
+            {
+                movable.push((Reverse((is_scattered, requests_count)), *conn));
             }
         }
         movable.sort_unstable();
         let count = active_count.saturating_sub(1).div_ceil(SHED_ONE_IN);
         movable.into_iter().take(count).map(|(_, conn)| conn).collect()
     }
+
+    /// Counts the busy scattered clients among `conns`, and removes the others. Also returns those that may
+    /// move. They were busy at the last count too, so that the other shards have counted theirs since.
+    pub(crate) fn count_busy(&mut self, now: Mono, conns: &mut BTreeSet<ConnId>) -> (usize, Vec<ConnId>) {
+        let (mut count, mut movable) = (0, Vec::new());
+        conns.retain(|conn| {
+            let Some(connection) = self.connections.get_mut(conn) else { return false };
+            let is_scattered = is_scattered(&connection.client);
+            let affinity = &mut connection.client.affinity;
+            let is_kept = affinity.recount(connection.first_sequence, is_scattered);
+            count += usize::from(affinity.busy_streak > 0);
+            movable.extend((affinity.busy_streak > 1 && affinity.is_settled(now)).then_some(*conn));
+            is_kept
+        });
+        (count, movable)
+    }
+}
+
+/// A follower is no such client: it stays with as many of its partitions as it can.
+fn is_scattered(client: &Client) -> bool {
+    !client.is_follower && client.affinity.is_scattered()
 }

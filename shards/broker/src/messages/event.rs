@@ -29,8 +29,8 @@ pub enum Event {
     /// A connection has arrived by `Effect::Move`, under a new id. If it could not leave, it comes back under
     /// its old id.
     Moved { conn: ConnId, moved: Box<MovedConnection> },
-    /// The share of a CPU that this core has recently used. Repeated at least every `LOAD_INTERVAL_MS` while
-    /// the core works hard.
+    /// The share of a CPU that this core has recently used. Repeated every `LOAD_INTERVAL_MS` while the core
+    /// has work.
     Load { busy_percent: u8 },
     /// Completes `Effect::Dial`. From here on the connection is like an accepted one.
     Dialed { token: Token, result: Result<ConnId, DialError> },

@@ -22,7 +22,7 @@ pub struct MovedConnection {
 pub enum MoveReason {
     /// The new shard owns most of what the connection requests.
     Owner,
-    /// The old shard is saturated, and the new one is not.
+    /// The old shard has more work than the new one, or more busy clients.
     Load,
 }
 
@@ -56,6 +56,12 @@ pub struct Affinity {
     /// shard became the candidate.
     pub(crate) candidate_lead: u32,
     pub(crate) candidate_votes: u32,
+    /// No shard, not even its own, had two thirds of the votes of its last window.
+    pub(crate) was_scattered: bool,
+    /// How many counts in a row have found it scattered and busy.
+    pub(crate) busy_streak: u8,
+    /// The sequence of its next request at this shard's last count.
+    pub(crate) counted_sequence: Option<u32>,
     pub(crate) moves_count: u32,
     pub(crate) moved_at: Option<Mono>,
 }

@@ -335,6 +335,7 @@ pub struct Node {
     /// Messages to other cores or to this one. The shard drains them after every event.
     pub outbox: VecDeque<(CoreId, Mesh)>,
     pub pending_moves: Vec<PendingMove>,
+    pub scattered: moves::Scattered,
     /// The shards that the watchdog has found stuck. They get no requests and no metadata.
     pub stuck_shards: Vec<CoreId>,
     by_name: Map<Arc<str>, Arc<TopicEntry>>,
@@ -389,6 +390,7 @@ impl Node {
             group_events: group_events::GroupEvents::default(),
             outbox: VecDeque::new(),
             pending_moves: Vec::new(),
+            scattered: moves::Scattered::default(),
             stuck_shards: Vec::new(),
             by_name: Map::default(),
             by_id: Map::default(),

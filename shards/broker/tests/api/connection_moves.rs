@@ -1,4 +1,4 @@
-//! Connections move to the shard that owns the partitions of their requests, and away from saturated shards.
+//! Connections move to the shard that owns the partitions of their requests, and away from busy shards.
 
 use broker::messages::event::Event;
 use broker::messages::ids::{CoreId, PartitionKey};
@@ -292,4 +292,89 @@ fn a_saturated_shard_sends_its_connections_to_idle_shards_until_one_is_left() {
     (0..20).for_each(|_| round(&mut rig, 100));
     assert_eq!(count_there(&rig), 1);
     assert_eq!((0..SHARDS).map(|core| report(&rig, core).moves.for_load).sum::<u64>(), 11);
+}
+
+/// Runs `work` five times a second, after each of which all shards report a load of 2 %.
+fn run_quietly(rig: &mut Rig, seconds: i32, mut work: impl FnMut(&mut Rig, i32)) {
+    for step in 0..5 * seconds {
+        work(rig, step);
+        (0..rig.running().shards()).for_each(|core| rig.deliver(core, Event::Load { busy_percent: 2 }));
+        rig.pass(200);
+    }
+}
+
+#[test]
+fn busy_clients_of_many_partitions_spread_evenly_over_quiet_shards_and_stay_there() {
+    let mut rig = Rig::shards_of(Shape { shards: 16, ..Shape::default() });
+    rig.topic("t", 1, 16);
+    // Idle connections fill the shards that have no busy ones.
+    (0..39).for_each(|number| _ = rig.connect(3 + number % 13, PLAIN));
+    let conns: Vec<_> = (0..17).map(|number| rig.connect(number % 3, PLAIN)).collect();
+    let work = |rig: &mut Rig, step: i32| {
+        conns.iter().for_each(|conn| produce_to(rig, *conn, [2 * step % 16, (2 * step + 1) % 16]));
+    };
+    run_quietly(&mut rig, 6, work);
+    let mut counts = [0; 16];
+    conns.iter().for_each(|conn| counts[usize::from(rig.core_of(*conn))] += 1);
+    assert!(counts.iter().all(|count| (1..=2).contains(count)), "{counts:?}");
+    assert_eq!(rig.seen().moves_count, 13);
+    run_quietly(&mut rig, 8, work);
+    assert_eq!(rig.seen().moves_count, 13);
+}
+
+#[test]
+fn slow_clients_followers_and_clients_of_one_shard_do_not_leave_a_quiet_shard() {
+    let (mut rig, _) = node(&[]);
+    rig.apply(&[records::broker(2, false)]);
+    (0..4).for_each(|index| rig.apply(&[records::partition_in(6, 1, index, &[1, 2], &[1], 1)]));
+    let here = owner(&rig, 0);
+    let [slow, followers, local] = [(); 3].map(|()| [(); 2].map(|()| rig.connect(here, PLAIN)));
+    run_quietly(&mut rig, 15, |rig, step| {
+        if step % 2 == 0 {
+            slow.iter().for_each(|conn| produce_to(rig, *conn, [step / 2 % 4]));
+        }
+        local.iter().for_each(|conn| produce_to(rig, *conn, [0, 0, 0, 1 + step % 3]));
+        for (conn, partition) in followers.into_iter().flat_map(|conn| (0..4).map(move |index| (conn, index)))
+        {
+            let mut request = FetchRequest { replica_id: 2, max_wait_ms: 0, ..fetch_from(0, 1) };
+            request.topics[0].partitions[0].partition = partition;
+            let sent = rig.send_over(conn, 11, &request);
+            assert_eq!(rig.take_response(sent).map(|it| it.responses[0].partitions[0].error_code), Some(0));
+        }
+    });
+    assert_eq!(rig.seen().moves_count, 0);
+}
+
+#[test]
+fn a_shard_that_is_over_half_busy_gives_up_clients_of_many_partitions_but_keeps_its_own() {
+    let (mut rig, own) = node(&[]);
+    let here = owner(&rig, 1);
+    let scattered = rig.connect(here, PLAIN);
+    let mut round = |busy_percent, elsewhere| {
+        produce_to(&mut rig, own, [1; 4 * WINDOW]);
+        produce_to(&mut rig, scattered, (0..4).cycle().take(2 * WINDOW));
+        for core in (0..SHARDS).filter(|core| *core != here) {
+            rig.deliver(core, Event::Load { busy_percent: elsewhere });
+        }
+        rig.deliver(here, Event::Load { busy_percent });
+        [own, scattered].map(|conn| rig.core_of(conn) == here)
+    };
+    assert_eq!(round(50, 0), [true, true]);
+    assert_eq!(round(60, 40), [true, true]);
+    assert_eq!(round(60, 35), [true, false]);
+}
+
+/// The client overloads any shard that it is on, and each shard has other work too.
+#[test]
+fn moves_for_load_back_off_for_a_client_that_no_shard_can_carry() {
+    let (mut rig, heavy) = node(&[]);
+    let others = [0, 1, 2, 3].map(|partition| (rig.connect(owner(&rig, partition), PLAIN), partition));
+    for _ in 0..30 {
+        produce_to(&mut rig, heavy, (0..4).cycle().take(2 * WINDOW));
+        others.iter().for_each(|(conn, partition)| produce_to(&mut rig, *conn, [*partition]));
+        rig.deliver(rig.core_of(heavy), Event::Load { busy_percent: 70 });
+        rig.pass(1_000);
+    }
+    let moves_count = rig.seen().moves_count;
+    assert!((1..=5).contains(&moves_count), "{moves_count} moves");
 }

@@ -10,7 +10,7 @@ use crate::messages::effect::Effect;
 use crate::messages::ids::ConnId;
 use crate::messages::moves::{MoveReason, MovedConnection};
 use crate::messages::timer::Timer;
-use crate::node::moves::PendingMove;
+use crate::node::moves::{PendingMove, SATURATED_PERCENT_MIN};
 use crate::turn::Turn;
 
 impl Requests {
@@ -59,6 +59,9 @@ impl Requests {
         if state.muted_until.0 != 0 {
             turn.node.timers.insert(state.muted_until, Timer::Unmute(conn));
         }
+        if state.client.affinity.busy_streak > 0 {
+            turn.node.scattered.conns.insert(conn);
+        }
         self.connections.adopt(turn.now.mono, conn, state, turn.effects);
         if let Some(instance) = telemetry {
             self.shared.telemetry.adopt(conn, instance);
@@ -74,11 +77,16 @@ impl Requests {
     pub fn on_load(&mut self, turn: &mut Turn<'_>, busy_percent: u8) {
         let now = turn.now.mono;
         turn.node.identity.shared.loads.set(turn.node.core, now, busy_percent);
-        let idle = turn.node.relief_shards(now);
-        if !idle.is_empty() {
-            for (conn, to) in self.connections.most_active(now).into_iter().zip(idle) {
+        let targets = turn.node.relief_shards(now);
+        if !targets.is_empty() {
+            let conns = self.connections.most_active(now, busy_percent >= SATURATED_PERCENT_MIN);
+            for (conn, to) in conns.into_iter().zip(targets) {
                 turn.node.request_move(now, conn, to, MoveReason::Load);
             }
+        }
+        if turn.node.scattered.begin_count(now) {
+            let (count, movable) = self.connections.count_busy(now, &mut turn.node.scattered.conns);
+            turn.node.even_out_clients(now, count, &movable);
         }
     }
 }
