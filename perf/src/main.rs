@@ -402,6 +402,7 @@ fn security(options: &Options<'_>) -> io::Result<()> {
         seconds: options.positive("--seconds", if is_quick { 1.0 } else { 3.0 })?,
         handshake_rate: options.positive("--handshake-rate", 500.0)?,
         idle_count: options.positive("--idle-connections", if is_quick { 200 } else { 1000 })?,
+        reconnects_count: options.number("--reconnects")?.unwrap_or(if is_quick { 200 } else { 5000 }),
     };
     if run.setup.brokers().next().is_none() {
         return Err(io::Error::other("the bare server has no TLS: --servers needs corelog or kafka"));
@@ -418,6 +419,7 @@ fn many(options: &Options<'_>) -> io::Result<()> {
         kafka_topics: options.number("--kafka-topics")?.unwrap_or(2),
         seconds: options.number("--seconds")?.unwrap_or(4.0),
         rounds: options.number("--rounds")?.unwrap_or(7),
+        cluster_partitions: options.number("--cluster-partitions")?.unwrap_or(0),
     };
     options.conclude(&run.setup, many::compare(&run))
 }
@@ -538,6 +540,7 @@ fn growth(options: &Options<'_>) -> io::Result<()> {
 fn replicated(options: &Options<'_>) -> io::Result<()> {
     let run = replicated::Run {
         setup: options.setup()?,
+        loads: options.rows(&replicated::LOADS, replicated::Load::name)?,
         rounds: options.number("--rounds")?.unwrap_or(3),
         seconds: options.number("--seconds")?.unwrap_or(4.0),
         baseline: options.baseline_with(baseline::ALL_CORES, 600.0)?,
@@ -551,6 +554,7 @@ fn failover(options: &Options<'_>) -> io::Result<()> {
         kills: options.number("--kills")?.unwrap_or(200),
         kafka_kills: options.number("--kafka-kills")?.unwrap_or(2),
         freezes: options.number("--freezes")?.unwrap_or(4),
+        elections: options.number("--elections")?.unwrap_or(200),
     };
     options.conclude(&run.setup, failover::compare(&run))
 }

@@ -21,6 +21,7 @@ use crate::clock::{self, SECOND, seconds_since};
 use crate::generator::outcome::Outcome;
 use crate::generator::produce::{self, ProduceLoad, Until};
 use crate::generator::template::{Batch, Topic};
+use crate::measurements::cluster;
 use crate::rig::Setup;
 use crate::rig::baseline::Baseline;
 use crate::rig::machine::CpuUsage;
@@ -46,6 +47,8 @@ pub struct Run {
     pub seconds: f64,
     /// How often the steady load is measured on each of the two servers.
     pub rounds: usize,
+    /// Partitions with three replicas on three nodes of Corelog; 0 leaves those rows out.
+    pub cluster_partitions: usize,
 }
 
 const RATE: f64 = 1000.0;
@@ -64,10 +67,13 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     );
     let mut report = setup.begin("many", "Many partitions", &method)?;
     report.baseline = Some(run.baseline);
-    for server in setup.brokers() {
+    for server in setup.brokers().filter(|server| run.topics_of(*server) > 0) {
         let result = measure_server(run, server, &mut report);
         fs::remove_dir_all(setup.dir.join(server.name()))?;
         result?;
+    }
+    if run.cluster_partitions > 0 && setup.servers.contains(&Server::Corelog) {
+        cluster::partitions::measure(setup, run.cluster_partitions, &mut report)?;
     }
     Ok(report)
 }

@@ -8,7 +8,7 @@ use std::io;
 
 use client::ProduceOptions;
 
-use super::{Cluster, NODES_COUNT, leaders, until};
+use super::{Cluster, NODES_COUNT, elections, leaders, until};
 use crate::clock;
 use crate::generator::template::{Batch, Topic};
 use crate::rig::Setup;
@@ -26,6 +26,8 @@ pub struct Run {
     pub kafka_kills: usize,
     /// Only Corelog is frozen, because Kafka handles a freeze like a crash.
     pub freezes: usize,
+    /// Changes of leader without a fault, on Corelog only.
+    pub elections: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -73,6 +75,9 @@ pub fn compare(run: &Run) -> io::Result<Report> {
             }
             report.goal(row, "p99_ms", Against::Nothing, AtMost(ms_max));
         }
+    }
+    if run.elections > 0 && run.setup.servers.contains(&Server::Corelog) {
+        elections::measure(&run.setup, run.elections, &mut report)?;
     }
     Ok(report)
 }

@@ -2,8 +2,10 @@
 //! CPUs.
 
 pub mod controllers;
+mod elections;
 pub mod failover;
 mod fake_broker;
+pub(crate) mod partitions;
 pub mod replicated;
 pub(crate) mod steady;
 pub mod trouble;

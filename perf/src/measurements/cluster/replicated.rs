@@ -18,6 +18,7 @@ use crate::rig::{Setup, with_cpu_time_and_probe};
 #[derive(Clone, Debug)]
 pub struct Run {
     pub setup: Setup,
+    pub loads: Vec<Load>,
     pub rounds: usize,
     /// How long each load is measured.
     pub seconds: f64,
@@ -25,7 +26,8 @@ pub struct Run {
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(crate) struct Load {
+pub struct Load {
+    name: &'static str,
     title: &'static str,
     records: usize,
     value_size: usize,
@@ -35,6 +37,7 @@ pub(crate) struct Load {
 
 pub(crate) const PARTITIONS: i32 = 6;
 pub(crate) const SMALL: Load = Load {
+    name: "small",
     title: "one 100 B record a request, 48 connections x 5",
     records: 1,
     value_size: 100,
@@ -42,18 +45,30 @@ pub(crate) const SMALL: Load = Load {
     rate: None,
 };
 const STEADY: Load = Load {
+    name: "steady",
     title: "one 100 B record at 1,000 requests/s, 12 connections",
     connections: 12,
     rate: Some(1000.0),
     ..SMALL
 };
 pub(crate) const LARGE: Load = Load {
+    name: "large",
     title: "60 records of 1 KiB a request, 6 connections x 5",
     records: 60,
     value_size: 1024,
     connections: 6,
     rate: None,
 };
+/// A batch has nearly the Java producer's default `batch.size`.
+const BATCHED: Load = Load {
+    name: "batched",
+    title: "145 records of 100 B a request, 6 connections x 5",
+    records: 145,
+    value_size: 100,
+    ..LARGE
+};
+/// In the order of their measurement.
+pub const LOADS: [Load; 4] = [STEADY, SMALL, LARGE, BATCHED];
 /// The steady load runs this many times longer, because only one request a second is above its p99.9.
 const STEADY_TIMES: f64 = 3.0;
 
@@ -69,30 +84,33 @@ pub fn compare(run: &Run) -> io::Result<Report> {
     report.goal(LARGE.title, "mb_per_s", Against::Kafka, AtLeast(3.0));
     report.goal(SMALL.title, "requests_per_s", Against::Kafka, AtLeast(3.0));
     report.goal(STEADY.title, "p999_ms", Against::Kafka, AtMost(0.2));
+    report.goal(BATCHED.title, "records_per_s", Against::Nothing, AtLeast(1e6));
     let mut cache = setup.page_cache()?;
     for server in setup.brokers() {
         let cluster = Cluster::start_with(setup, server, |plan| run.baseline.tune(plan))?;
         let mut warmed = run.baseline.warm_on(&cluster.running().collect::<Vec<_>>(), || {
-            let results =
-                [LARGE, SMALL, STEADY].map(|load| load.run(&cluster, run.baseline.workload_seconds(3)));
+            let seconds = run.baseline.workload_seconds(run.loads.len());
+            let results: Vec<_> = run.loads.iter().rev().map(|load| load.run(&cluster, seconds)).collect();
             cluster.clear()?;
             results.into_iter().try_for_each(|result| result.map(drop))
         })?;
-        for load in [STEADY, SMALL, LARGE] {
+        for &load in &run.loads {
+            let is_large = load.records > 1;
             for _ in 0..run.rounds {
                 // Fills the page cache only before large produces: the host pauses the virtual machine when
                 // it reclaims that much memory.
-                cache.as_mut().filter(|_| load == LARGE).map_or(Ok(()), PageCache::fill)?;
+                cache.as_mut().filter(|_| is_large).map_or(Ok(()), PageCache::fill)?;
                 let seconds = run.seconds * if load == STEADY { STEADY_TIMES } else { 1.0 };
                 let (outcome, cpu) = warmed.during(|| load.run(&cluster, seconds))?;
                 let others = vec![
                     ("mb_per_s", outcome.megabytes_per_second()),
+                    ("records_per_s", outcome.per_second(outcome.records)),
                     ("steal_percent", 100.0 * cpu.steal_share()),
                 ];
                 report.add(load.title, server, &[latencies(&outcome), others].concat());
-                // Only the large load is followed by topic deletion, so that no files are removed while the
+                // Only large loads are followed by topic deletion, so that no files are removed while the
                 // steady load is measured.
-                if load == LARGE {
+                if is_large {
                     cluster.clear()?;
                 }
             }
@@ -103,6 +121,12 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 }
 
 impl Load {
+    /// The name on the command line.
+    #[must_use]
+    pub fn name(self) -> String {
+        self.name.to_owned()
+    }
+
     /// Measures for `seconds`, after a warm-up of a quarter of that.
     pub(crate) fn run(self, cluster: &Cluster, seconds: f64) -> io::Result<(Outcome, CpuTime)> {
         let (topic, led_by) = cluster.topic(PARTITIONS)?;

@@ -1,10 +1,11 @@
 //! Measures the cost of TLS: throughput per core against a warmed Kafka, latency during a handshake storm,
-//! and an idle connection's memory.
+//! an idle connection's memory, and many clients that reconnect at once.
 //!
 //! Both brokers get the same RSA key, protocol version and cipher suite. Memory is measured first, because
 //! the free heap of a node that has had load would hide it. Kafka starts last, so that it does not disturb
 //! the latencies.
 
+mod reconnect;
 mod storm;
 
 use std::fs;
@@ -41,6 +42,8 @@ pub struct Run {
     /// Full handshakes a second in the storm.
     pub handshake_rate: f64,
     pub idle_count: usize,
+    /// Clients that connect at once; 0 leaves that row out.
+    pub reconnects_count: usize,
 }
 
 /// A broker with a TLS listener.
@@ -83,6 +86,9 @@ pub fn measure(run: &Run) -> io::Result<Report> {
     report.fields["idle_connection_kib"] = Value::Null;
     report.fields["storms"] = json!([]);
     let certificate = make_key_store(&setup.dir)?;
+    if run.reconnects_count > 0 && setup.servers.contains(&Server::Corelog) {
+        reconnect::measure(run, &certificate, &mut report)?;
+    }
     let mut cache = setup.page_cache()?;
     Cpus::one(GENERATOR_CPU).enter()?;
 

@@ -26,7 +26,7 @@ use crate::sys::{self, Cpus};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
     Quiet,
-    /// The handshake thread is not on the shard's CPU, as on a node with several cores.
+    /// The handshake threads are not on the shard's CPU, as on a node with several cores.
     OtherCpu,
     /// The whole node has one CPU.
     SameCpu,
@@ -37,7 +37,7 @@ pub const PROBE_RATE: f64 = 2000.0;
 pub const PROBE_CONNECTIONS: usize = 16;
 /// Each client has at most one handshake in flight.
 const CLIENTS_COUNT: usize = 16;
-const HANDSHAKE_THREAD: &str = "tls-handshakes";
+pub(super) const HANDSHAKE_THREAD: &str = "tls-handshakes";
 
 impl Case {
     pub fn name(self) -> &'static str {
