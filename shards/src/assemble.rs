@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use broker::machine::Machine;
 use broker::messages::ids::{CoreId, ListenerId};
-use broker::messages::log::LogLine;
+use broker::messages::log::{Level, LogLine};
 use broker::node::identity::{self, LogDirError, Origin};
 pub use broker::node::retention_hold::RetentionHold;
 use broker::quorum::tiered;
@@ -25,7 +25,7 @@ use storage::Disk;
 use storage::jobs::boot::BootNote;
 use storage::jobs::dir::LockedDir;
 
-use crate::cpus::Layout;
+use crate::cpus::{Layout, SHARDS_DEFAULT_MAX, Usable};
 use crate::event_loop::Notify;
 use crate::files::disk::RealDisk;
 use crate::files::volume::Volume;
@@ -198,7 +198,10 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     // A controller-only node keeps one shard, which sleeps until shutdown.
     let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };
     let layout = Layout::of(&usable, wanted, parts.cpus.as_deref())
-        .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus)))?;
+        .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus.clone())))?;
+    if wanted.is_none() {
+        (parts.notify)(CoreId(0), default_shards_line(&usable, parts.cpus.as_deref(), layout.shards).into());
+    }
     let mut setup = setup(&parts, Arc::clone(&disk));
     setup.devices = devices;
     let tls = crate::Stores::start(&parts.config, &parts.https, parts.resolve, &parts.notify);
@@ -206,6 +209,9 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
+    setup.quorum_cpus = layout.quorum;
+    // Those of the log, the signals and the key stores have started already.
+    sys::thread::set_affinity_of_other_threads(&setup.thread_cpus().services);
     reject_tiered(&*disk, &parts.config)?;
     let for_store = Arc::new(std::sync::OnceLock::new());
     setup.remote_store = remote_store::start(&parts.config, &setup, Arc::clone(&for_store))
@@ -248,6 +254,17 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     Ok((running, observer))
 }
 
+fn default_shards_line(usable: &Usable, named: Option<&[usize]>, shards: u16) -> LogLine {
+    let cpus = named.unwrap_or(&usable.cpus);
+    let fields = vec![
+        ("shards", shards.to_string()),
+        ("physical_cores", usable.cores_count(cpus).to_string()),
+        ("usable_cpus", usable.time.min(cpus.len()).to_string()),
+        ("default_max", SHARDS_DEFAULT_MAX.to_string()),
+    ];
+    LogLine::new(Level::Info, "chose the number of shards; corelog.shards overrides it", fields)
+}
+
 pub(crate) const METADATA_DIR: &str = "__cluster_metadata-0";
 
 /// The directory of the metadata log.
@@ -287,7 +304,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.idle = u64::try_from(fixed.connections_max_idle_ms).ok().map(Duration::from_millis);
     setup.send_buffer = buffer("socket.send.buffer.bytes");
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
-    setup.backlog = settings.read("socket.listen.backlog.size");
+    setup.backlog = listeners::backlog(&parts.config);
     // One request may exceed the memory budget. Its maximum size is therefore subtracted from
     // `queued.max.request.bytes`, but at most half of that limit.
     let allowed = fixed.queued_request_bytes_max();

@@ -22,6 +22,7 @@ use broker::node::activity::{DirActivity, InFlight, Operation};
 use protocol::compress::Scratch;
 use storage::Disk;
 
+use crate::cpus::ThreadCpus;
 use crate::inbox::{Command, Inbox};
 use crate::setup::LogDirSetup;
 use crate::sys;
@@ -52,9 +53,7 @@ fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dy
     for _ in 0..count {
         let (cpus, disk) = (cpus.to_vec(), Arc::clone(disk));
         pool.spawn(name.to_owned(), move |tasks| {
-            if !cpus.is_empty() {
-                let _ = sys::thread::set_affinity(&cpus);
-            }
+            sys::thread::set_affinity(&cpus);
             work(tasks, nice, &*disk);
         })?;
     }
@@ -63,8 +62,7 @@ fn start_pool(name: &str, count: usize, nice: i32, cpus: &[usize], disk: &Arc<dy
 
 /// The pools that all cores share.
 pub struct NodePools {
-    /// The CPUs of the node; empty for all that the process may use.
-    cpus: Vec<usize>,
+    cpus: ThreadCpus,
     common: SharedPools,
     of_devices: Vec<SharedPools>,
     /// For each log dir, its index in `of_devices`.
@@ -80,17 +78,18 @@ impl NodePools {
     /// `devices` are those that get queues of their own. They divide the CPUs among them.
     pub fn start(
         disk: &Arc<dyn Disk>,
-        cpus: Vec<usize>,
+        cpus: ThreadCpus,
         cpus_count: usize,
         log_dirs: &[LogDirSetup],
         devices: &[u64],
     ) -> io::Result<Arc<Self>> {
+        let cpus_count = if cpus.jobs.is_empty() { cpus_count } else { cpus_count.min(cpus.jobs.len()) };
         // Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
         let start = |suffix: String, count: usize| {
             let (failover, long) = (format!("jobs-failover{suffix}"), format!("jobs-long{suffix}"));
             io::Result::Ok(SharedPools {
-                failover: start_pool(&failover, 1 + count.div_ceil(4), FILE_NICE, &cpus, disk)?,
-                long: start_pool(&long, 1 + count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus, disk)?,
+                failover: start_pool(&failover, 1 + count.div_ceil(4), FILE_NICE, &cpus.jobs, disk)?,
+                long: start_pool(&long, 1 + count.clamp(1, LONG_CPUS_MAX), LONG_NICE, &cpus.jobs, disk)?,
             })
         };
         let common = start(String::new(), cpus_count)?;
@@ -128,12 +127,13 @@ impl Jobs {
         node: Arc<NodePools>,
     ) -> io::Result<Self> {
         let of_devices = (0..node.of_devices.len()).filter(|_| is_shard);
-        let of_devices =
-            of_devices.map(|index| start_pool(&format!("files-{core}-{index}"), 1, FILE_NICE, &[], disk));
+        let of_devices = of_devices.map(|index| {
+            start_pool(&format!("files-{core}-{index}"), 1, FILE_NICE, &node.cpus.core_jobs, disk)
+        });
         Ok(Self {
             files_of_devices: of_devices.collect::<io::Result<_>>()?,
-            compute: start_pool(&format!("compute-{core}"), 1, 0, &node.cpus, disk)?,
-            files: start_pool(&format!("files-{core}"), 1, FILE_NICE, &[], disk)?,
+            compute: start_pool(&format!("compute-{core}"), 1, 0, &node.cpus.jobs, disk)?,
+            files: start_pool(&format!("files-{core}"), 1, FILE_NICE, &node.cpus.core_jobs, disk)?,
             node,
             on_demand: Vec::new(),
             disk: Arc::clone(disk),
@@ -162,9 +162,10 @@ impl Jobs {
             JobQueue::Long => pools.long.put(queued),
             JobQueue::Sasl(_) | JobQueue::Probe(_) => {
                 if self.on_demand.iter().all(|(known, _)| *known != queue) {
+                    let ThreadCpus { jobs, core_jobs, .. } = &self.node.cpus;
                     let started = match queue {
-                        JobQueue::Probe(_) => start_pool("jobs-probe", 1, 0, &self.node.cpus, &self.disk),
-                        _ => start_pool("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, &[], &self.disk),
+                        JobQueue::Probe(_) => start_pool("jobs-probe", 1, 0, jobs, &self.disk),
+                        _ => start_pool("jobs-sasl", SASL_THREADS_COUNT, FILE_NICE, core_jobs, &self.disk),
                     };
                     self.on_demand.extend(started.map(|pool| (queue, pool)));
                 }
@@ -243,7 +244,7 @@ mod tests {
         const QUEUES: [JobQueue; 4] = [JobQueue::Compute, JobQueue::File, JobQueue::Failover, JobQueue::Long];
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let dirs = [7, 8].map(|device| LogDirSetup { device: Some(device), activity: Arc::default() });
-        let node = NodePools::start(&disk, Vec::new(), 2, &dirs, &[7, 8]).unwrap();
+        let node = NodePools::start(&disk, ThreadCpus::default(), 2, &dirs, &[7, 8]).unwrap();
         let mut jobs = Jobs::start(0, true, &disk, Inbox::new(Arc::new(Bell::new().unwrap())), node).unwrap();
         let gate = Arc::new(RwLock::new(()));
         let _closed = gate.write().unwrap();
@@ -271,9 +272,14 @@ mod tests {
     fn concurrent_long_jobs_do_not_delay_a_failover_job() {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let inbox = Inbox::new(Arc::new(Bell::new().unwrap()));
-        let mut jobs =
-            Jobs::start(0, true, &disk, inbox, NodePools::start(&disk, Vec::new(), 4, &[], &[]).unwrap())
-                .unwrap();
+        let mut jobs = Jobs::start(
+            0,
+            true,
+            &disk,
+            inbox,
+            NodePools::start(&disk, ThreadCpus::default(), 4, &[], &[]).unwrap(),
+        )
+        .unwrap();
         let gate = Arc::new(RwLock::new(()));
         let _closed = gate.write().unwrap();
         let (began, begins) = mpsc::channel();

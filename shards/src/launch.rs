@@ -27,6 +27,7 @@ use crate::backend::ring::{Reserve, Ring, RingSize};
 use crate::backend::{Backend, Bell};
 use crate::buffers::{Budget, Buffers};
 use crate::channels::{Channels, Wiring};
+use crate::cpus::ThreadCpus;
 use crate::event_loop::{Loop, Notify, Parts};
 use crate::files::Files;
 use crate::files::appends::Offload;
@@ -34,9 +35,11 @@ use crate::files::background::Background;
 use crate::inbox::Inbox;
 use crate::jobs::{self, Jobs};
 use crate::net::acceptor::{Controls, Host, Load, RejectedConnections};
+use crate::net::dialer;
 use crate::net::sockets::{Releases, SocketLimits, Sockets};
 use crate::setup::{CoreContext, Notice, Runtime, Setup, StartError};
 use crate::stats::Stats;
+use crate::sys::thread::set_affinity;
 use crate::{clock, sys};
 
 /// The inputs for launching the cores.
@@ -46,6 +49,7 @@ pub struct Plan<F> {
     pub machine: F,
     /// How many CPUs' worth of time the node has. Counted before any thread is pinned.
     pub cpus_count: usize,
+    pub cpus: ThreadCpus,
 }
 
 /// Handles to the running cores.
@@ -190,14 +194,8 @@ where
     });
     // Spinning only helps a shard that has its own CPU.
     let has_spare_cpu = !setup.pinned.is_empty() || plan.cpus_count > usize::from(setup.shards);
-    // Startup does not fail if a CPU has since been removed from the process.
-    let set_affinity = |cpus: &[usize]| drop(sys::thread::set_affinity(cpus));
-    let mut all_cpus = Vec::new();
-    if !setup.others.is_empty() {
-        // File threads and long jobs work for all shards. Long jobs yield to the shards by their priority.
-        all_cpus = [&setup.others[..], &setup.pinned].concat();
-        set_affinity(&all_cpus);
-    }
+    // The file threads and write-back inherit these CPUs.
+    set_affinity(&plan.cpus.jobs);
     if !setup.pinned.is_empty() {
         sys::thread::allow_an_arena_per_thread();
     }
@@ -216,15 +214,14 @@ where
     let background = Background::start(&setup.devices).map_err(StartError::Thread)?;
     let node_pools = jobs::NodePools::start(
         &setup.disk,
-        all_cpus,
+        plan.cpus.clone(),
         plan.cpus_count,
         &setup.log_dirs,
         &setup.separate_devices(),
     )
     .map_err(StartError::Thread)?;
-    if !setup.others.is_empty() {
-        set_affinity(&setup.others);
-    }
+    // The acceptor inherits these, and so does every thread that the caller starts later.
+    set_affinity(&plan.cpus.services);
     let shared = Arc::new(Shared {
         plan: plan.clone(),
         hosts: bells
@@ -283,11 +280,12 @@ where
         let name = if is_quorum { "quorum".to_string() } else { format!("shard-{index}") };
         let shared = shared.clone();
         // A thread writes to its stack and its allocator's arena before its main function runs, so it has to
-        // inherit its CPU. The core's file job thread inherits it in turn.
-        let cpu = setup.pinned.get(index);
-        cpu.into_iter().for_each(|cpu| set_affinity(&[*cpu]));
+        // inherit its CPU.
+        let cpus =
+            if is_quorum { &plan.cpus.quorum } else { setup.pinned.get(index..=index).unwrap_or_default() };
+        set_affinity(cpus);
         let spawned = std::thread::Builder::new().name(name).spawn(move || shared.core(runtime, inputs));
-        if cpu.is_some() {
+        if !cpus.is_empty() {
             set_affinity(&own_cpus);
         }
         match spawned {
@@ -408,6 +406,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
         channels.connect(&self.wiring);
         sys::thread::run_as_soon_as_awake();
         self.background.close_for_this_thread();
+        dialer::run_attempts_of_this_thread_on(&self.plan.cpus.handshakes);
         let machine = (self.plan.machine)(CoreContext {
             core,
             shards: setup.shards,

@@ -24,6 +24,7 @@ use crate::inbox::{Command, Inbox};
 use crate::launch::{Ended, Plan, launch};
 use crate::net::acceptor::{Acceptor, Controls, Secured};
 use crate::net::connection_quotas::{ConnectionLimits, Quotas};
+use crate::net::handshakes::HandshakeThreads;
 use crate::net::limits;
 use crate::net::listeners::Listeners;
 use crate::net::rates::AddressRates;
@@ -211,7 +212,10 @@ where
         count => count,
     };
     let mut ring = setup.tuning.ring;
-    let plan = Arc::new(Plan { setup, machine, cpus_count });
+    let cpus = setup.thread_cpus();
+    let handshake_threads =
+        HandshakeThreads { count: cpus.handshake_threads_count(cpus_count), cpus: cpus.handshakes.clone() };
+    let plan = Arc::new(Plan { setup, machine, cpus_count, cpus });
     let launched = loop {
         // The probe created one small ring, but the locked memory limit applies to all rings together.
         match (launch(runtime, ring, &plan), ring.smaller()) {
@@ -245,10 +249,11 @@ where
     let quotas = || Quotas::new(setup.connections.clone(), setup.listeners.len(), limits::resolve);
     let mut shards = launched.hosts;
     let quorum = shards.split_off(usize::from(setup.shards)).pop();
-    let secure = |listener| Secured::start(listener, &launched.releases);
+    let secure = |listener| Secured::start(listener, &launched.releases, &handshake_threads);
     let secured = initial.into_iter().map(secure).collect::<Result<_, _>>().map_err(StartError::Thread)?;
     let acceptor = Acceptor {
         secured,
+        handshake_threads,
         stores: Arc::clone(&setup.tls),
         listeners,
         shards,

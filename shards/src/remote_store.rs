@@ -22,9 +22,8 @@ pub fn start(
     identity: Arc<OnceLock<Arc<Identity>>>,
 ) -> Result<Option<Arc<Store>>, String> {
     let Some(config) = Config::read(config)? else { return Ok(None) };
-    // The store's threads may run on all of the node's CPUs, as long jobs do. Pinned shards leave only one
-    // core free, which is too little for TLS, zstd and CRCs.
-    let (notify, cpus) = (Arc::clone(&setup.notify), [&setup.others[..], &setup.pinned].concat());
+    let notify = Arc::clone(&setup.notify);
+    let cpus = setup.thread_cpus().jobs;
     let host = Host {
         disk: Arc::clone(&setup.disk),
         charge_read: Arc::new(move |segment: &Path, bytes| {
@@ -39,10 +38,7 @@ pub fn start(
         cpus_count: sys::thread::cpu_count().min(if cpus.is_empty() { usize::MAX } else { cpus.len() }),
         on_thread_start: Arc::new(move || {
             sys::thread::run_in_background();
-            if !cpus.is_empty() {
-                // If a CPU has been removed from the process, the thread keeps its inherited affinity.
-                let _ = sys::thread::set_affinity(&cpus);
-            }
+            sys::thread::set_affinity(&cpus);
         }),
     };
     Store::start(config, host).map(|store| Some(Arc::new(store)))

@@ -12,7 +12,7 @@ use protocol::Now;
 use storage::Disk;
 
 use crate::backend::ring::{RingSize, RingUnavailable};
-use crate::cpus;
+use crate::cpus::{self, Layout, ThreadCpus};
 use crate::event_loop::Notify;
 use crate::files::appends::Offload;
 use crate::files::disk::distinct_devices;
@@ -129,6 +129,8 @@ pub struct Setup {
     pub pinned: Vec<usize>,
     /// The CPUs of all other threads, including the caller; empty means all that the process may use.
     pub others: Vec<usize>,
+    /// Those of `others` that are kept for the quorum; empty if it shares them all.
+    pub quorum_cpus: Vec<usize>,
     /// The disk for jobs and for opening files.
     pub disk: Arc<dyn Disk>,
     /// `None` if tiered storage is off.
@@ -168,6 +170,15 @@ impl Setup {
         }
     }
 
+    pub(crate) fn thread_cpus(&self) -> ThreadCpus {
+        ThreadCpus::of(&Layout {
+            shards: self.shards,
+            pinned: self.pinned.clone(),
+            others: self.others.clone(),
+            quorum: self.quorum_cpus.clone(),
+        })
+    }
+
     /// Creates a setup with one shard, no quorum, no listeners, and otherwise Kafka's defaults.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, notify: Notify) -> Self {
@@ -188,6 +199,7 @@ impl Setup {
             queued_request_bytes_max: None,
             pinned: Vec::new(),
             others: Vec::new(),
+            quorum_cpus: Vec::new(),
             disk,
             remote_store: None,
             devices: Vec::new(),

@@ -56,6 +56,39 @@ fn allowed(task: &str) -> Option<Vec<usize>> {
     cpus::parse(status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"))?)
 }
 
+/// The name and the CPUs of each thread.
+fn threads() -> Vec<(String, Vec<usize>)> {
+    let tasks = std::fs::read_dir("/proc/self/task").expect("/proc is mounted").flatten();
+    let tasks = tasks.map(|task| format!("self/task/{}", task.file_name().to_string_lossy()));
+    let name = |task: &str| std::fs::read_to_string(format!("/proc/{task}/comm")).ok();
+    // A thread may exit during the scan.
+    tasks.filter_map(|task| Some((name(&task)?.trim().to_owned(), allowed(&task)?))).collect()
+}
+
+#[test]
+fn only_shards_and_the_quorum_run_on_their_cpus_if_one_is_free() {
+    let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
+    let usable = allowed("self").expect("the kernel reports the affinity");
+    // The shard and the quorum share a CPU, so that two are enough.
+    let (taken, free) = (usable[0], usable[usable.len() - 1]);
+    for runtime in ALL {
+        let node = start(runtime, 1, |setup| {
+            (setup.pinned, setup.quorum_cpus) = (vec![taken], vec![taken]);
+            setup.others = vec![taken, free];
+        });
+        let others = "acceptor compute-0 compute-1 files-0 files-1 file-0 jobs-long jobs-failover write-back";
+        let expected =
+            others.split(' ').map(|name| (name, free)).chain([("shard-0", taken), ("quorum", taken)]);
+        for (name, cpu) in expected {
+            eventually(name, || {
+                let mut named = threads().into_iter().filter(|(other, _)| other == name).peekable();
+                named.peek().is_some() && named.all(|(_, cpus)| cpus == [cpu])
+            });
+        }
+        node.stop();
+    }
+}
+
 #[test]
 fn thread_affinity_matches_the_cpu_layout() {
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -67,13 +100,6 @@ fn thread_affinity_matches_the_cpu_layout() {
             setup.pinned = vec![other, one];
             setup.others = vec![one];
         });
-        let threads = || -> Vec<(String, Vec<usize>)> {
-            let tasks = std::fs::read_dir("/proc/self/task").expect("/proc is mounted").flatten();
-            let tasks = tasks.map(|task| format!("self/task/{}", task.file_name().to_string_lossy()));
-            let name = |task: &str| std::fs::read_to_string(format!("/proc/{task}/comm")).ok();
-            // A thread may exit during the scan.
-            tasks.filter_map(|task| Some((name(&task)?.trim().to_owned(), allowed(&task)?))).collect()
-        };
         let expected = [
             ("shard-0", other),
             ("files-0", other),

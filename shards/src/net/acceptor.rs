@@ -27,7 +27,7 @@ use crate::clock;
 use crate::event_loop::Notify;
 use crate::inbox::{Command, Inbox};
 use crate::net::connection_quotas::{Gate, ListenerLimits, Quotas, Verdict};
-use crate::net::handshakes::{Accepted, Handshakes};
+use crate::net::handshakes::{Accepted, HandshakeThreads, Handshakes};
 use crate::net::limits;
 use crate::net::listeners::Listeners;
 use crate::net::names::{self, Names};
@@ -138,8 +138,12 @@ pub struct Secured {
 }
 
 impl Secured {
-    pub fn start(listener: Arc<SecuredListener>, releases: &Arc<Releases>) -> io::Result<Self> {
-        let handshakes = listener.tls.clone().map(|tls| Handshakes::start(tls, Arc::clone(releases)));
+    pub fn start(
+        listener: Arc<SecuredListener>,
+        releases: &Arc<Releases>,
+        threads: &HandshakeThreads,
+    ) -> io::Result<Self> {
+        let handshakes = listener.tls.clone().map(|tls| Handshakes::start(&tls, releases, threads));
         Ok(Self { handshakes: handshakes.transpose()?, listener })
     }
 }
@@ -148,6 +152,7 @@ pub struct Acceptor {
     pub listeners: Listeners,
     /// One entry per open listener; empty if `stores` was created without a config.
     pub secured: Vec<Secured>,
+    pub handshake_threads: HandshakeThreads,
     pub stores: Arc<Stores>,
     pub shards: Vec<Host>,
     /// The quorum's core.
@@ -429,7 +434,8 @@ impl Acceptor {
                 // The renewal thread has logged the cause.
                 continue;
             }
-            let secured = security.map(|listener| Secured::start(Arc::clone(listener), &self.releases));
+            let secured =
+                security.map(|it| Secured::start(Arc::clone(it), &self.releases, &self.handshake_threads));
             let (known, quotas) = (self.listeners.len(), &self.quotas);
             let opened = (secured.transpose().map_err(StartError::Thread))
                 .and_then(|secured| Ok((secured, self.listeners.open_new(setup, |id| quotas.is_idle(id))?)));

@@ -5,6 +5,7 @@
 //!
 //! Invariant: every attempt ends in exactly one `Command::Dialed`.
 
+use std::cell::RefCell;
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::os::fd::{AsFd, OwnedFd};
@@ -22,6 +23,15 @@ use crate::sys;
 
 /// Connection attempts in flight per core.
 const ATTEMPTS_COUNT_MAX: usize = 256;
+
+thread_local! {
+    static CPUS: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Without this, an attempt and its TLS handshake would inherit the CPU of the core that it is for.
+pub fn run_attempts_of_this_thread_on(cpus: &[usize]) {
+    CPUS.set(cpus.to_vec());
+}
 
 /// Opens connections to other nodes off the event loop.
 pub struct Dialer {
@@ -48,7 +58,9 @@ impl Dialer {
         let has_capacity = Arc::strong_count(&self.attempts) <= ATTEMPTS_COUNT_MAX;
         let (inbox, attempt) = (Arc::clone(&self.inbox), Arc::clone(&self.attempts));
         let tls = self.tls.of_link(kind);
+        let cpus = CPUS.with_borrow(Vec::clone);
         let work = move || {
+            sys::thread::set_affinity(&cpus);
             let result = connect(&address, timeout).and_then(|(socket, peer)| match tls {
                 Some(tls) => Ok((secure(socket, &address, &tls, timeout)?, peer)),
                 None => Ok((socket.into(), peer)),

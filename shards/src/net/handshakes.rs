@@ -1,15 +1,15 @@
-//! The TLS handshakes of accepted connections. Each TLS listener has a thread for them, so signatures never
+//! The TLS handshakes of accepted connections. Each TLS listener has threads for them, so signatures never
 //! run on a shard, and a flood on one listener does not hold up another.
 //!
 //! Invariants:
 //! - every connection is handed to its loop or released in the acceptor's counts;
-//! - at most `PENDING_COUNT_MAX` handshakes hold memory, each for at most `TIMEOUT`.
+//! - at most `PENDING_COUNT_MAX` handshakes of a listener hold memory, each for at most `TIMEOUT`.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::os::fd::AsFd;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -44,11 +44,25 @@ pub struct Accepted {
     pub at: Instant,
 }
 
-/// The acceptor's handle. The thread ends when it is dropped.
+/// The threads that each TLS listener gets.
+pub struct HandshakeThreads {
+    /// At least 1.
+    pub count: usize,
+    /// Empty for those of the acceptor.
+    pub cpus: Vec<usize>,
+}
+
+/// The acceptor's handle. The threads end when it is dropped.
 pub struct Handshakes {
-    queue: Option<Sender<Accepted>>,
-    bell: Arc<Bell>,
+    queues: Vec<Queue>,
     is_closed: Arc<Mutex<bool>>,
+}
+
+/// The acceptor's end of one thread.
+struct Queue {
+    sender: Sender<Accepted>,
+    bell: Arc<Bell>,
+    load: Arc<AtomicUsize>,
 }
 
 struct Pending {
@@ -65,6 +79,8 @@ struct Worker {
     tls: Arc<ListenerTls>,
     releases: Arc<Releases>,
     slots_count: usize,
+    /// The connections that are queued for this thread or pending on it.
+    load: Arc<AtomicUsize>,
     /// The pending handshakes, oldest first.
     pending: VecDeque<Pending>,
     /// All input that had arrived by this time has been handled. Time spent on other handshakes since then
@@ -81,19 +97,40 @@ pub fn interest(session: &Session) -> u32 {
 }
 
 impl Handshakes {
-    pub fn start(tls: Arc<ListenerTls>, releases: Arc<Releases>) -> io::Result<Self> {
-        let ((queue, accepted), bell) = (mpsc::channel(), Arc::new(Bell::new()?));
-        let worker = Worker::new(tls, releases, PENDING_COUNT_MAX);
-        let (own_bell, is_closed) = (Arc::clone(&bell), Arc::clone(&worker.is_closed));
-        std::thread::Builder::new()
-            .name("tls-handshakes".into())
-            .spawn(move || worker.run(&accepted, &own_bell))?;
-        Ok(Self { queue: Some(queue), bell, is_closed })
+    pub fn start(
+        tls: &Arc<ListenerTls>,
+        releases: &Arc<Releases>,
+        threads: &HandshakeThreads,
+    ) -> io::Result<Self> {
+        let mut handshakes = Self { queues: Vec::new(), is_closed: Arc::default() };
+        for index in 0..threads.count {
+            let ((sender, accepted), bell) = (mpsc::channel(), Arc::new(Bell::new()?));
+            // These shares add up to the bound.
+            let slots_count = (PENDING_COUNT_MAX + index) / threads.count;
+            let worker = Worker {
+                is_closed: Arc::clone(&handshakes.is_closed),
+                ..Worker::new(Arc::clone(tls), Arc::clone(releases), slots_count)
+            };
+            handshakes.queues.push(Queue { sender, bell: Arc::clone(&bell), load: Arc::clone(&worker.load) });
+            let cpus = threads.cpus.clone();
+            std::thread::Builder::new().name("tls-handshakes".into()).spawn(move || {
+                sys::thread::set_affinity(&cpus);
+                // The CPU may be a shard's. A lower priority would let busy shards lock clients out.
+                sys::thread::run_in_short_slices();
+                worker.run(&accepted, &bell);
+            })?;
+        }
+        Ok(handshakes)
     }
 
+    /// Gives the connection to the thread with the fewest, so that none evicts while another has free slots.
     pub fn push(&self, accepted: Accepted) {
-        if self.queue.as_ref().is_some_and(|queue| queue.send(accepted).is_ok()) {
-            self.bell.raise();
+        // Of equal threads this takes the last, which has the most slots.
+        let least = self.queues.iter().rev().min_by_key(|queue| queue.load.load(Ordering::Relaxed));
+        let queue = least.expect("a listener has a handshake thread");
+        queue.load.fetch_add(1, Ordering::Relaxed);
+        if queue.sender.send(accepted).is_ok() {
+            queue.bell.raise();
         }
     }
 }
@@ -101,8 +138,10 @@ impl Handshakes {
 impl Drop for Handshakes {
     fn drop(&mut self) {
         *lock(&self.is_closed) = true;
-        self.queue = None;
-        self.bell.raise();
+        for Queue { sender, bell, .. } in self.queues.drain(..) {
+            drop(sender);
+            bell.raise();
+        }
     }
 }
 
@@ -112,6 +151,7 @@ impl Worker {
             tls,
             releases,
             slots_count,
+            load: Arc::default(),
             pending: VecDeque::new(),
             polled_at: Instant::now(),
             is_closed: Arc::default(),
@@ -208,6 +248,7 @@ impl Worker {
                 if *is_closed {
                     return self.fail(pending.accepted, None);
                 }
+                self.load.fetch_sub(1, Ordering::Relaxed);
                 let Accepted { socket, listener, address, host, .. } = pending.accepted;
                 let transport = Transport { socket: socket.into(), tls: Some(pending.session) };
                 host.inbox.put(Command::Open { transport, listener, address, user, at: clock::mono() });
@@ -220,6 +261,7 @@ impl Worker {
         if let Some(cause) = cause {
             self.tls.on_failure(("client", accepted.address.to_string()), cause);
         }
+        self.load.fetch_sub(1, Ordering::Relaxed);
         accepted.host.load.left(accepted.is_client);
         self.releases.put(accepted.listener, accepted.address.ip());
     }
@@ -259,6 +301,7 @@ mod tests {
             let (socket, address) = listener.accept().unwrap();
             socket.set_nonblocking(true).unwrap();
             let (listener, host, at) = (ListenerId(0), self.host.clone(), Instant::now());
+            self.worker.load.fetch_add(1, Ordering::Relaxed);
             self.queue.0.send(Accepted { socket, listener, address, host, is_client: true, at }).unwrap();
             client
         }
@@ -303,6 +346,7 @@ mod tests {
         assert_eq!(rig.admitted(), addresses[1..]);
         assert_eq!(clients[0].read(&mut [0]).unwrap(), 0);
         assert_eq!(rig.worker.tls.failures.load(Ordering::Relaxed), 1);
+        assert_eq!(rig.worker.load.load(Ordering::Relaxed), 2);
         let Rig { worker, bell, queue: (sender, queue), .. } = rig;
         let releases = Arc::clone(&worker.releases);
         assert_eq!(released_count(&releases), 1);

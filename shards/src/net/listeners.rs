@@ -12,6 +12,7 @@ use std::os::fd::OwnedFd;
 
 use broker::messages::ids::ListenerId;
 use metadata::config::relations::NodeConfig;
+use metadata::config::static_config::StaticConfig;
 
 use crate::net::names::{self, Find};
 use crate::setup::{ListenerSetup, Setup, StartError};
@@ -138,6 +139,13 @@ impl Listening {
     }
 }
 
+/// The length of the listen queues. Kafka's default of 50 suits one connection from each follower, but each of
+/// a follower's shards has its own. So unless the operator has chosen, `net.core.somaxconn` is the limit.
+pub fn backlog(config: &StaticConfig) -> i32 {
+    let is_set = config.originals().contains_key("socket.listen.backlog.size");
+    if is_set { config.fixed.socket_listen_backlog_size } else { i32::from(u16::MAX) }
+}
+
 /// Builds the setup of each endpoint in `listeners`.
 pub fn of(node: &NodeConfig, listeners: &[metadata::config::listener::Endpoint]) -> Vec<ListenerSetup> {
     listeners
@@ -202,6 +210,29 @@ mod tests {
         let (listeners, addresses) = Listeners::open(&setup).expect("the port is free");
         assert_eq!(listeners.names(), hosts);
         (listeners, addresses[0].port())
+    }
+
+    #[test]
+    fn the_default_listen_queue_holds_all_followers_and_a_configured_one_keeps_its_length() {
+        let backlog_with = |more: Option<(&str, &str)>| {
+            let props = [
+                ("node.id", "1"),
+                ("process.roles", "broker,controller"),
+                ("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093"),
+                ("controller.listener.names", "CONTROLLER"),
+                ("controller.quorum.voters", "1@localhost:9093"),
+            ];
+            let props = props.into_iter().chain(more).map(|(key, value)| (key.to_owned(), value.to_owned()));
+            backlog(&StaticConfig::load(props.collect()).unwrap().0)
+        };
+        assert_eq!(backlog_with(Some(("socket.listen.backlog.size", "50"))), 50);
+        // 200 brokers, whose shards each have up to five connections.
+        assert!(backlog_with(None) as usize >= 200 * crate::cpus::SHARDS_DEFAULT_MAX * 5);
+        let socket = listen((Ipv4Addr::LOCALHOST, 0).into(), backlog_with(None), None).unwrap();
+        let address = sys::net::local_address(&socket).unwrap();
+        // Nothing accepts, so an attempt beyond the queue would time out. Old kernels allow 128.
+        let connect = |_| TcpStream::connect_timeout(&address, std::time::Duration::from_secs(30)).unwrap();
+        let _queued: Vec<TcpStream> = (0..120).map(connect).collect();
     }
 
     #[test]

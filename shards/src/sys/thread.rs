@@ -1,10 +1,8 @@
 //! Thread scheduling and process limits: priority, CPU affinity, descriptors and locked memory.
 
-use std::io;
 use std::mem;
 use std::path::Path;
 
-use super::check;
 use crate::cpus::{self, NUMBERS_END, Usable};
 
 /// Lowers the priority of the calling thread; on Linux niceness belongs to the thread.
@@ -117,14 +115,35 @@ pub fn cpu_quota() -> Option<f64> {
 }
 
 /// Keeps the calling thread, and those it starts from now on, on these CPUs.
-pub fn set_affinity(cpus: &[usize]) -> io::Result<()> {
+///
+/// An empty list changes nothing. Nor does one whose CPUs have all been removed from the process.
+pub fn set_affinity(cpus: &[usize]) {
+    set_affinity_of(0, cpus);
+}
+
+/// Like [`set_affinity`], for every thread of the process but the caller.
+pub fn set_affinity_of_other_threads(cpus: &[usize]) {
+    // SAFETY: a plain call without pointers.
+    let own = unsafe { libc::syscall(libc::SYS_gettid) } as libc::pid_t;
+    let tasks = std::fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
+    let threads: Vec<libc::pid_t> =
+        tasks.filter_map(|task| task.file_name().to_str()?.parse().ok()).collect();
+    // The `/proc` of another PID namespace has other ids.
+    if threads.contains(&own) {
+        threads.into_iter().filter(|thread| *thread != own).for_each(|thread| set_affinity_of(thread, cpus));
+    }
+}
+
+fn set_affinity_of(thread: libc::pid_t, cpus: &[usize]) {
+    if cpus.is_empty() {
+        return;
+    }
     let mut mask: CpuMask = [0; _];
     for cpu in cpus.iter().filter(|cpu| **cpu < NUMBERS_END) {
         mask[cpu / WORD_BITS] |= 1 << (cpu % WORD_BITS);
     }
     // SAFETY: the kernel reads the size given.
-    check(unsafe { libc::sched_setaffinity(0, size_of::<CpuMask>(), mask.as_ptr().cast()) as isize })
-        .map(drop)
+    unsafe { libc::sched_setaffinity(thread, size_of::<CpuMask>(), mask.as_ptr().cast()) };
 }
 
 /// Gives each later thread an arena of glibc's allocator, so that a shard reuses no memory that a thread on

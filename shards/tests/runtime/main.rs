@@ -4,5 +4,6 @@ mod chaos;
 mod counts;
 mod fallback;
 mod files;
+mod handshakes;
 #[path = "../support/mod.rs"]
 mod support;

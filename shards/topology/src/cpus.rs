@@ -5,9 +5,10 @@
 //! with other brokers or pods, which would pin to the same ones. With fewer than four CPUs, or with a quota
 //! of CPU time, the scheduler does better too.
 //!
-//! The first physical core is reserved for the other threads: the quorum, the acceptor and logging. Shards
-//! take one hardware thread of each other core before they take a second. On a hybrid CPU the reserved core
-//! is the first of the slowest kind, and shards fill the faster kinds first.
+//! The first physical core is reserved for the quorum. By default each other core gets a shard, up to
+//! [`SHARDS_DEFAULT_MAX`]. Shards take one hardware thread of each core before they take a second. On a hybrid
+//! CPU the reserved core is the first of the slowest kind, and shards fill the faster kinds first.
+//! [`crate::threads`] places the remaining threads.
 //!
 //! This module performs no I/O and starts no thread.
 
@@ -17,6 +18,10 @@ use std::fmt::Write;
 
 /// The maximum number of shards per node.
 pub const SHARDS_MAX: u16 = 1024;
+/// The most shards without `corelog.shards`. At 3.3 CPU seconds per GB, 12 shards write more than a link of
+/// 25 Gbit/s carries, and 16 do so with TLS. Each further shard makes batches smaller and wake-ups more
+/// frequent, and adds connections and fetch sessions on every other broker.
+pub const SHARDS_DEFAULT_MAX: usize = 16;
 /// With at least this many CPUs, one is reserved for threads other than shards.
 const CPUS_MIN_TO_LEAVE_ONE: usize = 4;
 /// CPUs are numbered below this, the most that Linux can be built for.
@@ -44,6 +49,12 @@ impl Usable {
         self.slowness.get(&cpu).copied().unwrap_or(0)
     }
 
+    /// The number of physical cores that `cpus` are on.
+    #[must_use]
+    pub fn cores_count(&self, cpus: &[usize]) -> usize {
+        self.cores(cpus).len()
+    }
+
     /// Groups `cpus` by physical core: the slowest kind first, and each kind in the order of its first CPUs.
     fn cores(&self, cpus: &[usize]) -> Vec<Vec<usize>> {
         let core =
@@ -64,6 +75,8 @@ pub struct Layout {
     pub pinned: Vec<usize>,
     /// The CPUs of all unpinned threads; empty means all that the process may use.
     pub others: Vec<usize>,
+    /// Those of `others` that are on the quorum's core; empty if shards are not pinned.
+    pub quorum: Vec<usize>,
 }
 
 /// A CPU in `corelog.cpus` that the process may not use.
@@ -85,7 +98,10 @@ impl Layout {
             true => cores[0].len(),
             false => usize::from(leaves_one),
         };
-        let shards = wanted.map_or(time - left, usize::from).clamp(1, usize::from(SHARDS_MAX));
+        // A second shard on a core gains less than it costs, except on a machine with very few cores.
+        let of_cores = cores.len().max(CPUS_MIN_TO_LEAVE_ONE) - 1;
+        let default = (time - left).min(of_cores).min(SHARDS_DEFAULT_MAX);
+        let shards = wanted.map_or(default, usize::from).clamp(1, usize::from(SHARDS_MAX));
         // An operator who configures fewer shards than CPUs may run several nodes on them.
         let is_alone = named.is_some() || wanted.is_none() || shards >= time - left;
         if !(may_pin && is_alone && shards < cpus.len()) {
@@ -93,6 +109,7 @@ impl Layout {
                 shards: shards as u16,
                 pinned: Vec::new(),
                 others: named.unwrap_or_default().to_vec(),
+                quorum: Vec::new(),
             });
         }
         let ranked = cores.iter().enumerate().flat_map(|(core, threads)| {
@@ -105,7 +122,15 @@ impl Layout {
         let mut others = pinned.split_off(shards);
         pinned.sort_unstable();
         others.sort_unstable();
-        Ok(Self { shards: shards as u16, pinned, others })
+        let quorum = others.iter().copied().filter(|cpu| cores[0].contains(cpu)).collect();
+        Ok(Self { shards: shards as u16, pinned, others, quorum })
+    }
+
+    /// The CPUs that have neither a pinned shard nor the quorum; empty if shards are not pinned.
+    #[must_use]
+    pub fn free(&self) -> Vec<usize> {
+        let is_free = |cpu: &usize| !self.quorum.is_empty() && !self.quorum.contains(cpu);
+        self.others.iter().copied().filter(is_free).collect()
     }
 }
 
@@ -182,9 +207,15 @@ mod tests {
             ("0-7", 8, Some(4), Some("7"), "4 anywhere, others on 7"),
             ("0-63", 8, None, Some("0-3"), "3 on 1-3, others on 0"),
             ("0-3", 4, None, Some("3-4"), "4 is not usable"),
+            // The cap of the default, which `corelog.shards` lifts.
+            ("0-16", 17, None, None, "16 on 1-16, others on 0"),
+            ("0-63", 64, None, None, "16 on 48-63, others on 0-47"),
+            ("0-63", 32, None, None, "16 anywhere"),
+            ("0-63", 64, Some(32), None, "32 anywhere"),
+            ("0-63", 64, Some(32), Some("0-63"), "32 on 32-63, others on 0-31"),
             // CPU counts at and above `SHARDS_MAX`, and a host that reports no CPUs.
-            ("0-1023", 1024, None, None, "1023 on 1-1023, others on 0"),
-            ("0-2047", 2048, None, None, "1024 on 1024-2047, others on 0-1023"),
+            ("0-1023", 1024, Some(1023), None, "1023 on 1-1023, others on 0"),
+            ("0-2047", 2048, Some(2000), Some("0-2047"), "1024 on 1024-2047, others on 0-1023"),
             ("", 1, None, None, "1 anywhere"),
         ];
         for (cpus, time, wanted, named, expected) in table {
@@ -198,7 +229,7 @@ mod tests {
         let named = named.map(|text| parse(text).expect("a list"));
         match Layout::of(usable, wanted, named.as_deref()) {
             Err(NotUsable(cpu)) => format!("{cpu} is not usable"),
-            Ok(Layout { shards, pinned, others }) => {
+            Ok(Layout { shards, pinned, others, .. }) => {
                 let pinning =
                     if pinned.is_empty() { "anywhere".into() } else { format!("on {}", list(&pinned)) };
                 let others =
@@ -211,8 +242,19 @@ mod tests {
     #[test]
     fn a_node_that_sees_the_whole_host_pins_only_to_named_cpus() {
         let host = Usable { cpus: (0..64).collect(), time: 64, ..Usable::default() };
-        assert_eq!(described(&host, None, None), "63 anywhere");
-        assert_eq!(described(&host, None, Some("0-63")), "63 on 1-63, others on 0");
+        assert_eq!(described(&host, None, None), "16 anywhere");
+        assert_eq!(described(&host, None, Some("0-63")), "16 on 48-63, others on 0-47");
+    }
+
+    #[test]
+    fn default_shards_follow_the_physical_cores_up_to_a_cap() {
+        let shards = |cores: usize| {
+            let siblings = (0..cores).map(|core| vec![core, core + cores]).collect();
+            let host =
+                Usable { cpus: (0..2 * cores).collect(), time: 2 * cores, siblings, ..Usable::default() };
+            Layout::of(&host, None, None).unwrap().shards
+        };
+        assert_eq!([1, 2, 3, 4, 8, 16, 17, 48, 192].map(shards), [2, 3, 3, 3, 7, 15, 16, 16, 16]);
     }
 
     #[test]
@@ -225,10 +267,11 @@ mod tests {
             ..Usable::default()
         };
         let apart = host((0..4).map(|core| vec![core, core + 4]).collect());
-        assert_eq!(described(&apart, None, None), "6 on 1-3,5-7, others on 0,4");
+        assert_eq!(described(&apart, None, None), "3 on 5-7, others on 0-4");
+        assert_eq!(described(&apart, Some(6), None), "6 on 1-3,5-7, others on 0,4");
         assert_eq!(described(&apart, Some(7), None), "7 on 1-7, others on 0");
         let adjacent = host((0..4).map(|core| vec![2 * core, 2 * core + 1]).collect());
-        assert_eq!(described(&adjacent, None, None), "6 on 2-7, others on 0-1");
+        assert_eq!(described(&adjacent, Some(6), None), "6 on 2-7, others on 0-1");
         assert_eq!(described(&adjacent, Some(3), Some("0-7")), "3 on 3,5,7, others on 0-2,4,6");
         assert_eq!(described(&adjacent, None, Some("0-3")), "3 on 1-3, others on 0");
     }
@@ -246,8 +289,9 @@ mod tests {
         let intel = host(smt, (8..12).map(|cpu| (cpu, 1)).collect());
         assert_eq!(described(&intel, Some(4), Some("0-11")), "4 on 1,3,5,7, others on 0,2,4,6,8-11");
         assert_eq!(described(&intel, Some(9), Some("0-11")), "9 on 0-7,11, others on 8-10");
-        assert_eq!(described(&intel, None, None), "11 on 0-7,9-11, others on 8");
-        assert_eq!(described(&intel, None, Some("0-7")), "6 on 2-7, others on 0-1");
+        assert_eq!(described(&intel, Some(11), None), "11 on 0-7,9-11, others on 8");
+        assert_eq!(described(&intel, None, None), "7 on 1-7, others on 0,8-11");
+        assert_eq!(described(&intel, None, Some("0-7")), "3 on 3,5,7, others on 0-2,4,6");
         let three_kinds =
             host(Vec::new(), (2..6).map(|cpu| (cpu, 2)).chain((6..10).map(|cpu| (cpu, 1))).collect());
         assert_eq!(described(&three_kinds, Some(5), Some("0-11")), "5 on 0-1,9-11, others on 2-8");

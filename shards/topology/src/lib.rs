@@ -11,3 +11,4 @@ pub mod split;
 pub mod sysfs;
 #[cfg(test)]
 mod tests;
+pub mod threads;

@@ -186,6 +186,9 @@ impl Plan {
                 machine.managed_count
             ),
         ];
+        if !self.cpus.free.is_empty() {
+            lines.insert(3, format!("CPUs of the broker's other threads: {}", list(&self.cpus.free)));
+        }
         let place = |irq: &u32| Some(format!("{irq} on {}", list(self.interrupts.get(irq)?)));
         let node = |node: Option<usize>| node.map_or(String::new(), |node| format!(", NUMA node {node}"));
         for CardPlan { card, xps } in &self.cards {

@@ -4,7 +4,7 @@
 //! Invariants:
 //! - the split depends on no card or disk, so a late device changes neither `corelog.cpus` nor the kernel's
 //!   arguments;
-//! - `shards` and `quorum` are where a broker with `corelog.cpus` set to `broker` puts its threads;
+//! - `shards`, `quorum` and `free` are where a broker with `corelog.cpus` set to `broker` puts its threads;
 //! - without overrides, the quorum's CPUs have no interrupt and no shard, from four CPUs on.
 
 use crate::cpus::Layout;
@@ -23,8 +23,10 @@ pub struct Split {
     pub broker: Vec<usize>,
     /// Empty if the shards are not pinned.
     pub shards: Vec<usize>,
-    /// For the quorum and the broker's other threads. Empty if the shards are not pinned.
+    /// Empty if the shards are not pinned.
     pub quorum: Vec<usize>,
+    /// The rest of `broker`, for its other threads. Empty if the shards are not pinned.
+    pub free: Vec<usize>,
     pub interrupts: Vec<usize>,
     /// For kernel threads and other processes.
     pub system: Vec<usize>,
@@ -49,19 +51,20 @@ impl Split {
 
         let usable = machine.usable(all.clone(), false);
         let layout = Layout::of(&usable, options.shards, Some(&broker)).unwrap_or_default();
-        let (shards, quorum) =
-            if layout.pinned.is_empty() { Default::default() } else { (layout.pinned, layout.others) };
+        let free = layout.free();
+        let Layout { pinned: shards, quorum, .. } = layout;
 
         let outside = without(&all, &broker);
         let interrupts = named.unwrap_or_else(|| match outside.is_empty() {
             false => outside.clone(),
             true if all.len() <= SMALL_MAX => or_all(shards.clone()),
             // `corelog.cpus` has left no CPU for them.
-            true => or_all(quorum.clone()),
+            true if free.is_empty() => or_all(quorum.clone()),
+            true => free.clone(),
         });
-        let system =
-            online(&options.system).unwrap_or_else(|| or_all(sorted([outside, quorum.clone()].concat())));
-        Split { broker, shards, quorum, interrupts, system }
+        let without_shard = sorted([&outside[..], &quorum, &free].concat());
+        let system = online(&options.system).unwrap_or_else(|| or_all(without_shard));
+        Split { broker, shards, quorum, free, interrupts, system }
     }
 }
 

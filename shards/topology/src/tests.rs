@@ -70,19 +70,20 @@ fn two_sockets_with_alternating_cpu_numbers() {
     check(
         &machine,
         &expect![[r#"
-        topology: sockets 2, NUMA nodes 2, cores 40, CPUs 80
-        CPUs of shards: 5-39,45-79
-        CPUs of the quorum: 4,44
-        CPUs of interrupts: 0-3,40-43
-        CPUs of the system: 0-4,40-44
-        CPUs of RPS: 0-3,5-43,45-79
-        interrupts: 9 placed, 80 left to the kernel
-        queues of eth0: 8 rx with 4096 RFS flows each, 8 tx, NUMA node 1
-        interrupts of eth0: 40 on 1, 41 on 3, 42 on 41, 43 on 43, 44 on 0, 45 on 2, 46 on 40, 47 on 42
-        XPS of eth0: 1,3,5,7,9,41,43,45,47,49 | 11,13,15,17,19,51,53,55,57,59 | 21,23,25,27,29,61,63,65,67,69 | 31,33,35,37,39,71,73,75,77,79 | 0,2,4,6,8,40,42,44,46,48 | 10,12,14,16,18,50,52,54,56,58 | 20,22,24,26,28,60,62,64,66,68 | 30,32,34,36,38,70,72,74,76,78
-        queues of nvme0n1: no merges, NUMA node 0, interrupts 48 on 0
-        kernel arguments of the tuning: nohz_full=5-39,45-79 rcu_nocbs=5-39,45-79 isolcpus=managed_irq,5-39,45-79
-    "#]],
+            topology: sockets 2, NUMA nodes 2, cores 40, CPUs 80
+            CPUs of shards: 64-79
+            CPUs of the quorum: 4,44
+            CPUs of the broker's other threads: 5-39,45-63
+            CPUs of interrupts: 0-3,40-43
+            CPUs of the system: 0-63
+            CPUs of RPS: 0-3,5-43,45-79
+            interrupts: 9 placed, 80 left to the kernel
+            queues of eth0: 8 rx with 4096 RFS flows each, 8 tx, NUMA node 1
+            interrupts of eth0: 40 on 1, 41 on 3, 42 on 41, 43 on 43, 44 on 0, 45 on 2, 46 on 40, 47 on 42
+            XPS of eth0: 1,3,5,7,9,41,43,45,47,49 | 11,13,15,17,19,51,53,55,57,59 | 21,23,25,27,29,61,63,65,67,69 | 31,33,35,37,39,71,73,75,77,79 | 0,2,4,6,8,40,42,44,46,48 | 10,12,14,16,18,50,52,54,56,58 | 20,22,24,26,28,60,62,64,66,68 | 30,32,34,36,38,70,72,74,76,78
+            queues of nvme0n1: no merges, NUMA node 0, interrupts 48 on 0
+            kernel arguments of the tuning: nohz_full=64-79 rcu_nocbs=64-79 isolcpus=managed_irq,64-79
+        "#]],
     );
 }
 
@@ -94,17 +95,18 @@ fn four_numa_nodes_a_socket() {
         &machine,
         &expect![[r#"
             topology: sockets 2, NUMA nodes 8, cores 64, CPUs 128
-            CPUs of shards: 2-7,9-15,17-23,25-31,33-39,41-47,49-55,57-63,66-71,73-79,81-87,89-95,97-103,105-111,113-119,121-127
+            CPUs of shards: 110-111,113-119,121-127
             CPUs of the quorum: 1,65
+            CPUs of the broker's other threads: 2-7,9-15,17-23,25-31,33-39,41-47,49-55,57-63,66-71,73-79,81-87,89-95,97-103,105-109
             CPUs of interrupts: 0,8,16,24,32,40,48,56,64,72,80,88,96,104,112,120
-            CPUs of the system: 0-1,8,16,24,32,40,48,56,64-65,72,80,88,96,104,112,120
+            CPUs of the system: 0-109,112,120
             CPUs of RPS: 0,2-64,66-127
             interrupts: 17 placed, 128 left to the kernel
             queues of eth0: 16 rx with 2048 RFS flows each, 16 tx, NUMA node 6
             interrupts of eth0: 40 on 48, 41 on 112, 42 on 32, 43 on 40, 44 on 56, 45 on 96, 46 on 104, 47 on 120, 48 on 0, 49 on 8, 50 on 16, 51 on 24, 52 on 64, 53 on 72, 54 on 80, 55 on 88
             XPS of eth0: 48-51,112-115 | 52-55,116-119 | 32-35,96-99 | 40-43,104-107 | 56-59,120-123 | 36-39,100-103 | 44-47,108-111 | 60-63,124-127 | 0-3,64-67 | 8-11,72-75 | 16-19,80-83 | 24-27,88-91 | 4-7,68-71 | 12-15,76-79 | 20-23,84-87 | 28-31,92-95
             queues of nvme0n1: no merges, NUMA node 1, interrupts 56 on 8
-            kernel arguments of the tuning: nohz_full=2-7,9-15,17-23,25-31,33-39,41-47,49-55,57-63,66-71,73-79,81-87,89-95,97-103,105-111,113-119,121-127 isolcpus=managed_irq,2-7,9-15,17-23,25-31,33-39,41-47,49-55,57-63,66-71,73-79,81-87,89-95,97-103,105-111,113-119,121-127
+            kernel arguments of the tuning: nohz_full=110-111,113-119,121-127 rcu_nocbs=110-111,113-119,121-127 isolcpus=managed_irq,110-111,113-119,121-127
         "#]],
     );
 }
@@ -115,19 +117,20 @@ fn arm_without_smt() {
     check(
         &server([1, 1, 80, 1], ByNode).with_card(Some(0), 63).with_disk("nvme0n1", Some(0)),
         &expect![[r#"
-        topology: sockets 1, NUMA nodes 1, cores 80, CPUs 80
-        CPUs of shards: 6-79
-        CPUs of the quorum: 5
-        CPUs of interrupts: 0-4
-        CPUs of the system: 0-5
-        CPUs of RPS: 0-4,6-79
-        interrupts: 6 placed, 80 left to the kernel
-        queues of eth0: 5 rx with 8192 RFS flows each, 5 tx, NUMA node 0
-        interrupts of eth0: 40 on 0, 41 on 1, 42 on 2, 43 on 3, 44 on 4
-        XPS of eth0: 0-15 | 16-31 | 32-47 | 48-63 | 64-79
-        queues of nvme0n1: no merges, NUMA node 0, interrupts 45 on 0
-        kernel arguments of the tuning: nohz_full=6-79 rcu_nocbs=6-79 isolcpus=managed_irq,6-79
-    "#]],
+            topology: sockets 1, NUMA nodes 1, cores 80, CPUs 80
+            CPUs of shards: 64-79
+            CPUs of the quorum: 5
+            CPUs of the broker's other threads: 6-63
+            CPUs of interrupts: 0-4
+            CPUs of the system: 0-63
+            CPUs of RPS: 0-4,6-79
+            interrupts: 6 placed, 80 left to the kernel
+            queues of eth0: 5 rx with 8192 RFS flows each, 5 tx, NUMA node 0
+            interrupts of eth0: 40 on 0, 41 on 1, 42 on 2, 43 on 3, 44 on 4
+            XPS of eth0: 0-15 | 16-31 | 32-47 | 48-63 | 64-79
+            queues of nvme0n1: no merges, NUMA node 0, interrupts 45 on 0
+            kernel arguments of the tuning: nohz_full=64-79 rcu_nocbs=64-79 isolcpus=managed_irq,64-79
+        "#]],
     );
 }
 
@@ -159,19 +162,20 @@ fn four_cores_with_smt() {
     check(
         &server([1, 1, 4, 2], ByNode).with_card(None, 8).with_disk("nvme1n1", None),
         &expect![[r#"
-        topology: sockets 1, NUMA nodes 1, cores 4, CPUs 8
-        CPUs of shards: 1-3,5-7
-        CPUs of the quorum: 4
-        CPUs of interrupts: 0
-        CPUs of the system: 0,4
-        CPUs of RPS: 0-3,5-7
-        interrupts: 2 placed, 8 left to the kernel
-        queues of eth0: 1 rx with 32768 RFS flows each, 1 tx
-        interrupts of eth0: 40 on 0
-        XPS of eth0: unchanged
-        queues of nvme1n1: no merges, interrupts 41 on 0
-        kernel arguments of the tuning: nohz_full=1-3,5-7 rcu_nocbs=1-3,5-7 isolcpus=managed_irq,1-3,5-7
-    "#]],
+            topology: sockets 1, NUMA nodes 1, cores 4, CPUs 8
+            CPUs of shards: 5-7
+            CPUs of the quorum: 4
+            CPUs of the broker's other threads: 1-3
+            CPUs of interrupts: 0
+            CPUs of the system: 0-4
+            CPUs of RPS: 0-3,5-7
+            interrupts: 2 placed, 8 left to the kernel
+            queues of eth0: 1 rx with 32768 RFS flows each, 1 tx
+            interrupts of eth0: 40 on 0
+            XPS of eth0: unchanged
+            queues of nvme1n1: no merges, interrupts 41 on 0
+            kernel arguments of the tuning: nohz_full=5-7 rcu_nocbs=5-7 isolcpus=managed_irq,5-7
+        "#]],
     );
 }
 
@@ -181,21 +185,22 @@ fn two_small_sockets_with_a_card_on_each() {
     check(
         &server([2, 1, 8, 2], ByNode).with_card(Some(0), 2).with_card(Some(1), 2),
         &expect![[r#"
-        topology: sockets 2, NUMA nodes 2, cores 16, CPUs 32
-        CPUs of shards: 2-7,9-15,18-23,25-31
-        CPUs of the quorum: 1,17
-        CPUs of interrupts: 0,8,16,24
-        CPUs of the system: 0-1,8,16-17,24
-        CPUs of RPS: 0,2-16,18-31
-        interrupts: 4 placed, 0 left to the kernel
-        queues of eth0: 2 rx with 16384 RFS flows each, 2 tx, NUMA node 0
-        interrupts of eth0: 40 on 0, 41 on 16
-        XPS of eth0: 0-3,8-11,16-19,24-27 | 4-7,12-15,20-23,28-31
-        queues of eth1: 2 rx with 16384 RFS flows each, 2 tx, NUMA node 1
-        interrupts of eth1: 42 on 8, 43 on 24
-        XPS of eth1: 0-3,8-11,16-19,24-27 | 4-7,12-15,20-23,28-31
-        kernel arguments of the tuning: nohz_full=2-7,9-15,18-23,25-31 rcu_nocbs=2-7,9-15,18-23,25-31 isolcpus=managed_irq,2-7,9-15,18-23,25-31
-    "#]],
+            topology: sockets 2, NUMA nodes 2, cores 16, CPUs 32
+            CPUs of shards: 18-23,25-31
+            CPUs of the quorum: 1,17
+            CPUs of the broker's other threads: 2-7,9-15
+            CPUs of interrupts: 0,8,16,24
+            CPUs of the system: 0-17,24
+            CPUs of RPS: 0,2-16,18-31
+            interrupts: 4 placed, 0 left to the kernel
+            queues of eth0: 2 rx with 16384 RFS flows each, 2 tx, NUMA node 0
+            interrupts of eth0: 40 on 0, 41 on 16
+            XPS of eth0: 0-3,8-11,16-19,24-27 | 4-7,12-15,20-23,28-31
+            queues of eth1: 2 rx with 16384 RFS flows each, 2 tx, NUMA node 1
+            interrupts of eth1: 42 on 8, 43 on 24
+            XPS of eth1: 0-3,8-11,16-19,24-27 | 4-7,12-15,20-23,28-31
+            kernel arguments of the tuning: nohz_full=18-23,25-31 rcu_nocbs=18-23,25-31 isolcpus=managed_irq,18-23,25-31
+        "#]],
     );
 }
 
@@ -205,18 +210,19 @@ fn virtual_machine_with_adjacent_siblings() {
     check(
         &server([1, 1, 16, 2], ByCore).with_card(Some(0), 32),
         &expect![[r#"
-        topology: sockets 1, NUMA nodes 1, cores 16, CPUs 32
-        CPUs of shards: 4-31
-        CPUs of the quorum: 2-3
-        CPUs of interrupts: 0-1
-        CPUs of the system: 0-3
-        CPUs of RPS: 0-1,4-31
-        interrupts: 2 placed, 0 left to the kernel
-        queues of eth0: 2 rx with 16384 RFS flows each, 2 tx, NUMA node 0
-        interrupts of eth0: 40 on 0, 41 on 1
-        XPS of eth0: 0-15 | 16-31
-        kernel arguments of the tuning: nohz_full=4-31 rcu_nocbs=4-31 isolcpus=managed_irq,4-31
-    "#]],
+            topology: sockets 1, NUMA nodes 1, cores 16, CPUs 32
+            CPUs of shards: 5,7,9,11,13,15,17,19,21,23,25,27,29,31
+            CPUs of the quorum: 2-3
+            CPUs of the broker's other threads: 4,6,8,10,12,14,16,18,20,22,24,26,28,30
+            CPUs of interrupts: 0-1
+            CPUs of the system: 0-4,6,8,10,12,14,16,18,20,22,24,26,28,30
+            CPUs of RPS: 0-1,4-31
+            interrupts: 2 placed, 0 left to the kernel
+            queues of eth0: 2 rx with 16384 RFS flows each, 2 tx, NUMA node 0
+            interrupts of eth0: 40 on 0, 41 on 1
+            XPS of eth0: 0-15 | 16-31
+            kernel arguments of the tuning: nohz_full=5,7,9,11,13,15,17,19,21,23,25,27,29,31 rcu_nocbs=5,7,9,11,13,15,17,19,21,23,25,27,29,31 isolcpus=managed_irq,5,7,9,11,13,15,17,19,21,23,25,27,29,31
+        "#]],
     );
 }
 
@@ -239,18 +245,19 @@ fn every_part_can_be_overridden() {
         &machine,
         &options,
         &expect![[r#"
-        topology: sockets 2, NUMA nodes 2, cores 8, CPUs 8
-        CPUs of shards: 2-5
-        CPUs of the quorum: 0-1
-        CPUs of interrupts: 6-7
-        CPUs of the system: 7
-        CPUs of RPS: none
-        interrupts: 2 placed, 0 left to the kernel
-        queues of eth0: 2 rx with 512 RFS flows each, 2 tx, NUMA node 1
-        interrupts of eth0: 40 on 6, 41 on 7
-        XPS of eth0: unchanged
-        kernel arguments of the tuning: none
-    "#]],
+            topology: sockets 2, NUMA nodes 2, cores 8, CPUs 8
+            CPUs of shards: 2-5
+            CPUs of the quorum: 0
+            CPUs of the broker's other threads: 1
+            CPUs of interrupts: 6-7
+            CPUs of the system: 7
+            CPUs of RPS: none
+            interrupts: 2 placed, 0 left to the kernel
+            queues of eth0: 2 rx with 512 RFS flows each, 2 tx, NUMA node 1
+            interrupts of eth0: 40 on 6, 41 on 7
+            XPS of eth0: unchanged
+            kernel arguments of the tuning: none
+        "#]],
     );
 }
 
