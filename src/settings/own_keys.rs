@@ -18,7 +18,7 @@ pub fn is_own_key(key: &str) -> bool {
 pub const OWN_KEYS: &[(&str, &str, &str)] = &[
     (RUNTIME, "`ring` if allowed, else `epoll`", "The I/O backend: `ring`, `epoll` or `glommio`"),
     (OFFLOAD, "[Depends on the disks](../sizing.md#disks)", "Whether worker threads write all appends, so that a slow disk never blocks a shard"),
-    (SHARDS, "One per CPU; CPUs - 1 with four or more", "The number of shards"),
+    (SHARDS, "Physical cores - 1, up to 16; on a small host one per CPU, up to 3", "The number of shards"),
     (CPUS, "All that the process may use", "The CPUs to run on, such as `0-3,8`"),
     (metadata::config::failover::KEY, "`default`", "`fast` replaces a frozen, cut-off or slow node within about a second"),
     (own::WATCHDOG, "`true`", "Whether a stuck shard or log dir gives up its partitions"),
