@@ -139,8 +139,8 @@ impl Listening {
     }
 }
 
-/// The length of the listen queues. Kafka's default of 50 suits one connection from each follower, but each of
-/// a follower's shards has its own. So unless the operator has chosen, `net.core.somaxconn` is the limit.
+/// The length of the listen queues. Kafka's default of 50 suits one connection from each follower, but each
+/// of a follower's shards has its own. So unless the operator has chosen, `net.core.somaxconn` is the limit.
 pub fn backlog(config: &StaticConfig) -> i32 {
     let is_set = config.originals().contains_key("socket.listen.backlog.size");
     if is_set { config.fixed.socket_listen_backlog_size } else { i32::from(u16::MAX) }

@@ -6,8 +6,8 @@
 //! of CPU time, the scheduler does better too.
 //!
 //! The first physical core is reserved for the quorum. By default each other core gets a shard, up to
-//! [`SHARDS_DEFAULT_MAX`]. Shards take one hardware thread of each core before they take a second. On a hybrid
-//! CPU the reserved core is the first of the slowest kind, and shards fill the faster kinds first.
+//! [`SHARDS_DEFAULT_MAX`]. Shards take one hardware thread of each core before they take a second. On a
+//! hybrid CPU the reserved core is the first of the slowest kind, and shards fill the faster kinds first.
 //! [`crate::threads`] places the remaining threads.
 //!
 //! This module performs no I/O and starts no thread.

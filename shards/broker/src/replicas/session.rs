@@ -1,8 +1,8 @@
 //! A follower's side of an incremental fetch session (KIP-227). It tracks the positions sent to the leader,
 //! so that a request lists only changes.
 //!
-//! A Kafka leader counts each shard's session as a whole cache slot, and evicts consumers' sessions for it. So
-//! in a large cluster a fetcher with few partitions, which gains little from a session, has none.
+//! A Kafka leader counts each shard's session as a whole cache slot, and evicts consumers' sessions for it.
+//! So in a large cluster a fetcher with few partitions, which gains little from a session, has none.
 //!
 //! Invariant: the session does not change while a fetch is in flight, so `position` matches each partition of
 //! the response.
