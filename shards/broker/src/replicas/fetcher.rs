@@ -287,9 +287,7 @@ impl Fetcher {
         }
         let wait_ms =
             turn.partitions.replication.slow.fetch_wait_ms(now, &turn.node.identity, wait_ms as i32);
-        let Some(request) = self.session.request(turn.node, wait_ms, self.partitions.len()) else {
-            return backoff_end;
-        };
+        let Some(request) = self.session.request(turn.node, wait_ms) else { return backoff_end };
         let is_catch_up = matches!(self.purpose, Purpose::CatchUp(_));
         let request = FetchRequest { max_bytes: request.max_bytes.min(size_max), is_catch_up, ..request };
         self.may_wait = i64::from(wait_ms) > BRIEF_WAIT_MS_MAX;

@@ -1,9 +1,6 @@
 //! A follower's side of an incremental fetch session (KIP-227). It tracks the positions sent to the leader,
 //! so that a request lists only changes.
 //!
-//! A Kafka leader counts each shard's session as a whole cache slot, and evicts consumers' sessions for it.
-//! So in a large cluster a fetcher with few partitions, which gains little from a session, has none.
-//!
 //! Invariant: the session does not change while a fetch is in flight, so `position` matches each partition of
 //! the response.
 
@@ -15,12 +12,6 @@ use super::by_topic;
 use crate::messages::ids::PartitionKey;
 use crate::node::Node;
 use crate::partitions::replication::following::Position;
-
-/// In a large cluster, a leader has at most one session for this many replicas that follow it. That is 500
-/// sessions for 2,000 partitions with three replicas.
-const PARTITIONS_COUNT_MIN: usize = 8;
-/// Kafka's default of `max.incremental.fetch.session.cache.slots`.
-const LEADER_SLOTS_MIN: i32 = 1_000;
 
 #[derive(Default)]
 pub(super) struct Session {
@@ -52,22 +43,12 @@ impl Session {
         self.positions.get(&key).copied()
     }
 
-    /// The next request, unless there is nothing to be fetched. `partitions_count` includes those that are
-    /// left out for now.
-    pub fn request(
-        &mut self,
-        node: &Node,
-        max_wait_ms: i32,
-        partitions_count: usize,
-    ) -> Option<FetchRequest<'static>> {
+    /// The next request, unless there is nothing to be fetched.
+    pub fn request(&mut self, node: &Node, max_wait_ms: i32) -> Option<FetchRequest<'static>> {
         let unsent = std::mem::take(&mut self.unsent);
         if self.positions.is_empty() {
             self.reset();
             return None;
-        }
-        let is_sessionless = partitions_count < PARTITIONS_COUNT_MIN && are_slots_scarce(node);
-        if is_sessionless {
-            self.reset();
         }
         let (mut wanted, mut forgotten) = (Vec::new(), Vec::new());
         if self.epoch == 0 {
@@ -104,7 +85,7 @@ impl Session {
             min_bytes: fixed.replica_fetch_min_bytes,
             max_bytes: fixed.replica_fetch_response_max_bytes,
             session_id: self.id,
-            session_epoch: if is_sessionless { -1 } else { self.epoch },
+            session_epoch: self.epoch,
             topics: topics.collect(),
             forgotten_topics_data: gone.collect(),
             ..Default::default()
@@ -131,14 +112,6 @@ impl Session {
     pub fn reset(&mut self) {
         self.epoch = 0;
     }
-}
-
-/// Whether the tail and bulk fetchers of all followers could take over half of a leader's cache slots. The
-/// other brokers are assumed to have this node's shards and config.
-fn are_slots_scarce(node: &Node) -> bool {
-    let slots = node.identity.config.fixed.max_incremental_fetch_session_cache_slots.max(LEADER_SLOTS_MIN);
-    let followers_count = node.image.brokers.len().saturating_sub(1);
-    2 * followers_count * usize::from(node.identity.shards) > slots as usize / 2
 }
 
 pub(super) fn replica_state(node: &Node) -> ReplicaState {

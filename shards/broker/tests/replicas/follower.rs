@@ -8,7 +8,7 @@ use protocol::BrokerId;
 use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::{Kind, Reason};
-use sim::rig::records::{broker, config, partition_in};
+use sim::rig::records::{config, partition_in};
 
 use crate::script::{
     Pair, abort, batches, code, delete_records, deleted, fetch, isr, log, of, produce, proposed, row, send,
@@ -107,25 +107,6 @@ fn replication_continues_without_a_session_and_after_a_lost_response() {
         write(&mut pair.one, "a");
         pair.agree_on("0@5 1@5 2@5");
     }
-}
-
-#[test]
-fn in_a_large_cluster_only_a_fetcher_with_many_partitions_takes_a_fetch_session() {
-    let has_session = |partitions, brokers_count: i32, slots| {
-        let shape = || Shape::with(&[("max.incremental.fetch.session.cache.slots", slots)]);
-        let mut pair = Pair::of([shape(), shape()], partitions);
-        assert!(is_replicated(&mut pair, 0, 0));
-        pair.apply(&(3..=brokers_count).map(|id| broker(id, false)).collect::<Vec<_>>());
-        assert!(is_replicated(&mut pair, 0, 0) && is_replicated(&mut pair, 1, 0));
-        let Some(Report::Core(report)) = pair.one.running().look(0, &ReportRequest::Core) else {
-            panic!("no report")
-        };
-        report.shard.unwrap().fetch_sessions > 0
-    };
-    assert!(has_session(7, 251, "1000"));
-    assert!(!has_session(7, 252, "1000"));
-    assert!(has_session(8, 252, "1000"));
-    assert!(has_session(7, 252, "2000"));
 }
 
 #[test]
