@@ -626,7 +626,7 @@ static ROWS: &[Metric] = table! {
     /// Open connections of each core, those to other nodes included.
     gauge("corelog.shards:type=Core,name=Connections,core=*", |v, out| cores(v, out, |core| core.loop_.connections.into()));
     /// Connections that moved to another shard: to the owner of most of their requests, or away from a
-    /// saturated shard.
+    /// busier shard.
     meter("corelog.shards:type=Connections,name=MovesPerSec,reason=*", "connections", |v, out| {
         out(&["owner"], of_shards(v, |s| s.moves.to_owner).into());
         out(&["load"], of_shards(v, |s| s.moves.for_load).into());
