@@ -405,7 +405,7 @@ fn few_shards_get_the_fast_cores_of_a_hybrid_cpu() {
     fake.write("/sys/devices/cpu_atom/cpus", "4-7");
     fake.node.shards = Some(3);
     let report = text(&fake.findings());
-    assert!(report.contains("cpu-layout: shards on 1-3, the quorum on 4-7,"), "{report}");
+    assert!(report.contains("cpu-layout: shards on 1-3, the quorum on 4,"), "{report}");
 }
 
 #[test]
