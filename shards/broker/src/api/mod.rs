@@ -88,6 +88,8 @@ pub struct Cx<'a> {
     pub trace: &'a mut Trace,
     /// The count of this request's batches that jobs are validating.
     pub validating: u32,
+    /// Set by a Produce that the later ones of its connection must wait for.
+    pub is_exclusive: bool,
 }
 
 /// The context of a handler that runs on either a shard or the quorum's core.

@@ -62,6 +62,9 @@ pub fn start(cx: &mut Cx<'_>, body: BytesMut) -> Outcome {
         cx.scratch.produce = planned;
         return Outcome::Close;
     }
+    // A single broker has no followers, which spares it the lookups.
+    cx.is_exclusive =
+        gather.acks == -1 && cx.node.image.brokers.len() > 1 && may_be_duplicated(cx.node, &body, &planned);
     dispatch(cx, body, &mut gather, &planned);
     cx.scratch.produce = planned;
     cx.wait_for(gather)
@@ -151,6 +154,16 @@ fn with_partitions(
     let transactional = planned.iter().filter(|it| is_transactional(&body[it.at..it.at + it.len]));
     let partitions = transactional.map(|batch| batch.key).collect();
     Arc::new(Transactional { id: transaction.id.clone(), version: transaction.version, partitions })
+}
+
+/// Whether a batch without a producer id goes to a partition with followers. If the leader dies before it
+/// responds, its successor may have the batch, and cannot recognise the retry.
+#[inline(never)]
+fn may_be_duplicated(node: &Node, body: &[u8], planned: &[PlannedBatch]) -> bool {
+    planned.iter().any(|&PlannedBatch { key, at, len, .. }| {
+        BatchView::parse(&body[at..at + len]).is_ok_and(|batch| batch.producer_id().0 < 0)
+            && node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1)
+    })
 }
 
 /// Whether the first batch is complete and transactional.

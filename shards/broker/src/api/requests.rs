@@ -84,6 +84,7 @@ impl Shared {
             client,
             trace,
             validating: 0,
+            is_exclusive: false,
         }
     }
 }
@@ -473,9 +474,13 @@ impl Requests {
                     let mut cx = self.shared.cx(turn, (client, trace), request, head);
                     let outcome = super::start(&mut cx, frame);
                     validating = cx.validating;
+                    let is_exclusive = cx.is_exclusive;
                     turn.node.metrics.request(head, size);
                     if client.replicates(head.key) {
                         turn.node.metrics.follower_fetches.request(head, size);
+                    }
+                    if is_exclusive {
+                        self.connections.make_exclusive(conn);
                     }
                     outcome
                 }

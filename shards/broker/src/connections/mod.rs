@@ -5,6 +5,8 @@
 //! - Responses are sent in request order.
 //! - A Produce may start while earlier Produces are in flight. Any other request waits until all earlier ones
 //!   are complete.
+//! - No request starts behind a Produce whose retry would be a duplicate while it waits for followers. A lost
+//!   response then duplicates one request, as on Kafka, and not all that the followers have fetched.
 //! - No request starts while a job validates a batch of the connection.
 //! - A throttled connection is muted until its throttle time has passed (KIP-219). Frames that have already
 //!   arrived still start and extend that time, since queuing them would hold memory that other clients need.
@@ -16,9 +18,10 @@
 //! - A client that has shut down its sending side still gets its pending responses. Then the connection
 //!   closes.
 //! - Produces that arrived before a disconnect are still executed, and their responses are dropped. Not so if
-//!   the watchdog has closed the connection, since its client has long gone on elsewhere.
+//!   the watchdog has closed the connection, since its client has long gone on elsewhere, or if they are
+//!   queued behind such a Produce, since its client retries them.
 //! - A queued frame holds its whole receive buffer. So reading pauses as soon as one frame is queued after a
-//!   pending request, or many after Produces.
+//!   pending request, or many after pipelined Produces.
 //!
 //! This module only distinguishes Produce from other APIs. A response that is ready out of order is buffered.
 //! A connection is removed once the event loop has closed it and all its started requests are complete.
@@ -114,6 +117,8 @@ enum Gate {
 
 struct Started {
     is_produce: bool,
+    /// No later request starts before its response. Always set unless it is a Produce.
+    is_exclusive: bool,
     /// The buffered response frame with its size prefix, once the request is complete; empty for `acks=0`.
     response: Option<Vec<u8>>,
     trace: Trace,
@@ -257,13 +262,21 @@ impl Connections {
             connection.waiting.clear();
         }
         let is_cut = connection.client.usage.as_ref().is_some_and(|usage| usage.is_cut());
+        let are_retried = is_cut || connection.started.back().is_some_and(|last| last.is_exclusive);
         let produces =
-            connection.waiting.iter().take_while(|(frame, _)| !is_cut && is_produce(frame)).count();
+            connection.waiting.iter().take_while(|(frame, _)| !are_retried && is_produce(frame)).count();
         connection.waiting.truncate(produces);
         if connection.is_over() {
             self.remove(conn);
         }
         abandoned
+    }
+
+    /// Blocks further requests until the Produce that has just started has its response.
+    pub fn make_exclusive(&mut self, conn: ConnId) {
+        if let Some(last) = self.connections.get_mut(&conn).and_then(|it| it.started.back_mut()) {
+            last.is_exclusive = true;
+        }
     }
 
     /// Blocks further requests until [`Self::on_validated`] has been called for each batch.
@@ -350,6 +363,7 @@ impl Connections {
         let trace = Trace { arrived, started: now, resumed: now, request_size, ..Trace::default() };
         let started = connection.started.push_back_mut(Started {
             is_produce: is_produce(&frame),
+            is_exclusive: !is_produce(&frame),
             response: None,
             trace,
         });
@@ -499,9 +513,9 @@ impl Connection {
             return false;
         }
         if let Some(last) = self.started.back()
-            && !(is_produce && last.is_produce && self.started.len() < PRODUCES_IN_FLIGHT_MAX)
+            && !(is_produce && !last.is_exclusive && self.started.len() < PRODUCES_IN_FLIGHT_MAX)
         {
-            if !last.is_produce {
+            if last.is_exclusive {
                 self.pause(conn, effects);
             }
             return false;

@@ -17,23 +17,41 @@ use crate::script::{Pair, Produced, broker_of, code, isr, log, of, send, set};
 
 const ALL: [i32; 3] = [1, 2, 3];
 
-fn send_over(
-    rig: &mut Rig,
-    conn: ConnRef,
+fn produce(
+    rig: &Rig,
+    acks: i16,
     timeout_ms: i32,
     mut batch: BatchBuilder,
     size: usize,
-) -> Produced {
+) -> ProduceRequest<'static> {
     batch.append(rig.now().wall, None, Some(&vec![0; size]), []);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.finish().into()) }];
     let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
-    rig.send_over(conn, 11, &ProduceRequest { acks: -1, timeout_ms, topic_data, transactional_id: None })
+    ProduceRequest { acks, timeout_ms, topic_data, transactional_id: None }
 }
 
-/// Sends Produces without idempotence over one connection.
-fn pipeline(rig: &mut Rig, count: usize, timeout_ms: i32) -> Vec<Produced> {
+fn send_over(rig: &mut Rig, conn: ConnRef, timeout_ms: i32, batch: BatchBuilder, size: usize) -> Produced {
+    let request = produce(rig, -1, timeout_ms, batch, size);
+    rig.send_over(conn, 11, &request)
+}
+
+/// Sends the Produces of a new idempotent producer over one connection.
+fn pipeline(rig: &mut Rig, count: i32, timeout_ms: i32) -> Vec<Produced> {
     let conn = rig.connect(0, PLAIN);
-    (0..count).map(|_| send_over(rig, conn, timeout_ms, BatchBuilder::new(Offset(0)), 1)).collect()
+    let id = ProducerId(rig.id_of(conn).0 as i64);
+    let batch = |sequence| BatchBuilder::new(Offset(0)).producer(id, ProducerEpoch(0), sequence);
+    (0..count).map(|sequence| send_over(rig, conn, timeout_ms, batch(sequence), 1)).collect()
+}
+
+/// Sends four Produces without idempotence over one connection.
+fn without_idempotence(rig: &mut Rig, acks: i16) -> Vec<Produced> {
+    let conn = rig.connect(0, PLAIN);
+    let request = produce(rig, acks, 30_000, BatchBuilder::new(Offset(0)), 1);
+    (0..4).map(|_| rig.send_over(conn, 11, &request)).collect()
+}
+
+fn batches_count(rig: &Rig) -> usize {
+    Batches::new(&log(rig)).count()
 }
 
 /// `error@offset` of the responses that have arrived since the last call.
@@ -80,6 +98,57 @@ fn report(rig: &mut Rig, (epoch, end_offset): (i32, i64), log_start_offset: i64,
         vec![PartitionData { diverging_epoch, log_start_offset, high_watermark, ..Default::default() }];
     let responses = vec![FetchableTopicResponse { topic_id: uuid(1), partitions, ..Default::default() }];
     rig.reply(&call, Some(&encode(call.version, &FetchResponse { responses, ..Default::default() })));
+}
+
+/// If the leader died now, the producer would retry all four at broker 2.
+#[test]
+fn a_follower_gets_one_unacknowledged_produce_of_a_connection_without_idempotence() {
+    let mut pair = behind_a_paused_follower();
+    let sent = without_idempotence(&mut pair.one, -1);
+    pair.pass(100);
+    assert_eq!((batches_count(&pair.one), batches_count(&pair.two)), (1, 1));
+    pair.apply(&[isr(&[1, 2])]);
+    pair.pass(300);
+    assert_eq!(responses(&mut pair.one, &sent), "0@0 0@1 0@2 0@3");
+}
+
+/// The second has started when sending the first response fails.
+#[test]
+fn queued_produces_without_idempotence_are_dropped_once_a_disconnect_is_noticed() {
+    let mut pair = behind_a_paused_follower();
+    let sent = without_idempotence(&mut pair.one, -1);
+    pair.one.hang_up(sent[0]);
+    pair.apply(&[isr(&[1, 2])]);
+    pair.pass(300);
+    assert_eq!(batches_count(&pair.one), 2);
+}
+
+/// The first Produce of each connection waits for a follower or for its sync.
+#[test]
+fn produces_are_pipelined_with_idempotence_or_acks_1_or_one_replica() {
+    let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+    pipeline(&mut rig, 4, 30_000);
+    assert_eq!(batches_count(&rig), 4);
+
+    for (acks, replicas) in [(1, &[1, 2][..]), (-1, &[1])] {
+        let mut rig = broker_of(1, Shape::with(&[]), replicas, 1);
+        rig.apply(&[set("flush.messages", "1")]);
+        send(&mut rig, 0, 1, BatchBuilder::new(Offset(0)), &["creates the segment"]);
+        rig.hold().syncs = true;
+        let sent = without_idempotence(&mut rig, acks);
+        assert_eq!((responses(&mut rig, &sent).as_str(), batches_count(&rig)), ("", 5), "acks={acks}");
+    }
+}
+
+#[test]
+fn a_replaced_leader_acknowledges_the_produce_without_idempotence_that_it_has_written() {
+    let mut pair = behind_a_paused_follower();
+    let sent = without_idempotence(&mut pair.one, -1);
+    pair.pass(100);
+    pair.apply(&[partition_in(7, 1, 0, &ALL, &[1, 2], 2)]);
+    pair.pass(1_000);
+    assert_eq!(responses(&mut pair.one, &sent), "0@0 6@-1 6@-1 6@-1");
+    assert_eq!(batches_count(&pair.two), 1);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! Kafka starts a connection's next request, and so its timeout, only after the response to the previous one.
 //! Pipelined requests therefore time out one after the other here too. Otherwise one stall would fail them
-//! all, and a producer without idempotence would store each of them twice.
+//! all at once.
 
 use protocol::{ErrorCode, Map, Mono};
 

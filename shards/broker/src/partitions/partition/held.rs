@@ -1,7 +1,7 @@
 //! The Produces that a replaced leader holds until it knows whether the new leader has their batches.
 //!
-//! Kafka has written one request of a connection when it loses the leadership, and Corelog up to 64. An error
-//! for those that were replicated would make a producer without idempotence store each of them twice.
+//! An error for a batch that was replicated would make a producer without idempotence store it twice, and an
+//! idempotent one retry all that it has pipelined, which its later batches may have overtaken by then.
 //! `replicas/held.rs` queries the new leader. The local log plays no part, so it may be truncated, closed or
 //! deleted meanwhile.
 //!
