@@ -19,7 +19,7 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
-NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:slow-requests $SYSTEM_PARTS"
+NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
@@ -69,7 +69,7 @@ long_parts() {
     kafka-tests:{own-cluster,tiered} kafka-tests:own-{transactions,topics-admin,configs,quotas,tools,acl,sasl-ssl-{1..3}} \
     kafka-tests:own-{produce-fetch,requests,quorum,groups,groups-848,share,streams,tools-groups} \
     cluster:{moves,moves-mixed,resize,resize-kafka,resize-mixed,skew,skew-kafka,slow-requests} \
-    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,groups,tiered} \
+    cluster:{kills-{1..4},roll,broker,controllers,voter,takeover,takeover-4.0,takeover-3.9,takeover-secured,failover,on-off,duplicates,groups,tiered} \
     soak:{cluster,healthy} \
     it:{group-crash,accidents,faults,kills-1,kills-2,queue,balancing,glommio,limits,slow-requests} \
     year:{test,sim,it} \
@@ -320,6 +320,7 @@ long_part() {
       need_mounts; losetup --find > /dev/null 2>&1 || skip needs loop devices
       count ON_OFF_SEED 1 2; count ON_OFF_SEEDS 1 4; compat cluster on-off;;
     cluster:slow-requests) need_mounts; CLUSTER_FULL=1 it --test cluster planted_causes:: -- --nocapture && compat cluster slow-requests --full;;
+    cluster:duplicates) count DUPLICATES_SEED 1 2; count DUPLICATES_RUNS 3 8; compat cluster duplicates;;
     cluster:groups) compat share-streams mixed;;
     cluster:tiered) compat tiered mixed;;
     cluster:moves*) compat tiered "$2";;

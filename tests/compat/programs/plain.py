@@ -1,6 +1,7 @@
 """librdkafka's default producer, which is not idempotent. It prints its history until standard input ends; see README.md.
 
-With `heavy` it is idempotent, and its records are so large that followers fetch them on a separate connection."""
+With `heavy` it is idempotent, and its records are so large that followers fetch them on a separate connection.
+With `fast` it sends 50 records a second, not 20."""
 
 import sys
 import threading
@@ -12,6 +13,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 IS_HEAVY = sys.argv[2:] == ["heavy"]
 TOPIC, RECORDS_PER_SECOND, RECORD_BYTES = ("heavy", 8, 13_000) if IS_HEAVY else ("plain", 20, 1000)
+if sys.argv[2:] == ["fast"]:
+    RECORDS_PER_SECOND = 50
 PARTITIONS, TIMEOUT_S = 6, 120
 COMMON = {"bootstrap.servers": sys.argv[1], "broker.address.family": "v4", "log_level": 0, "reconnect.backoff.max.ms": 500}
 COMMON |= security.librdkafka()
@@ -71,9 +74,10 @@ def main() -> None:
     tell("ready")
     producer = Producer({**COMMON, "enable.idempotence": IS_HEAVY})
     count = work(producer)
-    if producer.flush(TIMEOUT_S) or failures:
-        sys.exit(f"{len(producer)} records are pending, and {len(failures)} failed: {set(failures)}")
+    pending = producer.flush(TIMEOUT_S)
     drain()
+    if pending or failures:
+        sys.exit(f"{pending} records are pending, and {len(failures)} failed: {set(failures)}")
     tell(f"{count} records")
 
 

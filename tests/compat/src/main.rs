@@ -38,7 +38,8 @@
 //!                   them there
 //!   compat cluster  three brokers under real clients while nodes are killed; with `--full` mixed with Apache
 //!                   Kafka's, and taken over from them; `cluster upgrade` from the previous release and back;
-//!                   `cluster on-off` under the same faults with the watchdog on and off; needs root
+//!                   `cluster on-off` under the same faults with the watchdog on and off; needs root;
+//!                   `cluster duplicates` counts duplicated and failed records beside Kafka
 //!   compat soak     real clients on three nodes, through every kind of fault; `soak healthy`
 //!                   at saturation without faults
 //!   compat secured  a node of Apache Kafka and one of ours with TLS, SCRAM and ACLs, under Java and
@@ -145,6 +146,7 @@ fn main() -> ExitCode {
         ["transactions", only @ ..] => transactions::run(only, is_full),
         ["programs", only @ ..] => programs::run(only, is_full),
         ["cluster", "failover"] => cluster::failover::run(),
+        ["cluster", "duplicates"] => cluster::duplicates::run(),
         ["cluster", "on-off"] => cluster::on_off::run(),
         ["cluster", "skew"] => cluster::skew::run(host::Broker::Corelog),
         ["cluster", "skew-kafka"] => cluster::skew::run(host::Broker::KAFKA),

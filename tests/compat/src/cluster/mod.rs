@@ -7,6 +7,7 @@
 
 mod denied;
 mod deployment;
+pub mod duplicates;
 pub mod evidence;
 pub mod failover;
 mod keyed;
