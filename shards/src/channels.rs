@@ -27,8 +27,8 @@ use broker::messages::peer::{PeerError, PeerRequest};
 use bytes::Bytes;
 
 use crate::backend::{Backend, Bell};
+use crate::net::schedule::Account;
 use crate::net::sockets::Moving;
-use crate::net::turns::Account;
 use crate::spsc::{self, Receiver, Sender};
 use backlog::Backlog;
 

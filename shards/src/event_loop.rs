@@ -189,12 +189,12 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.now = self.backend.now();
         let began = self.now.mono;
         self.sockets.timing.on_turn(began);
-        self.sockets.turns.on_turn(began);
+        self.sockets.schedule.on_turn(began);
         self.machine.on_turn(self.now.mono);
         self.spin.on_turn(self.now.mono);
         self.take_ready();
         if self.channels.take_light() {
-            self.sockets.turns.on_guest();
+            self.sockets.schedule.on_guest();
         }
         if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
@@ -206,8 +206,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             &self.machine,
         );
         let own_count = self.events.len();
-        self.channels.drain(self.sockets.turns.requests_count_max(), &mut self.events, &mut self.backend);
-        self.sockets.turns.on_messages(self.events.len() - own_count);
+        self.channels.drain(self.sockets.schedule.requests_count_max(), &mut self.events, &mut self.backend);
+        self.sockets.schedule.on_messages(self.events.len() - own_count);
         self.take_commands();
         // Moved connections are adopted after the inbox commands, so that this core already knows their
         // listeners.
@@ -231,8 +231,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.sockets.loads.drain(..).for_each(|load| self.files.load(load));
         self.files.start_reads(&mut self.backend, &mut self.events);
         // If nothing waits, this only renews the allowance for appends.
-        if !(self.sockets.turns.is_express() && self.files.has_work())
-            && self.files.write_slices(self.sockets.turns.is_short(), &mut self.backend, &mut self.events)
+        if !(self.sockets.schedule.is_express() && self.files.has_work())
+            && self.files.write_slices(self.sockets.schedule.is_short(), &mut self.backend, &mut self.events)
         {
             self.end_lap(self.backend.mono(), Worker::Task(Task::Requests), false);
         }
@@ -241,7 +241,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         self.channel_pauses += u64::from(self.channels.is_backed_up());
         self.channels.ring(&mut self.backend);
         self.publish();
-        self.sockets.turns.on_turn_end(self.now.mono);
+        self.sockets.schedule.on_turn_end(self.now.mono);
         self.stopwatch.on_turn_end();
     }
 
@@ -419,7 +419,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 until = until.min(if flush_until > self.now.mono { flush_until } else { drain_until });
             }
         }
-        self.spin.on_idle(self.now.mono);
+        self.spin.on_wait(self.now.mono);
         if self.spin.should_spin() && !self.backend.has_unsubmitted() && self.spin_until_work(until) {
             return Wait::No;
         }

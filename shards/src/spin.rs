@@ -15,12 +15,12 @@ pub struct Spin {
     /// Zero disables spinning.
     pub limit: Duration,
     score: u8,
-    idle_since: Option<Mono>,
+    waits_since: Option<Mono>,
 }
 
 impl Spin {
     pub fn new(limit: Duration) -> Self {
-        Self { limit, score: 0, idle_since: None }
+        Self { limit, score: 0, waits_since: None }
     }
 
     pub fn should_spin(&self) -> bool {
@@ -28,12 +28,12 @@ impl Spin {
     }
 
     /// The loop has no work, and is about to spin or sleep.
-    pub fn on_idle(&mut self, now: Mono) {
-        self.idle_since = Some(now);
+    pub fn on_wait(&mut self, now: Mono) {
+        self.waits_since = Some(now);
     }
 
     pub fn on_turn(&mut self, now: Mono) {
-        let Some(since) = self.idle_since.take() else { return };
+        let Some(since) = self.waits_since.take() else { return };
         self.score = if now.since(since) < self.limit {
             (self.score + 1).min(SCORE_MAX)
         } else {
@@ -50,7 +50,7 @@ mod tests {
     fn spins_count(limit_us: u64, waits_us: &[u64]) -> usize {
         let (mut spin, mut now, mut count) = (Spin::new(Duration::from_micros(limit_us)), Mono(0), 0);
         for &wait_us in waits_us.iter().cycle().take(1000) {
-            spin.on_idle(now);
+            spin.on_wait(now);
             count += usize::from(spin.should_spin());
             now = now.after(Duration::from_micros(wait_us));
             spin.on_turn(now);

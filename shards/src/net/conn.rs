@@ -12,9 +12,9 @@ use protocol::Mono;
 
 use super::input::{Input, Received};
 use super::output::{Flushed, Output};
+use super::schedule::{Account, Direction, Grant, Schedule};
 use super::timing::ConnTiming;
 use super::transport::Transport;
-use super::turns::{Account, Direction, Grant, Turns};
 use crate::backend::Backend;
 use crate::buffers::Buffers;
 
@@ -121,15 +121,15 @@ impl Conn {
     }
 
     /// Queues the connection for a receive if it wants one.
-    pub fn maybe_queue_read(&mut self, turns: &mut Turns) {
+    pub fn maybe_queue_read(&mut self, schedule: &mut Schedule) {
         if self.wants_read() && !self.to_read {
-            self.queue_read(turns);
+            self.queue_read(schedule);
         }
     }
 
-    pub fn queue_read(&mut self, turns: &mut Turns) {
+    pub fn queue_read(&mut self, schedule: &mut Schedule) {
         self.to_read = true;
-        turns.push(Direction::Receive, self.id, &mut self.account);
+        schedule.push(Direction::Receive, self.id, &mut self.account);
     }
 
     pub fn receive<B: Backend>(

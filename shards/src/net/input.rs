@@ -4,7 +4,7 @@
 //! - a frame's size prefix never sizes a buffer. A buffer grows by doubling, or by a step of at most 1 MiB
 //!   that depends on the frames received before. A pooled buffer may have four times that size, and a larger
 //!   one goes only to a connection whose last frame was large too;
-//! - an idle connection holds no buffer.
+//! - a connection without undelivered input holds no buffer.
 
 use std::io;
 
@@ -13,8 +13,8 @@ use broker::messages::ids::ConnId;
 use bytes::Buf;
 
 use super::conn::Ended;
+use super::schedule::{Grant, Work};
 use super::transport::{Arrived, Transport};
-use super::turns::{Grant, Work};
 use crate::backend::Backend;
 use crate::buffers::{Buffer, Buffers, LARGE_KEPT_SIZE_MAX};
 

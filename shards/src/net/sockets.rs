@@ -1,4 +1,4 @@
-//! The connections of one core: performs their reads and sends in the order of [`Turns`], and closes them.
+//! The connections of one core: performs their reads and sends in the order of [`Schedule`], and closes them.
 //!
 //! Scheduling depends only on sizes, budgets and time. The state machine handles requests and responses.
 //!
@@ -33,10 +33,10 @@ use crate::net::acceptor::Load;
 use crate::net::conn::{Conn, Ended};
 use crate::net::input::Received;
 use crate::net::output::{FileLoad, Flushed};
+use crate::net::schedule::{Account, Direction, Grant, Schedule, Work};
 use crate::net::table::Table;
 use crate::net::timing::SocketTiming;
 use crate::net::transport::Transport;
-use crate::net::turns::{Account, Direction, Grant, Turns, Work};
 pub use moves::Moving;
 use pressure::Pressure;
 
@@ -106,7 +106,7 @@ pub struct Sockets {
     /// The receive buffers.
     pub buffers: Buffers,
     limits: Arc<SocketLimits>,
-    pub turns: Turns,
+    pub schedule: Schedule,
     to_flush: Vec<ConnId>,
     /// Reads that connections need in place of `sendfile`; the loop starts them after each flush.
     pub loads: Vec<FileLoad>,
@@ -160,7 +160,7 @@ impl Sockets {
             table: Table::default(),
             buffers,
             limits,
-            turns: Turns::default(),
+            schedule: Schedule::default(),
             to_flush: Vec::new(),
             loads: Vec::new(),
             pressure: Pressure::default(),
@@ -226,7 +226,7 @@ impl Sockets {
         if backend.watch(WatchKey(id.0), conn.transport.socket.as_fd()).is_err() {
             return false;
         }
-        conn.maybe_queue_read(&mut self.turns);
+        conn.maybe_queue_read(&mut self.schedule);
         if let Some(idle) = self.limits.idle {
             if self.idle.len() > 2 * self.table.len() + 1024 {
                 // Most entries belong to closed connections.
@@ -286,7 +286,7 @@ impl Sockets {
             // The next read reports the socket's state.
             conn.input.readable = true;
         }
-        conn.maybe_queue_read(&mut self.turns);
+        conn.maybe_queue_read(&mut self.schedule);
         if conn.writable && conn.backlog().1 > 0 && !conn.to_flush {
             conn.to_flush = true;
             self.to_flush.push(id);
@@ -302,8 +302,8 @@ impl Sockets {
             over = self.buffers.is_over_budget();
         }
         self.feed_starved(over, now);
-        self.turns.begin(Direction::Receive);
-        while let Some(grant) = self.turns.grant(Direction::Receive) {
+        self.schedule.begin(Direction::Receive);
+        while let Some(grant) = self.schedule.grant(Direction::Receive) {
             let id = grant.conn;
             let Some(conn) = self.table.get(id) else { continue };
             conn.to_read = false;
@@ -321,7 +321,7 @@ impl Sockets {
             let (frames_before, was_buffered) = (events.len(), conn.input.has_frame());
             let outcome = conn.receive(backend, &mut self.buffers, grant, events);
             conn.active_at = now;
-            self.turns.charge(grant, &mut conn.account, conn.input.work);
+            self.schedule.charge(grant, &mut conn.account, conn.input.work);
             if let Some(listener) = conn.listener {
                 self.traffic[usize::from(listener.0)].received += conn.input.moved as u64;
             }
@@ -337,7 +337,7 @@ impl Sockets {
             self.pressure.note_received(conn, is_done, now);
             match outcome {
                 Received::Drained => {}
-                Received::More => conn.queue_read(&mut self.turns),
+                Received::More => conn.queue_read(&mut self.schedule),
                 Received::Over(Ended::ByPeer) => {
                     // The client may still expect responses; the machine knows whether any are pending.
                     conn.finish(&mut self.buffers);
@@ -405,7 +405,7 @@ impl Sockets {
     pub fn set_reading(&mut self, id: ConnId, on: bool) {
         let Some(conn) = self.table.get(id) else { return };
         conn.paused = !on;
-        conn.maybe_queue_read(&mut self.turns);
+        conn.maybe_queue_read(&mut self.schedule);
     }
 
     /// The account of an open connection.
@@ -466,28 +466,28 @@ impl Sockets {
         for id in list.drain(..) {
             match self.table.get(id) {
                 Some(conn) if conn.output.has_large_backlog() => {
-                    self.turns.push(Direction::Send, id, &mut conn.account);
+                    self.schedule.push(Direction::Send, id, &mut conn.account);
                 }
                 _ => self.flush_one(id, None, now, backend, events),
             }
         }
         self.to_flush = list;
-        if !self.turns.has_waiting(Direction::Send) && !self.pressure.has_more_unsent {
+        if !self.schedule.has_waiting(Direction::Send) && !self.pressure.has_more_unsent {
             return;
         }
-        self.turns.begin(Direction::Send);
-        while let Some(grant) = self.turns.grant(Direction::Send) {
+        self.schedule.begin(Direction::Send);
+        while let Some(grant) = self.schedule.grant(Direction::Send) {
             self.flush_one(grant.conn, Some(grant), now, backend, events);
         }
         if std::mem::take(&mut self.pressure.has_more_unsent) && self.recount_unsent() {
             // Flushes without a limit first, so that a client is not disconnected for responses that it is
             // ready to read.
-            for id in self.turns.take_all(Direction::Send) {
+            for id in self.schedule.take_all(Direction::Send) {
                 self.flush_one(id, None, now, backend, events);
             }
             self.end_unread(backend, events);
         }
-        for id in self.turns.waiting(Direction::Send) {
+        for id in self.schedule.waiting(Direction::Send) {
             if let Some(conn) = self.table.get(id) {
                 self.timing.on_waiting(conn);
             }
@@ -514,7 +514,7 @@ impl Sockets {
         let outcome = conn.flush(backend, &mut left, &mut self.spare);
         let moved = size_max - left;
         if let Some(grant) = grant {
-            self.turns.charge(grant, &mut conn.account, Work { moved, is_encrypted, ..Work::default() });
+            self.schedule.charge(grant, &mut conn.account, Work { moved, is_encrypted, ..Work::default() });
         }
         if let Some(listener) = conn.listener {
             self.traffic[usize::from(listener.0)].sent += moved as u64;
@@ -529,7 +529,7 @@ impl Sockets {
         }
         if conn.is_backpressured && is_drained {
             conn.is_backpressured = false;
-            conn.maybe_queue_read(&mut self.turns);
+            conn.maybe_queue_read(&mut self.schedule);
         }
         match outcome {
             Flushed::All if conn.closing => self.close(id, backend, events),
@@ -537,7 +537,7 @@ impl Sockets {
             Flushed::Locked => self.loads.push(conn.output.begin_load(conn.id)),
             Flushed::More => {
                 conn.to_flush = true;
-                self.turns.push(Direction::Send, id, &mut conn.account);
+                self.schedule.push(Direction::Send, id, &mut conn.account);
             }
             Flushed::Over(ended) => self.end(id, ended, backend, events),
         }
@@ -637,8 +637,8 @@ impl Sockets {
     pub fn has_work(&self, may_read: bool) -> bool {
         !self.to_flush.is_empty()
             || !self.leaving.is_empty()
-            || self.turns.has_waiting(Direction::Send)
-            || (may_read && (self.turns.has_waiting(Direction::Receive) || self.pressure.look_again))
+            || self.schedule.has_waiting(Direction::Send)
+            || (may_read && (self.schedule.has_waiting(Direction::Receive) || self.pressure.look_again))
     }
 
     /// Open connections.

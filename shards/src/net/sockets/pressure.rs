@@ -29,7 +29,7 @@ const STARVED_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// How often a core with much memory checks whether other cores need it and whether its buffers have expired.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a connection may keep memory without progress while others wait.
-pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of a connection that waits for memory. Its client may have stalled too, but that shows only
 /// when the connection may read beyond the budget, which one connection does at a time.
 pub(super) const STARVED_TIMEOUT: Duration = Duration::from_secs(10);
@@ -164,7 +164,7 @@ impl Sockets {
     /// Retries all starved connections, or tries to give the overdraft to the first if the budget is still
     /// exceeded.
     pub(super) fn feed_starved(&mut self, is_over: bool, now: Mono) {
-        let Self { table, pressure, buffers, turns, .. } = self;
+        let Self { table, pressure, buffers, schedule, .. } = self;
         pressure.look_again = false;
         pressure.reserved.retain(|&id| {
             table.get(id).is_some_and(|conn| conn.input.size() > RECEIVE_SIZE_MIN)
@@ -176,19 +176,19 @@ impl Sockets {
             conn.progress_at = now;
             conn.to_read = conn.wants_read();
             if conn.to_read && try_reserve(&mut pressure.reserved, conn, buffers) {
-                conn.queue_read(turns);
+                conn.queue_read(schedule);
                 return false;
             }
             conn.to_read
         });
         if !is_over {
             for id in pressure.starved.drain(..) {
-                table.get(id).expect("closed connections were removed above").queue_read(turns);
+                table.get(id).expect("closed connections were removed above").queue_read(schedule);
             }
         } else if let Some(first) = pressure.starved.first().and_then(|&id| table.get(id))
             && pressure.try_overdraft(first, buffers, now)
         {
-            first.queue_read(turns);
+            first.queue_read(schedule);
             pressure.starved.remove(0);
         }
     }
@@ -213,11 +213,11 @@ impl Sockets {
             Some(conn) if conn.input.has_overdraft => {
                 // A muted connection is not at fault, and may keep a small buffer.
                 conn.input.has_overdraft = !conn.is_held_up() || conn.input.size() > FRAME_ALLOCATION_MAX;
-                conn.input.has_overdraft.then_some(conn.progress_at.after(STALL_TIMEOUT))
+                conn.input.has_overdraft.then_some(conn.progress_at.after(PROGRESS_TIMEOUT))
             }
             // The frame is complete. It waits for an earlier request of its client, or for the disk.
             Some(conn) => {
-                let timeout = if conn.is_held_up() { STALL_TIMEOUT } else { DISK_TIMEOUT };
+                let timeout = if conn.is_held_up() { PROGRESS_TIMEOUT } else { DISK_TIMEOUT };
                 is_kept().then_some(conn.progress_at.after(timeout))
             }
             // A Produce request is processed even after its client has disconnected.
@@ -254,7 +254,7 @@ impl Sockets {
                 && !conn.input.is_reserved
                 && now.since(conn.active_at) > STARVED_TIMEOUT;
             conn.listener.is_some()
-                && ((is_waiting && now.since(conn.progress_at) > STALL_TIMEOUT)
+                && ((is_waiting && now.since(conn.progress_at) > PROGRESS_TIMEOUT)
                     || (is_starved && !waits_for_disk))
         };
         let mut sizes: Map<ConnId, usize> =

@@ -163,7 +163,7 @@ fn backlog_that_waits_for_its_turn_is_reported_only_when_it_changes() {
 fn small_response_is_sent_first_while_large_ones_share_turns() {
     let (mut sockets, mut backend, ids, _others) = connected(4);
     let large = 4 << 20;
-    sockets.turns.on_guest();
+    sockets.schedule.on_guest();
     let file = FileHandle::existing("/dev/null".into());
     file.get(&crate::files::disk::RealDisk::default()).expect("the file opens");
     sockets.queue_shared(ids[0].0, Bytes::from(vec![0; large]), Mono(0));
@@ -269,7 +269,7 @@ fn pending_requests_do_not_accumulate_beyond_the_memory_budget() {
     events.clear();
     turns(Mono(0), &mut events);
     assert!(!events.is_empty() && events.iter().all(|event| matches!(event, Event::Frame { .. })));
-    let late = Mono(1).after(pressure::STALL_TIMEOUT);
+    let late = Mono(1).after(pressure::PROGRESS_TIMEOUT);
     let closed =
         |events: &[Event]| events.iter().filter(|event| matches!(event, Event::Closed { .. })).count();
     turns(late, &mut events);
@@ -319,7 +319,7 @@ fn muted_connection_whose_fetch_holds_reserved_memory_is_not_closed_as_stalled()
         assert!(read_requests(&mut sockets, &mut backend, *conn, api_key, &mut kept));
     }
     sockets.set_reading(ids[1].0, false);
-    sockets.tick(Mono(1).after(pressure::STALL_TIMEOUT), &mut backend, &mut kept);
+    sockets.tick(Mono(1).after(pressure::PROGRESS_TIMEOUT), &mut backend, &mut kept);
     assert!(sockets.buffers.is_waited_for());
     assert_eq!(sockets.closed_stalled, 0);
 }
@@ -387,7 +387,7 @@ fn partial_large_requests_do_not_starve_a_smaller_request() {
         backend.frame_size = if number < 70 { 1 << 20 } else { 100_000 };
         assert!(!read_requests(&mut sockets, &mut backend, *conn, ApiKey::Produce, &mut events));
     }
-    sockets.tick(Mono(1).after(pressure::STALL_TIMEOUT), &mut backend, &mut events);
+    sockets.tick(Mono(1).after(pressure::PROGRESS_TIMEOUT), &mut backend, &mut events);
     assert_eq!(sockets.closed_stalled, 0);
     sockets.tick(Mono(1).after(pressure::STARVED_TIMEOUT), &mut backend, &mut events);
     assert_eq!(sockets.closed_stalled, 71 - 32, "stalled connections keep half of the budget");

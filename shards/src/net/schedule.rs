@@ -2,13 +2,13 @@
 //! reads no clock: sizes, costs and times come in, and an order goes out.
 //!
 //! Receives and large sends each have a queue with three lanes, which a turn serves in this order:
-//! 1. Connections that were *idle*, the cheapest first. A connection earns credit while it has nothing to do,
-//!    and is idle as long as it has some. One for which the turn has no room joins the busy ones, so this
-//!    lane has no standing queue, however many connections arrive at once.
+//! 1. Connections that were *quiet*, the cheapest first. A connection earns credit while it has nothing to
+//!    do, and is quiet as long as it has some. One for which the turn has no room joins the busy ones, so
+//!    this lane has no standing queue, however many connections arrive at once.
 //! 2. *Peers*, the connections between brokers, round robin.
 //! 3. *Busy* connections, the one that has cost least first (start-time fair queueing).
 //!
-//! A *light* client is an idle connection whose requests are small. While there is one, turns and slices are
+//! A *light* client is a quiet connection whose requests are small. While there is one, turns and slices are
 //! short, and a turn that serves the first two lanes leaves the third to the next. Otherwise they are as long
 //! as pays.
 //!
@@ -78,7 +78,7 @@ pub enum Direction {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Lane {
-    Idle,
+    Quiet,
     Peer,
     Busy,
 }
@@ -93,11 +93,11 @@ pub struct Account {
     credit_ns: i64,
     /// The start of the last turn in which it was queued or served.
     active_at: Mono,
-    /// Its cost since it last became idle and sent a request.
+    /// Its cost since it last became quiet and sent a request.
     recent_ns: u64,
     /// The virtual time at which its last service ended, by direction.
     finish: [u64; 2],
-    /// Measured time that delays its next receive. In `finish` it would add up while the connection is idle
+    /// Measured time that delays its next receive. In `finish` it would add up while the connection is quiet
     /// and the virtual time stands still.
     measured_ns: u64,
 }
@@ -130,7 +130,7 @@ pub struct Work {
 struct Arrival {
     conn: ConnId,
     lane: Lane,
-    /// Its rank among the idle connections, and among the busy ones.
+    /// Its rank among the quiet connections, and among the busy ones.
     recent_ns: u64,
     start: u64,
 }
@@ -141,7 +141,7 @@ struct Queue {
     /// Those queued since the lanes were last filled.
     arrived: Vec<Arrival>,
     /// The next one is last. Empty between turns.
-    idle: Vec<Arrival>,
+    quiet: Vec<Arrival>,
     peers: VecDeque<ConnId>,
     /// By start tag, then in order of arrival.
     busy: BinaryHeap<Reverse<(u64, u64, ConnId)>>,
@@ -152,7 +152,7 @@ struct Queue {
 }
 
 /// The schedule of one core.
-pub struct Turns {
+pub struct Schedule {
     queues: [Queue; 2],
     now: Mono,
     /// The durations of the last two turns. A client cannot send before its turn has responded, and the
@@ -231,7 +231,7 @@ fn moved_kib_ns(is_encrypted: bool) -> u64 {
     if is_encrypted { MOVED_TLS_KIB_NS } else { MOVED_KIB_NS }
 }
 
-impl Default for Turns {
+impl Default for Schedule {
     fn default() -> Self {
         Self {
             queues: Default::default(),
@@ -247,7 +247,7 @@ impl Default for Turns {
     }
 }
 
-impl Turns {
+impl Schedule {
     pub fn on_turn(&mut self, now: Mono) {
         (self.now, self.has_guest, self.is_express) = (now, false, false);
         self.queues.iter_mut().for_each(|queue| queue.spent_ns = [0; 3]);
@@ -282,10 +282,10 @@ impl Turns {
         let pause_ns = self.now.0.saturating_sub(std::mem::replace(&mut account.active_at, self.now).0);
         let earned_ns = pause_ns.saturating_sub(self.durations_ns.iter().sum()) / CREDIT_DIVISOR;
         account.credit_ns = account.credit_ns.saturating_add_unsigned(earned_ns).min(CREDIT_NS_MAX);
-        let (is_idle, recent_ns) = (account.credit_ns > 0, account.recent_ns);
+        let (is_quiet, recent_ns) = (account.credit_ns > 0, account.recent_ns);
         if direction == Direction::Receive && pause_ns > 0 {
-            account.is_light = is_idle && recent_ns <= LIGHT_NS_MAX;
-            if is_idle {
+            account.is_light = is_quiet && recent_ns <= LIGHT_NS_MAX;
+            if is_quiet {
                 account.recent_ns = 0;
             }
             if account.is_light {
@@ -293,9 +293,9 @@ impl Turns {
             }
         }
         let queue = &mut self.queues[direction as usize];
-        let lane = match (account.is_peer, is_idle) {
+        let lane = match (account.is_peer, is_quiet) {
             (true, _) => Lane::Peer,
-            (false, true) => Lane::Idle,
+            (false, true) => Lane::Quiet,
             (false, false) => Lane::Busy,
         };
         let measured_ns =
@@ -312,14 +312,14 @@ impl Turns {
         for index in 0..queue.arrived.len() {
             let arrival = queue.arrived[index];
             match arrival.lane {
-                Lane::Idle => queue.idle.push(arrival),
+                Lane::Quiet => queue.quiet.push(arrival),
                 Lane::Peer => queue.peers.push_back(arrival.conn),
                 Lane::Busy => queue.push_busy(arrival.start, arrival.conn),
             }
         }
         queue.arrived.clear();
-        queue.idle.sort_by_key(|arrival| arrival.recent_ns);
-        queue.idle.reverse();
+        queue.quiet.sort_by_key(|arrival| arrival.recent_ns);
+        queue.quiet.reverse();
     }
 
     /// The next connection; `None` once the turn is full or nothing waits.
@@ -327,7 +327,7 @@ impl Turns {
         let (budget_ns, is_short) = (self.budget_ns(), self.is_short());
         let spent_ns: u64 = self.queues.iter().map(Queue::spent_ns).sum();
         let queue = &mut self.queues[direction as usize];
-        let [idle_ns, peers_ns, busy_ns] = queue.spent_ns;
+        let [quiet_ns, peers_ns, busy_ns] = queue.spent_ns;
         let first_ns = if queue.busy.is_empty() { budget_ns } else { budget_ns / 2 };
         let grant = |conn, lane, allowance_ns| Grant {
             conn,
@@ -337,9 +337,13 @@ impl Turns {
             allowance_ns,
             rivals_count: 0,
         };
-        while let Some(Arrival { conn, start, .. }) = queue.idle.pop() {
-            if idle_ns < first_ns {
-                return Some(grant(conn, Lane::Idle, if is_short { CREDIT_NS_MAX as u64 } else { first_ns }));
+        while let Some(Arrival { conn, start, .. }) = queue.quiet.pop() {
+            if quiet_ns < first_ns {
+                return Some(grant(
+                    conn,
+                    Lane::Quiet,
+                    if is_short { CREDIT_NS_MAX as u64 } else { first_ns },
+                ));
             }
             queue.push_busy(start, conn);
         }
@@ -354,7 +358,7 @@ impl Turns {
         }
         // What the other lanes and the receives have left, and no less than the other lanes have taken.
         let share_ns =
-            budget_ns.saturating_sub(spent_ns - busy_ns).max(budget_ns / 2).max(idle_ns + peers_ns);
+            budget_ns.saturating_sub(spent_ns - busy_ns).max(budget_ns / 2).max(quiet_ns + peers_ns);
         if !self.is_express
             && busy_ns < share_ns
             && let Some(Reverse((start, _, conn))) = queue.busy.pop()

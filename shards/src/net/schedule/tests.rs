@@ -19,7 +19,7 @@ struct Client {
 }
 
 struct Core {
-    turns: Turns,
+    schedule: Schedule,
     direction: Direction,
     clients: Vec<Client>,
     now: Mono,
@@ -64,7 +64,7 @@ impl Core {
     fn new(direction: Direction, clients: impl IntoIterator<Item = Client>) -> Self {
         let clients = clients.into_iter().collect();
         Self {
-            turns: Turns::default(),
+            schedule: Schedule::default(),
             direction,
             clients,
             now: START,
@@ -76,23 +76,23 @@ impl Core {
 
     /// Returns how long the turn took.
     fn turn(&mut self) -> u64 {
-        let Self { turns, direction, clients, now, turns_count, slowness, messages_count } = self;
+        let Self { schedule, direction, clients, now, turns_count, slowness, messages_count } = self;
         let began = *now;
         *turns_count += 1;
-        turns.on_turn(began);
+        schedule.on_turn(began);
         for (index, client) in clients.iter_mut().enumerate() {
             if client.left == 0 && client.due <= began {
                 (client.left, client.queued_in) = (client.burst, Some(*turns_count));
-                turns.push(*direction, ConnId(index as u64), &mut client.account);
+                schedule.push(*direction, ConnId(index as u64), &mut client.account);
             }
         }
-        turns.begin(*direction);
+        schedule.begin(*direction);
         let mut served = Vec::new();
-        while let Some(grant) = turns.grant(*direction) {
+        while let Some(grant) = schedule.grant(*direction) {
             assert!(!served.contains(&grant.conn), "a connection is served once a turn");
             served.push(grant.conn);
             let client = &mut clients[grant.conn.0 as usize];
-            turns.charge(grant, &mut client.account, client.work);
+            schedule.charge(grant, &mut client.account, client.work);
             let waited = *turns_count - client.queued_in.take().expect("it was queued");
             client.waited_turns_max = client.waited_turns_max.max(waited);
             client.cost_ns += client.work.cost_ns();
@@ -100,7 +100,7 @@ impl Core {
             client.left -= 1;
             if client.left > 0 {
                 client.queued_in = Some(*turns_count + 1);
-                turns.push(*direction, grant.conn, &mut client.account);
+                schedule.push(*direction, grant.conn, &mut client.account);
             }
         }
         for conn in &served {
@@ -109,14 +109,14 @@ impl Core {
             client.cost_ns += client.measured_ns;
             now.0 += client.measured_ns;
         }
-        turns.on_messages(*messages_count);
+        schedule.on_messages(*messages_count);
         now.0 += *messages_count as u64 * FRAME_NS;
         now.0 += if served.is_empty() { 100_000 } else { 1_000 };
         for conn in served {
             let client = &mut clients[conn.0 as usize];
             client.due = Mono(now.0.saturating_add(client.pause_ns));
         }
-        turns.on_turn_end(*now);
+        schedule.on_turn_end(*now);
         now.0 - began.0
     }
 
@@ -136,7 +136,7 @@ impl Core {
 }
 
 #[test]
-fn idle_connection_is_served_in_the_next_turn_whatever_a_thousand_busy_ones_do() {
+fn quiet_connection_is_served_in_the_next_turn_whatever_a_thousand_busy_ones_do() {
     type Flood = fn(usize) -> Client;
     let floods: [(&str, Flood); 6] = [
         ("small requests", |_| endless(requests(16, 100))),
@@ -216,15 +216,15 @@ fn light_client_that_begins_to_flood_is_no_longer_light() {
 }
 
 #[test]
-fn idle_connections_and_peers_do_not_starve_the_busy_ones() {
+fn quiet_connections_and_peers_do_not_starve_the_busy_ones() {
     let busy = (0..10).map(|_| endless(requests(1, 64 << 10)));
-    let idle = (0..2_000).map(|index| Client { due: Mono(START.0 + index * 9_000), ..light() });
-    let mut core = Core::new(Direction::Receive, busy.chain(idle));
+    let quiet = (0..2_000).map(|index| Client { due: Mono(START.0 + index * 9_000), ..light() });
+    let mut core = Core::new(Direction::Receive, busy.chain(quiet));
     core.run(30);
     core.run(300);
     // Those for which a turn has no room are busy, and the third lane has at least half of the time.
-    let (busy_ns, idle_ns) = (core.cost_ns(0..10) / 10, core.cost_ns(10..2_010) / 2_000);
-    assert!(busy_ns * 2 >= idle_ns, "{busy_ns}, {idle_ns}");
+    let (busy_ns, quiet_ns) = (core.cost_ns(0..10) / 10, core.cost_ns(10..2_010) / 2_000);
+    assert!(busy_ns * 2 >= quiet_ns, "{busy_ns}, {quiet_ns}");
 
     let busy = (0..10).map(|_| endless(requests(1, 64 << 10)));
     let peers = (0..20).map(|_| Client { account: Account::new(true), ..endless(requests(1, 64 << 10)) });
@@ -273,7 +273,7 @@ fn turns_are_short_only_while_there_is_a_light_client() {
     core.clients[200].pause_ns = u64::MAX;
     core.run(LIGHT_KEPT_MS + 10);
     assert!(core.run(20) >= LONG_TURN_NS);
-    core.turns.on_guest();
+    core.schedule.on_guest();
     assert!(core.run(20) <= SHORT_TURN_NS * 5 / 4);
 }
 
@@ -295,28 +295,31 @@ fn requests_of_other_shards_leave_the_connections_a_quarter_of_a_turn() {
     let mut core = Core::new(Direction::Receive, (0..200).map(|_| endless(requests(1, 100))));
     core.messages_count = 8_000;
     core.run(1_000);
-    assert_eq!(core.turns.budget_ns(), LONG_TURN_NS / 4);
+    assert_eq!(core.schedule.budget_ns(), LONG_TURN_NS / 4);
 }
 
 #[test]
 fn many_busy_connections_deliver_few_frames_each() {
     let mut core = Core::new(Direction::Receive, (0..200).map(|_| endless(requests(16, 100))));
     core.run(100);
-    core.turns.on_turn(core.now);
-    core.turns.begin(Direction::Receive);
-    assert_eq!(core.turns.grant(Direction::Receive).expect("they are queued").frames_max(), SHARE_FRAMES_MIN);
+    core.schedule.on_turn(core.now);
+    core.schedule.begin(Direction::Receive);
+    assert_eq!(
+        core.schedule.grant(Direction::Receive).expect("they are queued").frames_max(),
+        SHARE_FRAMES_MIN
+    );
 }
 
 #[test]
 fn response_of_a_mebibyte_is_one_slice_when_nothing_else_waits() {
-    let (mut turns, mut account) = (Turns::default(), Account::new(false));
-    let mut size_max = |turns: &mut Turns| {
-        turns.push(Direction::Send, ConnId(1), &mut account);
-        turns.begin(Direction::Send);
-        turns.grant(Direction::Send).expect("it is queued").size_max(false)
+    let (mut schedule, mut account) = (Schedule::default(), Account::new(false));
+    let mut size_max = |schedule: &mut Schedule| {
+        schedule.push(Direction::Send, ConnId(1), &mut account);
+        schedule.begin(Direction::Send);
+        schedule.grant(Direction::Send).expect("it is queued").size_max(false)
     };
-    turns.on_turn(START);
-    assert!(size_max(&mut turns) > 1 << 20);
-    turns.on_guest();
-    assert!(size_max(&mut turns) <= 256 << 10);
+    schedule.on_turn(START);
+    assert!(size_max(&mut schedule) > 1 << 20);
+    schedule.on_guest();
+    assert!(size_max(&mut schedule) <= 256 << 10);
 }
