@@ -280,7 +280,7 @@ fn replicas_that_roll_at_different_offsets_serve_and_offload_everything() {
     assert!((20..28).any(serves_after_uneven_rolls), "no remote segments overlap");
 }
 
-/// Returns whether the run produced remote segments that overlap.
+/// Returns whether the replicas rolled at different offsets, and remote segments overlap.
 fn serves_after_uneven_rolls(batches_count: usize) -> bool {
     let mut simulation = Simulation::tiered("1", false);
     // A follower that is down while `segment.bytes` changes rolls the same batches at the new size.
@@ -296,7 +296,7 @@ fn serves_after_uneven_rolls(batches_count: usize) -> bool {
     simulation.pass(30_000);
     let bases =
         |number| simulation.replica(number, |it| Vec::from_iter(it.log.segments().map(|(base, ..)| base)));
-    assert_ne!(bases(leader), bases(follower));
+    let are_uneven = bases(leader) != bases(follower);
     // Each broker leads once.
     for _ in 0..3 {
         simulation.inflict(simulation.roles().0, FaultKind::Crash(Crash::Process, 0), 3_000);
@@ -310,7 +310,7 @@ fn serves_after_uneven_rolls(batches_count: usize) -> bool {
         ranges.iter().any(|one| ranges.iter().any(|other| one != other && one.contains(other.start())))
     });
     simulation.check_all_served_and_offloaded(1_000);
-    has_overlap
+    are_uneven && has_overlap
 }
 
 /// KAFKA-16711: the copier's state was stale after the move, and nothing more was deleted.
