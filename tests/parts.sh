@@ -223,15 +223,17 @@ short_part() {
     # The long parts run these, which are the slowest without optimisation.
     sim)
       choose_seeds fixed
+      # Plain tests/run leaves the further seeds to CI.
+      [ -z "${IS_OFFLINE:-}" ] || set_workloads SEEDS 1
       crate_test sim -- --skip=seeded_{calm_clusters,stuttering_brokers,moves_outlive,disks_that_were_full} \
         --skip=tiered::{a_backlog_is_copied,objects_of_a_deleted_topic};;
     seeds) set_workloads SEEDS 1; crate_test sim seeded_;;
     startup) use_debug_binary && CORELOG_BIN=$BINARY crate_test it --test node -- start_and_stop:: metrics::;;
     fuzz)
-      local crate status=0
+      local manifest status=0
       # Nothing is linked, so the build script of libfuzzer-sys need not compile the fuzzer.
-      for crate in */fuzz; do
-        CUSTOM_LIBFUZZER_PATH=/nonexistent/libfuzzer.a cargo clippy -q --manifest-path "$crate/Cargo.toml" \
+      for manifest in */fuzz/Cargo.toml; do
+        CUSTOM_LIBFUZZER_PATH=/nonexistent/libfuzzer.a cargo clippy -q --manifest-path "$manifest" \
           --target-dir target/fuzz --keep-going -- -D warnings || status=1
       done
       return $status;;
@@ -287,7 +289,7 @@ long_part() {
       # With fewer than 500 rough seeds, the rarest events need not occur.
       count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
       count ROT_SEEDS 100 100; count HUNG_SEEDS 100 100; count STUCK_SEEDS 5 5
-      count CUT_SEEDS 12 30; count SLICED_SEEDS 40 100
+      count CUT_SEEDS 12 30; count SLICED_SEEDS 40 100; count REPLACED_SEEDS 100 500
       lives --test cluster -- --skip={failover,on_off,share,tiered,full_days,balancing,bugs}::;;
     sim:failover) count FAILOVER_SEEDS 12 12; lives --test cluster failover::;;
     sim:on-off) count MODES_SEEDS 160 800; lives --test cluster on_off::;;
