@@ -286,7 +286,7 @@ fn serves_after_uneven_rolls(batches_count: usize) -> bool {
     // A follower that is down while `segment.bytes` changes rolls the same batches at the new size.
     simulation.produce(4);
     let (leader, follower) = simulation.roles();
-    simulation.inflict(follower, FaultKind::Stop, 9_000);
+    simulation.inflict(follower, FaultKind::Stop, 18_000);
     simulation.pass(1_000);
     simulation.on(|cluster| cluster.audit.store.bucket().faults.outage = Some(StoreError::Unavailable));
     simulation.produce(batches_count);
