@@ -166,7 +166,7 @@ pub fn compare(run: &Run) -> io::Result<Report> {
 fn method(run: &Run) -> String {
     let nodes = match run.is_replicated {
         true => {
-            "Three nodes of one shard, three replicas, `acks=all`. The nodes and the clients share all CPUs"
+            "Three nodes of one shard, three replicas, idempotent `acks=all`. Nodes and clients share all CPUs"
         }
         false => "One shard on CPU 0, the clients on CPU 1",
     };
@@ -301,10 +301,10 @@ fn beside(
     let until = Until::seconds(seconds);
     let (topic, small_leaders) = nodes.topic(client)?;
     let load = ProduceLoad::new(&small_leaders[0], topic, Batch::new(1, SMALL_VALUE_SIZE), until);
-    let small_load = ProduceLoad { rate: Some(SMALL_RATE), ..load };
+    let small_load = nodes.prepare(ProduceLoad { rate: Some(SMALL_RATE), ..load })?;
     let loud = neighbour.map(|neighbour| {
         let (topic, leaders) = nodes.topic(client)?;
-        io::Result::Ok((neighbour.load(&leaders[0], topic, until), leaders))
+        io::Result::Ok((nodes.prepare(neighbour.load(&leaders[0], topic, until))?, leaders))
     });
     let loud = loud.transpose()?;
     let small = Connected::new(&small_load, &small_leaders)?;
@@ -380,6 +380,10 @@ impl Nodes<'_> {
         let first = ProduceLoad::new(nodes[0].at, topic.clone(), Batch::new(1, 1), Until::Count(1));
         produce::run_on(&first, &ids.iter().map(|id| nodes[*id].at).collect::<Vec<_>>(), &mut |_| {})?;
         Ok((topic, ids.iter().map(|id| endpoint(nodes[*id], client)).collect::<io::Result<_>>()?))
+    }
+
+    fn prepare(self, load: ProduceLoad) -> io::Result<ProduceLoad> {
+        if let Self::Three(cluster) = self { cluster.with_idempotence(load) } else { Ok(load) }
     }
 
     /// `server` is the sum of all nodes.

@@ -19,6 +19,7 @@ use protocol::Timestamp;
 use protocol::client::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 
 use crate::clock::{self, SECOND};
+use crate::generator::produce::ProduceLoad;
 use crate::generator::template::Topic;
 use crate::rig::Setup;
 use crate::rig::servers::{Plan, RunningServer, Server};
@@ -140,6 +141,14 @@ impl Cluster {
             until("a leader serves", || connection.list_offset(&topic.name, partition, Timestamp(-1)).ok())?;
         }
         Ok((topic, leaders))
+    }
+
+    /// Gives each connection of `load` a new producer id. Only idempotent Produces are pipelined here.
+    pub(crate) fn with_idempotence(&self, load: ProduceLoad) -> io::Result<ProduceLoad> {
+        let mut connection = connect(self.node(0)?.at)?;
+        let id = |_| until("a producer id is given", || workload::producer_id(&mut connection).ok());
+        let producers = (0..load.connections).map(id).collect::<io::Result<_>>()?;
+        Ok(ProduceLoad { producers, ..load })
     }
 
     /// Deletes all topics, and waits until their files are gone.

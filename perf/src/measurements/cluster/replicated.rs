@@ -76,7 +76,7 @@ const STEADY_TIMES: f64 = 3.0;
 pub fn compare(run: &Run) -> io::Result<Report> {
     let Run { setup, rounds, seconds, .. } = run;
     let method = format!(
-        "`acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
+        "Idempotent `acks=all` to {PARTITIONS} partitions of three replicas, `min.insync.replicas=2`. Three nodes and the generator share all \
          CPUs and one disk. {rounds} rounds of {seconds} s ({STEADY_TIMES} times as long at the steady rate); no request is left out."
     );
     let mut report = setup.begin("replicated", "Three replicas", &method)?;
@@ -140,6 +140,7 @@ impl Load {
         let load = ProduceLoad { connections: self.connections, rate: self.rate, ..load };
         // Followers may take a while to find a new partition.
         produce::run_on(&ProduceLoad { until: Until::Count(1), ..load.clone() }, &addresses, &mut |_| {})?;
+        let load = cluster.with_idempotence(load)?;
         let first = cluster.running().next().expect("no node was killed");
         let result =
             with_cpu_time_and_probe(first, |on_window| produce::run_on(&load, &addresses, on_window))?;
