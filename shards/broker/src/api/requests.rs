@@ -480,7 +480,7 @@ impl Requests {
                         turn.node.metrics.follower_fetches.request(head, size);
                     }
                     if is_exclusive {
-                        self.connections.make_exclusive(conn);
+                        self.connections.make_exclusive(conn, turn.effects);
                     }
                     outcome
                 }

@@ -21,7 +21,8 @@
 //!   the watchdog has closed the connection, since its client has long gone on elsewhere, or if they are
 //!   queued behind such a Produce, since its client retries them.
 //! - A queued frame holds its whole receive buffer. So reading pauses as soon as one frame is queued after a
-//!   pending request, or many after pipelined Produces.
+//!   pending request, or many after pipelined Produces. While many connections wait for followers without
+//!   idempotence, further ones do not read even that frame.
 //!
 //! This module only distinguishes Produce from other APIs. A response that is ready out of order is buffered.
 //! A connection is removed once the event loop has closed it and all its started requests are complete.
@@ -54,6 +55,9 @@ const PRODUCES_IN_FLIGHT_MAX: usize = 64;
 /// The counts of queued frames at which reading pauses and resumes.
 const WAITING_PAUSE_COUNT: usize = 64;
 const WAITING_RESUME_COUNT: usize = 16;
+/// So many connections of a shard read their next frame behind an exclusive Produce. That overlaps its
+/// transfer with the replication, but holds its memory for as long as a follower pauses.
+const READING_AHEAD_COUNT_MAX: usize = 8;
 
 /// No request starts while its connection has more unsent response bytes than this.
 const UNSENT_SIZE_MAX: usize = 256 << 10;
@@ -153,6 +157,8 @@ pub struct Connections {
     /// Authentication deadlines, earliest first. An entry is ignored if its connection no longer has that
     /// deadline.
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
+    /// The exclusive Produces in flight.
+    exclusive_count: usize,
     /// SASL jobs that have not completed.
     sasl_jobs_counts: Map<ListenerId, u32>,
     timing: Timing,
@@ -273,9 +279,13 @@ impl Connections {
     }
 
     /// Blocks further requests until the Produce that has just started has its response.
-    pub fn make_exclusive(&mut self, conn: ConnId) {
-        if let Some(last) = self.connections.get_mut(&conn).and_then(|it| it.started.back_mut()) {
-            last.is_exclusive = true;
+    pub fn make_exclusive(&mut self, conn: ConnId, effects: &mut Effects) {
+        let Some(connection) = self.connections.get_mut(&conn) else { return };
+        let Some(last) = connection.started.back_mut() else { return };
+        last.is_exclusive = true;
+        self.exclusive_count += 1;
+        if self.exclusive_count > READING_AHEAD_COUNT_MAX {
+            connection.pause(conn, effects);
         }
     }
 
@@ -395,6 +405,12 @@ impl Connections {
         if let Reply::Close = reply {
             connection.fail(sequence);
         }
+        if let Started { is_produce: true, is_exclusive: true, .. } = connection.started[index] {
+            self.exclusive_count -= 1;
+            if connection.waiting.is_empty() {
+                connection.maybe_read(conn, effects);
+            }
+        }
         let is_sent = matches!(reply, Reply::Bytes) && connection.should_respond(sequence);
         if is_sent {
             connection.started[index].trace.response_size += (effects.bytes.len() - from) as u32;
@@ -506,6 +522,9 @@ impl Connection {
     #[inline(always)]
     fn check_start(&mut self, conn: ConnId, is_produce: bool, effects: &mut Effects) -> bool {
         if self.gate != Gate::Open {
+            if self.started.back().is_some_and(|last| last.is_produce && last.is_exclusive) {
+                self.pause(conn, effects);
+            }
             return false;
         }
         if self.client.usage.as_ref().is_some_and(|usage| usage.is_cut()) {

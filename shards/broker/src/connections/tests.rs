@@ -59,6 +59,33 @@ fn pipelined_produces_get_responses_in_order() {
 }
 
 #[test]
+fn few_connections_read_ahead_while_their_exclusive_produces_wait() {
+    let (mut connections, mut effects) = (Connections::default(), Effects::default());
+    let start = |connections: &mut Connections, conn, effects: &mut Effects| {
+        let request = connections.start(Mono(0), conn, Some(produce()), effects).expect("it starts").request;
+        connections.make_exclusive(conn, effects);
+        request
+    };
+    let all = Vec::from_iter((0..20).map(ConnId));
+    all.iter().for_each(|conn| connections.open(*conn, client()));
+    let read_count =
+        |connections: &Connections| all.iter().filter(|conn| connections.is_read(**conn)).count();
+    for _ in 0..2 {
+        let requests = Vec::from_iter(all.iter().map(|conn| start(&mut connections, *conn, &mut effects)));
+        assert_eq!(read_count(&connections), READING_AHEAD_COUNT_MAX);
+        for request in requests {
+            reply(&mut connections, request, b"a", &mut effects);
+        }
+        assert_eq!(read_count(&connections), all.len());
+    }
+
+    start(&mut connections, CONN, &mut effects);
+    connections.validating(CONN, 1);
+    assert!(connections.start(Mono(0), CONN, Some(produce()), &mut effects).is_none());
+    assert!(!connections.is_read(CONN), "one frame is queued, also while a job validates");
+}
+
+#[test]
 fn no_request_starts_from_a_connection_that_the_watchdog_has_cut() {
     for (frame, is_closed) in [(produce(), false), (produce(), true), (other(), false)] {
         let (mut connections, mut effects) = (connections(), Effects::default());
