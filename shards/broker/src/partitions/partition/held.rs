@@ -29,8 +29,9 @@ use crate::partitions::Partitions;
 const SILENCE_MS_MAX: i64 = 10_000;
 /// The longest wait for its high watermark, unless the request times out earlier. A retry would wait as long.
 const HOLD_MS_MAX: i64 = 30_000;
-/// The longest that held Produces delay a shutdown.
-const SHUTDOWN_MS_MAX: i64 = 3_000;
+/// The longest that held Produces delay a shutdown. The same for those without idempotence, which block their
+/// connection, and of which a failure duplicates one, as on Kafka.
+const BRIEF_MS_MAX: i64 = 3_000;
 /// The pause between queries grows with the time since the last change of leader.
 const PAUSE_MS_MIN: i64 = 5;
 const PAUSE_MS_MAX: i64 = 200;
@@ -83,6 +84,12 @@ impl HeldProduces {
     }
 }
 
+impl Held {
+    fn blocks_a_connection(&self) -> bool {
+        self.produces.iter().any(|(_, produce)| !produce.is_idempotent)
+    }
+}
+
 impl Partition {
     /// Takes the clients' pending Produces that a follower may have fetched, before this broker ceases to
     /// lead. Markers are left to fail: writing one twice does no harm.
@@ -130,8 +137,8 @@ impl Partitions {
                     produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
                 }
             }
-            if is_closing {
-                held.until = held.until.min(Some(now.after_ms(SHUTDOWN_MS_MAX)));
+            if is_closing || held.blocks_a_connection() {
+                held.until = held.until.min(Some(now.after_ms(BRIEF_MS_MAX)));
             }
             let epoch = held.produces[0].0;
             let is_over = held.until <= Some(now);
@@ -192,7 +199,7 @@ impl Partitions {
         if held.produces.is_empty() {
             self.replication.held.partitions.remove(&key);
             self.maybe_closed(node);
-        } else if !is_closing {
+        } else if !is_closing && !held.blocks_a_connection() {
             held.until = held.until.map(|_| now.after_ms(SILENCE_MS_MAX));
         }
     }
