@@ -15,14 +15,24 @@ const LAYOUT: &str = "cpu-layout";
 const INTERRUPTS: &str = "interrupts";
 const QUEUES: &str = "queues";
 
+/// A running node has divided its CPUs among its threads. The kernel's workers of a ring may use others.
+fn allowed_cpus(host: &Host) -> Vec<usize> {
+    let process = format!("/proc/{}", host.process);
+    let threads = host.list(&format!("{process}/task")).into_iter().map(|id| format!("{process}/task/{id}"));
+    let files = threads.chain([process.clone()]).map(|dir| format!("{dir}/status"));
+    let own = files.filter(|file| !host.field(file, "Name:").is_some_and(|name| name.starts_with("iou-")));
+    let lists = own.filter_map(|file| cpus::parse(&host.field(&file, "Cpus_allowed_list:")?));
+    BTreeSet::from_iter(lists.flatten()).into_iter().collect()
+}
+
 /// `disks` are those of the log directories.
 pub fn check(host: &Host, node: &Node, disks: &BTreeSet<String>) -> Vec<Finding> {
     let machine = topology::sysfs::machine(&host.root);
     let online = machine.cpus();
-    let allowed = host.field(&format!("/proc/{}/status", host.process), "Cpus_allowed_list:");
-    let Some(allowed) = allowed.and_then(|it| cpus::parse(&it)).filter(|_| !online.is_empty()) else {
+    let allowed = allowed_cpus(host);
+    if allowed.is_empty() || online.is_empty() {
         return [LAYOUT, INTERRUPTS].map(|check| Finding::skipped(check, "the CPU set is unknown")).into();
-    };
+    }
     let mut own = node.cpus.clone().unwrap_or(allowed);
     if node.cpus.is_some() && own.iter().any(|cpu| !online.contains(cpu)) {
         return vec![Finding::ok(INTERRUPTS, format!("corelog.cpus is {}", list(&own))).fail(

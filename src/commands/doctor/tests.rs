@@ -283,6 +283,10 @@ fn settings_that_do_not_matter_on_this_host_are_not_reported() {
     assert_eq!(fake.summary(), ("skipped io_uring, skipped memlock, skipped interrupts".to_owned(), 0));
     fake.write("/proc/self/status", "Cpus_allowed_list:\t2-7");
     assert!(fake.summary().0.ends_with("warning interrupts"), "a CPU set of its own pins the shards");
+    fake.write("/proc/self/status", "Cpus_allowed_list:\t2");
+    fake.write("/proc/self/task/8/status", "Name:\tshard-0\nCpus_allowed_list:\t3-7");
+    fake.write("/proc/self/task/9/status", "Name:\tiou-wrk-8\nCpus_allowed_list:\t0-63");
+    assert!(fake.summary().0.ends_with("warning interrupts"), "a node has divided it among its threads");
     fake.node.is_pod_without_cpu_limit = true;
     assert!(fake.summary().0.ends_with("skipped interrupts"), "such a pod shares its CPU set");
 }
