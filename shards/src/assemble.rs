@@ -209,7 +209,8 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
-    setup.quorum_cpus = layout.quorum;
+    // A controller alone has no shard to keep away from, and may share its CPUs with a broker.
+    setup.quorum_cpus = if parts.config.node.is_broker { layout.quorum } else { Vec::new() };
     // Those of the log, the signals and the key stores have started already.
     sys::thread::set_affinity_of_other_threads(&setup.thread_cpus().services);
     reject_tiered(&*disk, &parts.config)?;
@@ -305,6 +306,7 @@ fn setup(parts: &Parts, disk: Arc<dyn Disk>) -> Setup {
     setup.send_buffer = buffer("socket.send.buffer.bytes");
     setup.receive_buffer = buffer("socket.receive.buffer.bytes");
     setup.backlog = listeners::backlog(&parts.config);
+    setup.backlog_until_ready = fixed.socket_listen_backlog_size;
     // One request may exceed the memory budget. Its maximum size is therefore subtracted from
     // `queued.max.request.bytes`, but at most half of that limit.
     let allowed = fixed.queued_request_bytes_max();

@@ -236,7 +236,10 @@ impl Acceptor {
             if self.controls.is_stopping.load(Ordering::Acquire) {
                 self.listeners.close_for_clients();
             }
-            is_ready |= is_node_ready && !are_stores_busy && !names.is_busy();
+            if !is_ready && is_node_ready && !are_stores_busy && !names.is_busy() {
+                is_ready = true;
+                self.listeners.on_ready();
+            }
             let now = clock::mono();
             let (open, next, is_full) = self.gates(now, paused_until, is_ready);
             let next = next.min(self.rates.close_due(now));

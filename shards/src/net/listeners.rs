@@ -53,13 +53,20 @@ impl Listeners {
         order.sort_by_key(|(_, listener)| listener.host == "0.0.0.0");
         let mut opened = Vec::new();
         for (number, listener) in order {
-            let socket = sockets.open(listener, names::look_up)?;
+            let backlog = if listener.when_ready { setup.backlog_until_ready } else { setup.backlog };
+            let socket = Sockets { backlog, ..sockets }.open(listener, names::look_up)?;
             let address = sys::net::local_address(&socket).map_err(StartError::System)?;
             opened.push((number, Listening::new(listener, socket), address));
         }
         opened.sort_by_key(|(number, ..)| *number);
         let (all, addresses) = opened.into_iter().map(|(_, listening, address)| (listening, address)).unzip();
         Ok((Self { all, sockets }, addresses))
+    }
+
+    /// Gives the listen queues their full length.
+    pub fn on_ready(&self) {
+        let sockets = self.all.iter().filter_map(|listener| listener.socket.as_ref());
+        sockets.for_each(|socket| drop(sys::net::set_backlog(socket, self.sockets.backlog)));
     }
 
     /// The number of listener ids, including those of closed listeners.

@@ -134,9 +134,14 @@ pub fn listen(address: SocketAddr, backlog: i32, receive_buffer: Option<i32>) ->
         set_option(&socket, libc::SOL_SOCKET, libc::SO_RCVBUF, bytes)?;
     }
     bind(&socket, address)?;
-    // SAFETY: plain call without pointers.
-    check(unsafe { libc::listen(socket.as_raw_fd(), backlog.max(1)) as isize })?;
+    set_backlog(&socket, backlog)?;
     Ok(socket)
+}
+
+/// Starts to listen, or changes the length of the listen queue.
+pub fn set_backlog(socket: &OwnedFd, backlog: i32) -> io::Result<()> {
+    // SAFETY: plain call without pointers.
+    check(unsafe { libc::listen(socket.as_raw_fd(), backlog.max(1)) as isize }).map(drop)
 }
 
 fn bind(socket: &OwnedFd, address: SocketAddr) -> io::Result<()> {
