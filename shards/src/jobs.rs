@@ -6,7 +6,7 @@
 //!
 //! If the log dirs are on several devices, each device has its own *File* threads and its own two pools, so
 //! that a disk that hangs delays only its own jobs. The common queues then keep the jobs that name no log
-//! dir.
+//! dir. The devices divide about one *File* thread per shard, and a shard always uses the same of a device.
 //!
 //! Invariants:
 //! - every job produces exactly one `JobDone`, which is empty if the job was cancelled before it started;
@@ -65,6 +65,8 @@ pub struct NodePools {
     cpus: ThreadCpus,
     common: SharedPools,
     of_devices: Vec<SharedPools>,
+    /// The shards' *File* queues, in the order of `of_devices`.
+    files_of_devices: Vec<Vec<Pool>>,
     /// For each log dir, its index in `of_devices`.
     dirs: Vec<(Option<usize>, Arc<DirActivity>)>,
 }
@@ -82,6 +84,7 @@ impl NodePools {
         cpus_count: usize,
         log_dirs: &[LogDirSetup],
         devices: &[u64],
+        shards: u16,
     ) -> io::Result<Arc<Self>> {
         let cpus_count = if cpus.jobs.is_empty() { cpus_count } else { cpus_count.min(cpus.jobs.len()) };
         // Long jobs get a thread for each CPU, and one more for a job that waits for a disk.
@@ -96,10 +99,16 @@ impl NodePools {
         let of_devices =
             (0..devices.len()).map(|index| start(format!("-{index}"), cpus_count.div_ceil(devices.len())));
         let of_devices = of_devices.collect::<io::Result<_>>()?;
+        let files_of_device = |device| {
+            let start =
+                |index| start_pool(&format!("files-{index}-{device}"), 1, FILE_NICE, &cpus.jobs, disk);
+            (0..usize::from(shards).div_ceil(devices.len())).map(start).collect()
+        };
+        let files_of_devices = (0..devices.len()).map(files_of_device).collect::<io::Result<_>>()?;
         let dirs = log_dirs.iter().map(|dir| {
             (devices.iter().position(|device| Some(*device) == dir.device), Arc::clone(&dir.activity))
         });
-        Ok(Arc::new(Self { cpus, common, of_devices, dirs: dirs.collect() }))
+        Ok(Arc::new(Self { cpus, common, of_devices, files_of_devices, dirs: dirs.collect() }))
     }
 }
 
@@ -107,8 +116,8 @@ impl NodePools {
 pub struct Jobs {
     compute: Pool,
     files: Pool,
-    /// In the order of `NodePools::of_devices`. Empty on the quorum's core.
-    files_of_devices: Vec<Pool>,
+    /// `None` on the quorum's core, whose file jobs must not wait for those of a shard.
+    shard: Option<usize>,
     node: Arc<NodePools>,
     on_demand: Vec<(JobQueue, Pool)>,
     disk: Arc<dyn Disk>,
@@ -126,12 +135,8 @@ impl Jobs {
         inbox: Arc<Inbox>,
         node: Arc<NodePools>,
     ) -> io::Result<Self> {
-        let of_devices = (0..node.of_devices.len()).filter(|_| is_shard);
-        let of_devices = of_devices.map(|index| {
-            start_pool(&format!("files-{core}-{index}"), 1, FILE_NICE, &node.cpus.core_jobs, disk)
-        });
         Ok(Self {
-            files_of_devices: of_devices.collect::<io::Result<_>>()?,
+            shard: is_shard.then_some(usize::from(core)),
             compute: start_pool(&format!("compute-{core}"), 1, 0, &node.cpus.jobs, disk)?,
             files: start_pool(&format!("files-{core}"), 1, FILE_NICE, &node.cpus.core_jobs, disk)?,
             node,
@@ -155,9 +160,10 @@ impl Jobs {
         let pools = device.map_or(&self.node.common, |device| &self.node.of_devices[device]);
         match queue {
             JobQueue::Compute if device.is_none() => self.compute.put(queued),
-            JobQueue::File => {
-                device.and_then(|it| self.files_of_devices.get(it)).unwrap_or(&self.files).put(queued)
-            }
+            JobQueue::File => match device.map(|it| &self.node.files_of_devices[it]).zip(self.shard) {
+                Some((queues, shard)) => queues[shard % queues.len()].put(queued),
+                None => self.files.put(queued),
+            },
             JobQueue::Compute | JobQueue::Failover => pools.failover.put(queued),
             JobQueue::Long => pools.long.put(queued),
             JobQueue::Sasl(_) | JobQueue::Probe(_) => {
@@ -244,7 +250,7 @@ mod tests {
         const QUEUES: [JobQueue; 4] = [JobQueue::Compute, JobQueue::File, JobQueue::Failover, JobQueue::Long];
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let dirs = [7, 8].map(|device| LogDirSetup { device: Some(device), activity: Arc::default() });
-        let node = NodePools::start(&disk, ThreadCpus::default(), 2, &dirs, &[7, 8]).unwrap();
+        let node = NodePools::start(&disk, ThreadCpus::default(), 2, &dirs, &[7, 8], 1).unwrap();
         let mut jobs = Jobs::start(0, true, &disk, Inbox::new(Arc::new(Bell::new().unwrap())), node).unwrap();
         let gate = Arc::new(RwLock::new(()));
         let _closed = gate.write().unwrap();
@@ -269,6 +275,13 @@ mod tests {
     }
 
     #[test]
+    fn file_threads_grow_with_shards_plus_devices() {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
+        let node = NodePools::start(&disk, ThreadCpus::default(), 2, &[], &[1, 2, 3, 4, 5, 6], 16).unwrap();
+        assert_eq!(Vec::from_iter(node.files_of_devices.iter().map(Vec::len)), [3; 6]);
+    }
+
+    #[test]
     fn concurrent_long_jobs_do_not_delay_a_failover_job() {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let inbox = Inbox::new(Arc::new(Bell::new().unwrap()));
@@ -277,7 +290,7 @@ mod tests {
             true,
             &disk,
             inbox,
-            NodePools::start(&disk, ThreadCpus::default(), 4, &[], &[]).unwrap(),
+            NodePools::start(&disk, ThreadCpus::default(), 4, &[], &[], 1).unwrap(),
         )
         .unwrap();
         let gate = Arc::new(RwLock::new(()));

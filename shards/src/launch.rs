@@ -205,7 +205,8 @@ where
             (2 + usize::from(setup.shards / 8).min(FILE_THREADS_FOR_SHARDS_MAX), 1)
         }
         Runtime::Ring | Runtime::Epoll | Runtime::Glommio => {
-            let for_shards = usize::from(setup.shards).min(FILE_THREADS_FOR_SHARDS_MAX);
+            let for_shards = usize::from(setup.shards).min(FILE_THREADS_FOR_SHARDS_MAX)
+                / setup.separate_devices().len().max(1);
             (setup.tuning.file_threads.max(for_shards), QUORUM_FILE_THREADS)
         }
     };
@@ -218,6 +219,7 @@ where
         plan.cpus_count,
         &setup.log_dirs,
         &setup.separate_devices(),
+        setup.shards,
     )
     .map_err(StartError::Thread)?;
     // The acceptor inherits these, and so does every thread that the caller starts later.
@@ -315,7 +317,7 @@ where
     }
 }
 
-/// Without io_uring, each device has one file thread per shard, up to this many.
+/// Without io_uring or with several devices, those divide one file thread per shard, up to this many.
 const FILE_THREADS_FOR_SHARDS_MAX: usize = 32;
 /// One thread syncs the metadata log while the other reads or preallocates.
 const QUORUM_FILE_THREADS: usize = 2;

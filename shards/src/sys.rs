@@ -6,6 +6,7 @@
 pub mod aligned_buffers;
 pub mod file;
 pub mod net;
+pub mod semaphore;
 pub mod thread;
 pub mod wait;
 

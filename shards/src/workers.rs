@@ -1,14 +1,19 @@
 //! Threads that take tasks from one FIFO queue: the base of the job queues, the file threads and write-back.
 //!
-//! A standard library channel is unsuitable: it wakes the receiver with its lock held, so a shard that is
-//! preempted by the wake-up blocks the other shards.
+//! Adding a task takes no lock. With one, a shard or a worker that is preempted while it holds it would block
+//! the other shards. A standard library channel wakes its receiver with a lock held.
 //!
-//! Invariant: the threads end after [`Workers`] is dropped, once they have taken every task.
+//! Invariants:
+//! - the semaphore counts the queued tasks, and one more once [`Workers`] is dropped;
+//! - the threads end after that drop, once they have taken every task.
 
-use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
+
+use crossbeam_queue::SegQueue;
+
+use crate::sys::semaphore::Semaphore;
 
 /// A queue and its threads. Dropping it waits for those that were not detached.
 pub struct Workers<T> {
@@ -20,20 +25,15 @@ pub struct Workers<T> {
 pub struct Tasks<T>(Arc<Queue<T>>);
 
 struct Queue<T> {
-    state: Mutex<State<T>>,
-    changed: Condvar,
-}
-
-struct State<T> {
-    tasks: VecDeque<T>,
-    is_closed: bool,
+    tasks: SegQueue<T>,
+    count: Semaphore,
 }
 
 impl<T: Send + 'static> Workers<T> {
     /// Creates a queue without threads.
     pub fn new() -> Self {
-        let state = Mutex::new(State { tasks: VecDeque::new(), is_closed: false });
-        Self { queue: Arc::new(Queue { state, changed: Condvar::new() }), threads: Vec::new() }
+        let queue = Queue { tasks: SegQueue::new(), count: Semaphore::new() };
+        Self { queue: Arc::new(queue), threads: Vec::new() }
     }
 
     pub fn spawn(&mut self, name: String, work: impl FnOnce(Tasks<T>) + Send + 'static) -> io::Result<()> {
@@ -49,30 +49,27 @@ impl<T: Send + 'static> Workers<T> {
 
     /// Queues a task without a bound. The caller must limit its tasks in flight.
     pub fn put(&self, task: T) {
-        self.put_or_drop(task, usize::MAX);
+        self.queue.tasks.push(task);
+        self.queue.count.post();
     }
 
-    /// Queues the task, or drops it if `count_max` tasks are queued. The task is dropped after the lock is
-    /// released, so its destructor may queue another task.
+    /// Queues the task, or drops it if `count_max` tasks are queued. Each concurrent caller may add one more.
     pub fn put_or_drop(&self, task: T, count_max: usize) {
-        let mut state = self.queue.lock();
-        if state.tasks.len() < count_max {
-            state.tasks.push_back(task);
-            drop(state);
-            self.queue.changed.notify_one();
+        if self.queue.tasks.len() < count_max {
+            self.put(task);
         }
     }
 
+    /// Only for a queue without threads.
     #[cfg(test)]
-    pub fn take_queued(&self) -> VecDeque<T> {
-        std::mem::take(&mut self.queue.lock().tasks)
+    pub fn take_queued(&self) -> std::collections::VecDeque<T> {
+        std::iter::from_fn(|| self.queue.tasks.pop()).collect()
     }
 }
 
 impl<T> Drop for Workers<T> {
     fn drop(&mut self) {
-        self.queue.lock().is_closed = true;
-        self.queue.changed.notify_all();
+        self.queue.count.post();
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }
@@ -83,21 +80,39 @@ impl<T> Iterator for Tasks<T> {
     type Item = T;
 
     fn next(&mut self) -> Option<T> {
-        let Queue { changed, .. } = &*self.0;
-        let state = changed.wait_while(self.0.lock(), |state| state.tasks.is_empty() && !state.is_closed);
-        state.unwrap_or_else(PoisonError::into_inner).tasks.pop_front()
-    }
-}
-
-impl<T> Queue<T> {
-    fn lock(&self) -> MutexGuard<'_, State<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.count.wait();
+        let task = self.0.tasks.pop();
+        if task.is_none() {
+            // Ends the next thread.
+            self.0.count.post();
+        }
+        task
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Mutex;
+
     use super::*;
+
+    #[test]
+    fn each_task_of_several_callers_runs_once_and_all_threads_end() {
+        let (mut workers, done) = (Workers::new(), Arc::new(Mutex::new(Vec::new())));
+        for done in vec![Arc::clone(&done); 4] {
+            let work = move |tasks: Tasks<u32>| tasks.for_each(|task| done.lock().unwrap().push(task));
+            workers.spawn("test".to_owned(), work).unwrap();
+        }
+        std::thread::scope(|scope| {
+            let workers = &workers;
+            for caller in 0..4 {
+                scope.spawn(move || (0..5_000).for_each(|task| workers.put(caller * 5_000 + task)));
+            }
+        });
+        drop(workers);
+        done.lock().unwrap().sort_unstable();
+        assert!(done.lock().unwrap().iter().copied().eq(0..20_000));
+    }
 
     #[test]
     fn dropping_the_workers_waits_until_queued_tasks_have_run_in_order() {

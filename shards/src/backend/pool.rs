@@ -6,12 +6,11 @@
 //! them. An operation is moved in with everything it owns and moved out again through the core's own list;
 //! the pool keeps nothing.
 //!
-//! Large writes get at most half of a pool's threads, so that a small append does not queue behind them.
+//! Small appends have threads of their own, so that they queue behind no large write, sync or cold read.
 
-use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{Bell, FileOp, FileTask, gather};
 use crate::files::appends::SMALL_SIZE_MAX;
@@ -64,23 +63,25 @@ type Submission = (FileTask, Arc<Finished>);
 pub struct FilePools(Vec<(u64, Pool)>);
 
 struct Pool {
-    workers: Workers<Submission>,
-    large: Arc<Mutex<LargeWrites>>,
+    all: Workers<Submission>,
+    /// `None` if the pool is too small to spare threads.
+    small_appends: Option<Workers<Submission>>,
 }
 
-struct LargeWrites {
-    /// How many more the workers may be given.
-    free_count: usize,
-    /// A thread that ends a large write takes the next from here.
-    waiting: VecDeque<Submission>,
-}
+/// A pool of at least this many threads has half as many more for small appends.
+const SPLIT_COUNT_MIN: usize = 4;
 
 impl FilePools {
-    /// Starts `count` threads for each distinct device, or for one pool if no device is named.
+    /// Starts a pool of `count` threads for each distinct device, or one if no device is named.
     pub fn new(devices: &[u64], count: usize) -> io::Result<Arc<Self>> {
-        let devices = disk::distinct_devices(devices);
-        let pools = devices.into_iter().map(|device| Ok((device, start_pool(count)?)));
-        Ok(Arc::new(Self(pools.collect::<io::Result<_>>()?)))
+        let start = |device| {
+            let small_appends = (count >= SPLIT_COUNT_MIN).then(|| start_threads("append", count / 2));
+            Ok((
+                device,
+                Pool { all: start_threads("file", count)?, small_appends: small_appends.transpose()? },
+            ))
+        };
+        Ok(Arc::new(Self(disk::distinct_devices(devices).into_iter().map(start).collect::<io::Result<_>>()?)))
     }
 
     /// Submits an operation. The queue is bounded because each core limits its operations in flight.
@@ -90,50 +91,28 @@ impl FilePools {
             _ => disk::device_of(&task.file),
         };
         let (_, pool) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
-        if is_large_write(&task) {
-            let mut large = lock(&pool.large);
-            if large.free_count == 0 {
-                return large.waiting.push_back((task, finished));
-            }
-            large.free_count -= 1;
-        }
-        pool.workers.put((task, finished));
+        let workers = pool.small_appends.as_ref().filter(|_| is_small_write(&task));
+        workers.unwrap_or(&pool.all).put((task, finished));
     }
 }
 
-fn start_pool(count: usize) -> io::Result<Pool> {
-    let large = Arc::new(Mutex::new(LargeWrites { free_count: count.div_ceil(2), waiting: VecDeque::new() }));
+fn start_threads(name: &str, count: usize) -> io::Result<Workers<Submission>> {
     let mut workers = Workers::new();
-    for index in 0..count {
-        let large = Arc::clone(&large);
-        workers.spawn(format!("file-{index}"), move |submissions| work(submissions, &large))?;
-    }
-    Ok(Pool { workers, large })
+    (0..count).try_for_each(|index| workers.spawn(format!("{name}-{index}"), work))?;
+    Ok(workers)
 }
 
-fn work(submissions: Tasks<Submission>, large: &Mutex<LargeWrites>) {
+fn work(submissions: Tasks<Submission>) {
     sys::thread::run_as_soon_as_awake();
-    for submission in submissions {
-        let (is_large, mut next) = (is_large_write(&submission.0), Some(submission));
-        while let Some((mut task, finished)) = next.take() {
-            let result = perform(&mut task).map_err(|error| errno(&error));
-            finished.put(task, result);
-            if is_large {
-                let mut large = lock(large);
-                next = large.waiting.pop_front();
-                large.free_count += usize::from(next.is_none());
-            }
-        }
+    for (mut task, finished) in submissions {
+        let result = perform(&mut task).map_err(|error| errno(&error));
+        finished.put(task, result);
     }
 }
 
-fn is_large_write(task: &FileTask) -> bool {
+fn is_small_write(task: &FileTask) -> bool {
     let FileOp::Write { buffers, .. } = &task.op else { return false };
-    buffers.iter().map(bytes::Bytes::len).sum::<usize>() > SMALL_SIZE_MAX
-}
-
-fn lock(large: &Mutex<LargeWrites>) -> MutexGuard<'_, LargeWrites> {
-    large.lock().unwrap_or_else(PoisonError::into_inner)
+    buffers.iter().map(bytes::Bytes::len).sum::<usize>() <= SMALL_SIZE_MAX
 }
 
 /// The errno of an I/O error. Opening a deleted segment fails with `NotFound` but carries no OS error code.
@@ -208,7 +187,7 @@ mod tests {
 
     #[test]
     fn small_write_does_not_queue_behind_large_ones() {
-        let pools = FilePools::new(&[], 2).unwrap();
+        let pools = FilePools::new(&[], SPLIT_COUNT_MIN).unwrap();
         let write = |size: usize, finished: &Arc<Finished>| {
             let file = FileHandle::new("/dev/null".into());
             let fd = file.get(&RealDisk::default()).unwrap().raw_fd().unwrap();

@@ -36,7 +36,7 @@ pub enum JobQueue {
     /// Validation, recompression and other computations for a pending request. One thread per core, at the
     /// core's priority.
     Compute,
-    /// File operations, in submission order. One thread per core and device.
+    /// File operations, in submission order. A core always uses the same thread for a device.
     File,
     /// What a failover waits for: truncation, and loading a coordinator. One unordered pool per device.
     Failover,
