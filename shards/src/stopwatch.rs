@@ -16,11 +16,14 @@ use crate::sys::thread::{self, Usage};
 const GAP_CPU_NS_MAX: u64 = 100_000;
 /// This much work in one lap delays requests on any host, so it is to blame even on a small share of a CPU.
 const LONG_WORK_NS: u64 = 50_000_000;
+/// With an older sample, a quiet shard would take any earlier preemption for the cause of a long lap.
+const SAMPLE_AGE_MS_MAX: i64 = 50;
 
 pub struct Stopwatch {
     /// The start of the current lap.
     lap_from: Mono,
     sample: Usage,
+    sampled_at: Mono,
     /// The short laps since the sample, all of which may have been CPU time.
     lapped_ns: u64,
     /// The most CPU time of the gaps between turns since the sample.
@@ -36,6 +39,7 @@ impl Stopwatch {
         Self {
             lap_from: now,
             sample: thread::usage(),
+            sampled_at: now,
             lapped_ns: 0,
             gaps_ns: 0,
             long_gap: Span::default(),
@@ -81,13 +85,14 @@ impl Stopwatch {
 
     #[inline]
     pub fn on_turn_end(&mut self) {
-        if self.lapped_ns + self.gaps_ns >= STALL_NS_MIN {
+        let is_old = self.sampled_at.after_ms(SAMPLE_AGE_MS_MAX) <= self.lap_from;
+        if is_old || self.lapped_ns + self.gaps_ns >= STALL_NS_MIN {
             self.take_sample();
         }
     }
 
     fn take_sample(&mut self) -> Usage {
-        (self.lapped_ns, self.gaps_ns) = (0, 0);
+        (self.lapped_ns, self.gaps_ns, self.sampled_at) = (0, 0, self.lap_from);
         std::mem::replace(&mut self.sample, thread::usage())
     }
 
