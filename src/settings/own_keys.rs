@@ -1,6 +1,7 @@
 //! Every key that Kafka does not have. A key that is missing here is reported as unknown.
 //!
-//! A key that the broker reads is parsed in `metadata::config::own`, and any other in `from_props`.
+//! A key that the broker reads is parsed in `metadata::config::own`, and any other in `from_props` or by
+//! the `Config` of the module that it is for.
 
 use super::{CPUS, LAG_SERIES, OFFLOAD, RUNTIME, SHARDS};
 use crate::admin::listener::{ADMIN, METRICS};
