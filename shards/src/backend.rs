@@ -174,6 +174,12 @@ pub trait Backend: Sized {
         crate::clock::mono()
     }
 
+    /// How often this thread has slept in the kernel.
+    fn sleep_count(&mut self) -> u64 {
+        self.calls().other += 1;
+        sys::thread::sleep_count()
+    }
+
     /// This backend's system call counters.
     fn calls(&mut self) -> &mut Calls;
 

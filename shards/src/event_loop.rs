@@ -196,18 +196,19 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         if self.channels.take_light() {
             self.sockets.schedule.on_guest();
         }
+        self.sockets.schedule.has_large_work = self.sockets.has_sends() || self.files.has_work();
+        let completions_count = self.events.len();
         if !self.channels.is_backed_up() {
             self.sockets.read(self.now.mono, &mut self.backend, &mut self.events);
         }
+        let received_count = self.events.len() - completions_count;
         self.stopwatch.on_woken(
             began,
             self.sockets.timing.earliest,
             self.backend.bell().rung_at(),
             &self.machine,
         );
-        let own_count = self.events.len();
         self.channels.drain(self.sockets.schedule.requests_count_max(), &mut self.events, &mut self.backend);
-        self.sockets.schedule.on_messages(self.events.len() - own_count);
         self.take_commands();
         // Moved connections are adopted after the inbox commands, so that this core already knows their
         // listeners.
@@ -223,7 +224,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             self.sockets.close_all_when_flushed(self.now.mono);
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
+        let events_count = self.events.len() - received_count;
         self.run_passes();
+        self.sockets.on_handled(Span::new(began, self.now.mono).ns(), events_count);
         for (conn, result) in self.files.take_loaded() {
             self.sockets.on_loaded(conn, result.ok(), &mut self.backend, &mut self.events);
         }
@@ -342,12 +345,8 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             }
         }
         if has_report {
-            self.stopwatch.lap(
-                self.backend.mono(),
-                (Worker::Task(Task::Reports), false),
-                &mut self.files.slow,
-                &self.machine,
-            );
+            let (now, reports) = (self.backend.mono(), (Worker::Task(Task::Reports), false));
+            self.stopwatch.lap(now, reports, &mut self.files.slow, &self.machine);
         }
     }
 
@@ -478,3 +477,6 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         });
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -109,7 +109,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.events.push(Event::Mesh { from: to, message });
             }
             Effect::Mesh { to, message } => {
-                let account = match &message {
+                let mut account = match &message {
                     Mesh::PartitionRequest { requester, .. } if requester.core == self.channels.me() => {
                         match requester.kind {
                             RequesterKind::Client { conn, .. } => self.sockets.account(conn),
@@ -118,6 +118,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                     }
                     _ => None,
                 };
+                account.iter_mut().for_each(|account| account.charge_message());
                 let is_known = self.channels.send_for(to, ChannelMessage::Mesh(message), account.as_deref());
                 debug_assert!(is_known, "a message to a core that does not exist");
             }

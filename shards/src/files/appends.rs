@@ -38,7 +38,6 @@ use super::timing::{Place, SlowOperations};
 use super::volume::Volume;
 use super::{disk, key_of};
 use crate::backend::{Backend, FileOp, FileTask, gather};
-use crate::sys;
 use crate::sys::file::SLICES_MAX;
 
 /// Which appends go to worker threads without an inline attempt.
@@ -234,9 +233,10 @@ impl Appends {
         self.backlogs.values().all(|backlog| backlog.waiting.is_empty())
     }
 
-    /// The number of files whose appends currently take the detour.
+    /// The number of files whose appends currently take the detour; at least one during a hold.
     pub fn detour_count(&self) -> usize {
-        self.backlogs.len() - self.lanes.iter().map(|lane| lane.queue.len()).sum::<usize>()
+        let count = self.backlogs.len() - self.lanes.iter().map(|lane| lane.queue.len()).sum::<usize>();
+        count.max(usize::from(!self.stalls.is_empty()))
     }
 
     /// Handles the completion of a worker's write.
@@ -469,7 +469,7 @@ impl Appends {
             return Err(io::ErrorKind::WouldBlock.into());
         };
         let began = backend.mono();
-        let sleeps = self.stalls.is_watching(began).then(|| sleep_count(backend));
+        let sleeps = self.stalls.is_watching(began).then(|| backend.sleep_count());
         let volume = disk::volume_of(file);
         self.inline_write.set(volume.and_then(|volume| volume.activity.get()));
         let result = if volume.is_some_and(Volume::can_refuse) {
@@ -480,7 +480,7 @@ impl Appends {
         self.inline_write.set(None);
         let now = backend.mono();
         if self.stalls.is_slow_inline(began, now) {
-            let has_slept = sleeps.map(|before| sleep_count(backend) > before);
+            let has_slept = sleeps.map(|before| backend.sleep_count() > before);
             let has_slept = self.stalls.on_slow_inline_write(disk::device_of(file), began, now, has_slept);
             io.slow.record(file, Span::new(began, now), Place::Inline { has_slept });
         }
@@ -516,11 +516,6 @@ fn descriptor(file: &FileRef) -> Option<i32> {
 
 fn can_refuse(file: &FileRef) -> bool {
     disk::volume_of(file).is_some_and(Volume::can_refuse)
-}
-
-fn sleep_count<B: Backend>(backend: &mut B) -> u64 {
-    backend.calls().other += 1;
-    sys::thread::sleep_count()
 }
 
 fn ended(token: Token, result: IoResult<()>, mut buffers: Vec<Bytes>) -> Event {

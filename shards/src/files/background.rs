@@ -47,7 +47,7 @@ impl Background {
     }
 
     #[cfg(test)]
-    pub(super) fn without_thread() -> Arc<Self> {
+    pub(crate) fn without_thread() -> Arc<Self> {
         Arc::new(Self(vec![(0, Workers::new())]))
     }
 

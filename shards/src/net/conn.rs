@@ -139,7 +139,8 @@ impl Conn {
         grant: Grant,
         events: &mut Vec<Event>,
     ) -> Received {
-        self.input.receive(self.id, &mut self.transport, backend, buffers, grant, events)
+        let frames_max = grant.frames_max(&self.account);
+        self.input.receive(self.id, &mut self.transport, backend, buffers, (grant, frames_max), events)
     }
 
     /// The unsent bytes in memory, and the number of queued pieces of any kind.

@@ -159,7 +159,7 @@ impl Input {
         transport: &mut Transport,
         backend: &mut B,
         buffers: &mut Buffers,
-        grant: Grant,
+        (grant, frames_max): (Grant, usize),
         events: &mut Vec<Event>,
     ) -> Received {
         let is_encrypted = transport.tls.is_some();
@@ -171,7 +171,7 @@ impl Input {
                 outcome => self.readable = outcome == Received::More,
             }
         }
-        let split = self.split(id, (grant.frames_max(), size_max), events);
+        let split = self.split(id, (frames_max, size_max), events);
         if self.buffer.as_ref().is_some_and(|buffer| buffer.bytes.is_empty())
             && let Some(buffer) = self.buffer.take()
         {

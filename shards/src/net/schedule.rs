@@ -6,18 +6,24 @@
 //!    do, and is quiet as long as it has some. One for which the turn has no room joins the busy ones, so
 //!    this lane has no standing queue, however many connections arrive at once.
 //! 2. *Peers*, the connections between brokers, round robin.
-//! 3. *Busy* connections, the one that has cost least first (start-time fair queueing).
+//! 3. *Busy* connections, first the one that will have cost least after its next request (fair queueing).
 //!
 //! A *light* client is a quiet connection whose requests are small. While there is one, turns and slices are
 //! short, and a turn that serves the first two lanes leaves the third to the next. Otherwise they are as long
 //! as pays.
 //!
 //! Requests are handled after all receives of their turn, so the clock cannot end those. A turn has a budget
-//! of estimated cost instead, which shrinks while turns take longer than they should.
+//! of estimated cost instead, which shrinks while turns take longer than estimated.
+//!
+//! Bytes and calls have fixed estimates. What a frame costs beyond them is measured for each connection: the
+//! time of a turn's passes, with their writes, corrects the estimates of all who had a frame in it. A
+//! connection is *expensive* if that is most of its cost, as with many partitions or much decompression.
 //!
 //! Invariants:
 //! - a connection is served at most once a turn in each direction;
 //! - the third lane gets at least as much time as the first two, and peers are served in every turn;
+//! - after a request that is longer than a turn, the other lanes, sends and writes may take as long before
+//!   the next;
 //! - a connection's finish tag grows by what it has cost, and none starts before the queue's virtual time, so
 //!   neither a pause nor a new connection earns a larger share.
 
@@ -30,8 +36,11 @@ use protocol::Mono;
 /// How long a turn should take while there is a light client, and otherwise.
 const SHORT_TURN_NS: u64 = 150_000;
 const LONG_TURN_NS: u64 = 600_000;
-/// Turns stay short for this long after a light client's request.
-const LIGHT_KEPT_MS: i64 = 200;
+/// While all clients are expensive, and no transfer takes several turns. Requests of one turn share their
+/// writes to a partition.
+const EXPENSIVE_TURN_NS: u64 = 5_000_000;
+/// A client limits the turns for this long after its request.
+const KEPT_MS: i64 = 200;
 /// A light client costs at most this much from one pause to the next: about one request of 64 KiB.
 const LIGHT_NS_MAX: u64 = 50_000;
 /// A connection earns this part of the time for which it has nothing to do.
@@ -46,10 +55,14 @@ const MEASURED_NS_MAX: u64 = 2_000_000;
 const CALL_NS: u64 = 6_000;
 const FRAME_NS: u64 = 1_200;
 const TURN_NS: u64 = 8_000;
+/// An ordinary request costs less on any CPU.
+const EXPENSIVE_FRAME_NS_MIN: u64 = 20_000;
 /// The costs of a kibibyte. One that is delivered is checked and written.
 const MOVED_KIB_NS: u64 = 200;
 const MOVED_TLS_KIB_NS: u64 = 600;
 const DELIVERED_KIB_NS: u64 = 350;
+/// About the time in which a nearby peer empties or fills a socket buffer.
+const TRANSFER_PAUSE_NS: u64 = 250_000;
 /// A smaller slice would cost more in system calls than in bytes.
 const SLICE_SIZE_MIN: usize = 32 << 10;
 
@@ -63,9 +76,6 @@ const SHARE_FRAMES_MIN: usize = 16;
 const SCALE_MAX: u64 = 256;
 /// Other work than that of connections may be what takes long, and must not leave them nothing.
 const SCALE_MIN: u64 = SCALE_MAX / 4;
-/// The minimum after a turn that takes many times too long, as those of expensive requests do.
-const SCALE_OVERRUN_MIN: u64 = SCALE_MAX / 64;
-const OVERRUN_NS_MIN: u64 = 5_000_000;
 
 /// The requests of other shards that a short turn takes from the channels.
 const SHORT_REQUESTS_COUNT_MAX: usize = 128;
@@ -97,10 +107,17 @@ pub struct Account {
     recent_ns: u64,
     /// The virtual time at which its last service ended, by direction.
     finish: [u64; 2],
-    /// Measured time that delays its next receive. In `finish` it would add up while the connection is quiet
+    /// Cost beyond its grants, which delays its next receive. In `finish` it would add up while the connection is quiet
     /// and the virtual time stands still.
     measured_ns: u64,
+    /// The cost of one of its frames without the bytes; at least `FRAME_NS`.
+    frame_ns: u64,
+    is_expensive: bool,
 }
+
+/// By how much the estimates of a turn's frames change, in parts of `SCALE_MAX`.
+#[derive(Clone, Copy)]
+pub struct Correction(u64);
 
 /// The right of a connection to one receive or send.
 #[derive(Clone, Copy, Debug)]
@@ -133,6 +150,8 @@ struct Arrival {
     /// Its rank among the quiet connections, and among the busy ones.
     recent_ns: u64,
     start: u64,
+    /// The least that its next grant will cost.
+    next_ns: u64,
 }
 
 /// The connections that wait in one direction.
@@ -143,8 +162,8 @@ struct Queue {
     /// The next one is last. Empty between turns.
     quiet: Vec<Arrival>,
     peers: VecDeque<ConnId>,
-    /// By start tag, then in order of arrival.
-    busy: BinaryHeap<Reverse<(u64, u64, ConnId)>>,
+    /// By start tag plus `next_ns`, then in order of arrival. The last number is `next_ns`.
+    busy: BinaryHeap<Reverse<(u64, u64, ConnId, u64)>>,
     arrivals_count: u64,
     virtual_ns: u64,
     /// The cost of this turn, by lane.
@@ -159,15 +178,31 @@ pub struct Schedule {
     /// next turn does not see what arrives during it, so that much of a pause is not the client's.
     durations_ns: [u64; 2],
     short_until: Mono,
+    /// From then on turns may take `EXPENSIVE_TURN_NS`.
+    expensive_from: Mono,
     scale: u64,
     /// A light client of another shard has a request in this turn.
     has_guest: bool,
-    /// The estimated cost of the messages that other shards have sent to this turn.
-    messages_ns: u64,
+    /// Large sends or writes were ready when this turn began.
+    pub has_large_work: bool,
+    /// Until then they and the first two lanes go before a request that is longer than a turn.
+    yields_until: Mono,
+    /// Until then a large transfer may only be waiting for its socket.
+    transfer_until: Mono,
+    /// The connections that have a frame in this turn.
+    pub senders: Vec<ConnId>,
+    /// The estimates of this turn's receives: for calls and bytes, and for frames.
+    fixed_ns: u64,
+    frames_ns: u64,
+    /// The cost of an event that is no frame, measured like that of a frame.
+    event_ns: u64,
     /// This turn serves no busy connection.
     is_express: bool,
     /// The cost of the express turns since busy connections were last served.
     owed_ns: u64,
+    /// Serves all connections in every turn, in order of arrival: what the tests compare the schedule with.
+    #[cfg(test)]
+    pub is_first_come: bool,
 }
 
 impl Account {
@@ -181,6 +216,8 @@ impl Account {
             recent_ns: LIGHT_NS_MAX + 1,
             finish: [0; 2],
             measured_ns: 0,
+            frame_ns: FRAME_NS,
+            is_expensive: false,
         }
     }
 
@@ -189,18 +226,45 @@ impl Account {
         Self { finish: [0; 2], ..self }
     }
 
-    /// Charges time that the loop has measured and attributed to this connection's requests.
+    /// Charges a pass that was spent on this connection. An expensive one has paid for it with its grant.
     pub fn charge_measured(&mut self, ns: u64) {
-        if ns >= MEASURED_NS_MIN {
-            self.debit(ns.min(MEASURED_NS_MAX));
-            self.measured_ns = (self.measured_ns + ns).min(MEASURED_NS_MAX);
+        if ns >= MEASURED_NS_MIN && !self.is_expensive {
+            self.charge_later(ns.min(MEASURED_NS_MAX));
         }
+    }
+
+    /// Charges a request for a partition of another shard, whose time this shard cannot measure.
+    pub fn charge_message(&mut self) {
+        self.charge_later(FRAME_NS);
+    }
+
+    fn charge_later(&mut self, ns: u64) {
+        self.debit(ns);
+        self.measured_ns = (self.measured_ns + ns).min(MEASURED_NS_MAX);
+    }
+
+    /// The estimate of a quiet connection does not rise: with cold caches a lone request costs many times as
+    /// much as one of a flood.
+    pub fn correct(&mut self, correction: Correction) {
+        let ns = correction.of(self.frame_ns);
+        self.frame_ns = if self.credit_ns > 0 { ns.min(self.frame_ns) } else { ns };
+    }
+
+    /// What a frame is charged. A smaller error is within the noise of measuring, and `scale` makes up for it.
+    fn budgeted_frame_ns(&self) -> u64 {
+        if self.is_expensive { self.frame_ns } else { FRAME_NS }
     }
 
     fn debit(&mut self, ns: u64) {
         self.credit_ns = (self.credit_ns - ns as i64).max(-DEBT_NS_MAX);
         self.recent_ns += ns;
         self.is_light &= self.recent_ns <= LIGHT_NS_MAX;
+    }
+}
+
+impl Correction {
+    fn of(self, ns: u64) -> u64 {
+        (ns * self.0 / SCALE_MAX).max(FRAME_NS)
     }
 }
 
@@ -213,17 +277,17 @@ impl Grant {
     }
 
     /// The frames that the connection may deliver.
-    pub fn frames_max(&self) -> usize {
+    pub fn frames_max(&self, account: &Account) -> usize {
         let share = (ROUND_FRAMES_MAX / (self.rivals_count + 1)).max(SHARE_FRAMES_MIN);
-        ((self.allowance_ns / FRAME_NS) as usize).clamp(1, share)
+        ((self.allowance_ns / account.budgeted_frame_ns()) as usize).clamp(1, share)
     }
 }
 
 impl Work {
-    fn cost_ns(&self) -> u64 {
+    fn cost_ns(&self, frame_ns: u64) -> u64 {
         let bytes_ns =
             self.moved as u64 * moved_kib_ns(self.is_encrypted) + self.delivered as u64 * DELIVERED_KIB_NS;
-        CALL_NS + self.frames_count as u64 * FRAME_NS + bytes_ns / 1024
+        CALL_NS + self.frames_count as u64 * frame_ns + bytes_ns / 1024
     }
 }
 
@@ -238,11 +302,20 @@ impl Default for Schedule {
             now: Mono(0),
             durations_ns: [0; 2],
             short_until: Mono(0),
+            expensive_from: Mono(0),
             scale: SCALE_MAX,
             has_guest: false,
-            messages_ns: 0,
+            has_large_work: false,
+            yields_until: Mono(0),
+            transfer_until: Mono(0),
+            senders: Vec::new(),
+            fixed_ns: 0,
+            frames_ns: 0,
+            event_ns: FRAME_NS,
             is_express: false,
             owed_ns: 0,
+            #[cfg(test)]
+            is_first_come: false,
         }
     }
 }
@@ -251,6 +324,21 @@ impl Schedule {
     pub fn on_turn(&mut self, now: Mono) {
         (self.now, self.has_guest, self.is_express) = (now, false, false);
         self.queues.iter_mut().for_each(|queue| queue.spent_ns = [0; 3]);
+        (self.fixed_ns, self.frames_ns) = (0, 0);
+    }
+
+    /// The turn has taken `took_ns` for its receives and passes, with `events_count` events beside the frames.
+    /// The caller applies the result to [`Schedule::senders`], and empties that list.
+    ///
+    /// An estimate moves a quarter of the way, and at most doubles, so one pause of the host changes little.
+    pub fn on_handled(&mut self, took_ns: u64, events_count: usize) -> Correction {
+        let estimated_ns = (self.frames_ns + events_count as u64 * self.event_ns).max(1);
+        let ratio = took_ns.saturating_sub(self.fixed_ns) * SCALE_MAX / estimated_ns;
+        let correction = Correction((3 * SCALE_MAX + ratio.min(5 * SCALE_MAX)) / 4);
+        if events_count > 0 {
+            self.event_ns = correction.of(self.event_ns);
+        }
+        correction
     }
 
     /// Fits the budget of later turns to the time that this one has taken.
@@ -258,23 +346,17 @@ impl Schedule {
         let took_ns = now.0.saturating_sub(self.now.0);
         self.durations_ns = [self.durations_ns[1], took_ns];
         let spent_ns: u64 = self.queues.iter().map(Queue::spent_ns).sum();
-        if took_ns <= self.turn_ns() {
+        let expected_ns = self.turn_ns().max(spent_ns);
+        if took_ns <= expected_ns {
             self.scale = (self.scale + self.scale / 16 + 1).min(SCALE_MAX);
-        } else if took_ns > self.turn_ns() * 3 / 2 && spent_ns >= self.budget_ns() / 2 {
-            let is_overrun = took_ns >= OVERRUN_NS_MIN && spent_ns >= self.messages_ns;
-            let scale_min = if is_overrun { SCALE_OVERRUN_MIN } else { SCALE_MIN };
-            self.scale = (self.scale * 3 / 4).max(scale_min.min(self.scale));
+        } else if took_ns > expected_ns * 3 / 2 && spent_ns >= self.budget_ns() / 2 {
+            self.scale = (self.scale * 3 / 4).max(SCALE_MIN);
         }
-    }
-
-    /// This turn has taken `count` messages from the channels.
-    pub fn on_messages(&mut self, count: usize) {
-        self.messages_ns = count as u64 * FRAME_NS;
     }
 
     /// Another shard has sent a request of a light client.
     pub fn on_guest(&mut self) {
-        (self.has_guest, self.short_until) = (true, self.now.after_ms(LIGHT_KEPT_MS));
+        (self.has_guest, self.short_until) = (true, self.now.after_ms(KEPT_MS));
     }
 
     /// Queues a connection that is not queued in this direction.
@@ -289,19 +371,26 @@ impl Schedule {
                 account.recent_ns = 0;
             }
             if account.is_light {
-                self.short_until = self.now.after_ms(LIGHT_KEPT_MS);
+                self.short_until = self.now.after_ms(KEPT_MS);
             }
+        }
+        if !account.is_expensive && !account.is_peer {
+            self.expensive_from = self.now.after_ms(KEPT_MS);
         }
         let queue = &mut self.queues[direction as usize];
         let lane = match (account.is_peer, is_quiet) {
+            #[cfg(test)]
+            _ if self.is_first_come => Lane::Peer,
             (true, _) => Lane::Peer,
             (false, true) => Lane::Quiet,
             (false, false) => Lane::Busy,
         };
-        let measured_ns =
-            if direction == Direction::Receive { std::mem::take(&mut account.measured_ns) } else { 0 };
+        let (measured_ns, next_ns) = match direction {
+            Direction::Receive => (std::mem::take(&mut account.measured_ns), account.budgeted_frame_ns()),
+            Direction::Send => (0, 0),
+        };
         let start = (account.finish[direction as usize] + measured_ns).max(queue.virtual_ns);
-        queue.arrived.push(Arrival { conn, lane, recent_ns, start });
+        queue.arrived.push(Arrival { conn, lane, recent_ns, start, next_ns });
     }
 
     /// Begins the turn's receives or sends. The caller then takes grants until there is none. A connection
@@ -314,7 +403,7 @@ impl Schedule {
             match arrival.lane {
                 Lane::Quiet => queue.quiet.push(arrival),
                 Lane::Peer => queue.peers.push_back(arrival.conn),
-                Lane::Busy => queue.push_busy(arrival.start, arrival.conn),
+                Lane::Busy => queue.push_busy(arrival),
             }
         }
         queue.arrived.clear();
@@ -337,15 +426,12 @@ impl Schedule {
             allowance_ns,
             rivals_count: 0,
         };
-        while let Some(Arrival { conn, start, .. }) = queue.quiet.pop() {
+        while let Some(arrival) = queue.quiet.pop() {
             if quiet_ns < first_ns {
-                return Some(grant(
-                    conn,
-                    Lane::Quiet,
-                    if is_short { CREDIT_NS_MAX as u64 } else { first_ns },
-                ));
+                let allowance_ns = if is_short { CREDIT_NS_MAX as u64 } else { first_ns };
+                return Some(grant(arrival.conn, Lane::Quiet, allowance_ns));
             }
-            queue.push_busy(start, conn);
+            queue.push_busy(arrival);
         }
         if peers_ns < first_ns
             && let Some(conn) = queue.peers.pop_front()
@@ -359,10 +445,18 @@ impl Schedule {
         // What the other lanes and the receives have left, and no less than the other lanes have taken.
         let share_ns =
             budget_ns.saturating_sub(spent_ns - busy_ns).max(budget_ns / 2).max(quiet_ns + peers_ns);
+        // A request that does not fit begins a later turn.
+        let would_delay = self.has_large_work || spent_ns > 0 || self.now < self.transfer_until;
+        let may_overrun = busy_ns == 0 && !(would_delay && self.now < self.yields_until);
         if !self.is_express
-            && busy_ns < share_ns
-            && let Some(Reverse((start, _, conn))) = queue.busy.pop()
+            && let Some(&Reverse((end, _, conn, next_ns))) = queue.busy.peek()
+            && (may_overrun || busy_ns + next_ns < share_ns)
         {
+            queue.busy.pop();
+            if next_ns >= share_ns {
+                self.yields_until = Mono(self.now.0 + 2 * next_ns);
+            }
+            let start = end - next_ns;
             queue.virtual_ns = queue.virtual_ns.max(start);
             let rivals_count = queue.busy.len() + queue.arrived.len();
             return Some(Grant {
@@ -379,10 +473,22 @@ impl Schedule {
 
     /// Records what a grant was used for, before its connection is queued again.
     pub fn charge(&mut self, grant: Grant, account: &mut Account, work: Work) {
-        let (queue, ns) = (&mut self.queues[grant.direction as usize], work.cost_ns());
+        let (fixed_ns, frames_count) = (work.cost_ns(0), work.frames_count as u64);
+        let (usual_ns, frames_ns) = (work.cost_ns(FRAME_NS), frames_count * account.frame_ns);
+        (self.fixed_ns, self.frames_ns) = (self.fixed_ns + fixed_ns, self.frames_ns + frames_ns);
+        if frames_count == 0 && work.moved >= 3 * SLICE_SIZE_MIN {
+            self.expensive_from = self.now.after_ms(KEPT_MS);
+            self.transfer_until = Mono(self.now.0 + TRANSFER_PAUSE_NS);
+        } else if frames_count > 0 {
+            self.senders.push(grant.conn);
+            account.is_expensive =
+                account.frame_ns >= EXPENSIVE_FRAME_NS_MIN && frames_ns * SCALE_MIN > usual_ns * SCALE_MAX;
+        }
+        let (queue, ns) =
+            (&mut self.queues[grant.direction as usize], work.cost_ns(account.budgeted_frame_ns()));
         queue.spent_ns[grant.lane as usize] += ns;
         account.active_at = self.now;
-        account.debit(ns);
+        account.debit(if ns >= MEASURED_NS_MIN { ns } else { usual_ns });
         if grant.lane == Lane::Busy {
             let finish = std::mem::replace(&mut account.finish[grant.direction as usize], grant.start + ns);
             // A stream of new connections would otherwise keep the virtual time where it is.
@@ -406,7 +512,7 @@ impl Schedule {
     pub fn waiting(&self, direction: Direction) -> impl Iterator<Item = ConnId> {
         let Queue { arrived, peers, busy, .. } = &self.queues[direction as usize];
         let arrived = arrived.iter().map(|arrival| arrival.conn);
-        arrived.chain(peers.iter().copied()).chain(busy.iter().map(|Reverse((.., conn))| *conn))
+        arrived.chain(peers.iter().copied()).chain(busy.iter().map(|Reverse((_, _, conn, _))| *conn))
     }
 
     pub fn has_waiting(&self, direction: Direction) -> bool {
@@ -415,6 +521,10 @@ impl Schedule {
 
     /// Whether large work should be cut into small slices, since there is a light client.
     pub fn is_short(&self) -> bool {
+        #[cfg(test)]
+        if self.is_first_come {
+            return false;
+        }
         self.now < self.short_until
     }
 
@@ -429,7 +539,13 @@ impl Schedule {
     }
 
     fn turn_ns(&self) -> u64 {
-        if self.is_short() { SHORT_TURN_NS } else { LONG_TURN_NS }
+        match self.is_short() {
+            #[cfg(test)]
+            _ if self.is_first_come => u64::from(u32::MAX),
+            true => SHORT_TURN_NS,
+            false if self.now < self.expensive_from => LONG_TURN_NS,
+            false => EXPENSIVE_TURN_NS,
+        }
     }
 
     fn budget_ns(&self) -> u64 {
@@ -438,9 +554,9 @@ impl Schedule {
 }
 
 impl Queue {
-    fn push_busy(&mut self, start: u64, conn: ConnId) {
+    fn push_busy(&mut self, Arrival { conn, start, next_ns, .. }: Arrival) {
         self.arrivals_count += 1;
-        self.busy.push(Reverse((start, self.arrivals_count, conn)));
+        self.busy.push(Reverse((start + next_ns, self.arrivals_count, conn, next_ns)));
     }
 
     fn spent_ns(&self) -> u64 {

@@ -349,6 +349,14 @@ impl Sockets {
         self.pressure.publish_pressure(&self.buffers);
     }
 
+    /// Charges the time of the turn's passes to the connections that had a frame in them.
+    pub fn on_handled(&mut self, took_ns: u64, events_count: usize) {
+        let correction = self.schedule.on_handled(took_ns, events_count);
+        while let Some(id) = self.schedule.senders.pop() {
+            self.account(id).into_iter().for_each(|account| account.correct(correction));
+        }
+    }
+
     /// Queues a copy of bytes to be sent.
     pub fn queue_copy(&mut self, id: ConnId, bytes: &[u8], now: Mono) {
         if let Some(conn) = self.table.get(id) {
@@ -635,10 +643,14 @@ impl Sockets {
 
     /// Whether the next turn has work that needs no new event. Pending reads count only if `may_read` is set.
     pub fn has_work(&self, may_read: bool) -> bool {
-        !self.to_flush.is_empty()
+        self.has_sends()
             || !self.leaving.is_empty()
-            || self.schedule.has_waiting(Direction::Send)
             || (may_read && (self.schedule.has_waiting(Direction::Receive) || self.pressure.look_again))
+    }
+
+    /// Whether a connection has output and can send it.
+    pub fn has_sends(&self) -> bool {
+        !self.to_flush.is_empty() || self.schedule.has_waiting(Direction::Send)
     }
 
     /// Open connections.

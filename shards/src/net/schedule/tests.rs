@@ -95,8 +95,8 @@ impl Core {
             schedule.charge(grant, &mut client.account, client.work);
             let waited = *turns_count - client.queued_in.take().expect("it was queued");
             client.waited_turns_max = client.waited_turns_max.max(waited);
-            client.cost_ns += client.work.cost_ns();
-            now.0 += client.work.cost_ns() * *slowness;
+            client.cost_ns += client.work.cost_ns(FRAME_NS);
+            now.0 += client.work.cost_ns(FRAME_NS) * *slowness;
             client.left -= 1;
             if client.left > 0 {
                 client.queued_in = Some(*turns_count + 1);
@@ -109,8 +109,9 @@ impl Core {
             client.cost_ns += client.measured_ns;
             now.0 += client.measured_ns;
         }
-        schedule.on_messages(*messages_count);
         now.0 += *messages_count as u64 * FRAME_NS;
+        let correction = schedule.on_handled(now.0 - began.0, *messages_count);
+        schedule.senders.drain(..).for_each(|conn| clients[conn.0 as usize].account.correct(correction));
         now.0 += if served.is_empty() { 100_000 } else { 1_000 };
         for conn in served {
             let client = &mut clients[conn.0 as usize];
@@ -154,7 +155,7 @@ fn quiet_connection_is_served_in_the_next_turn_whatever_a_thousand_busy_ones_do(
         let start = core.now;
         core.clients.extend((0..1_000).map(|index| Client { due: start, ..flood(index) }));
         core.run(200);
-        assert!(core.clients[0].cost_ns >= 50 * light().work.cost_ns(), "{name}");
+        assert!(core.clients[0].cost_ns >= 50 * light().work.cost_ns(FRAME_NS), "{name}");
         assert_eq!(core.clients[0].waited_turns_max, 0, "{name}");
         assert!(core.clients.iter().all(|client| client.cost_ns > 0), "{name}");
     }
@@ -258,7 +259,10 @@ fn peer_is_served_in_every_turn_beside_a_flood() {
         let mut core = Core::new(direction, flood.chain([light(), peer]));
         core.run(100);
         assert_eq!(core.clients[1_001].waited_turns_max, 0);
-        assert_eq!(core.clients[1_001].cost_ns, core.turns_count * core.clients[1_001].work.cost_ns());
+        assert_eq!(
+            core.clients[1_001].cost_ns,
+            core.turns_count * core.clients[1_001].work.cost_ns(FRAME_NS)
+        );
     }
 }
 
@@ -271,7 +275,7 @@ fn turns_are_short_only_while_there_is_a_light_client() {
     core.run(20);
     assert!(core.run(20) <= SHORT_TURN_NS * 5 / 4);
     core.clients[200].pause_ns = u64::MAX;
-    core.run(LIGHT_KEPT_MS + 10);
+    core.run(KEPT_MS + 10);
     assert!(core.run(20) >= LONG_TURN_NS);
     core.schedule.on_guest();
     assert!(core.run(20) <= SHORT_TURN_NS * 5 / 4);
@@ -279,7 +283,7 @@ fn turns_are_short_only_while_there_is_a_light_client() {
 
 #[test]
 fn turn_ends_by_time_when_work_takes_longer_than_estimated() {
-    for (slowness, longest_ns) in [(3, 2 * LONG_TURN_NS), (200, 2 * OVERRUN_NS_MIN)] {
+    for (slowness, longest_ns) in [(3, 2 * LONG_TURN_NS), (200, 2 * EXPENSIVE_TURN_NS)] {
         let mut core = Core::new(Direction::Receive, (0..200).map(|_| endless(requests(1, 100))));
         core.slowness = slowness;
         core.run(300 * slowness as i64 / 3);
@@ -305,7 +309,7 @@ fn many_busy_connections_deliver_few_frames_each() {
     core.schedule.on_turn(core.now);
     core.schedule.begin(Direction::Receive);
     assert_eq!(
-        core.schedule.grant(Direction::Receive).expect("they are queued").frames_max(),
+        core.schedule.grant(Direction::Receive).expect("they are queued").frames_max(&Account::new(false)),
         SHARE_FRAMES_MIN
     );
 }
