@@ -32,6 +32,8 @@ use crate::workers::{Tasks, Workers};
 const FILE_NICE: i32 = 5;
 /// A long job holds file system locks that appends and rolls need, so saturated shards must not starve it.
 const LONG_NICE: i32 = 8;
+/// So many shards can wait for their syncs on one device at the same time.
+const FILE_THREADS_MIN: usize = 4;
 const LONG_CPUS_MAX: usize = 32;
 /// While one thread waits for a JWKS, the other validates tokens.
 const SASL_THREADS_COUNT: usize = 2;
@@ -99,10 +101,11 @@ impl NodePools {
         let of_devices =
             (0..devices.len()).map(|index| start(format!("-{index}"), cpus_count.div_ceil(devices.len())));
         let of_devices = of_devices.collect::<io::Result<_>>()?;
+        let shards = usize::from(shards);
         let files_of_device = |device| {
             let start =
                 |index| start_pool(&format!("files-{index}-{device}"), 1, FILE_NICE, &cpus.jobs, disk);
-            (0..usize::from(shards).div_ceil(devices.len())).map(start).collect()
+            (0..shards.div_ceil(devices.len()).max(shards.min(FILE_THREADS_MIN))).map(start).collect()
         };
         let files_of_devices = (0..devices.len()).map(files_of_device).collect::<io::Result<_>>()?;
         let dirs = log_dirs.iter().map(|dir| {
@@ -278,7 +281,7 @@ mod tests {
     fn file_threads_grow_with_shards_plus_devices() {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::default());
         let node = NodePools::start(&disk, ThreadCpus::default(), 2, &[], &[1, 2, 3, 4, 5, 6], 16).unwrap();
-        assert_eq!(Vec::from_iter(node.files_of_devices.iter().map(Vec::len)), [3; 6]);
+        assert_eq!(Vec::from_iter(node.files_of_devices.iter().map(Vec::len)), [4; 6]);
     }
 
     #[test]

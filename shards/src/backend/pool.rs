@@ -6,7 +6,8 @@
 //! them. An operation is moved in with everything it owns and moved out again through the core's own list;
 //! the pool keeps nothing.
 //!
-//! Small appends have threads of their own, so that they queue behind no large write, sync or cold read.
+//! Small appends, large appends and all other operations each have threads of their own, so that on a slow
+//! disk none queues behind another kind.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -64,22 +65,24 @@ pub struct FilePools(Vec<(u64, Pool)>);
 
 struct Pool {
     all: Workers<Submission>,
-    /// `None` if the pool is too small to spare threads.
-    small_appends: Option<Workers<Submission>>,
+    /// For small appends and for large ones; `None` if the pool is too small to be divided.
+    appends: Option<[Workers<Submission>; 2]>,
 }
 
-/// A pool of at least this many threads has half as many more for small appends.
-const SPLIT_COUNT_MIN: usize = 4;
+/// A pool of at least this many threads has more for appends. An append may wait for its file's lock, so the
+/// small ones get at least as many.
+const DIVIDED_COUNT_MIN: usize = 4;
 
 impl FilePools {
     /// Starts a pool of `count` threads for each distinct device, or one if no device is named.
     pub fn new(devices: &[u64], count: usize) -> io::Result<Arc<Self>> {
+        let start_appends = || {
+            let small = start_threads("append", DIVIDED_COUNT_MIN.max(count / 2))?;
+            io::Result::Ok([small, start_threads("large-append", count / 2)?])
+        };
         let start = |device| {
-            let small_appends = (count >= SPLIT_COUNT_MIN).then(|| start_threads("append", count / 2));
-            Ok((
-                device,
-                Pool { all: start_threads("file", count)?, small_appends: small_appends.transpose()? },
-            ))
+            let appends = (count >= DIVIDED_COUNT_MIN).then(start_appends).transpose()?;
+            Ok((device, Pool { all: start_threads("file", count)?, appends }))
         };
         Ok(Arc::new(Self(disk::distinct_devices(devices).into_iter().map(start).collect::<io::Result<_>>()?)))
     }
@@ -91,8 +94,17 @@ impl FilePools {
             _ => disk::device_of(&task.file),
         };
         let (_, pool) = self.0.iter().find(|(other, _)| *other == device).unwrap_or(&self.0[0]);
-        let workers = pool.small_appends.as_ref().filter(|_| is_small_write(&task));
-        workers.unwrap_or(&pool.all).put((task, finished));
+        let workers = match (&task.op, &pool.appends) {
+            (FileOp::Write { buffers, .. }, Some([small, large])) => {
+                if buffers.iter().map(bytes::Bytes::len).sum::<usize>() <= SMALL_SIZE_MAX {
+                    small
+                } else {
+                    large
+                }
+            }
+            _ => &pool.all,
+        };
+        workers.put((task, finished));
     }
 }
 
@@ -108,11 +120,6 @@ fn work(submissions: Tasks<Submission>) {
         let result = perform(&mut task).map_err(|error| errno(&error));
         finished.put(task, result);
     }
-}
-
-fn is_small_write(task: &FileTask) -> bool {
-    let FileOp::Write { buffers, .. } = &task.op else { return false };
-    buffers.iter().map(bytes::Bytes::len).sum::<usize>() <= SMALL_SIZE_MAX
 }
 
 /// The errno of an I/O error. Opening a deleted segment fails with `NotFound` but carries no OS error code.
@@ -187,7 +194,7 @@ mod tests {
 
     #[test]
     fn small_write_does_not_queue_behind_large_ones() {
-        let pools = FilePools::new(&[], SPLIT_COUNT_MIN).unwrap();
+        let pools = FilePools::new(&[], DIVIDED_COUNT_MIN).unwrap();
         let write = |size: usize, finished: &Arc<Finished>| {
             let file = FileHandle::new("/dev/null".into());
             let fd = file.get(&RealDisk::default()).unwrap().raw_fd().unwrap();

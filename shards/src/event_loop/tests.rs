@@ -180,6 +180,7 @@ fn no_kind_of_client_gets_less_than_half_of_its_first_come_share() {
             check_against_first_come(&Run::of(ms, &[(one, 3), (other, 3)]));
         }
     }
+    check_against_first_come(&Run::of(1_000, &[(Kind::WideAndLarge, 2), (Kind::Batches, 6)]));
 }
 
 #[test]

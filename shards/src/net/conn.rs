@@ -47,6 +47,8 @@ pub struct Conn {
     pub writable: bool,
     /// The state machine has muted the connection.
     pub paused: bool,
+    /// It is muted only so that no request queues behind its Produce, which may be waiting for the disk.
+    pub is_deferred: bool,
     /// The send backlog is too large, so reading pauses until it drains.
     pub is_backpressured: bool,
     /// The state machine has requested a `Drained` event.
@@ -92,6 +94,7 @@ impl Conn {
             address,
             writable: true,
             paused: false,
+            is_deferred: false,
             is_backpressured: false,
             notify_drained: false,
             finished: false,

@@ -113,6 +113,8 @@ pub struct Account {
     /// The cost of one of its frames without the bytes; at least `FRAME_NS`.
     frame_ns: u64,
     is_expensive: bool,
+    /// Its last receive delivered no frame. It has waited for the cost of that frame, and does not wait again.
+    is_mid_frame: bool,
 }
 
 /// By how much the estimates of a turn's frames change, in parts of `SCALE_MAX`.
@@ -130,6 +132,8 @@ pub struct Grant {
     allowance_ns: u64,
     /// The busy connections that wait behind this one, if it is busy itself.
     rivals_count: usize,
+    /// One of its requests is longer than the turn.
+    overruns: bool,
 }
 
 /// What a connection has done with its grant.
@@ -178,8 +182,9 @@ pub struct Schedule {
     /// next turn does not see what arrives during it, so that much of a pause is not the client's.
     durations_ns: [u64; 2],
     short_until: Mono,
-    /// From then on turns may take `EXPENSIVE_TURN_NS`.
+    /// Between these times turns may take `EXPENSIVE_TURN_NS`.
     expensive_from: Mono,
+    expensive_until: Mono,
     scale: u64,
     /// A light client of another shard has a request in this turn.
     has_guest: bool,
@@ -218,6 +223,7 @@ impl Account {
             measured_ns: 0,
             frame_ns: FRAME_NS,
             is_expensive: false,
+            is_mid_frame: false,
         }
     }
 
@@ -303,6 +309,7 @@ impl Default for Schedule {
             durations_ns: [0; 2],
             short_until: Mono(0),
             expensive_from: Mono(0),
+            expensive_until: Mono(0),
             scale: SCALE_MAX,
             has_guest: false,
             has_large_work: false,
@@ -374,8 +381,10 @@ impl Schedule {
                 self.short_until = self.now.after_ms(KEPT_MS);
             }
         }
-        if !account.is_expensive && !account.is_peer {
-            self.expensive_from = self.now.after_ms(KEPT_MS);
+        match (account.is_peer, account.is_expensive) {
+            (true, _) => {}
+            (false, true) => self.expensive_until = self.now.after_ms(KEPT_MS),
+            (false, false) => self.expensive_from = self.now.after_ms(KEPT_MS),
         }
         let queue = &mut self.queues[direction as usize];
         let lane = match (account.is_peer, is_quiet) {
@@ -389,7 +398,8 @@ impl Schedule {
             Direction::Receive => (std::mem::take(&mut account.measured_ns), account.budgeted_frame_ns()),
             Direction::Send => (0, 0),
         };
-        let start = (account.finish[direction as usize] + measured_ns).max(queue.virtual_ns);
+        let earliest = queue.virtual_ns.saturating_sub(if account.is_mid_frame { next_ns } else { 0 });
+        let start = (account.finish[direction as usize] + measured_ns).max(earliest);
         queue.arrived.push(Arrival { conn, lane, recent_ns, start, next_ns });
     }
 
@@ -425,6 +435,7 @@ impl Schedule {
             start: 0,
             allowance_ns,
             rivals_count: 0,
+            overruns: false,
         };
         while let Some(arrival) = queue.quiet.pop() {
             if quiet_ns < first_ns {
@@ -453,15 +464,13 @@ impl Schedule {
             && (may_overrun || busy_ns + next_ns < share_ns)
         {
             queue.busy.pop();
-            if next_ns >= share_ns {
-                self.yields_until = Mono(self.now.0 + 2 * next_ns);
-            }
             let start = end - next_ns;
             queue.virtual_ns = queue.virtual_ns.max(start);
             let rivals_count = queue.busy.len() + queue.arrived.len();
             return Some(Grant {
                 start,
                 rivals_count,
+                overruns: next_ns >= share_ns,
                 ..grant(conn, Lane::Busy, (share_ns - busy_ns).max(budget_ns / 2))
             });
         }
@@ -476,11 +485,17 @@ impl Schedule {
         let (fixed_ns, frames_count) = (work.cost_ns(0), work.frames_count as u64);
         let (usual_ns, frames_ns) = (work.cost_ns(FRAME_NS), frames_count * account.frame_ns);
         (self.fixed_ns, self.frames_ns) = (self.fixed_ns + fixed_ns, self.frames_ns + frames_ns);
+        if grant.direction == Direction::Receive {
+            account.is_mid_frame = frames_count == 0 && work.moved > 0;
+        }
         if frames_count == 0 && work.moved >= 3 * SLICE_SIZE_MIN {
             self.expensive_from = self.now.after_ms(KEPT_MS);
             self.transfer_until = Mono(self.now.0 + TRANSFER_PAUSE_NS);
         } else if frames_count > 0 {
             self.senders.push(grant.conn);
+            if grant.overruns {
+                self.yields_until = Mono(self.now.0 + 2 * account.frame_ns);
+            }
             account.is_expensive =
                 account.frame_ns >= EXPENSIVE_FRAME_NS_MIN && frames_ns * SCALE_MIN > usual_ns * SCALE_MAX;
         }
@@ -543,8 +558,8 @@ impl Schedule {
             #[cfg(test)]
             _ if self.is_first_come => u64::from(u32::MAX),
             true => SHORT_TURN_NS,
-            false if self.now < self.expensive_from => LONG_TURN_NS,
-            false => EXPENSIVE_TURN_NS,
+            false if (self.expensive_from..self.expensive_until).contains(&self.now) => EXPENSIVE_TURN_NS,
+            false => LONG_TURN_NS,
         }
     }
 

@@ -412,8 +412,15 @@ impl Sockets {
     /// Mutes or unmutes a connection.
     pub fn set_reading(&mut self, id: ConnId, on: bool) {
         let Some(conn) = self.table.get(id) else { return };
-        conn.paused = !on;
+        (conn.paused, conn.is_deferred) = (!on, false);
         conn.maybe_queue_read(&mut self.schedule);
+    }
+
+    /// Mutes a connection that has no request queued behind the one in flight.
+    pub fn defer_reading(&mut self, id: ConnId) {
+        if let Some(conn) = self.table.get(id) {
+            (conn.paused, conn.is_deferred) = (true, true);
+        }
     }
 
     /// The account of an open connection.

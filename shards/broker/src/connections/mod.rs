@@ -123,6 +123,8 @@ struct Started {
     is_produce: bool,
     /// No later request starts before its response. Always set unless it is a Produce.
     is_exclusive: bool,
+    /// It is an exclusive Produce, behind which the connection may read a frame.
+    reads_ahead: bool,
     /// The buffered response frame with its size prefix, once the request is complete; empty for `acks=0`.
     response: Option<Vec<u8>>,
     trace: Trace,
@@ -157,8 +159,8 @@ pub struct Connections {
     /// Authentication deadlines, earliest first. An entry is ignored if its connection no longer has that
     /// deadline.
     auth_deadlines: BinaryHeap<Reverse<(Mono, ConnId)>>,
-    /// The exclusive Produces in flight.
-    exclusive_count: usize,
+    /// The Produces in flight that have `reads_ahead` set.
+    reading_ahead_count: usize,
     /// SASL jobs that have not completed.
     sasl_jobs_counts: Map<ListenerId, u32>,
     timing: Timing,
@@ -282,10 +284,12 @@ impl Connections {
     pub fn make_exclusive(&mut self, conn: ConnId, effects: &mut Effects) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let Some(last) = connection.started.back_mut() else { return };
-        last.is_exclusive = true;
-        self.exclusive_count += 1;
-        if self.exclusive_count > READING_AHEAD_COUNT_MAX {
-            connection.pause(conn, effects);
+        (last.is_exclusive, last.reads_ahead) = (true, self.reading_ahead_count < READING_AHEAD_COUNT_MAX);
+        if last.reads_ahead {
+            self.reading_ahead_count += 1;
+        } else if connection.state == (State::Open { is_read: true }) {
+            connection.state = State::Open { is_read: false };
+            effects.push(Effect::DeferReading { conn });
         }
     }
 
@@ -374,6 +378,7 @@ impl Connections {
         let started = connection.started.push_back_mut(Started {
             is_produce: is_produce(&frame),
             is_exclusive: !is_produce(&frame),
+            reads_ahead: false,
             response: None,
             trace,
         });
@@ -405,8 +410,8 @@ impl Connections {
         if let Reply::Close = reply {
             connection.fail(sequence);
         }
-        if let Started { is_produce: true, is_exclusive: true, .. } = connection.started[index] {
-            self.exclusive_count -= 1;
+        if let Started { is_produce: true, is_exclusive: true, reads_ahead, .. } = connection.started[index] {
+            self.reading_ahead_count -= usize::from(reads_ahead);
             if connection.waiting.is_empty() {
                 connection.maybe_read(conn, effects);
             }

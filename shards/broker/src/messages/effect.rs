@@ -70,6 +70,11 @@ pub enum Effect {
         conn: ConnId,
         on: bool,
     },
+    /// Mutes a connection that has nothing queued behind its Produce, until `SetReading`. It is then not closed
+    /// for the memory that this Produce holds.
+    DeferReading {
+        conn: ConnId,
+    },
     /// The connection's fetches are those of an authorized follower, which never wait behind clients, or no
     /// longer are.
     SetFollower {

@@ -30,6 +30,8 @@ pub enum Kind {
     Batches,
     /// A Produce with a small batch for each of 500 partitions.
     Wide,
+    /// The same with 900 KB, which take several receives.
+    WideAndLarge,
     Compressed,
     /// A Produce for 100 partitions of the other shard.
     Remote,
@@ -85,7 +87,12 @@ impl Client {
     pub fn new(kind: Kind, seed: u64, starts_at: Mono, stops_at: Mono) -> Self {
         let depth = match kind {
             Kind::Light | Kind::Heartbeat | Kind::Guest | Kind::Large | Kind::Consumer | Kind::Follower => 1,
-            Kind::Small | Kind::Batches | Kind::Wide | Kind::Compressed | Kind::Remote => 5,
+            Kind::Small
+            | Kind::Batches
+            | Kind::Wide
+            | Kind::WideAndLarge
+            | Kind::Compressed
+            | Kind::Remote => 5,
         };
         Self {
             kind,
@@ -195,6 +202,7 @@ impl Client {
             Kind::Large => (900_000, 60_000, 1, 0, 50),
             Kind::Batches => (250_000, 20_000, 1, 0, 50),
             Kind::Wide => (44_000, 500_000, 500, 0, 15_000),
+            Kind::WideAndLarge => (900_000, 1_500_000, 500, 0, 15_000),
             Kind::Compressed => (2_000, 400_000, 1, 0, 50),
             Kind::Remote => (9_000, 50_000, 0, 100, 3_000),
             Kind::Consumer => (100, 3_000, 0, 0, 1_000_000),

@@ -217,7 +217,8 @@ impl Sockets {
             }
             // The frame is complete. It waits for an earlier request of its client, or for the disk.
             Some(conn) => {
-                let timeout = if conn.is_held_up() { PROGRESS_TIMEOUT } else { DISK_TIMEOUT };
+                let timeout =
+                    if conn.is_held_up() && !conn.is_deferred { PROGRESS_TIMEOUT } else { DISK_TIMEOUT };
                 is_kept().then_some(conn.progress_at.after(timeout))
             }
             // A Produce request is processed even after its client has disconnected.
@@ -248,7 +249,7 @@ impl Sockets {
             self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
         let is_stuck = |conn: &&mut Conn| {
             let is_begun = conn.input.is_mid_frame() && !conn.input.has_overdraft;
-            let is_waiting = conn.is_held_up() || (is_begun && !conn.to_read);
+            let is_waiting = (conn.is_held_up() && !conn.is_deferred) || (is_begun && !conn.to_read);
             let is_starved = is_begun
                 && conn.to_read
                 && !conn.input.is_reserved

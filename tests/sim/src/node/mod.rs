@@ -566,7 +566,8 @@ impl RunningNode {
             Effect::Drain { conn } => self.drained(queue, core, conn),
             // Simulated connections carry whole frames.
             Effect::LimitFrames { .. } | Effect::SetFollower { .. } => {}
-            Effect::SetReading { conn, on } => {
+            Effect::SetReading { conn, .. } | Effect::DeferReading { conn } => {
+                let on = matches!(effect, Effect::SetReading { on: true, .. });
                 let number = conn_of(net, conn);
                 for event in net.set_reading(number, on) {
                     self.deliver(queue, core, event);

@@ -84,12 +84,6 @@ impl HeldProduces {
     }
 }
 
-impl Held {
-    fn blocks_a_connection(&self) -> bool {
-        self.produces.iter().any(|(_, produce)| !produce.is_idempotent)
-    }
-}
-
 impl Partition {
     /// Takes the clients' pending Produces that a follower may have fetched, before this broker ceases to
     /// lead. Markers are left to fail: writing one twice does no harm.
@@ -134,14 +128,20 @@ impl Partitions {
             if held.until.is_none() {
                 (held.until, all.last_held_at) = (Some(now.after_ms(SILENCE_MS_MAX)), now);
                 for (_, produce) in &mut held.produces {
-                    produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
+                    let ms = if produce.is_idempotent { HOLD_MS_MAX } else { BRIEF_MS_MAX };
+                    produce.deadline = produce.deadline.min(now.after_ms(ms));
                 }
             }
-            if is_closing || held.blocks_a_connection() {
+            if is_closing {
                 held.until = held.until.min(Some(now.after_ms(BRIEF_MS_MAX)));
             }
+            let is_due = |(_, it): &(LeaderEpoch, Produce)| !it.is_idempotent && it.deadline <= now;
+            let is_over = held.until <= Some(now) || held.produces.iter().all(is_due);
+            if !is_over {
+                let due = held.produces.extract_if(.., |it| is_due(it));
+                self.responses.extend(due.map(|(_, produce)| (produce.requester, produce.fail(held.error))));
+            }
             let epoch = held.produces[0].0;
-            let is_over = held.until <= Some(now);
             // This broker may have been elected again.
             let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
                 let epoch_end = log.end_offset_for_epoch(epoch)?;
@@ -199,7 +199,7 @@ impl Partitions {
         if held.produces.is_empty() {
             self.replication.held.partitions.remove(&key);
             self.maybe_closed(node);
-        } else if !is_closing && !held.blocks_a_connection() {
+        } else if !is_closing {
             held.until = held.until.map(|_| now.after_ms(SILENCE_MS_MAX));
         }
     }
