@@ -107,13 +107,13 @@ pub struct Account {
     recent_ns: u64,
     /// The virtual time at which its last service ended, by direction.
     finish: [u64; 2],
-    /// Cost beyond its grants, which delays its next receive. In `finish` it would add up while the connection is quiet
-    /// and the virtual time stands still.
+    /// Cost beyond its grants, which delays its next receive. In `finish` it would add up while the connection
+    /// is quiet and the virtual time stands still.
     measured_ns: u64,
     /// The cost of one of its frames without the bytes; at least `FRAME_NS`.
     frame_ns: u64,
     is_expensive: bool,
-    /// Its last receive delivered no frame. It has waited for the cost of that frame, and does not wait again.
+    /// Its last receive delivered no frame. It has waited for that frame's cost, and does not again.
     is_mid_frame: bool,
 }
 
@@ -256,7 +256,7 @@ impl Account {
         self.frame_ns = if self.credit_ns > 0 { ns.min(self.frame_ns) } else { ns };
     }
 
-    /// What a frame is charged. A smaller error is within the noise of measuring, and `scale` makes up for it.
+    /// What a frame is charged. A smaller error is within the noise, and `scale` makes up for it.
     fn budgeted_frame_ns(&self) -> u64 {
         if self.is_expensive { self.frame_ns } else { FRAME_NS }
     }
@@ -334,7 +334,7 @@ impl Schedule {
         (self.fixed_ns, self.frames_ns) = (0, 0);
     }
 
-    /// The turn has taken `took_ns` for its receives and passes, with `events_count` events beside the frames.
+    /// The turn has taken `took_ns` for its receives and passes, with `events_count` other events.
     /// The caller applies the result to [`Schedule::senders`], and empties that list.
     ///
     /// An estimate moves a quarter of the way, and at most doubles, so one pause of the host changes little.

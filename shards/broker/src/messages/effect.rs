@@ -70,8 +70,8 @@ pub enum Effect {
         conn: ConnId,
         on: bool,
     },
-    /// Mutes a connection that has nothing queued behind its Produce, until `SetReading`. It is then not closed
-    /// for the memory that this Produce holds.
+    /// Mutes a connection that has nothing queued behind its Produce, until `SetReading`. It is then not
+    /// closed for the memory that this Produce holds.
     DeferReading {
         conn: ConnId,
     },
