@@ -63,7 +63,6 @@ struct Produce {
     requester: Requester,
     /// The batch is a transaction marker.
     is_marker: bool,
-    is_idempotent: bool,
     /// Exclusive.
     end: Offset,
     base: Offset,
@@ -246,7 +245,6 @@ impl Partition {
                 return self.await_original(Produce {
                     requester,
                     is_marker: false,
-                    is_idempotent: true,
                     end: seen.last_offset.plus(1),
                     base: seen.first_offset(),
                     log_append_time: seen.timestamp,
@@ -269,7 +267,6 @@ impl Partition {
         let produce = Produce {
             requester,
             is_marker: false,
-            is_idempotent: info.producer_id.0 >= 0,
             end,
             base,
             log_append_time,
@@ -328,7 +325,6 @@ impl Partition {
         let waiting = Produce {
             requester,
             is_marker: true,
-            is_idempotent: true,
             end,
             base,
             log_append_time,

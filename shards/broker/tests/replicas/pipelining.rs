@@ -233,22 +233,6 @@ fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
     assert_eq!(responses(&mut rig, &sent), FAILED);
 }
 
-/// The connection's Produces to other partitions wait behind it.
-#[test]
-fn a_produce_without_idempotence_is_held_only_briefly() {
-    let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);
-    let sent = without_idempotence(&mut rig, -1);
-    let idempotent = pipeline(&mut rig, 2, 30_000);
-    rig.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 2)]);
-    report(&mut rig, (5, 3), 0, 0);
-    for (ms, expected) in [(2_500, ""), (600, "6@-1 6@-1 6@-1 6@-1")] {
-        rig.pass(ms);
-        assert_eq!(responses(&mut rig, &sent), expected);
-    }
-    report(&mut rig, (5, 3), 0, 3);
-    assert_eq!(responses(&mut rig, &idempotent), "0@1 0@2");
-}
-
 #[test]
 fn a_leader_that_is_elected_again_acknowledges_the_produces_that_it_holds() {
     let (mut rig, sent) = replaced(30_000);

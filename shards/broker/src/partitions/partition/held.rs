@@ -29,9 +29,8 @@ use crate::partitions::Partitions;
 const SILENCE_MS_MAX: i64 = 10_000;
 /// The longest wait for its high watermark, unless the request times out earlier. A retry would wait as long.
 const HOLD_MS_MAX: i64 = 30_000;
-/// The longest that held Produces delay a shutdown. The same for those without idempotence, which block their
-/// connection, and of which a failure duplicates one, as on Kafka.
-const BRIEF_MS_MAX: i64 = 3_000;
+/// The longest that held Produces delay a shutdown.
+const SHUTDOWN_MS_MAX: i64 = 3_000;
 /// The pause between queries grows with the time since the last change of leader.
 const PAUSE_MS_MIN: i64 = 5;
 const PAUSE_MS_MAX: i64 = 200;
@@ -128,20 +127,14 @@ impl Partitions {
             if held.until.is_none() {
                 (held.until, all.last_held_at) = (Some(now.after_ms(SILENCE_MS_MAX)), now);
                 for (_, produce) in &mut held.produces {
-                    let ms = if produce.is_idempotent { HOLD_MS_MAX } else { BRIEF_MS_MAX };
-                    produce.deadline = produce.deadline.min(now.after_ms(ms));
+                    produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
                 }
             }
             if is_closing {
-                held.until = held.until.min(Some(now.after_ms(BRIEF_MS_MAX)));
-            }
-            let is_due = |(_, it): &(LeaderEpoch, Produce)| !it.is_idempotent && it.deadline <= now;
-            let is_over = held.until <= Some(now) || held.produces.iter().all(is_due);
-            if !is_over {
-                let due = held.produces.extract_if(.., |it| is_due(it));
-                self.responses.extend(due.map(|(_, produce)| (produce.requester, produce.fail(held.error))));
+                held.until = held.until.min(Some(now.after_ms(SHUTDOWN_MS_MAX)));
             }
             let epoch = held.produces[0].0;
+            let is_over = held.until <= Some(now);
             // This broker may have been elected again.
             let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
                 let epoch_end = log.end_offset_for_epoch(epoch)?;
