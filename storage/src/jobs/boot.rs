@@ -52,6 +52,10 @@ impl BootNote {
             if text.is_empty() {
                 file.set_len(file.len()?.max(1))?;
             } else {
+                // A full disk may take the id and refuse the byte after it, so that byte goes first.
+                if is_recovering {
+                    file.write_at(&[RECOVERING], self.boot.len() as u64)?;
+                }
                 file.write_at(text, 0)?;
                 file.set_len(text.len() as u64)?;
             }

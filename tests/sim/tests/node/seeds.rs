@@ -5,10 +5,11 @@ use sim::{seeds, world};
 /// Seeds of the default run, in which each takes about a second of CPU. `sim:node` runs many more, optimised.
 const COUNT: u64 = 8;
 /// Further seeds that once found bugs: a gap after a failed deletion, metadata and partition data lost by a
-/// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, and a
-/// rollback beside retention. Their meaning changes with the simulator, but they are cheap to keep.
-const FOUND: [u64; 10] =
-    [232, 360, 729, 1295, 1324, 1670, 1704, 4761, 222_443_936_007_740, 241_318_778_181_713];
+/// failed sync, a timestamp lookup that stopped at a hole, a move during shutdown, errors in the model, a
+/// rollback beside retention, and a power loss that a start on a full disk forgot. Their meaning changes with
+/// the simulator, but they are cheap to keep.
+const FOUND: [u64; 11] =
+    [232, 360, 729, 1295, 1324, 1670, 1704, 4761, 222_443_936_007_740, 241_318_778_181_713, 88_001_269];
 
 #[test]
 fn seeded_nodes_keep_their_invariants() {
