@@ -447,6 +447,7 @@ impl<M: Machine, F: Fn(CoreContext) -> M> Shared<F> {
             quorum: self.quorum,
             spin,
         });
+        running.sockets.schedule.measures_costs = setup.tuning.measures_costs;
         if let Err(error) = run(&mut running) {
             let text = format!("the event loop failed on core {}: {error}", core.0);
             (setup.notify)(core, Notice::Fatal(text.into()));

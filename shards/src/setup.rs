@@ -81,6 +81,8 @@ pub struct Tuning {
     /// The number of file I/O threads per device when io_uring is not used. A node with many shards starts
     /// more.
     pub file_threads: usize,
+    /// Whether the time of requests is measured. Then a slow machine takes fewer of them in a turn.
+    pub measures_costs: bool,
 }
 
 impl Default for Tuning {
@@ -90,6 +92,7 @@ impl Default for Tuning {
             slowness: StallThresholds::default(),
             ring: RingSize { submissions: 256, completions: 4096 },
             file_threads: 4,
+            measures_costs: true,
         }
     }
 }

@@ -107,8 +107,8 @@ pub struct Account {
     recent_ns: u64,
     /// The virtual time at which its last service ended, by direction.
     finish: [u64; 2],
-    /// Cost beyond its grants, which delays its next receive. In `finish` it would add up while the connection
-    /// is quiet and the virtual time stands still.
+    /// Cost beyond its grants, which delays its next receive. In `finish` it would add up while the
+    /// connection is quiet and the virtual time stands still.
     measured_ns: u64,
     /// The cost of one of its frames without the bytes; at least `FRAME_NS`.
     frame_ns: u64,
@@ -194,6 +194,7 @@ pub struct Schedule {
     yields_until: Mono,
     /// Until then a large transfer may only be waiting for its socket.
     transfer_until: Mono,
+    pub measures_costs: bool,
     /// The connections that have a frame in this turn.
     pub senders: Vec<ConnId>,
     /// The estimates of this turn's receives: for calls and bytes, and for frames.
@@ -315,6 +316,7 @@ impl Default for Schedule {
             has_large_work: false,
             yields_until: Mono(0),
             transfer_until: Mono(0),
+            measures_costs: true,
             senders: Vec::new(),
             fixed_ns: 0,
             frames_ns: 0,
@@ -339,6 +341,9 @@ impl Schedule {
     ///
     /// An estimate moves a quarter of the way, and at most doubles, so one pause of the host changes little.
     pub fn on_handled(&mut self, took_ns: u64, events_count: usize) -> Correction {
+        if !self.measures_costs {
+            return Correction(SCALE_MAX);
+        }
         let estimated_ns = (self.frames_ns + events_count as u64 * self.event_ns).max(1);
         let ratio = took_ns.saturating_sub(self.fixed_ns) * SCALE_MAX / estimated_ns;
         let correction = Correction((3 * SCALE_MAX + ratio.min(5 * SCALE_MAX)) / 4);

@@ -47,7 +47,7 @@ fn assert_about(name: &str, found: u64, wanted: u64) {
 #[test]
 fn eight_pipelined_appends_cost_four_system_calls() {
     for runtime in BOTH {
-        let node = start(runtime, 1, |_| {});
+        let node = start(runtime, 1, |setup| setup.tuning.measures_costs = false);
         let mut client = node.connect();
         let calls = count(&node, &mut client, &frame(b'A', &[b'x'; 100]));
         assert_about("recv", calls.recv, ROUNDS);
@@ -62,7 +62,7 @@ fn eight_pipelined_appends_cost_four_system_calls() {
 #[test]
 fn a_fetch_costs_a_send_and_a_sendfile() {
     for runtime in BOTH {
-        let node = start(runtime, 1, |_| {});
+        let node = start(runtime, 1, |setup| setup.tuning.measures_costs = false);
         let mut client = node.connect();
         client.call(b'A', &[b'y'; 4000]);
         let calls = count(&node, &mut client, &frame(b'F', &at(0, 4000)));
@@ -96,7 +96,7 @@ fn idle_node_makes_no_system_calls() {
 #[test]
 fn four_hundred_ranges_from_the_tail_cost_one_send() {
     for runtime in BOTH {
-        let node = start(runtime, 1, |_| {});
+        let node = start(runtime, 1, |setup| setup.tuning.measures_costs = false);
         let (mut client, body) = (node.connect(), Vec::from_iter(0..100));
         assert_eq!(client.call(b'V', &body), body);
         let calls = count(&node, &mut client, &frame(b'V', &body));
