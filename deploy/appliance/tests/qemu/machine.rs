@@ -88,8 +88,6 @@ impl Machine {
 
     /// Writes the config file as Notepad does.
     pub fn configure(&self, text: &str) {
-        let is_kept = |line: &&str| !(release::is_under_test() && release::rejects(line));
-        let text: String = text.split_inclusive('\n').filter(is_kept).collect();
         self.folder.file("corelog.properties", &format!("\u{feff}{}", text.replace('\n', "\r\n")));
         self.shell("mcopy -o -i boot@@1M corelog.properties ::");
     }

@@ -22,9 +22,3 @@ pub fn build() -> PathBuf {
 pub fn is_under_test() -> bool {
     std::env::var_os("APPLIANCE_RELEASED").is_some()
 }
-
-/// A test must fail at its fault, not at a key that the release lacks.
-pub fn rejects(line: &str) -> bool {
-    let keys = ["network.probe", "sysfs.", "tuning."];
-    line.strip_prefix("appliance.").is_some_and(|rest| keys.iter().any(|key| rest.starts_with(key)))
-}

@@ -41,16 +41,27 @@ impl<'a> KeyedTopic<'a> {
 
     /// The keys that a replica serves to a consumer, concatenated. `None` after an error.
     pub fn keys(&self, id: i32) -> Option<String> {
+        let (keys, error_code) = self.read(id, Offset::ZERO)?;
+        error_code.is_none().then_some(keys)
+    }
+
+    /// The keys from `offset` on, and the error code if a Fetch fails before the high watermark. `None` if
+    /// the connection fails.
+    pub fn read(&self, id: i32, mut offset: Offset) -> Option<(String, Option<i16>)> {
         let mut connection = self.cluster.connect(self.cluster[id].address())?;
-        let (mut keys, mut offset) = (Vec::new(), Offset::ZERO);
-        loop {
-            let fetched = connection.fetch(self.name, 0, offset, &FetchOptions::default()).ok()?;
+        let mut keys = Vec::new();
+        let error_code = loop {
+            let fetched = match connection.fetch(self.name, 0, offset, &FetchOptions::default()) {
+                Ok(fetched) => fetched,
+                Err(error) => break Some(error.code()?),
+            };
             keys.extend(fetched.records.into_iter().filter_map(|record| record.key).flatten());
             if fetched.next_offset == offset || fetched.next_offset >= fetched.high_watermark {
-                return String::from_utf8(keys).ok();
+                break None;
             }
             offset = fetched.next_offset;
-        }
+        };
+        Some((String::from_utf8(keys).ok()?, error_code))
     }
 
     /// Asks only that node, since another may be frozen.

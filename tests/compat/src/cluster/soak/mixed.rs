@@ -5,6 +5,7 @@ use std::path::Path;
 
 use it::balancing::{BALLAST, CRAWL, add_ballast, await_no_throttle};
 use it::cluster::{run_binary, wait_until};
+use protocol::{ErrorCode, Offset};
 
 use super::usage::files;
 use super::{Soak, faults};
@@ -24,6 +25,7 @@ pub(super) fn exercise(soak: &mut Soak, Nodes { new, old, third }: Nodes, releas
     repair_hole(soak, [new, old, third]);
     repair_hole(soak, [old, new, third]);
     skip_hole(soak, [new, old, third]);
+    skip_hole(soak, [old, new, third]);
     soak.evidence.note("the release continues a balance");
     continue_balance(soak, [new, old], released);
     soak.await_recovery();
@@ -53,7 +55,7 @@ fn repair_hole(soak: &Soak, replicas @ [leader, successor, _]: [i32; 3]) {
     delete(soak, HOLES);
 }
 
-/// The only replica has a hole. It tells new followers in a tagged field, which the release does not know.
+/// The only replica has a hole. New followers learn of it from a tagged field, and keep the same hole.
 fn skip_hole(soak: &Soak, replicas @ [leader, follower, _]: [i32; 3]) {
     let (topic, node) = (five_segments(soak, replicas), &soak.cluster[leader]);
     faults::assign(soak, HOLES, 1, &[leader], "");
@@ -61,7 +63,11 @@ fn skip_hole(soak: &Soak, replicas @ [leader, follower, _]: [i32; 3]) {
     corrupt_second_record(soak, leader);
     wait_until("the hole is found", || node.times_logged("found corrupt batches") > holes_count);
     faults::assign(soak, HOLES, 1, &replicas, "");
-    wait_until("the follower serves the rest", || topic.keys(follower).is_some_and(|keys| keys == "acde"));
+    let storage_error = ErrorCode::KafkaStorageError.code();
+    wait_until("the follower fails at the hole, and serves the rest", || {
+        topic.read(follower, Offset::ZERO) == Some(("a".to_owned(), Some(storage_error)))
+            && topic.read(follower, Offset(2)) == Some(("cde".to_owned(), None))
+    });
     delete(soak, HOLES);
 }
 

@@ -1,5 +1,5 @@
-//! The soak's cluster starts on the previous release, is rolled to the tested binary, uses its new features,
-//! and is rolled back as `docs/upgrading.md` describes.
+//! The soak's cluster starts on the previous release, is rolled to the tested binary, runs the balancer and
+//! Cruise Control's reporter, and is rolled back as `docs/upgrading.md` describes.
 //!
 //! The active controller is replaced last, so that each release controls the brokers of the other while they
 //! work together (`mixed`). In the end the clients read their whole histories from the previous release, out
@@ -23,14 +23,17 @@ use crate::report::Report;
 use crate::secured::{append, data, scram_env};
 
 /// Frequent metadata snapshots make each release load those of the other.
-const SETTINGS: &str =
-    "corelog.shards=2\nmetadata.log.max.snapshot.interval.ms=10000\ncorelog.scrub.interval.ms=1000\n";
+const SETTINGS: &str = "\
+corelog.shards=2
+metadata.log.max.snapshot.interval.ms=10000
+corelog.scrub.interval.ms=1000
+corelog.slow.request.ms=500
+";
 /// A node gets these with the new binary, and keeps them when it goes back. Setting the lag time turns off
 /// the probation of slow brokers, which can last minutes on a loaded machine.
 const NEW_SETTINGS: &str = "\
 corelog.failover=fast
 replica.lag.time.max.ms=30000
-corelog.slow.request.ms=500
 corelog.balancer.interval.ms=1000
 metric.reporters=com.linkedin.kafka.cruisecontrol.metricsreporter.CruiseControlMetricsReporter
 cruise.control.metrics.reporter.metrics.reporting.interval.ms=2000
@@ -69,7 +72,7 @@ fn upgrade_and_roll_back(released: &Path) -> Result<String, String> {
     let before = test.describe_security();
 
     test.roll_forward(released);
-    test.use_new_features();
+    test.run_services();
     test.roll_back(released);
     test.await_offload();
 
@@ -95,7 +98,7 @@ impl Upgrade {
         }
     }
 
-    fn use_new_features(&mut self) {
+    fn run_services(&mut self) {
         // One broker has all leaderships of a topic.
         self.soak.evidence.note("the balancer runs");
         let keys = "corelog.balancer.enable=true,corelog.balancer.load.enable=true,\
@@ -131,11 +134,9 @@ impl Upgrade {
         self.soak.admin("cluster restore", &format!("--broker {last}"));
         wait_until("the replica order is restored", || self.replicas() == before);
 
-        wait_until("every node warns of the new keys", || {
-            (1..=3).all(|id| {
-                self.soak.cluster[id].times_logged("unknown setting\" key=corelog.slow.request.ms") > 0
-            })
-        });
+        for id in 1..=3 {
+            assert_eq!(self.soak.cluster[id].times_logged("unknown setting"), 0, "node {id} knows every key");
+        }
     }
 
     fn replace(&mut self, id: i32, end: End, binary: &Path) {
