@@ -259,7 +259,7 @@ impl Server {
         match (access.check(&endpoint.config.users, lacks_tls, authorization), console) {
             (Ok(()), Some(console)) => {
                 if access != Access::SignIn
-                    && !peer.address.ip().to_canonical().is_loopback()
+                    && !peer.is_local(request.headers())
                     && let Some(rejection) = endpoint.rejection_for_agents(&request, &peer).await
                 {
                     return rejection;

@@ -22,10 +22,18 @@ pub struct Peer {
 const LOCAL: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
+impl Peer {
+    /// Whether a request with these headers is from a client on the node's own host.
+    #[must_use]
+    pub fn is_local(self, headers: &HeaderMap) -> bool {
+        let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
+        !is_proxied && LOCAL.contains(&self.address.ip().to_canonical())
+    }
+}
+
 /// Checks the peer address and the Host header of every request.
 pub fn check_client(config: &Config, peer: Peer, headers: &HeaderMap) -> Result<(), Failure> {
-    let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
-    if !config.allows_remote && (is_proxied || !LOCAL.contains(&peer.address.ip().to_canonical())) {
+    if !config.allows_remote && !peer.is_local(headers) {
         return Err(forbidden(format!(
             "The console serves only clients on the node's own host. Use an SSH tunnel or kubectl port-forward, or set \
              {REMOTE}=true (in a container, KAFKA_CORELOG_CONSOLE_REMOTE=true)."

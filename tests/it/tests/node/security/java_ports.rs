@@ -133,12 +133,15 @@ fn listener_on_the_exporters_port_needs_the_exporters_password_and_tls() {
         let [jmx, admin] = local();
         let agents = format!("-javaagent:/exporter.jar={}:FILE -javaagent:/jolokia.jar=port=0", admin.port());
         let listener = format!("0.0.0.0:{}", admin.port());
-        let _node =
-            start(&[("corelog.admin.listener", &listener)], jmx, &agents, &format!("{RULES}{section}"));
+        let settings = [("corelog.admin.listener", &*listener), ("corelog.console.remote", "true")];
+        let _node = start(&settings, jmx, &agents, &format!("{RULES}{section}"));
         for path in ["/metrics", "/jolokia/version"] {
             assert_eq!([&[][..], &LOGIN].map(|it| request(admin, path, it).0), statuses, "{section} {path}");
         }
-        assert_eq!(request(admin, "/live", &[]).0, 200);
+        assert_eq!(["/live", "/console/"].map(|path| request(admin, path, &[]).0), [200; 2]);
+        let proxied = [("x-forwarded-for", "192.0.2.1"), LOGIN[0]];
+        let of_console = [&proxied[..1], &proxied[..]].map(|it| request(admin, "/console/", it).0);
+        assert_eq!(of_console, statuses, "{section}");
         assert_eq!(is_served(&format!("https://{admin}/metrics"), None, &[]), section.contains("ssl"));
     }
 }
