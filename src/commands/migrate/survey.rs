@@ -54,7 +54,7 @@ pub struct Survey {
     pub moving: BTreeMap<PartitionName, Vec<i32>>,
     /// The topics with a record whose timestamp Kafka 4.4's default would reject now.
     pub stamped_ahead: BTreeSet<String>,
-    /// Those of them that got another such record during the check.
+    /// The topics that got another such record during the check, even if one of their lookups failed.
     pub stamping_ahead: BTreeSet<String>,
 }
 

@@ -7,6 +7,7 @@ use super::survey::{Node, Survey, TopicConfig};
 use super::workload::{self, Growth};
 use super::{Options, examine, judge};
 use kafka_client::admin::configs::Entry;
+use kafka_client::admin::offsets::MAX_TIMESTAMP;
 use kafka_client::cluster::{Partition, Topic};
 use kafka_client::stub::{Reply, StubRequest, brokers};
 use metadata::features::MetadataVersion;
@@ -15,9 +16,9 @@ use protocol::client::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,
 };
 use protocol::client::list_offsets::{
-    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+    ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
-use protocol::{ApiKey, Uuid};
+use protocol::{ApiKey, ErrorCode, Uuid};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -286,7 +287,8 @@ fn a_reassignment_excuses_only_the_replicas_that_it_adds() {
 
 #[test]
 fn a_future_timestamp_is_a_blocker_only_while_such_records_arrive() {
-    let is_blocker = |step: i64| {
+    // Partition 1 responds with `error` while the timestamps are watched.
+    let is_blocker = |step: i64, error: ErrorCode| {
         let offset = AtomicI64::new(0);
         let script = move |request: &StubRequest<'_>| match request.key {
             ApiKey::ApiVersions => {
@@ -305,19 +307,31 @@ fn a_future_timestamp_is_a_blocker_only_while_such_records_arrive() {
             }
             ApiKey::ListOffsets => {
                 let offset = offset.fetch_add(step, Ordering::Relaxed);
-                let partitions = vec![ListOffsetsPartitionResponse { offset, ..Default::default() }];
+                let timestamp = request.read::<ListOffsetsRequest<'_>>().topics[0].partitions[0].timestamp;
+                let error_code = if timestamp == MAX_TIMESTAMP { error.code() } else { 0 };
+                let partitions = vec![
+                    ListOffsetsPartitionResponse { offset, ..Default::default() },
+                    ListOffsetsPartitionResponse {
+                        partition_index: 1,
+                        error_code,
+                        offset,
+                        ..Default::default()
+                    },
+                ];
                 let topics = vec![ListOffsetsTopicResponse { name: "t".into(), partitions }];
                 request.reply(&ListOffsetsResponse { topics, ..Default::default() })
             }
             _ => Reply::Default,
         };
-        let options = Options { bootstrap_server: brokers(1, &[0], script).join(","), ..Options::default() };
+        let options =
+            Options { bootstrap_server: brokers(1, &[0, 0], script).join(","), ..Options::default() };
         let mut report = Report::default();
         examine(&options, &mut report).unwrap();
         let report = report.to_json();
         ["blockers", "warnings"].map(|section| report[section].to_string().contains("future timestamp"))
     };
-    assert_eq!([is_blocker(0), is_blocker(1)], [[false, true], [true, false]]);
+    assert_eq!([0, 1].map(|step| is_blocker(step, ErrorCode::None)), [[false, true], [true, false]]);
+    assert_eq!(is_blocker(1, ErrorCode::UnknownServerError), [true, false]);
 }
 
 /// Names with their counts and rates.

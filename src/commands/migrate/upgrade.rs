@@ -151,7 +151,7 @@ fn judge_kafka_3(id: i32, node: &Node, configs: &Configs, report: &mut Report) {
 }
 
 pub fn judge_topics(survey: &Survey, report: &mut Report) {
-    for topic in &survey.stamped_ahead {
+    for topic in survey.stamped_ahead.union(&survey.stamping_ahead) {
         let allow = format!("set message.timestamp.after.max.ms={} on the topics", i64::MAX);
         if survey.stamping_ahead.contains(topic) {
             let message = format!("Topics are getting records with a future timestamp. {FUTURE_RECORDS}");
