@@ -218,6 +218,25 @@ fn exporter_shares_our_ports_without_changing_their_security() {
 }
 
 #[test]
+fn listener_without_tls_is_locked_if_a_broken_exporter_file_may_ask_for_tls() {
+    let files = Files::new("locked");
+    let config = "corelog.metrics.listener=0.0.0.0:1\ncorelog.metrics.users=a:b";
+    std::fs::write(files.0.join("torn.yml"), "httpServer: {ssl: {keyStore: [").unwrap();
+    std::fs::write(files.0.join("empty.yml"), "httpServer:\n  ssl:\n").unwrap();
+    // A directory is unreadable for root too.
+    let locked = "corelog.metrics.listener serves no metrics";
+    for (file, expected) in [
+        ("DIR/torn.yml", locked),
+        ("DIR/empty.yml", locked),
+        ("DIR", locked),
+        ("DIR/plugin.yml", "metrics at 0.0.0.0:1, with authentication"),
+        ("DIR/absent.yml", "metrics at 0.0.0.0:1, with authentication"),
+    ] {
+        files.check(config, &format!("EXTRA_ARGS=-javaagent:/exporter.jar=1:{file}"), expected);
+    }
+}
+
+#[test]
 fn java_ports_need_the_password_and_tls_that_our_metrics_need() {
     let files = Files::new("security");
     let agents = "KAFKA_OPTS=-javaagent:jolokia.jar -javaagent:exporter.jar=2:DIR/rules.yml";

@@ -95,9 +95,12 @@ pub fn restricts_access(file: &str) -> bool {
     }
 }
 
-/// Whether a file asks for TLS, whether or not its stores can be loaded.
+/// Whether a file that restricts access, valid or not, may ask for TLS.
 pub fn wants_tls(file: &str) -> bool {
-    read(file).is_ok_and(|root| root.get("httpServer").is_some_and(|it| it.get("ssl").is_some()))
+    let Ok(text) = read_text(file) else { return true };
+    let Ok(root) = yaml::parse(&text) else { return text.contains("ssl") };
+    let entries = root.get("httpServer").and_then(|it| it.entries("httpServer").ok());
+    entries.unwrap_or_default().iter().any(|(key, _)| key == "ssl")
 }
 
 /// How long a scrape may take. `client_timeout` is the header in which Prometheus says after how many seconds
