@@ -100,7 +100,6 @@ pub async fn reload_on_change(tls: Arc<ListenerTls>) {
     }
 }
 
-/// A file's time and size.
 /// The change time and the size. The change time also moves when an unreadable file gets its owner or mode.
 type Stamp = Option<(i64, i64, u64)>;
 

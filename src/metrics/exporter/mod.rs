@@ -26,8 +26,9 @@ use http_server::HttpServer;
 use metadata::config::Props;
 use scrape::{Cache, Error, Scrape};
 use std::io::Read;
+use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use yaml::{Node, Remark};
 
@@ -48,8 +49,8 @@ pub struct Exporter {
 /// The state that scrapes share.
 struct Rules {
     file: String,
-    /// The file's time and size when it was last read.
-    stamp: Option<(SystemTime, u64)>,
+    /// Of the file when it was last read.
+    stamp: Stamp,
     config: Arc<Config>,
     cache: Cache,
     reloads_count: u64,
@@ -57,6 +58,9 @@ struct Rules {
     /// An error is logged once while it lasts.
     last_error: Option<Error>,
 }
+
+/// The change time and the size. The change time also moves when an unreadable file gets its owner or mode.
+type Stamp = Option<(i64, i64, u64)>;
 
 /// `jar` is the path of the agent's file. An error starts with `FILE:LINE`.
 pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
@@ -246,8 +250,8 @@ fn add_process(beans: &[MBean], families: &mut Families) {
     }
 }
 
-fn stamp_of(file: &str) -> Option<(SystemTime, u64)> {
-    std::fs::metadata(file).and_then(|it| Ok((it.modified()?, it.len()))).ok()
+fn stamp_of(file: &str) -> Stamp {
+    std::fs::metadata(file).map(|it| (it.ctime(), it.ctime_nsec(), it.len())).ok()
 }
 
 fn read(file: &str) -> Result<Node, String> {

@@ -295,6 +295,20 @@ fn changed_file_is_reloaded_unless_it_is_invalid() {
     }
 }
 
+/// `chown` and `chmod` leave the modification time and the size as they are.
+#[test]
+fn failed_reload_is_retried_when_only_the_change_time_moves() {
+    let file = File::new("rules: []");
+    let exporter = load(&file.0, JAR).unwrap();
+    for (end, is_loaded) in [(' ', false), (']', true)] {
+        // The kernel's file times advance in ticks.
+        std::thread::sleep(Duration::from_millis(20));
+        std::fs::write(&file.0, format!("rules: [{{pattern: State, name: other}}{end}")).unwrap();
+        std::fs::File::open(&file.0).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        assert_eq!(scrape(&exporter, 3, None).contains("\nother 3.0\n"), is_loaded);
+    }
+}
+
 #[test]
 fn invalid_file_is_named_with_its_line() {
     let aliases: String = (0..30).map(|n| format!("a{}: &a{} [*a{n}, *a{n}]\n", n + 1, n + 1)).collect();
