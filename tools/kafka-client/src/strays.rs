@@ -74,7 +74,7 @@ struct LeaderLog {
     start: i64,
     /// The offsets from `start` to here are in remote storage.
     local_start: i64,
-    size_bytes: u64,
+    high_watermark: i64,
 }
 
 /// `None` if the broker does not report strays.
@@ -179,11 +179,11 @@ impl Stray {
         // Without the topic's configs, nothing is known to have expired.
         let retention = Retention::total(&cluster.configs(Resource::Topic, &name.0).unwrap_or_default());
         let is_too_old = retention.ms.is_some_and(|ms| i128::from(own.earlier_age_ms) > i128::from(ms));
-        let is_too_much = match retention.bytes.filter(|bytes| !is_too_old && log.size_bytes >= *bytes) {
-            // The leader's first segment may hold deleted records, which count in its size.
+        let is_too_much = match retention.bytes.filter(|_| !is_too_old) {
+            // The size of the leader's log would include the deleted records of its first segment.
             Some(bytes) => {
-                let deleted = measure(cluster, leader, &offsets::shown(name), log.start..log.start)?;
-                log.size_bytes.saturating_sub(deleted.earlier_bytes.max(0).unsigned_abs()) >= bytes
+                let kept = measure(cluster, leader, &offsets::shown(name), log.start..log.high_watermark)?;
+                kept.measured_bytes.unsigned_abs() >= bytes
             }
             None => false,
         };
@@ -276,9 +276,7 @@ fn leader_log(
         Ok(match logs.find(|log| !log.is_future_key) {
             None => Err(Verdict::LeaderUnavailable),
             Some(log) if (0..end.offset).contains(&log.first_hole_offset) => Err(Verdict::LeaderHasHole),
-            Some(log) => {
-                Ok(LeaderLog { start, local_start, size_bytes: log.partition_size.max(0).unsigned_abs() })
-            }
+            Some(_) => Ok(LeaderLog { start, local_start, high_watermark }),
         })
     })
 }
@@ -376,7 +374,7 @@ mod tests {
         policy: &'static str,
         retention: (&'static str, &'static str),
         measures: bool,
-        /// Of the leader's first segment, below its log start.
+        /// Of a segment below the leader's log start, which is removed after the log is listed.
         deleted_bytes: i64,
     }
 
@@ -511,7 +509,7 @@ mod tests {
         DescribeLogDirsResponse {
             measured_bytes: (below(request.measured_end) - below(request.measured_start)).max(0),
             first_offset: case.first,
-            earlier_bytes: below(request.measured_start) + if is_stray { 0 } else { case.deleted_bytes },
+            earlier_bytes: below(request.measured_start),
             earlier_age_ms: 1000,
             ..Default::default()
         }
