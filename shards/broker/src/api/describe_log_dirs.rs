@@ -144,7 +144,7 @@ fn probe(cx: &mut Cx<'_>) -> Outcome {
 }
 
 fn list_strays(cx: &mut Cx<'_>, with_ends: bool) -> Outcome {
-    let (dirs, throttle_time_ms) = (dirs(cx), cx.client.throttle_ms());
+    let (dirs, throttle_time_ms) = (responsive_dirs(cx), cx.client.throttle_ms());
     cx.respond_from_job(JobQueue::Long, move |disk, out, version| {
         let results = dirs.iter().map(|dir| {
             let Some(found) = dir.is_online.then(|| strays::list(disk, &dir.path).ok()).flatten() else {
@@ -192,7 +192,7 @@ fn count_deleted(cx: &mut Cx<'_>) -> Outcome {
 
 /// `name` is a partition directory in any online log dir.
 fn measure(cx: &mut Cx<'_>, name: &str, offsets: Range<Offset>) -> Outcome {
-    let (dirs, throttle_time_ms, name) = (dirs(cx), cx.client.throttle_ms(), name.to_owned());
+    let (dirs, throttle_time_ms, name) = (responsive_dirs(cx), cx.client.throttle_ms(), name.to_owned());
     let failure =
         |error: ErrorCode| DescribeLogDirsResponse { error_code: error.code(), ..Default::default() };
     if name.contains('/') || DirName::parse(&name).is_none() {

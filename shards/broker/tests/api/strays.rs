@@ -1,10 +1,12 @@
 //! Listing and deleting stray directories, with Corelog's tags of DescribeLogDirs and AlterReplicaLogDirs.
 
+use broker::node::activity::Operation;
 use protocol::ErrorCode;
 use protocol::client::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
 use protocol::client::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsStray,
 };
+use sim::assemble::Shape;
 use sim::rig::Rig;
 use sim::rig::records::uuid;
 use storage::Disk;
@@ -135,4 +137,18 @@ fn describe_log_dirs_counts_deleted_replicas_and_segments_but_no_stray() {
     rig.write(&format!("{STRAY}/{SEGMENT}.deleted"), &[0; 3]);
     let request = DescribeLogDirsRequest { include_deleted: true, ..Default::default() };
     assert_eq!(rig.request(5, &request).results[0].deleted_bytes, 120);
+}
+
+#[test]
+fn describe_log_dirs_neither_lists_nor_measures_strays_in_a_log_dir_that_may_hang() {
+    let mut rig = Rig::node(Shape::default());
+    rig.disk().create_dir(&rig.path(STRAY)).unwrap();
+    let codes = |rig: &mut Rig| {
+        let request = DescribeLogDirsRequest { include_strays: true, ..Default::default() };
+        [rig.request(5, &request).results[0].error_code, measure(rig, STRAY, 0, 1).error_code]
+    };
+    assert_eq!(codes(&mut rig), [0, 0]);
+    let _hung = rig.running().identity.dirs[0].activity.begin(Operation::Write);
+    rig.until("the log dir is suspect", |rig| rig.running().identity.dirs[0].activity.is_suspect());
+    assert_eq!(codes(&mut rig), [ErrorCode::KafkaStorageError.code(), ErrorCode::ReplicaNotAvailable.code()]);
 }
