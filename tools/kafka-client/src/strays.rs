@@ -30,6 +30,14 @@ use storage::names::DirName;
 /// The recovery of a quorum adds twice this to the leader epoch of every partition that it knows.
 const RECOVERY_EPOCHS_MIN: i32 = 50_000;
 
+#[derive(Debug, PartialEq, Eq)]
+pub struct Listing {
+    /// `None` if no log dir reports strays.
+    pub strays: Option<Vec<Stray>>,
+    /// The log dirs that are offline, hang or cannot be read, so that their strays are unknown.
+    pub failed_dirs: Vec<String>,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stray {
     pub broker: i32,
@@ -77,8 +85,7 @@ struct LeaderLog {
     high_watermark: i64,
 }
 
-/// `None` if the broker does not report strays.
-pub fn list(cluster: &mut Cluster, broker: i32, with_ends: bool) -> Result<Option<Vec<Stray>>, Exception> {
+pub fn list(cluster: &mut Cluster, broker: i32, with_ends: bool) -> Result<Listing, Exception> {
     let request = DescribeLogDirsRequest {
         topics: Some(Vec::new()),
         include_strays: true,
@@ -99,7 +106,11 @@ pub fn list(cluster: &mut Cluster, broker: i32, with_ends: bool) -> Result<Optio
                     .then_some(End { offset: row.end_offset, leader_epoch: row.leader_epoch }),
             })
         });
-        Ok(response.results.iter().any(|dir| dir.strays.is_some()).then(|| strays.collect()))
+        let failed = response.results.iter().filter(|dir| dir.error_code != 0);
+        Ok(Listing {
+            strays: response.results.iter().any(|dir| dir.strays.is_some()).then(|| strays.collect()),
+            failed_dirs: failed.map(|dir| dir.log_dir.to_string()).collect(),
+        })
     })
 }
 
@@ -433,6 +444,28 @@ mod tests {
         check(Case { retention: ("retention.bytes", "8"), ..old }, Verdict::Expired);
         check(Case { retention: ("retention.bytes", "9"), ..old }, Verdict::BelowLeader);
         check(Case { retention: ("retention.bytes", "9"), deleted_bytes: 12, ..old }, Verdict::BelowLeader);
+    }
+
+    #[test]
+    fn a_listing_of_strays_names_the_log_dirs_that_failed() {
+        let servers = stub::brokers(1, &[0], |request| {
+            if request.key != ApiKey::DescribeLogDirs {
+                return leader(request, WHOLE);
+            }
+            let error_code = ErrorCode::KafkaStorageError.code();
+            let results = vec![
+                DescribeLogDirsResult {
+                    log_dir: "/a".into(),
+                    strays: Some(Vec::new()),
+                    ..Default::default()
+                },
+                DescribeLogDirsResult { log_dir: "/b".into(), error_code, ..Default::default() },
+            ];
+            request.reply(&DescribeLogDirsResponse { results, ..Default::default() })
+        });
+        let mut cluster = Cluster::new(&servers[0], false, Default::default()).unwrap();
+        let expected = Listing { strays: Some(Vec::new()), failed_dirs: vec!["/b".to_owned()] };
+        assert_eq!(list(&mut cluster, 0, false).unwrap(), expected);
     }
 
     fn leader(request: &StubRequest<'_>, case: Case) -> Reply {

@@ -14,7 +14,7 @@ use crate::admin::replicas::describe_log_dirs_with;
 use crate::admin::topics::Reassignment;
 use crate::cluster::{Cluster, Route};
 use crate::failure::Exception;
-use crate::strays::{self, Stray};
+use crate::strays::{self, Listing, Stray};
 use protocol::client::describe_log_dirs::DescribeLogDirsResponse;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +51,7 @@ pub struct Move {
 }
 
 type Described = Result<(DescribeLogDirsResponse<'static>, Listed), Exception>;
-type Listed = Result<Option<Vec<Stray>>, Exception>;
+type Listed = Result<Listing, Exception>;
 
 impl Status {
     /// Fails if no broker returns the metadata.
@@ -150,7 +150,14 @@ impl Status {
         };
         broker.dirs = Some(dirs.iter().map(LogDir::new).collect());
         match listed {
-            Ok(found) => self.strays.extend(found.map(|found| (id, found))),
+            Ok(Listing { strays, failed_dirs }) => {
+                self.strays.extend(strays.map(|found| (id, found)));
+                // An offline log dir is already a problem.
+                let online = dirs.iter().filter(|dir| dir.error_code == 0).map(|dir| dir.log_dir.to_string());
+                for path in online.filter(|path| failed_dirs.contains(path)) {
+                    self.unknown.insert(format!("Strays: Broker {id} cannot list {path}."));
+                }
+            }
             Err(exception) => self.add_unknown("Strays", &exception),
         }
         for topic in dirs.iter().flat_map(|dir| &dir.topics) {
@@ -207,4 +214,26 @@ fn request_log_dirs(
         Ok((id, thread.map_err(|error| Exception::terse(format!("Cannot start a thread: {error}")))?))
     });
     threads.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::ErrorCode;
+    use protocol::client::describe_log_dirs::DescribeLogDirsResult;
+
+    #[test]
+    fn strays_are_unknown_in_an_online_log_dir_that_cannot_be_listed() {
+        let dir = |(path, error): (&'static str, ErrorCode)| DescribeLogDirsResult {
+            log_dir: path.into(),
+            error_code: error.code(),
+            ..Default::default()
+        };
+        let dirs = [("/a", ErrorCode::None), ("/b", ErrorCode::None), ("/c", ErrorCode::KafkaStorageError)];
+        let response = DescribeLogDirsResponse { results: dirs.map(dir).into(), ..Default::default() };
+        let listing = Listing { strays: Some(Vec::new()), failed_dirs: vec!["/b".into(), "/c".into()] };
+        let mut status = Status::default();
+        status.add_log_dirs(1, Ok((response, Ok(listing))));
+        assert_eq!(Vec::from_iter(status.unknown), ["Strays: Broker 1 cannot list /b."]);
+    }
 }

@@ -8,7 +8,7 @@ use crate::{Streams, Tool};
 use kafka_client::balance::Admin;
 use kafka_client::cluster::Cluster;
 use kafka_client::failure::Exception;
-use kafka_client::strays::{self, Stray, Verdict};
+use kafka_client::strays::{self, Listing, Stray, Verdict};
 
 pub static TOOL: Tool = tool(
     "cluster strays",
@@ -116,12 +116,20 @@ fn find(
     let (mut found, mut has_failed) = (Vec::new(), false);
     for broker in brokers {
         let why = match (!broker.is_fenced).then(|| strays::list(cluster, broker.id, true)) {
-            Some(Ok(Some(listed))) => {
-                found.extend(listed);
-                continue;
-            }
-            Some(Ok(None)) => {
+            Some(Ok(Listing { strays: None, failed_dirs })) if failed_dirs.is_empty() => {
                 "it runs Apache Kafka or Corelog 0.2.0. Look for *-stray in its log dirs.".to_owned()
+            }
+            Some(Ok(Listing { strays, failed_dirs })) => {
+                found.extend(strays.into_iter().flatten());
+                for path in failed_dirs {
+                    has_failed = true;
+                    streams.note(&format!(
+                        "The strays of broker {} in {} are unknown: the log dir is offline or unreadable.\n",
+                        broker.id,
+                        path.escape_debug()
+                    ));
+                }
+                continue;
             }
             Some(Err(error)) => {
                 has_failed = true;
