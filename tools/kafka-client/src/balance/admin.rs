@@ -58,6 +58,7 @@ pub trait Admin {
         Ok(BTreeMap::new())
     }
     /// ListOffsets to the leader of these partitions, each with a timestamp. Omits those that have an error.
+    /// The offset is -1 if there is no such record.
     fn list_offsets(
         &mut self,
         leader: i32,
@@ -176,7 +177,7 @@ impl Admin for Cluster {
                 offsets::list(connection, partitions, IsolationLevel::ReadUncommitted)
             })
         })?;
-        let found = rows.into_iter().filter(|(_, code, offset)| *code == 0 && *offset >= 0);
+        let found = rows.into_iter().filter(|(_, code, _)| *code == 0);
         Ok(found.map(|(name, _, offset)| (name, offset)).collect())
     }
 

@@ -118,7 +118,7 @@ impl Space {
         }
     }
 
-    /// A partition whose retention or leader does not respond keeps its last figure, or else its size.
+    /// A partition whose offsets cannot be looked up counts with its size, up to `retention.bytes`.
     fn sample_partitions(&mut self, admin: &mut dyn Admin, snapshot: &Snapshot) {
         let ids: BTreeSet<Uuid> = snapshot.topics.iter().map(|topic| topic.id).collect();
         self.retained_bytes.retain(|(topic, _), _| ids.contains(topic));
@@ -136,14 +136,10 @@ impl Space {
             }
         }
         for (leader, all) in by_leader {
-            let shares = unexpired_shares(admin, leader, &all);
+            let shares = unexpired_shares(admin, leader, &all).unwrap_or_default();
             for Led { topic, name, size_bytes, retention } in all {
+                let bytes = shares.get(&name).map_or(size_bytes, |share| (size_bytes as f64 * share) as u64);
                 let samples = self.retained_bytes.entry((topic, name.1)).or_default();
-                let bytes = match &shares {
-                    Some(shares) => shares.get(&name).map(|share| (size_bytes as f64 * share) as u64),
-                    None => samples.front().copied(),
-                };
-                let bytes = bytes.unwrap_or(size_bytes);
                 push(samples, bytes.min(retention.bytes.unwrap_or(u64::MAX)));
             }
         }
@@ -184,12 +180,14 @@ fn unexpired_shares(admin: &mut dyn Admin, leader: i32, all: &[Led]) -> Option<B
     let at = |timestamp: i64| horizons.iter().map(move |(name, _)| (name.clone(), timestamp));
     let unexpired = list(&horizons)?;
     // A log without such a record has expired as a whole, unless it has no timestamps.
-    let dated = list(&Vec::from_iter(at(0).filter(|(name, _)| !unexpired.contains_key(name))))?;
+    let dated = list(&Vec::from_iter(at(0).filter(|(name, _)| unexpired.get(name) == Some(&-1))))?;
     let starts = list(&Vec::from_iter(at(EARLIEST_LOCAL)))?;
     let ends = list(&Vec::from_iter(at(LATEST)))?;
     let share = |(name, end): (PartitionName, i64)| {
-        let first = unexpired.get(&name).copied().or(dated.contains_key(&name).then_some(end))?;
-        let start = starts.get(&name).copied().filter(|start| *start < end)?;
+        let found =
+            |offsets: &BTreeMap<PartitionName, i64>| offsets.get(&name).copied().filter(|it| *it >= 0);
+        let first = found(&unexpired).or(found(&dated).map(|_| end))?;
+        let start = found(&starts).filter(|start| *start < end)?;
         Some((name, (end - first.clamp(start, end)) as f64 / (end - start) as f64))
     };
     Some(ends.into_iter().filter_map(share).collect())

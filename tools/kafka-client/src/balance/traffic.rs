@@ -88,8 +88,8 @@ impl Traffic {
             let Ok(ends) = admin.list_offsets(leader, &at(LATEST)) else { continue };
             let Ok(starts) = admin.list_offsets(leader, &at(EARLIEST_LOCAL)) else { continue };
             for (topic, name) in &led {
-                if let (Some(&local_start), Some(&end), Some(log)) =
-                    (starts.get(name), ends.get(name), snapshot.log(leader, name))
+                if let (Some(local_start @ 0..), Some(end @ 0..), Some(log)) =
+                    (starts.get(name).copied(), ends.get(name).copied(), snapshot.log(leader, name))
                 {
                     let sample =
                         Sample { at_ms: now_ms, leader, local_start, end, size_bytes: log.size_bytes };

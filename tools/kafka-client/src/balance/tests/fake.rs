@@ -37,6 +37,10 @@ pub struct Fake {
     pub own_disks: BTreeMap<i32, (i64, i64)>,
     /// By index, how many of the 1000 records are past `retention.ms`.
     pub expired_counts: BTreeMap<i32, i64>,
+    /// The indexes of the partitions whose lookup at the time of `retention.ms` has an error.
+    pub failing_lookups: BTreeSet<i32>,
+    /// A request with such a lookup times out.
+    pub is_store_hung: bool,
     pub copied_per_tick: i64,
     pub full_brokers: BTreeSet<i32>,
     /// By broker and path.
@@ -293,17 +297,24 @@ impl Admin for Fake {
         _: i32,
         partitions: &[(PartitionName, i64)],
     ) -> Result<BTreeMap<PartitionName, i64>, Exception> {
+        if self.is_store_hung && partitions.iter().any(|(_, timestamp)| *timestamp > 0) {
+            return Err(Exception::kafka("Timeout", "hung"));
+        }
         self.respond(|fake| {
             let offset = |(name, timestamp): &(PartitionName, i64)| {
                 let start = fake.ends.get(&name.1).filter(|_| name.0 == "a.b").copied().unwrap_or(0);
                 let skipped_count = match *timestamp {
                     LATEST => 1000,
-                    1.. => fake.expired_counts.get(&name.1).copied().unwrap_or(0),
+                    1.. if fake.failing_lookups.contains(&name.1) => return None,
+                    1.. => match fake.expired_counts.get(&name.1).copied().unwrap_or(0) {
+                        1000 => return Some((name.clone(), -1)),
+                        count => count,
+                    },
                     _ => 0,
                 };
-                (name.clone(), start + skipped_count)
+                Some((name.clone(), start + skipped_count))
             };
-            partitions.iter().map(offset).collect()
+            partitions.iter().filter_map(offset).collect()
         })
     }
 

@@ -122,3 +122,25 @@ fn the_balancer_levels_a_size_only_when_it_has_lasted_for_a_window() {
     pass(&mut fake, &mut driver, 60);
     assert_eq!(fake.copy_count, 4);
 }
+
+#[test]
+fn a_failed_offset_lookup_does_not_pass_for_an_expired_log() {
+    for (failing_count, expected) in [(0, 0), (8, 4)] {
+        let mut fake = filled([50, 10], [(0, 0); 2]);
+        fake.set(Resource::Topic, "a.b", "retention.ms", "60000");
+        fake.expired_counts = (0..8).map(|index| (index, 1000)).collect();
+        fake.failing_lookups = (0..failing_count).collect();
+        assert_eq!(copies(fake), expected);
+    }
+}
+
+#[test]
+fn the_balancer_sees_logs_grow_while_offset_lookups_time_out() {
+    let (mut fake, mut driver) = (filled([10, 10], [(0, 0); 2]), skewed(0).1);
+    fake.set(Resource::Topic, "a.b", "retention.ms", "60000");
+    fake.is_store_hung = true;
+    pass(&mut fake, &mut driver, 3);
+    fake.sizes.extend((0..4).map(|index| (index, 50 * MIB)));
+    pass(&mut fake, &mut driver, 60);
+    assert_eq!(fake.copy_count, 4);
+}
