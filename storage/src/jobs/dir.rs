@@ -139,6 +139,12 @@ pub fn open_log_dir(disk: &dyn Disk, dir: &Path) -> io::Result<LogDir> {
     Ok(found)
 }
 
+/// Whether `recovery-point-offset-checkpoint` is neither missing nor empty. Startup removes a corrupt one.
+pub fn has_recovery_points(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
+    let file = missing_as_none(disk.open(&dir.join(names::RECOVERY_POINTS), OpenMode::Read))?;
+    file.map_or(Ok(false), |file| Ok(file.len()? > b"0\n".len() as u64))
+}
+
 /// Whether a startup error takes the log dir offline. The node continues with its other log dirs, as Kafka
 /// does.
 #[must_use]

@@ -84,6 +84,27 @@ fn a_power_loss_truncates_only_above_a_known_recovery_point() {
 }
 
 #[test]
+fn a_lost_recovery_point_checkpoint_is_not_written_again_before_all_logs_are_open() {
+    for checkpoint in ["garbage", ""] {
+        let mut rig = with_topic(&[]);
+        rig.topic("u", 2, 1);
+        tear(&mut rig);
+        rig.write(RECOVERY_POINTS, checkpoint.as_bytes());
+        rig.hold().jobs = true;
+        rig.restart();
+        rig.fail_always(Kind::Read, LOG);
+        rig.run_jobs();
+        rig.pass(6_000);
+        assert_eq!(rig.text("replication-offset-checkpoint"), "0\n1\nu 0 0\n", "only `u` is open");
+        assert_eq!(rig.text(RECOVERY_POINTS), "", "{checkpoint:?}");
+        reboot(&mut rig);
+        assert_eq!(fetch(&mut rig, 4, 1 << 20), "0: 4 6", "{checkpoint:?}");
+        rig.pass(6_000);
+        assert_eq!(rig.text(RECOVERY_POINTS), "0\n2\nt 0 8\nu 0 0\n", "{checkpoint:?}");
+    }
+}
+
+#[test]
 fn a_torn_segment_takes_the_later_ones_with_it_and_earlier_leader_epochs_stay() {
     let mut rig = with_topic(&[("log.roll.ms", "100")]);
     let mut stale_epochs = None;

@@ -4,6 +4,9 @@
 //! A job writes a temporary file, syncs it, renames it and syncs the directory. The job owns the table
 //! meanwhile, so the shard pays only for changed entries, and new entries wait for the next write. The clean
 //! shutdown marker is written last. Partitions that are not open yet keep their entries from startup.
+//!
+//! Invariant: a lost recovery point file is written again only once every partition found at startup has an
+//! entry or is removed. After a power loss, a log without an entry is truncated at its first hole.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,6 +18,7 @@ use storage::Disk;
 use storage::jobs::dir::{self, Checkpoint};
 use storage::jobs::perform::replace_with_reserve;
 use storage::jobs::unsynced::never_retried;
+use storage::names::METADATA_TOPIC;
 
 use crate::messages::checkpoint::{
     CheckpointEntries, CheckpointEntry, CheckpointOffsets, CheckpointTable, CheckpointWaiter,
@@ -192,15 +196,16 @@ impl Files {
     /// Loads the checkpoint entries of the partitions found in a log dir.
     fn found(identity: &Identity, dir: u16) -> Self {
         let log_dir = &identity.dirs[usize::from(dir)];
-        let here = identity.found.iter().filter(|(_, _, copy)| copy.dir == dir);
-        let offsets = here.filter_map(|(topic, partition, _)| {
+        let here =
+            identity.found.iter().filter(|(topic, _, copy)| copy.dir == dir && *topic != METADATA_TOPIC);
+        let offsets = here.map(|(topic, partition, _)| {
             let offsets = CheckpointOffsets {
                 recovery_point: log_dir.recovery_point(topic, partition),
                 log_start: log_dir.log_start(topic, partition),
                 hw: log_dir.high_watermark(topic, partition),
                 cleaned: log_dir.cleaned(topic, partition),
             };
-            (offsets != CheckpointOffsets::default()).then(|| ((Arc::from(topic), partition), offsets))
+            ((Arc::from(topic), partition), offsets)
         });
         Self { table: CheckpointTable(offsets.collect()), failed: log_dir.is_lost(), ..Self::default() }
     }
@@ -299,7 +304,10 @@ impl Dirs {
                 if unsynced {
                     disk.sync_below(&path).map_err(never_retried)?;
                 }
-                table.write(disk, &path, Checkpoint::RecoveryPoint, is_awaited)?;
+                let is_complete = table.0.values().all(|offsets| offsets.recovery_point.is_some());
+                if is_complete || dir::has_recovery_points(disk, &path)? {
+                    table.write(disk, &path, Checkpoint::RecoveryPoint, is_awaited)?;
+                }
                 table.write(disk, &path, Checkpoint::LogStart, is_awaited)?;
                 table.write(disk, &path, Checkpoint::HighWatermark, is_awaited)?;
                 table.write(disk, &path, Checkpoint::Cleaner, is_awaited)
