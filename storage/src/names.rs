@@ -82,6 +82,13 @@ pub fn leading_offset(name: &str) -> Option<Offset> {
     digits.parse().ok().map(Offset)
 }
 
+/// Whether a file in a partition directory belongs to the log.
+pub(crate) fn is_log_file(name: &str) -> bool {
+    const OFFSET_DIGITS_COUNT: usize = 20;
+    (name.find('.') == Some(OFFSET_DIGITS_COUNT) && leading_offset(name).is_some())
+        || [LEADER_EPOCHS, SCRUB, PARTITION_METADATA].contains(&name)
+}
+
 /// The role of a partition directory.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum DirKind {

@@ -300,9 +300,14 @@ pub fn remove_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_dir_all(dir))
 }
 
-/// Deletes all files of a `-delete` directory except `partition.metadata`.
-pub fn empty_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    let entries = disk.list(dir)?;
+/// Deletes the log's files in a `-delete` directory, except `partition.metadata`. The directory may be a link
+/// whose target holds other files, or by now the log of another topic than `deleted`.
+pub fn empty_partition(disk: &dyn Disk, dir: &Path, deleted: Uuid) -> io::Result<()> {
+    if topic_of(disk, dir)?.is_some_and(|id| id != deleted) {
+        return Ok(());
+    }
+    let mut entries = disk.list(dir)?;
+    entries.retain(|it| names::is_log_file(&it.name));
     let mut files = entries.iter().filter(|it| !it.is_dir && it.name != names::PARTITION_METADATA);
     files.try_for_each(|file| ignore_missing(disk.remove_file(&dir.join(&file.name))))
 }

@@ -84,13 +84,6 @@ fn is_target_shared(link: &Path) -> io::Result<bool> {
     Ok(others.any(|other| other != link && other.canonicalize().is_ok_and(|it| it == target)))
 }
 
-const OFFSET_DIGITS_COUNT: usize = 20;
-
-fn is_log_file(name: &str) -> bool {
-    (name.find('.') == Some(OFFSET_DIGITS_COUNT) && names::leading_offset(name).is_some())
-        || [names::LEADER_EPOCHS, names::SCRUB, names::PARTITION_METADATA].contains(&name)
-}
-
 impl Disk for StdDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
         Ok(Box::new(StdFile(open(path, mode)?)))
@@ -107,7 +100,7 @@ impl Disk for StdDisk {
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
         if path.is_symlink() && path.is_dir() && !is_target_shared(path)? {
             // The directory behind the link may be a mount point, or hold other files than the log's.
-            for entry in self.list(path)?.iter().filter(|it| !it.is_dir && is_log_file(&it.name)) {
+            for entry in self.list(path)?.iter().filter(|it| !it.is_dir && names::is_log_file(&it.name)) {
                 fs::remove_file(path.join(&entry.name))?;
             }
         }

@@ -203,6 +203,21 @@ fn a_retry_returns_the_original_offset_also_after_a_restart() {
     );
 }
 
+/// The directory may be the target of a link.
+#[test]
+fn emptying_a_deleted_partition_spares_other_files_and_the_log_of_another_topic() {
+    let (disk, path) = (MemDisk::default(), Path::new(DIR));
+    let [own, other] = [1, 2].map(|byte| protocol::Uuid([byte; 16]));
+    create_partition(&disk, path, Some(own), Offset(0)).unwrap();
+    disk.put(&path.join("2024.csv"), b"kept".to_vec());
+    let before = disk.files();
+    dir::empty_partition(&disk, path, other).unwrap();
+    assert_eq!(disk.files(), before);
+    dir::empty_partition(&disk, path, own).unwrap();
+    let names: Vec<String> = crate::support::list(&disk, path).into_iter().map(|file| file.0).collect();
+    assert_eq!(names, ["2024.csv", "partition.metadata"]);
+}
+
 #[test]
 fn partition_directories_are_created_renamed_and_removed_with_kafkas_names() {
     let disk = MemDisk::default();

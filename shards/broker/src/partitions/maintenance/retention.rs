@@ -51,7 +51,7 @@ pub(in crate::partitions) enum Removal {
     /// The directory of a deleted partition, unless the partition is restored.
     Deleted(PartitionKey, PathBuf),
     /// The records and indexes in that directory.
-    Contents(PathBuf),
+    Contents(PartitionKey, PathBuf),
     /// The emptied directory. It stays while the partition has remote segments, so that a restart resumes
     /// their deletion.
     Marker(PartitionKey, PathBuf),
@@ -62,7 +62,9 @@ impl Removal {
     /// The partition directory.
     fn path(&self) -> &Path {
         match self {
-            Self::Dir(path) | Self::Deleted(_, path) | Self::Contents(path) | Self::Marker(_, path) => path,
+            Self::Dir(path) | Self::Deleted(_, path) | Self::Contents(_, path) | Self::Marker(_, path) => {
+                path
+            }
             Self::Segments(segments) => &segments.dir,
         }
     }
@@ -129,7 +131,7 @@ impl Retention {
                 Removal::Dir(path) | Removal::Deleted(_, path) | Removal::Marker(_, path) => {
                     dir::remove_partition(disk, path)
                 }
-                Removal::Contents(path) => dir::empty_partition(disk, path),
+                Removal::Contents(key, path) => dir::empty_partition(disk, path, key.topic),
                 Removal::Segments(segments) => perform::remove_deleted(disk, segments),
             };
             // Refills the log dir's reserved space before producers can use up the freed space.
@@ -223,7 +225,7 @@ impl Retention {
                         "keeping an emptied -delete directory until its remote segments are deleted";
                     let fields = || vec![("dir", path.display().to_string())];
                     node.log_limiter.log(now.mono, effects, Level::Info, message, fields);
-                    partitions.retention.remove(now, node, Removal::Contents(path.clone()), effects);
+                    partitions.retention.remove(now, node, Removal::Contents(key, path.clone()), effects);
                     partitions.retention.remove_later(
                         now,
                         node,
