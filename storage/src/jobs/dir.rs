@@ -300,6 +300,18 @@ pub fn remove_partition(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     ignore_missing(disk.remove_dir_all(dir))
 }
 
+/// Like [`remove_partition`]. If the directory is a link to a log of another topic than `deleted`, only the
+/// link is removed: a partition in any log dir may be linked to the same target.
+pub fn remove_partition_of(disk: &dyn Disk, dir: &Path, deleted: Option<Uuid>) -> io::Result<()> {
+    if topic_of(disk, dir)?.is_some_and(|id| Some(id) != deleted) {
+        match disk.remove_file(dir) {
+            Err(error) if error.kind() == ErrorKind::IsADirectory => {}
+            unlinked => return unlinked,
+        }
+    }
+    remove_partition(disk, dir)
+}
+
 /// Deletes the log's files in a `-delete` directory, except `partition.metadata`. The directory may be a link
 /// whose target holds other files, or by now the log of another topic than `deleted`.
 pub fn empty_partition(disk: &dyn Disk, dir: &Path, deleted: Uuid) -> io::Result<()> {

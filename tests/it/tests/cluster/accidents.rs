@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, connect, corelog, eventually, wait_until};
+use it::folder::Folder;
 use it::mount::small_disk;
 use it::node::{CLUSTER_ID, Node};
 use protocol::records::BatchBuilder;
@@ -79,6 +80,30 @@ fn topic_deletion_removes_the_log_behind_a_link_and_nothing_else() {
     node.tool("topics --delete --topic t");
     wait_until("one file is left", || fs::read_dir(&target).expect("it stays").count() == 1);
     assert!(target.join("2024.csv").exists());
+}
+
+#[test]
+fn a_deleted_link_spares_a_log_that_another_log_dir_links_to() {
+    let folder = Folder::new("linked-twice-dirs");
+    let mut dirs = ["one", "two"].map(|name| folder.join(name));
+    let both = format!("{},{}", dirs[0].display(), dirs[1].display());
+    let settings = [("log.dirs", &*both), ("log.segment.delete.delay.ms", "100"), ("log.retention.ms", "-1")];
+    let mut node = Node::up("linked-twice", &settings);
+    node.tool("topics --create --topic t");
+    produce(&node, "t");
+    node.stop();
+    dirs.sort_by_key(|dir| !dir.join("t-0").exists());
+    let (live, target) = (dirs[0].join("t-0"), folder.join("other-disk"));
+    let deleted = dirs[1].join(format!("t-0.{:032x}-delete", 7));
+    fs::rename(&live, &target).expect("a writable folder");
+    for link in [&live, &deleted] {
+        std::os::unix::fs::symlink(&target, link).expect("a writable folder");
+    }
+    node.start();
+    wait_until("the deleted link is removed", || !deleted.is_symlink());
+    assert_eq!(segments(&target).len(), 1);
+    assert!(produce(&node, "t") > Offset(0));
+    node.kill();
 }
 
 #[test]

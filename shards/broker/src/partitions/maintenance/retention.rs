@@ -21,7 +21,7 @@ use crate::messages::timer::Timer;
 use crate::node::Node;
 use crate::node::disk_budget::Background;
 use crate::partitions::Partitions;
-use crate::partitions::lifecycle::Entry;
+use crate::partitions::lifecycle::{Entry, is_wanted};
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Partition;
 use crate::partitions::serial_jobs::SerialJobs;
@@ -126,10 +126,13 @@ impl Retention {
         let token = node.token(Issuer::Partition);
         self.in_flight.insert(token, (removal.clone(), is_retry));
         let dir = removal.log_dir(node);
+        // After a restart, a link has the key of the log behind it, which may be in use.
+        let is_assigned = matches!(&removal, Removal::Deleted(key, _) if is_wanted(node, *key));
         let remove = move |disk: &dyn Disk| {
             let result = match &removal {
-                Removal::Dir(path) | Removal::Deleted(_, path) | Removal::Marker(_, path) => {
-                    dir::remove_partition(disk, path)
+                Removal::Dir(path) => dir::remove_partition(disk, path),
+                Removal::Deleted(key, path) | Removal::Marker(key, path) => {
+                    dir::remove_partition_of(disk, path, (!is_assigned).then_some(key.topic))
                 }
                 Removal::Contents(key, path) => dir::empty_partition(disk, path, key.topic),
                 Removal::Segments(segments) => perform::remove_deleted(disk, segments),
