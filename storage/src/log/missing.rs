@@ -4,16 +4,21 @@
 //! Invariant: compaction, moves and patches do not change the files during a full check.
 
 use super::Log;
-use crate::segment::Stage;
+use crate::segment::{SegmentId, Stage};
 use crate::work::{ExpectedSegment, FileCheck, OpenSegment};
 
 /// Only the newest segments are searched for open files, so that a long log costs no more than a short one.
 const OPEN_SEGMENTS_MAX: usize = 16;
 
 impl Log {
-    /// While this is set, [`Self::close_files`] keeps the files of a working log open.
-    pub fn set_unlinked(&mut self, has_unlinked: bool) {
-        self.has_unlinked = has_unlinked;
+    /// Until the next call, [`Self::close_files`] keeps the files of these segments of a working log open.
+    pub fn set_unlinked(&mut self, segments: impl IntoIterator<Item = SegmentId>) {
+        self.unlinked = segments.into_iter().collect();
+    }
+
+    #[must_use]
+    pub fn has_unlinked(&self) -> bool {
+        !self.unlinked.is_empty()
     }
 
     /// The newest segments whose files are open. No read or append would notice the loss of such a file.

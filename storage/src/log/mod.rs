@@ -24,7 +24,7 @@ mod rewind;
 mod scrub;
 mod tiered;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
 use protocol::{LeaderEpoch, Now, Offset, Rng, Timestamp};
@@ -197,8 +197,8 @@ pub struct Log {
     new_holes: Vec<Hole>,
     /// A job writes to a closed segment by its path, so compaction must not replace that file.
     is_patching: bool,
-    /// A segment has its records only in an open file, whose name was removed.
-    has_unlinked: bool,
+    /// The segments that may have their records only in an open file, whose name was removed.
+    unlinked: BTreeSet<SegmentId>,
     /// Corruption below the log start offset. No records are missing, but look-ups must skip it.
     cleared_holes: Vec<(crate::SegmentId, Hole)>,
     /// The first dirty offset; `None` if the log was never compacted.
@@ -251,7 +251,7 @@ impl Log {
             holes,
             new_holes: Vec::new(),
             is_patching: false,
-            has_unlinked: false,
+            unlinked: BTreeSet::new(),
             cleared_holes: Vec::new(),
             cleaned: None,
             is_replacing: false,
@@ -504,12 +504,13 @@ impl Log {
             // Reopening a file during the swap could find the cleaned copy, or no file.
             return closed;
         }
-        if !is_lost && (self.has_unlinked || self.is_patching) {
-            // A descriptor may be the only copy of a segment, or a check may be about to find that.
+        if !is_lost && self.is_patching {
+            // A check may be about to find that a descriptor is the only copy of a segment.
             return closed;
         }
         let is_settled = self.planned.is_empty() && (is_lost || self.synced_end == self.end);
         let unused = self.segments.iter_mut().filter(|segment| match segment.stage {
+            _ if !is_lost && self.unlinked.contains(&segment.id()) => false,
             Stage::Active => is_settled,
             Stage::Finishing => false,
             Stage::Finished => true,

@@ -456,7 +456,7 @@ fn preallocate_allocates_each_segment_within_its_share_of_free_space() {
 }
 
 #[test]
-fn close_files_releases_all_synced_segments() {
+fn close_files_releases_all_synced_segments_that_are_not_unlinked() {
     let disk = MemDisk::default();
     let mut log = fresh(&disk, &small());
     for n in 0..100 {
@@ -472,6 +472,10 @@ fn close_files_releases_all_synced_segments() {
         bases.into_iter().map(file).filter(|file| file.get_if_open().is_some()).count()
     };
     assert!(open_count(&mut log) > 3);
+    log.set_unlinked([storage::SegmentId { base: Offset(0), copy: 0 }]);
+    drop(log.close_files(false));
+    assert_eq!(open_count(&mut log), 2, "the unlinked segment and the active one");
+    log.set_unlinked([]);
     drop(log.close_files(false));
     assert_eq!(open_count(&mut log), 1, "closing an unsynced file could lose a write-back error");
     let plan = log.sync_plan().expect("the active segment was never synced");

@@ -6,6 +6,7 @@ use protocol::client::describe_log_dirs::DescribeLogDirsRequest;
 use protocol::client::fetch::{FetchRequest, ReplicaState};
 use sim::assemble::Shape;
 use sim::disk::Crash;
+use sim::faults::Kind;
 use sim::rig::Rig;
 use sim::rig::records::uuid;
 use storage::Disk;
@@ -117,6 +118,19 @@ fn segments_that_are_removed_or_replaced_while_open_are_written_again() {
         assert_eq!(batches(&log(&rig)), "0@5 1@5 2@5 3@5 4@5 5@5 6@5");
         assert_eq!((errors(&mut rig, [0, 5, 6]), described(&mut rig)), ([0; 3], Vec::new()));
     }
+}
+
+#[test]
+fn the_restore_of_a_removed_segment_is_retried_at_each_checkpoint_of_an_idle_log() {
+    let mut rig = leader(&[1]);
+    remove(&rig, 0);
+    rig.fail_always(Kind::NewFile, &format!("{}.partial.deleted", segment(0)));
+    rig.pass(72_000);
+    let attempts_count = rig.disk().faults_met();
+    assert!((14..=28).contains(&attempts_count), "{attempts_count} attempts in 14 rounds");
+    rig.heal();
+    rig.pass(6_000);
+    assert_eq!(batches(&log(&rig)), "0@5 1@5 2@5 3@5 4@5");
 }
 
 #[test]

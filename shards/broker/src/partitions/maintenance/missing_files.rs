@@ -2,7 +2,8 @@
 //!
 //! A read or write that finds no file starts a full check of its log. Open files fail neither, so each
 //! checkpoint round looks at those of the logs that are not idle. Lost records become holes, for which a
-//! leader resigns and which a follower fetches again. A file that is still open is written again.
+//! leader resigns and which a follower fetches again. A file that is still open is written again. Until that
+//! succeeds it stays open, and each checkpoint round repeats the full check.
 //!
 //! Invariant: the log rolls away from a damaged active segment, so that appends go to a file with a name.
 
@@ -101,7 +102,9 @@ impl Partitions {
             let message = "partition directory was removed or renamed; created it again";
             effects.log(Level::Error, message, vec![partition.name_field(), partition.epoch_field()]);
         }
-        let (holes_count, mut is_unlinked) = (partition.log.holes().len(), false);
+        let holes_count = partition.log.holes().len();
+        let mut unlinked = Vec::new();
+        let mut is_active_unlinked = false;
         for &(segment, finding) in &findings.segments {
             if !partition.log.has_file(segment) {
                 continue;
@@ -124,7 +127,8 @@ impl Partitions {
                     effects.log(Level::Warn, message, fields(segment.base));
                 }
                 Finding::Unlinked => {
-                    is_unlinked = true;
+                    unlinked.push(segment);
+                    is_active_unlinked |= is_active;
                     let message =
                         "segment file was removed or replaced; its records are only in the open file";
                     node.log_limiter.log(now.mono, effects, Level::Warn, message, || fields(segment.base));
@@ -135,8 +139,9 @@ impl Partitions {
             }
         }
         let has_new_hole = partition.log.holes().len() > holes_count;
-        partition.log.set_unlinked(is_unlinked);
-        if is_unlinked {
+        partition.log.set_unlinked(unlinked);
+        if is_active_unlinked {
+            // The segment can be restored as soon as the roll has finished it.
             self.retry_later(now, node, key, Retry::FileCheck);
         } else if !findings.segments.is_empty() {
             // The next read opens the file that has the name now.

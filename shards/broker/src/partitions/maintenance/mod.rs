@@ -303,7 +303,8 @@ impl Schedule {
             let Some(partition) = partitions.entries.get_mut(key).and_then(Entry::open) else { continue };
             // Entries for a stuck shard would pile up in its channel.
             let is_postponed = node.is_stuck(partitions.identity.dir_owner(partition.dir));
-            partition.schedule.is_changed = is_awake || is_postponed;
+            let has_unlinked = partition.role != Role::Offline && partition.log.has_unlinked();
+            partition.schedule.is_changed = is_awake || is_postponed || has_unlinked;
             if partition.schedule.is_changed {
                 partitions.schedule.changed.push(*key);
             }
@@ -318,6 +319,9 @@ impl Schedule {
                 && let Some(write) = partition.log.gathered_sidecars()
             {
                 partitions.work_on(node, *key, Work::Sidecars(write), effects);
+            }
+            if has_unlinked {
+                partitions.maybe_check_files(node, *key, None, effects);
             }
         }
         for (dir, entries) in (0u16..).zip(by_dir) {
