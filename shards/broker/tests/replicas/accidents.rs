@@ -134,6 +134,17 @@ fn the_restore_of_a_removed_segment_is_retried_at_each_checkpoint_of_an_idle_log
 }
 
 #[test]
+fn a_directory_that_is_removed_on_a_full_disk_is_written_again_once_space_is_free() {
+    let mut rig = leader(&[1]);
+    rig.disk().remove_dir_all(&rig.path("t-0")).expect("it is there");
+    rig.fail_always(Kind::NewFile, "t-0");
+    rig.pass(72_000);
+    rig.heal();
+    rig.pass(12_000);
+    assert_eq!((batches(&log(&rig)).as_str(), rig.lines(LOST)), ("0@5 1@5 2@5 3@5 4@5", 0));
+}
+
+#[test]
 fn an_active_segment_that_is_emptied_between_two_appends_gets_a_hole() {
     let mut rig = leader(&[1]);
     rig.write(&segment(4), &[]);

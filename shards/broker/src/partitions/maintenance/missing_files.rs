@@ -83,7 +83,13 @@ impl Partitions {
                 Err(failure) if failure == IoFailure::NotFound || failure.is_denied() => {
                     self.take_offline(node, key, failure, effects);
                 }
-                Err(failure) => self.on_io_failure(node, dir, failure, effects),
+                Err(failure) => {
+                    // Until a check succeeds, any open file may be the only copy of its segment.
+                    let parts = partition.log.parts();
+                    partition.log.set_unlinked(parts.iter().map(|part| part.id));
+                    Schedule::mark_changed(self, key);
+                    self.on_io_failure(node, dir, failure, effects);
+                }
             }
         }
         self.step(node, key, effects);
