@@ -8,7 +8,7 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::rig::Rig;
-use sim::rig::records::uuid;
+use sim::rig::records::{feature, uuid};
 use storage::Disk;
 use storage::jobs::dir::write_partition_metadata;
 
@@ -151,6 +151,20 @@ fn an_active_segment_that_is_emptied_between_two_appends_gets_a_hole() {
     write(&mut rig, "f");
     rig.pass(20_000);
     assert_eq!((rig.lines(LOST), errors(&mut rig, [3, 4, 5])), (1, [0, 56, 0]));
+}
+
+#[test]
+fn without_directory_assignments_an_offline_replica_fails_its_log_dir_only_if_another_can_lead() {
+    for (members, exits) in [(&[1][..], false), (&[1, 2][..], true)] {
+        let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
+        rig.apply(&[feature("metadata.version", 14), isr(members)]);
+        write(&mut rig, "a");
+        // Without `meta.properties` the directory is not created again.
+        rig.disk().remove_file(&rig.path("meta.properties")).expect("it is there");
+        rig.disk().remove_dir_all(&rig.path("t-0")).expect("it is there");
+        rig.pass(6_000);
+        assert_eq!((rig.lines("cannot use log"), rig.running().fatal.is_some()), (1, exits));
+    }
 }
 
 #[test]

@@ -17,6 +17,7 @@ use storage::jobs::dir;
 use storage::names::DirName;
 
 use super::{Entry, ReplicaState, is_electable, is_wanted};
+use crate::health::replica::has_successor;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::IoFailure;
@@ -123,7 +124,11 @@ impl Partitions {
         );
         if node.image.metadata_version().has_directory_assignment() {
             report_lost(node, key);
-        } else {
+        } else if node
+            .image
+            .partition(key.topic, key.partition)
+            .is_some_and(|it| has_successor(node, it, false))
+        {
             // Nothing else makes the controller elect another leader.
             self.fail_dir(node, dir);
         }
