@@ -53,7 +53,7 @@ pub fn truncate_log(
     };
     let (mut loaded, report) = open_log(disk, dir, &options)?;
     // New records will reuse the offsets of the truncated epochs.
-    disk.write_atomic(&dir.join(names::LEADER_EPOCHS), &loaded.epochs.encode())?;
+    write_epochs(disk, &loaded)?;
     loaded.epochs_written = true;
     Ok((loaded, report))
 }
@@ -76,8 +76,7 @@ pub fn truncate_torn_tail(
     let Some(to) = torn_tail(&loaded, unsynced_from) else { return Ok((loaded, report)) };
     if !loaded.epochs_written {
         // Recovery has found epochs in segments that the next open does not read.
-        let (path, text) = (loaded.dir.join(names::LEADER_EPOCHS), loaded.epochs.encode());
-        replace_with_reserve(disk, &path, text.len() as u64, &|| disk.write_atomic(&path, &text))?;
+        write_epochs(disk, &loaded)?;
     }
     let (left, _) = truncate_log(disk, &loaded.dir, to, options)?;
     let size = |log: &Loaded| log.segments.iter().map(|it| u64::from(it.tip.size)).sum::<u64>();
@@ -136,6 +135,11 @@ pub fn restart_tiered_log(
     disk.write_whole(&names::segment_path(dir, local_start, names::SNAPSHOT), &start.snapshot)?;
     disk.write_atomic(&dir.join(names::LEADER_EPOCHS), &epochs.encode())?;
     truncate_log(disk, dir, local_start, &OpenRules { log_start: Some(start.log_start), ..options.clone() })
+}
+
+fn write_epochs(disk: &dyn Disk, log: &Loaded) -> io::Result<()> {
+    let (path, text) = (log.dir.join(names::LEADER_EPOCHS), log.epochs.encode());
+    replace_with_reserve(disk, &path, text.len() as u64, &|| disk.write_atomic(&path, &text))
 }
 
 fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<()> {

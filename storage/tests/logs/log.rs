@@ -414,6 +414,19 @@ fn a_follower_truncates_to_a_batch_boundary_and_appends_again() {
 }
 
 #[test]
+fn a_truncation_writes_the_leader_epochs_with_the_reserve_on_a_full_disk() {
+    let (disk, dir) = (MemDisk::default(), Path::new("/data/t-0"));
+    let mut log = fresh(&disk, &small());
+    for n in 0..2 {
+        append(&mut log, &disk, n, &mut batch(3, 50, 1000)).unwrap();
+    }
+    perform(&mut log, &disk).unwrap();
+    disk.require_reserve_for(&dir.join("leader-epoch-checkpoint.tmp"));
+    let (loaded, _) = truncate_log(&disk, dir, Offset(3), &options(&small(), true, log.end())).unwrap();
+    assert_eq!(loaded.end, Offset(3));
+}
+
+#[test]
 fn a_follower_truncates_a_segment_with_corruption() {
     let config = LogConfig::default();
     for (corrupted, end) in [(2, 18), (8, 18), (9, 18)] {

@@ -35,6 +35,7 @@ struct State {
     stop_after: Option<u64>,
     fail_writes: bool,
     removals_need_reserve: bool,
+    needs_reserve: Option<PathBuf>,
     loses_any_name: bool,
 }
 
@@ -70,6 +71,11 @@ impl MemDisk {
     /// Files can be removed only with the reserve from now on, as on a full copy-on-write file system.
     pub fn require_reserve_for_removals(&self) {
         self.0.lock().unwrap().removals_need_reserve = true;
+    }
+
+    /// Opening this file fails as on a full disk, until the reserve is used.
+    pub fn require_reserve_for(&self, path: &Path) {
+        self.0.lock().unwrap().needs_reserve = Some(path.to_owned());
     }
 
     /// Sets whether a power loss keeps a prefix of the directory changes, or any subset.
@@ -233,6 +239,9 @@ impl File for MemFile {
 impl Disk for MemDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn File>> {
         let mut state = self.operation()?;
+        if state.needs_reserve.as_deref() == Some(path) {
+            return Err(ErrorKind::StorageFull.into());
+        }
         let node = match (state.names.get(path), mode) {
             (Some(node), _) => node.clone(),
             (None, OpenMode::Read | OpenMode::Write) => return Err(ErrorKind::NotFound.into()),
@@ -273,6 +282,9 @@ impl Disk for MemDisk {
     }
 
     fn use_reserve(&self, _: &Path, _: ReserveUse, write: &dyn Fn() -> io::Result<()>) -> io::Result<()> {
+        if self.0.lock().unwrap().needs_reserve.take().is_some() {
+            return write();
+        }
         if !std::mem::take(&mut self.0.lock().unwrap().removals_need_reserve) {
             return Err(ErrorKind::StorageFull.into());
         }
