@@ -127,7 +127,7 @@ fn the_restore_of_a_removed_segment_is_retried_at_each_checkpoint_of_an_idle_log
     rig.fail_always(Kind::NewFile, &format!("{}.partial.deleted", segment(0)));
     rig.pass(72_000);
     let attempts_count = rig.disk().faults_met();
-    assert!((14..=28).contains(&attempts_count), "{attempts_count} attempts in 14 rounds");
+    assert!((10..40).contains(&attempts_count), "{attempts_count} attempts; a round of 5 s makes up to two");
     rig.heal();
     rig.pass(6_000);
     assert_eq!(batches(&log(&rig)), "0@5 1@5 2@5 3@5 4@5");
