@@ -225,8 +225,9 @@ impl<M: Machine, B: Backend> Loop<M, B> {
         }
         self.sockets.tick(self.now.mono, &mut self.backend, &mut self.events);
         let events_count = self.events.len() - received_count;
-        self.run_passes();
-        self.sockets.on_handled(Span::new(began, self.now.mono).ns(), events_count);
+        let unrelated_ns = self.run_passes();
+        self.sockets
+            .on_handled(Span::new(began, self.now.mono).ns().saturating_sub(unrelated_ns), events_count);
         for (conn, result) in self.files.take_loaded() {
             self.sockets.on_loaded(conn, result.ok(), &mut self.backend, &mut self.events);
         }
@@ -351,15 +352,18 @@ impl<M: Machine, B: Backend> Loop<M, B> {
     }
 
     /// Runs the state machine and performs its effects until no event is left, up to `PASSES_MAX` times.
-    fn run_passes(&mut self) {
+    /// Returns the part of that time which no request has caused: waits for the disk, and background work.
+    fn run_passes(&mut self) -> u64 {
+        let mut background_ns = 0;
+        self.files.take_waited_ns();
         for _ in 0..PASSES_MAX {
             if self.lifecycle != Lifecycle::Running {
                 // A stopped state machine gets no more events.
                 self.events.clear();
-                return;
+                break;
             }
             if self.events.is_empty() && self.machine.deadline() > self.now.mono {
-                return;
+                break;
             }
             let began = self.machine.is_timed().then(|| self.backend.mono());
             let clock = || self.backend.mono();
@@ -368,10 +372,13 @@ impl<M: Machine, B: Backend> Loop<M, B> {
             if let Some(began) = began {
                 self.machine.on_pass_timed(self.now, ended.since(began));
             }
-            if let Worker::Connection(conn) = worker
-                && let Some(account) = self.sockets.account(conn)
-            {
-                account.charge_measured(Span::new(self.now.mono, ended).ns());
+            let took_ns = Span::new(self.now.mono, ended).ns();
+            match worker {
+                Worker::Connection(conn) => {
+                    self.sockets.account(conn).into_iter().for_each(|it| it.charge_measured(took_ns));
+                }
+                Worker::Task(Task::Requests) => {}
+                Worker::Task(_) => background_ns += took_ns,
             }
             self.end_lap(ended, worker, false);
             self.perform();
@@ -390,6 +397,7 @@ impl<M: Machine, B: Backend> Loop<M, B> {
                 self.sockets.close_all_when_flushed(self.now.mono);
             }
         }
+        background_ns + self.files.take_waited_ns()
     }
 
     /// Whether shutdown is complete. Closes the remaining connections once the flush has timed out.

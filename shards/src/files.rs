@@ -121,6 +121,11 @@ impl Files {
         self.appends.end_turn(is_contended, &mut Io { backend, events, slow: &mut self.slow })
     }
 
+    /// How long inline writes have waited for the disk since the last call.
+    pub fn take_waited_ns(&mut self) -> u64 {
+        std::mem::take(&mut self.appends.waited_ns)
+    }
+
     /// Starts `fdatasync`.
     pub fn sync<B: Backend>(
         &mut self,

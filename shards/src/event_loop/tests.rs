@@ -44,6 +44,7 @@ struct Run {
     /// In milliseconds from the start.
     disk_stalls: Vec<Range<i64>>,
     pauses: Vec<Range<i64>>,
+    write_wait_ns: u64,
     is_first_come: bool,
 }
 
@@ -68,6 +69,7 @@ impl Run {
         let span = |ms: &Range<i64>| START.after_ms(ms.start)..START.after_ms(ms.end);
         host.borrow_mut().disk_stalls = self.disk_stalls.iter().map(span).collect();
         host.borrow_mut().pauses = self.pauses.iter().rev().map(span).collect();
+        host.borrow_mut().write_wait_ns = self.write_wait_ns;
         for kind in &self.kinds {
             let starts_at = Mono(START.0 + MS / 10 + rng.below(MS));
             host.borrow_mut().clients.push(Client::new(*kind, rng.below(u64::MAX), starts_at, stops_at));
@@ -251,4 +253,13 @@ fn disk_that_keeps_stalling_delays_only_those_who_write() {
     let longest_ns = |kind, from_ms| outcome.latencies_ns(kind, from_ms).pop().expect("it has sent");
     assert!(longest_ns(Kind::Heartbeat, 0) > 10 * MS && longest_ns(Kind::Light, 71) > 10 * MS);
     assert!(longest_ns(Kind::Heartbeat, 71) < MS / 10);
+}
+
+/// The writes are too short to start a hold. The flood gets its requests in flight into each of them.
+#[test]
+fn requests_keep_sharing_their_writes_on_a_slow_disk() {
+    let run = Run { write_wait_ns: MS, ..Run::of(400, &[(Kind::Small, 4), (Kind::Heartbeat, 1)]) };
+    let [fair, first_come] =
+        [&run, &run.first_come()].map(|it| it.run().latencies_ns(Kind::Small, 200).len());
+    assert!(fair * 100 >= first_come * 95, "{fair} requests against {first_come}");
 }

@@ -49,6 +49,8 @@ pub enum Offload {
     All,
 }
 
+/// A write that does not wait takes at most this, and a nanosecond for each byte.
+const WRITE_NS_MAX: u64 = 10_000;
 /// An append up to this size is written at once, since the call costs more than its bytes.
 const TINY_SIZE_MAX: usize = 4 << 10;
 /// An append up to this size is never cut. A slice ends at a multiple of it, so that it fills large folios.
@@ -132,6 +134,8 @@ pub(super) struct Appends {
     pub offload: Offload,
     pub background: Arc<Background>,
     pub inline_write: Arc<InlineWrite>,
+    /// How much longer than their bytes explain inline writes have taken. The loop resets it.
+    pub waited_ns: u64,
     /// The appends of this pass.
     new: Vec<Append>,
     backlogs: Map<usize, Backlog>,
@@ -163,6 +167,7 @@ impl Appends {
             offload: Offload::None,
             background,
             inline_write: Arc::default(),
+            waited_ns: 0,
             new: Vec::new(),
             backlogs: Map::default(),
             lanes: [(); 2].map(|()| Lane { allowance: ALLOWANCE, queue: VecDeque::new() }),
@@ -479,6 +484,7 @@ impl Appends {
         };
         self.inline_write.set(None);
         let now = backend.mono();
+        self.waited_ns += (now.0 - began.0).saturating_sub(WRITE_NS_MAX + (size_max - left) as u64);
         if self.stalls.is_slow_inline(began, now) {
             let has_slept = sleeps.map(|before| backend.sleep_count() > before);
             let has_slept = self.stalls.on_slow_inline_write(disk::device_of(file), began, now, has_slept);

@@ -18,6 +18,7 @@
 //! Bytes and calls have fixed estimates. What a frame costs beyond them is measured for each connection: the
 //! time of a turn's passes, with their writes, corrects the estimates of all who had a frame in it. A
 //! connection is *expensive* if that is most of its cost, as with many partitions or much decompression.
+//! Waits for the disk are left out: frames share them, so granting fewer would make each more expensive.
 //!
 //! Invariants:
 //! - a connection is served at most once a turn in each direction;
@@ -113,8 +114,8 @@ pub struct Account {
     /// The cost of one of its frames without the bytes; at least `FRAME_NS`.
     frame_ns: u64,
     is_expensive: bool,
-    /// Its last receive delivered no frame. It has waited for that frame's cost, and does not again.
-    is_mid_frame: bool,
+    /// Its last bytes completed no frame. It has waited for that frame's cost, and does not again.
+    has_waited: bool,
 }
 
 /// By how much the estimates of a turn's frames change, in parts of `SCALE_MAX`.
@@ -224,7 +225,7 @@ impl Account {
             measured_ns: 0,
             frame_ns: FRAME_NS,
             is_expensive: false,
-            is_mid_frame: false,
+            has_waited: false,
         }
     }
 
@@ -291,10 +292,11 @@ impl Grant {
 }
 
 impl Work {
-    fn cost_ns(&self, frame_ns: u64) -> u64 {
+    /// The cost of its call and its bytes.
+    fn fixed_ns(&self) -> u64 {
         let bytes_ns =
             self.moved as u64 * moved_kib_ns(self.is_encrypted) + self.delivered as u64 * DELIVERED_KIB_NS;
-        CALL_NS + self.frames_count as u64 * frame_ns + bytes_ns / 1024
+        CALL_NS + bytes_ns / 1024
     }
 }
 
@@ -341,7 +343,7 @@ impl Schedule {
     ///
     /// An estimate moves a quarter of the way, and at most doubles, so one pause of the host changes little.
     pub fn on_handled(&mut self, took_ns: u64, events_count: usize) -> Correction {
-        if !self.measures_costs {
+        if !self.measures_costs || (self.senders.is_empty() && events_count == 0) {
             return Correction(SCALE_MAX);
         }
         let estimated_ns = (self.frames_ns + events_count as u64 * self.event_ns).max(1);
@@ -403,7 +405,7 @@ impl Schedule {
             Direction::Receive => (std::mem::take(&mut account.measured_ns), account.budgeted_frame_ns()),
             Direction::Send => (0, 0),
         };
-        let earliest = queue.virtual_ns.saturating_sub(if account.is_mid_frame { next_ns } else { 0 });
+        let earliest = queue.virtual_ns.saturating_sub(if account.has_waited { next_ns } else { 0 });
         let start = (account.finish[direction as usize] + measured_ns).max(earliest);
         queue.arrived.push(Arrival { conn, lane, recent_ns, start, next_ns });
     }
@@ -487,11 +489,11 @@ impl Schedule {
 
     /// Records what a grant was used for, before its connection is queued again.
     pub fn charge(&mut self, grant: Grant, account: &mut Account, work: Work) {
-        let (fixed_ns, frames_count) = (work.cost_ns(0), work.frames_count as u64);
-        let (usual_ns, frames_ns) = (work.cost_ns(FRAME_NS), frames_count * account.frame_ns);
+        let (fixed_ns, frames_count) = (work.fixed_ns(), work.frames_count as u64);
+        let (usual_ns, frames_ns) = (fixed_ns + frames_count * FRAME_NS, frames_count * account.frame_ns);
         (self.fixed_ns, self.frames_ns) = (self.fixed_ns + fixed_ns, self.frames_ns + frames_ns);
-        if grant.direction == Direction::Receive {
-            account.is_mid_frame = frames_count == 0 && work.moved > 0;
+        if grant.direction == Direction::Receive && work.moved + work.frames_count > 0 {
+            account.has_waited = frames_count == 0;
         }
         if frames_count == 0 && work.moved >= 3 * SLICE_SIZE_MIN {
             self.expensive_from = self.now.after_ms(KEPT_MS);
@@ -504,8 +506,8 @@ impl Schedule {
             account.is_expensive =
                 account.frame_ns >= EXPENSIVE_FRAME_NS_MIN && frames_ns * SCALE_MIN > usual_ns * SCALE_MAX;
         }
-        let (queue, ns) =
-            (&mut self.queues[grant.direction as usize], work.cost_ns(account.budgeted_frame_ns()));
+        let queue = &mut self.queues[grant.direction as usize];
+        let ns = fixed_ns + frames_count * account.budgeted_frame_ns();
         queue.spent_ns[grant.lane as usize] += ns;
         account.active_at = self.now;
         account.debit(if ns >= MEASURED_NS_MIN { ns } else { usual_ns });

@@ -32,6 +32,8 @@ pub struct Host {
     pub keys: Vec<WatchKey>,
     /// When the disk completes no write.
     pub disk_stalls: Vec<Range<Mono>>,
+    /// How long each inline write waits for the disk.
+    pub write_wait_ns: u64,
     /// When the thread does not run, latest first.
     pub pauses: Vec<Range<Mono>>,
     /// By descriptor: the end of a file, and the client of each append that is not written whole.
@@ -175,7 +177,7 @@ impl Backend for Kernel {
 
     fn pwritev(&mut self, file: i32, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
         let host = &mut *self.host.borrow_mut();
-        let free_at = host.disk_is_free_at();
+        let free_at = Mono(host.disk_is_free_at().0 + host.write_wait_ns);
         host.sleeps_count += u64::from(std::mem::replace(&mut host.now, free_at) < free_at);
         let size = slices.iter().map(|slice| slice.len()).sum();
         let client = host.write(file, position, size);

@@ -18,6 +18,12 @@ struct Client {
     waited_turns_max: u64,
 }
 
+impl Work {
+    fn usual_ns(&self) -> u64 {
+        self.fixed_ns() + self.frames_count as u64 * FRAME_NS
+    }
+}
+
 struct Core {
     schedule: Schedule,
     direction: Direction,
@@ -95,8 +101,8 @@ impl Core {
             schedule.charge(grant, &mut client.account, client.work);
             let waited = *turns_count - client.queued_in.take().expect("it was queued");
             client.waited_turns_max = client.waited_turns_max.max(waited);
-            client.cost_ns += client.work.cost_ns(FRAME_NS);
-            now.0 += client.work.cost_ns(FRAME_NS) * *slowness;
+            client.cost_ns += client.work.usual_ns();
+            now.0 += client.work.usual_ns() * *slowness;
             client.left -= 1;
             if client.left > 0 {
                 client.queued_in = Some(*turns_count + 1);
@@ -155,7 +161,7 @@ fn quiet_connection_is_served_in_the_next_turn_whatever_a_thousand_busy_ones_do(
         let start = core.now;
         core.clients.extend((0..1_000).map(|index| Client { due: start, ..flood(index) }));
         core.run(200);
-        assert!(core.clients[0].cost_ns >= 50 * light().work.cost_ns(FRAME_NS), "{name}");
+        assert!(core.clients[0].cost_ns >= 50 * light().work.usual_ns(), "{name}");
         assert_eq!(core.clients[0].waited_turns_max, 0, "{name}");
         assert!(core.clients.iter().all(|client| client.cost_ns > 0), "{name}");
     }
@@ -259,10 +265,7 @@ fn peer_is_served_in_every_turn_beside_a_flood() {
         let mut core = Core::new(direction, flood.chain([light(), peer]));
         core.run(100);
         assert_eq!(core.clients[1_001].waited_turns_max, 0);
-        assert_eq!(
-            core.clients[1_001].cost_ns,
-            core.turns_count * core.clients[1_001].work.cost_ns(FRAME_NS)
-        );
+        assert_eq!(core.clients[1_001].cost_ns, core.turns_count * core.clients[1_001].work.usual_ns());
     }
 }
 
