@@ -249,7 +249,7 @@ impl Sockets {
             self.buffers.lent().map(|(_, size)| size).sum::<usize>() > self.buffers.share() / 2;
         let is_stuck = |conn: &&mut Conn| {
             let is_begun = conn.input.is_mid_frame() && !conn.input.has_overdraft;
-            let is_waiting = (conn.is_held_up() && !conn.is_deferred) || (is_begun && !conn.to_read);
+            let is_waiting = !conn.is_deferred && (conn.is_held_up() || (is_begun && !conn.to_read));
             let is_starved = is_begun
                 && conn.to_read
                 && !conn.input.is_reserved

@@ -324,6 +324,30 @@ fn muted_connection_whose_fetch_holds_reserved_memory_is_not_closed_as_stalled()
     assert_eq!(sockets.closed_stalled, 0);
 }
 
+/// Each has begun its next frame. Closing it would make its client retry the Produce in flight.
+#[test]
+fn deferred_producers_are_not_closed_while_their_requests_fill_the_budget() {
+    let (mut sockets, mut backend, ids, _others) = connected(40);
+    sockets.buffers = Buffers::new(Budget::new(1 << 20));
+    assert!(sockets.buffers.acquire_overdraft());
+    backend.frame_size = 30_000;
+    let mut kept = Vec::new();
+    for (conn, _) in &ids {
+        sockets.changed(WatchKey(conn.0), Readiness { readable: true, ..Readiness::default() }, &mut backend);
+    }
+    for _ in 0..200 {
+        sockets.read(Mono(0), &mut backend, &mut kept);
+        for event in &kept {
+            if let Event::Frame { conn, .. } = event {
+                sockets.defer_reading(*conn);
+            }
+        }
+    }
+    sockets.tick(Mono(1).after(pressure::PROGRESS_TIMEOUT), &mut backend, &mut kept);
+    assert!(sockets.buffers.is_waited_for());
+    assert_eq!(sockets.closed_stalled, 0);
+}
+
 #[test]
 fn requests_of_disconnected_clients_do_not_accumulate_beyond_the_memory_budget() {
     let (mut sockets, mut backend, ids, _others) = connected(8);
