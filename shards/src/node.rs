@@ -34,6 +34,9 @@ use crate::setup::{Configured, CoreContext, Runtime, Setup, StartError};
 use crate::stats::{Snapshot, Stats};
 use crate::sys;
 
+/// How long a forced shutdown waits for operations in flight.
+const FORCED_STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A handle to a running node.
 pub struct Running {
     runtime: Runtime,
@@ -176,12 +179,13 @@ impl Running {
     }
 }
 
+/// Forces the shutdown. A core that waits for a hung disk is left behind, so that the process can report why
+/// it ends.
 impl Drop for Running {
     fn drop(&mut self) {
         if !self.threads.is_empty() {
             self.stopper.request();
-            self.stopper.request();
-            self.join();
+            let _ = self.stop(FORCED_STOP_TIMEOUT);
         }
     }
 }
