@@ -197,8 +197,12 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     let usable = sys::thread::usable();
     // A controller-only node keeps one shard, which sleeps until shutdown.
     let wanted = if parts.config.node.is_broker { parts.shards } else { Some(1) };
-    let layout = Layout::of(&usable, wanted, parts.cpus.as_deref())
+    let mut layout = Layout::of(&usable, wanted, parts.cpus.as_deref())
         .map_err(|cpu| AssembleError::Start(StartError::Cpu(cpu.0, usable.cpus.clone())))?;
+    // A controller alone has no shard to keep away from, and may share its CPUs with a broker.
+    if !parts.config.node.is_broker {
+        layout = Layout { shards: 1, others: parts.cpus.clone().unwrap_or_default(), ..Layout::default() };
+    }
     if wanted.is_none() {
         (parts.notify)(CoreId(0), default_shards_line(&usable, parts.cpus.as_deref(), layout.shards).into());
     }
@@ -209,8 +213,7 @@ pub fn start(parts: Parts) -> Result<(Running, Observer), AssembleError> {
     setup.tls = Arc::clone(&tls);
     let shards = layout.shards;
     (setup.shards, setup.pinned, setup.others) = (shards, layout.pinned, layout.others);
-    // A controller alone has no shard to keep away from, and may share its CPUs with a broker.
-    setup.quorum_cpus = if parts.config.node.is_broker { layout.quorum } else { Vec::new() };
+    setup.quorum_cpus = layout.quorum;
     // Those of the log, the signals and the key stores have started already.
     sys::thread::set_affinity_of_other_threads(&setup.thread_cpus().services);
     reject_tiered(&*disk, &parts.config)?;
