@@ -220,12 +220,14 @@ fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
         assert_eq!(responses(&mut rig, &sent), expected);
     }
 
-    let (mut rig, sent) = replaced(30_000);
-    for (ms, expected) in [(9_500, ""), (1_000, FAILED)] {
-        rig.pass(ms);
-        assert_eq!(responses(&mut rig, &sent), expected);
+    for (timeout_ms, held_ms) in [(30_000, 9_800), (5_000, 4_300)] {
+        let (mut rig, sent) = replaced(timeout_ms);
+        for (ms, expected) in [(held_ms, ""), (500, FAILED)] {
+            rig.pass(ms);
+            assert_eq!(responses(&mut rig, &sent), expected, "{timeout_ms}");
+        }
+        assert_eq!(rig.lines("no new leader confirmed the pending produces"), 1);
     }
-    assert_eq!(rig.lines("no new leader confirmed the pending produces"), 1);
 
     let (mut rig, sent) = replaced(30_000);
     rig.apply(&[partition_in(7, 1, 0, &ALL, &[], -1)]);

@@ -29,6 +29,9 @@ use crate::partitions::Partitions;
 const SILENCE_MS_MAX: i64 = 10_000;
 /// The longest wait for its high watermark, unless the request times out earlier. A retry would wait as long.
 const HOLD_MS_MAX: i64 = 30_000;
+/// A held Produce fails up to this long before its timeout. Its client would otherwise reconnect, and retry
+/// the requests that are queued behind it too.
+const LEAD_MS_MAX: i64 = 1_000;
 /// The longest that held Produces delay a shutdown.
 const SHUTDOWN_MS_MAX: i64 = 3_000;
 /// The pause between queries grows with the time since the last change of leader.
@@ -127,14 +130,16 @@ impl Partitions {
             if held.until.is_none() {
                 (held.until, all.last_held_at) = (Some(now.after_ms(SILENCE_MS_MAX)), now);
                 for (_, produce) in &mut held.produces {
-                    produce.deadline = produce.deadline.min(now.after_ms(HOLD_MS_MAX));
+                    let left_ms = produce.deadline.since(now).as_millis() as i64;
+                    produce.deadline =
+                        now.after_ms((left_ms - LEAD_MS_MAX.min(left_ms / 8)).min(HOLD_MS_MAX));
                 }
             }
             if is_closing {
                 held.until = held.until.min(Some(now.after_ms(SHUTDOWN_MS_MAX)));
             }
             let epoch = held.produces[0].0;
-            let is_over = held.until <= Some(now);
+            let is_over = held.until <= Some(now) || held.produces.iter().all(|(_, it)| it.deadline <= now);
             // This broker may have been elected again.
             let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
                 let epoch_end = log.end_offset_for_epoch(epoch)?;
