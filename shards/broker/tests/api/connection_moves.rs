@@ -277,6 +277,17 @@ fn no_connection_moves_to_a_shard_that_is_stalled_in_a_turn() {
 }
 
 #[test]
+fn a_pending_move_is_cancelled_if_its_target_stalls() {
+    let (mut rig, conn) = node(&[]);
+    rig.hold().appends = true;
+    (0..WINDOW).for_each(|_| _ = send(&mut rig, conn, 0));
+    rig.running().identity.shared.loads.set_turn(CoreId(owner(&rig, 0)), rig.now().mono);
+    rig.pass(100);
+    rig.release();
+    assert_eq!(rig.core_of(conn), owner(&rig, 1));
+}
+
+#[test]
 fn a_saturated_shard_sends_its_connections_to_idle_shards_until_one_is_left() {
     let (mut rig, _) = node(&[]);
     let there = owner(&rig, 0);

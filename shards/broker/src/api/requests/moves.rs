@@ -21,7 +21,9 @@ impl Requests {
         pending.retain(|&PendingMove { conn, to, reason, deadline }| {
             // No shard stops before all have closed their logs, so the new shard is still there to send the
             // last responses.
-            let is_cancelled = deadline <= turn.now.mono || turn.partitions.are_closing();
+            let is_cancelled = deadline <= turn.now.mono
+                || turn.partitions.are_closing()
+                || turn.node.identity.shared.loads.is_stalled(to, turn.now.mono);
             let departure = if is_cancelled {
                 Departure::Impossible
             } else {
