@@ -86,6 +86,8 @@ pub struct FollowerSession {
     pub(crate) sweep_at: Mono,
     /// The current interval between such sweeps.
     pub(crate) sweep_ms: i64,
+    /// No sweep is due before this.
+    pub(crate) rests_until: Mono,
 }
 
 #[derive(Clone, Debug)]

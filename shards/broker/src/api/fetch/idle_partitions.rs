@@ -6,7 +6,8 @@
 //!
 //! For a follower, a periodic sweep reads all partitions, which shows their owners that it is alive.
 //! A sweep runs half a second after a metadata change, then at growing intervals, and at least four times per
-//! `replica.lag.time.max.ms`.
+//! `replica.lag.time.max.ms`. A large session rests between sweeps, since the metadata changes for as long as
+//! its partitions are created or rejoin their ISRs.
 //!
 //! A follower cannot add partitions to a pending fetch. So when this broker becomes a leader, it completes
 //! follower fetches at once and shortens their waits for a while. The first `acks=all` produce then does not
@@ -37,20 +38,24 @@ use crate::partitions::reads::Fired;
 /// The shortest time between two sweeps, unless `replica.lag.time.max.ms` is very short.
 const SWEEP_MS: i64 = 500;
 const SWEEP_MS_MAX: i64 = 8_000;
+/// After a sweep, a session rests for a millisecond per this many partitions. That is about fifty times as
+/// long as the sweep takes.
+const SWEPT_PER_REST_MS: i64 = 10;
 /// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;
 pub(super) const EXPEDITED_WAIT_MS: i64 = 25;
 
 impl FollowerSession {
-    fn schedule_sweep(&mut self, now: Mono, node: &Node) {
-        let sweep_ms_max = node.identity.config.fixed.replica_lag_time_max_ms / 4;
-        self.sweep_ms = (2 * self.sweep_ms).max(SWEEP_MS).min(sweep_ms_max).min(SWEEP_MS_MAX);
-        self.sweep_at = now.after_ms(self.sweep_ms);
+    fn schedule_sweep(&mut self, now: Mono, partitions_count: usize, lag_ms_max: i64) {
+        let sweep_ms_max = (lag_ms_max / 4).min(SWEEP_MS_MAX);
+        self.sweep_ms = (2 * self.sweep_ms).max(SWEEP_MS).min(sweep_ms_max);
+        self.rests_until = now.after_ms((partitions_count as i64 / SWEPT_PER_REST_MS).min(sweep_ms_max));
+        self.sweep_at = now.after_ms(self.sweep_ms).max(self.rests_until);
     }
 
     /// Resets the sweep interval to its minimum.
     pub fn sweep_soon(&mut self, now: Mono) {
-        (self.sweep_at, self.sweep_ms) = (self.sweep_at.min(now.after_ms(SWEEP_MS)), 0);
+        (self.sweep_at, self.sweep_ms) = (self.sweep_at.min(now.after_ms(SWEEP_MS)).max(self.rests_until), 0);
     }
 }
 
@@ -78,7 +83,8 @@ pub(super) fn begin(cx: &mut Cx<'_>, fetch: &FetchWait, may_skip: bool) -> bool 
     if let Some(follower_state) = &mut session.follower_state {
         skips &= cx.now.mono < follower_state.sweep_at;
         if !skips {
-            follower_state.schedule_sweep(cx.now.mono, cx.node);
+            let lag_ms_max = cx.node.identity.config.fixed.replica_lag_time_max_ms;
+            follower_state.schedule_sweep(cx.now.mono, session.members.len(), lag_ms_max);
         }
     } else if skips {
         // The client may already know of a change whose notification is still in flight.
@@ -199,4 +205,31 @@ pub fn leads_more(delta: &Delta, own: BrokerId) -> bool {
             change.before.as_ref().is_none_or(|it| it.leader != own || it.replicas != after.replicas)
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The times of the sweeps in 20 s, while the metadata changes every 100 ms.
+    fn sweeps_ms(partitions_count: usize) -> Vec<i64> {
+        let mut session = FollowerSession::default();
+        let is_sweep = |ms: &i64| {
+            let now = Mono(0).after_ms(*ms);
+            let is_due = session.sweep_at <= now;
+            if is_due {
+                session.schedule_sweep(now, partitions_count, 30_000);
+            }
+            session.sweep_soon(now);
+            is_due
+        };
+        (0..20_000).step_by(100).filter(is_sweep).collect()
+    }
+
+    #[test]
+    fn a_large_session_is_swept_less_often_but_four_times_per_replica_lag_time() {
+        assert_eq!(sweeps_ms(5_000).len(), 40);
+        assert_eq!(sweeps_ms(50_000), [0, 5_000, 10_000, 15_000]);
+        assert_eq!(sweeps_ms(1_000_000), [0, 7_500, 15_000]);
+    }
 }
