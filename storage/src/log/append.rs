@@ -107,6 +107,8 @@ impl Log {
         self.plan(now, epoch, Origin::Replication, size, base, info)
     }
 
+    /// Returned through memory, the placement would stall its caller's first read of it.
+    #[inline(always)]
     fn plan(
         &mut self,
         now: Now,

@@ -46,7 +46,8 @@ pub struct PlannedBatch {
     /// The position of the records field in the request body.
     at: usize,
     len: usize,
-    topic: Arc<TopicEntry>,
+    rules: ValidateRules,
+    metrics_slot: TopicSlot,
 }
 
 /// Internal topics, to which only the broker and `ADMIN_CLIENT` may write.
@@ -120,7 +121,8 @@ fn plan(
                 key: PartitionKey { topic: known.id, partition: PartitionIndex(partition.index) },
                 at: records.as_ptr() as usize - body.as_ptr() as usize,
                 len: records.len(),
-                topic: Arc::clone(known),
+                rules: ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..known.rules },
+                metrics_slot: known.metrics_slot,
             });
         }
     }
@@ -228,7 +230,7 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
     let last_of = gather.repeats.then(|| -> Map<PartitionKey, u32> {
         planned.iter().map(|planned| (planned.key, planned.entry)).collect()
     });
-    for (index, &PlannedBatch { entry, key, at, len, ref topic }) in planned.iter().enumerate() {
+    for (index, &PlannedBatch { entry, key, at, len, rules, metrics_slot }) in planned.iter().enumerate() {
         body.advance(at - consumed);
         let mut records = if index + 1 < planned.len() {
             body.split_to(len)
@@ -243,8 +245,7 @@ fn dispatch(cx: &mut Cx<'_>, mut body: BytesMut, gather: &mut Gather, planned: &
             continue;
         }
         cx.client.record_use(key, Access::Unrepeatable);
-        let rules = ValidateRules { produce_version: cx.head.version, now: cx.now.wall, ..topic.rules };
-        cx.node.metrics.topics.of(topic.metrics_slot).produces += 1;
+        cx.node.metrics.topics.of(metrics_slot).produces += 1;
         let verdict = if is_heavy(&records, &rules) {
             None
         } else {
