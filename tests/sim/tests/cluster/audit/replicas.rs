@@ -76,7 +76,8 @@ pub struct Known {
     /// The highest DeleteRecords offset requested.
     deleted: i64,
     /// Offsets that a follower held above its high watermark when it learned of their deletion. The leader
-    /// had no epochs left to compare them with, and a crash may restore them.
+    /// had no epochs left to compare them with, and a crash may restore them. Also those that
+    /// `is_hidden_by_leader`.
     unverified: Vec<Range<i64>>,
 }
 
@@ -98,6 +99,16 @@ impl Known {
         let is_damaged = before.holes_count > 0 && self.holes.iter().any(is_repair);
         let agrees = end >= before.start && own.is_some() && own == leaders.epoch_for(Offset(end));
         assert!(is_damaged || !agrees, "P9 a follower gives up what its leader has: {at}");
+    }
+
+    /// Whether a follower's uncommitted batch has the epoch that its leader takes for that offset's. A leader
+    /// that has copied a compacted log starts an epoch at its first remaining batch, as Kafka does, so the
+    /// epoch before it seems to end too late.
+    fn is_hidden_by_leader(&self, role: Role, entry: Entry) -> bool {
+        let Role::Follower(_, epoch) = role else { return false };
+        let leaders = self.leaders_epochs.get(&epoch.0).and_then(|it| it.epoch_for(Offset(entry.end - 1)));
+        leaders.is_some_and(|it| it.0 == entry.epoch)
+            && self.ledger.at(entry.base).is_some_and(|committed| committed.epoch > entry.epoch)
     }
 
     fn note_log(&mut self, number: usize, Partition { role, log, .. }: &Partition) {
@@ -359,6 +370,10 @@ impl Audit {
             );
             next = entry.end;
             let taken = known.ledger.take(entry, is_compacted);
+            if taken.is_err() && is_compacted && known.is_hidden_by_leader(now.role, entry) {
+                known.unverified.push(entry.base..entry.end);
+                *self.marks.entry("compaction hides a divergence").or_default() += 1;
+            }
             if taken.is_err() && known.unverified.iter().any(|offsets| offsets.contains(&entry.base)) {
                 continue;
             }
