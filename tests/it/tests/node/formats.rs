@@ -259,6 +259,27 @@ fn format_5_cluster_folder_keeps_its_lost_range_and_cancels_its_owned_decommissi
     cluster.stop();
 }
 
+#[test]
+fn format_6_cluster_folder_finishes_its_recovery_repairs_its_oldest_segment_and_reads_its_plan() {
+    let folder = unpacked("format-6-cluster");
+    let file = |id: u32, name: &str| folder.join(&format!("cluster/node-{id}/data/{name}"));
+    // With the id of this boot, only the `+` tells of the power loss.
+    let read = |path: &Path| std::fs::read_to_string(path).expect("it exists");
+    let boot_id = read(Path::new("/proc/sys/kernel/random/boot_id"));
+    let lock = read(&file(1, ".lock"));
+    std::fs::write(file(1, ".lock"), boot_id.trim().to_owned() + &lock[boot_id.trim().len()..]).unwrap();
+    assert_eq!(files(&file(2, "oldest-0"), ".lost.deleted").len(), 1);
+
+    let cluster = LocalCluster::start(&folder, 3);
+    let oldest = |id| std::fs::read(file(id, "oldest-0/00000000000000000000.log")).ok();
+    wait_until("the oldest segment is fetched again", || oldest(2).is_some() && oldest(2) == oldest(3));
+    check_script("format-6-cluster", &folder, &[("BOOT", cluster.address.to_string())]);
+    // The plan names the log dirs where the archive was made.
+    let error = cluster.tool(&format!("cluster balance --plan {}", folder.join("plan.json").display()));
+    assert!(error.as_ref().is_err_and(|text| text.contains("/tmp/format/cluster/node-1/data")), "{error:?}");
+    cluster.stop();
+}
+
 /// `corelog cluster start` on an archived folder, with ports for up to four nodes.
 struct LocalCluster {
     process: Process,
