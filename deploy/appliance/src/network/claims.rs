@@ -2,7 +2,7 @@
 //! by the kernel's duplicate address detection for the main network's static IPv6 address.
 //!
 //! Invariants:
-//! - a conflict is not final: a static address is probed until it is free, and a leased one is declined;
+//! - a conflict is not final: the address is probed again until it is free;
 //! - a further network has its address without a link, and gives it up if the first link shows a conflict;
 //! - without a packet socket the address is used, since a machine without one could not be repaired.
 
@@ -83,13 +83,6 @@ impl Claims {
         })
     }
 
-    /// Whether this network's leased address is left unused, because another host has it.
-    pub fn is_lease_in_use(&self, attachment: &Attachment) -> bool {
-        let claim = self.0.get(&key(attachment)).and_then(|claim| claim.ipv4.as_ref());
-        attachment.profile.ipv4 == Method::Automatic
-            && claim.is_some_and(|it| it.detection.is_withheld() && it.detection.rival().is_some())
-    }
-
     /// Describes an address of this network that the machine keeps, although another host uses it too.
     pub fn defended(&self, attachment: &Attachment) -> Option<String> {
         let claim = self.0.get(&key(attachment))?.ipv4.as_ref();
@@ -155,24 +148,7 @@ fn parse_mac(text: &str) -> Option<arp::Mac> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{dhcp::tests::lease, plan::attach, settings::tests::parse};
     use super::*;
-
-    #[test]
-    fn only_a_leased_address_that_another_host_has_is_declined() {
-        for (keys, is_leased) in [("interface=eth0", true), ("interface=eth0;address=192.0.2.7/24", false)] {
-            let settings = parse(keys).unwrap();
-            let ports = [Port { name: "eth0".into(), mac: "aa:00".into(), index: 2 }];
-            let mut attachments = attach(&settings, &ports, None);
-            attachments[0].lease = is_leased.then(|| lease(&[]));
-            let mut claims = Claims::default();
-            claims.restrict(&mut attachments, false);
-            assert!(!claims.is_lease_in_use(&attachments[0]), "{keys}");
-            let claim = claims.0.values_mut().find_map(|claim| claim.ipv4.as_mut()).unwrap();
-            claim.detection.on_conflict(Instant::now(), [1; 6], [2; 6]);
-            assert_eq!(claims.is_lease_in_use(&attachments[0]), is_leased, "{keys}");
-        }
-    }
 
     #[test]
     fn mac_address_is_parsed_as_sysfs_prints_it() {

@@ -1,9 +1,6 @@
 //! udhcpc on one interface, and the lease that it reports through the script `lease`.
 //!
-//! Invariants:
-//! - a lease holds only parsed numbers, addresses and host names. Anything else is dropped;
-//! - a client that probes by ARP never holds the lease. It would probe at every renewal, and give the address
-//!   up for any reply, also one that a switch sends in this host's name.
+//! Invariant: a lease holds only parsed numbers, addresses and host names. Anything else is dropped.
 
 use super::addresses::{Cidr, Route};
 use super::process::Process;
@@ -29,18 +26,13 @@ pub struct Lease {
 pub struct Client {
     pub process: Process,
     pub lease: Option<Lease>,
-    /// It declines the addresses that reply to ARP, and exits once the server has bound a free one to this
-    /// host. The next client is then offered that address.
-    pub declines: bool,
     changes: Receiver<Option<Lease>>,
 }
 
 impl Client {
     /// udhcpc retries for as long as it runs, with or without a link.
-    pub fn start(device: &str, hostname: &str, declines: bool) -> Result<Client, String> {
-        let mut command = os::command("udhcpc", &["-f", "-s", "/usr/bin/lease", "-i", device]);
-        // `-A` is also the pause after a DHCPDECLINE, which RFC 2131 (3.1) sets to ten seconds.
-        command.args(if declines { &["-A", "10", "-a", "-q"][..] } else { &["-A", "1"][..] });
+    pub fn start(device: &str, hostname: &str) -> Result<Client, String> {
+        let mut command = os::command("udhcpc", &["-f", "-A", "1", "-s", "/usr/bin/lease", "-i", device]);
         command.args(["ntpsrv", "search", "mtu", "staticroutes"].into_iter().flat_map(|name| ["-O", name]));
         command.args(["-x", &format!("hostname:{hostname}")]).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut process = Process(command.spawn().context("udhcpc")?);
@@ -48,12 +40,12 @@ impl Client {
         let (sender, changes) = sync_channel(8);
         let forward = move || read_changes(output).try_for_each(|change| sender.send(change).ok());
         std::thread::Builder::new().spawn(forward).context("udhcpc")?;
-        Ok(Client { process, lease: None, declines, changes })
+        Ok(Client { process, lease: None, changes })
     }
 
     pub fn poll(&mut self) {
         if let Some(lease) = self.changes.try_iter().last() {
-            self.lease = lease.filter(|_| !self.declines);
+            self.lease = lease;
         }
     }
 }
@@ -120,18 +112,6 @@ pub mod tests {
         assert_eq!(run_script("deconfig", &[]), [None]);
         assert_eq!(run_script("leasefail", &[]), []);
         assert_eq!(run_script("bound", &[("ip", "0.0.0.0")]), []);
-    }
-
-    #[test]
-    fn client_that_declines_reports_no_lease() {
-        for declines in [false, true] {
-            let (sender, changes) = sync_channel(1);
-            sender.send(Some(lease(&[]))).unwrap();
-            let process = Process(os::command("/bin/sh", &["-c", ":"]).spawn().unwrap());
-            let mut client = Client { process, lease: None, declines, changes };
-            client.poll();
-            assert_eq!(client.lease.is_none(), declines);
-        }
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub struct Report {
     pub time_servers: Vec<String>,
     /// The MAC address to prefer at the next boot.
     pub port: String,
-    /// Describes the main network's static address if another host has it.
+    /// Describes the main network's address if another host has it.
     pub conflict: Option<String>,
     /// The state for an operator. A line is logged when it first appears.
     pub lines: Vec<String>,
@@ -116,13 +116,8 @@ impl Monitor {
         self.dhcp.retain(|device, _| devices.contains(&device));
         let hostname = settings.hostname.as_deref().unwrap_or(plan::HOSTNAME);
         for device in devices.into_iter().filter(|device| has_link(device)) {
-            let start = || (attribute(device, "ifindex"), Client::start(device, hostname, false));
+            let start = || (attribute(device, "ifindex"), Client::start(device, hostname));
             self.dhcp.entry(device.clone()).or_insert_with(start);
-        }
-        for attachment in attachments.iter().filter(|it| self.claims.is_lease_in_use(it)) {
-            if let Some((_, client)) = self.dhcp.get_mut(&attachment.device) {
-                *client = Client::start(&attachment.device, hostname, true);
-            }
         }
     }
 
@@ -162,9 +157,6 @@ impl Monitor {
             attachments.iter().filter_map(|it| Some((&it.uplink, it.profile.bond?))).collect();
         lines.extend(bonds.into_iter().map(|(bond, mode)| describe_bond(bond, mode)));
         lines.extend(self.dhcp.iter().filter_map(|(device, (_, client))| match client {
-            Ok(client) if client.declines => {
-                Some(format!("error: another host uses the address that DHCP offers on {device}"))
-            }
             Ok(client) => client.lease.is_none().then(|| format!("waiting for DHCP on {device}")),
             Err(error) => Some(format!("warning: {error}; retrying")),
         }));
@@ -172,8 +164,7 @@ impl Monitor {
         lines.extend(conflicts.map(|conflict| format!("error: {conflict}; retrying")));
         let defended = attachments.iter().filter_map(|it| self.claims.defended(it));
         lines.extend(defended.map(|conflict| format!("error: {conflict}; this machine keeps it")));
-        let main = attachments.first().filter(|it| it.index == 0 && !self.claims.is_lease_in_use(it));
-        let conflict = main.and_then(|it| self.claims.conflict(it));
+        let conflict = attachments.first().filter(|it| it.index == 0).and_then(|it| self.claims.conflict(it));
         Report { addresses, port: search.remembered.clone(), conflict, lines, ..Report::default() }
     }
 
