@@ -236,6 +236,15 @@ fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
 }
 
 #[test]
+fn a_held_produce_fails_before_its_timeout_while_others_may_wait_longer() {
+    let mut rig = broker_of(1, Shape::with(&[]), &ALL, 1);
+    let [long, short] = [30_000, 3_000].map(|timeout_ms| pipeline(&mut rig, 1, timeout_ms));
+    rig.apply(&[partition_in(6, 1, 0, &ALL, &ALL, 2)]);
+    rig.pass(2_900);
+    assert_eq!([&long, &short].map(|sent| responses(&mut rig, sent)), ["", "6@-1"]);
+}
+
+#[test]
 fn a_leader_that_is_elected_again_acknowledges_the_produces_that_it_holds() {
     let (mut rig, sent) = replaced(30_000);
     rig.apply(&[partition_in(7, 1, 0, &ALL, &[1], 1)]);

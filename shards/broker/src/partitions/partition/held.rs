@@ -125,6 +125,7 @@ impl Partitions {
         let is_closing = self.are_closing();
         let mut queries = Vec::new();
         for key in Vec::from_iter(self.replication.held.partitions.keys().copied()) {
+            self.fail_held(now, node, key, now, effects);
             let all = &mut self.replication.held;
             let Some(held) = all.partitions.get_mut(&key) else { continue };
             if held.until.is_none() {
@@ -139,7 +140,7 @@ impl Partitions {
                 held.until = held.until.min(Some(now.after_ms(SHUTDOWN_MS_MAX)));
             }
             let epoch = held.produces[0].0;
-            let is_over = held.until <= Some(now) || held.produces.iter().all(|(_, it)| it.deadline <= now);
+            let is_over = held.until <= Some(now);
             // This broker may have been elected again.
             let own_log = self.leader(node, key).ok().and_then(|(Partition { log, .. }, _)| {
                 let epoch_end = log.end_offset_for_epoch(epoch)?;
@@ -154,7 +155,7 @@ impl Partitions {
                 }
                 // The log has failed or is closed, and the metadata has yet to name the successor.
                 (Some(image), None) if image.leader == own && image.isr.len() > 1 => {}
-                _ => self.fail_held(now, node, key, effects),
+                _ => self.fail_held(now, node, key, Mono::NEVER, effects),
             }
         }
         let all = &mut self.replication.held;
@@ -188,8 +189,8 @@ impl Partitions {
                     details: None,
                     progress: Progress { written_at: produce.written_at, ..Progress::NONE },
                 },
-                true if now < produce.deadline => return true,
-                _ => produce.fail(held.error),
+                true => return true,
+                false => produce.fail(held.error),
             };
             self.responses.push((produce.requester, response));
             false
@@ -202,10 +203,17 @@ impl Partitions {
         }
     }
 
-    fn fail_held(&mut self, now: Mono, node: &mut Node, key: PartitionKey, effects: &mut Effects) {
-        let Some(Held { produces, error, .. }) = self.replication.held.partitions.remove(&key) else {
+    /// Fails the held Produces whose deadline is not after `due`.
+    fn fail_held(&mut self, now: Mono, node: &mut Node, key: PartitionKey, due: Mono, effects: &mut Effects) {
+        let Some(held) = self.replication.held.partitions.get_mut(&key) else { return };
+        let produces = Vec::from_iter(held.produces.extract_if(.., |(_, it)| it.deadline <= due));
+        let error = held.error;
+        if produces.is_empty() {
             return;
-        };
+        }
+        if held.produces.is_empty() {
+            self.replication.held.partitions.remove(&key);
+        }
         if let Some(name) = node.topic(key.topic).map(|topic| DirName::current(&topic.name, key.partition)) {
             let what = "no new leader confirmed the pending produces; their retries may be duplicates";
             node.log_limiter.log(now, effects, Level::Info, what, || {
