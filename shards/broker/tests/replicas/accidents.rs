@@ -154,10 +154,10 @@ fn an_active_segment_that_is_emptied_between_two_appends_gets_a_hole() {
 }
 
 #[test]
-fn without_directory_assignments_an_offline_replica_fails_its_log_dir_only_if_another_can_lead() {
-    for (members, exits) in [(&[1][..], false), (&[1, 2][..], true)] {
-        let mut rig = broker_of(1, Shape::with(&[]), &[1, 2], 1);
-        rig.apply(&[feature("metadata.version", 14), isr(members)]);
+fn without_directory_assignments_an_offline_replica_fails_its_log_dir_only_if_there_are_others() {
+    for (replicas, exits) in [(&[1][..], false), (&[1, 2][..], true)] {
+        let mut rig = broker_of(1, Shape::with(&[]), replicas, 1);
+        rig.apply(&[feature("metadata.version", 14), isr(&[1])]);
         write(&mut rig, "a");
         // Without `meta.properties` the directory is not created again.
         rig.disk().remove_file(&rig.path("meta.properties")).expect("it is there");

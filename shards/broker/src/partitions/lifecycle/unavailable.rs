@@ -17,7 +17,6 @@ use storage::jobs::dir;
 use storage::names::DirName;
 
 use super::{Entry, ReplicaState, is_electable, is_wanted};
-use crate::health::replica::has_successor;
 use crate::messages::effect::Effects;
 use crate::messages::ids::PartitionKey;
 use crate::messages::io::IoFailure;
@@ -124,11 +123,7 @@ impl Partitions {
         );
         if node.image.metadata_version().has_directory_assignment() {
             report_lost(node, key);
-        } else if node
-            .image
-            .partition(key.topic, key.partition)
-            .is_some_and(|it| has_successor(node, it, false))
-        {
+        } else if node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1) {
             // Nothing else makes the controller elect another leader.
             self.fail_dir(node, dir);
         }
