@@ -183,10 +183,18 @@ impl Running {
 /// it ends.
 impl Drop for Running {
     fn drop(&mut self) {
-        if !self.threads.is_empty() {
-            self.stopper.request();
-            let _ = self.stop(FORCED_STOP_TIMEOUT);
+        if self.threads.is_empty() {
+            return;
         }
+        self.stopper.request();
+        self.stopper.request();
+        // A core that has ended its loop still waits for its jobs.
+        let deadline = Instant::now() + FORCED_STOP_TIMEOUT;
+        while Instant::now() < deadline && !self.threads.iter().all(JoinHandle::is_finished) {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        self.threads.retain(JoinHandle::is_finished);
+        self.join();
     }
 }
 
