@@ -19,7 +19,8 @@ NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs
 LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
-NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests $SYSTEM_PARTS"
+NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests
+  it:slow-requests $SYSTEM_PARTS"
 # The long parts that a release must pass, as patterns: about six hours. The simulator, crashes, upgrades and takeovers
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
