@@ -81,8 +81,8 @@ class Writer(threading.Thread):
         tell(f"ended {transaction} {decision}")
 
 
-def consumer():
-    c = Consumer({**COMMON, "group.id": "unused", "enable.auto.commit": False, "isolation.level": "read_committed",
+def consumer(isolation="read_committed"):
+    c = Consumer({**COMMON, "group.id": "unused", "enable.auto.commit": False, "isolation.level": isolation,
                   "enable.partition.eof": True, "auto.offset.reset": "error", "fetch.wait.max.ms": 100})
     c.assign([TopicPartition(TOPIC, p, 0) for p in range(PARTITIONS)])
     return c
@@ -127,7 +127,10 @@ def end_of(c, partition, patience):
 def drain():
     """Tells all that is committed; no transaction is open any more, so that there is nothing behind it."""
     c, patience = consumer(), time.time() + PATIENCE
-    left = {p: end_of(c, p, patience) for p in range(PARTITIONS)}
+    # The markers of the last commit may be on their way, and the last stable offset is then before its records.
+    uncommitted = consumer("read_uncommitted")
+    left = {p: end_of(uncommitted, p, patience) for p in range(PARTITIONS)}
+    uncommitted.close()
     while left:
         for partition, offset in poll(c, "drained").items():
             if offset >= left.get(partition, 0):
