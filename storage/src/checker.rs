@@ -18,8 +18,9 @@ pub struct Checker {
     next: Offset,
     /// The exclusive upper bound for batch offsets.
     end: Offset,
-    /// The first batch may begin before the requested offset.
+    /// The first batch may begin before the requested offset, but not before `start`.
     is_first: bool,
+    start: Offset,
     /// A lower bound for the end offset of the batch before the first.
     first_floor: Offset,
     /// The first bytes of the current batch, until its header is complete.
@@ -67,6 +68,7 @@ impl Checker {
             next: from,
             end,
             is_first: true,
+            start: Offset(i64::MIN),
             first_floor: Offset::ZERO,
             head: [0; HEADER_BYTES],
             filled: 0,
@@ -74,6 +76,12 @@ impl Checker {
             body: None,
             jump: None,
         }
+    }
+
+    /// No batch may begin before the segment's base offset, even if the requested offset is in a gap there.
+    #[must_use]
+    pub fn in_segment(self, base: Offset) -> Self {
+        Self { start: base, next: self.next.max(base), ..self }
     }
 
     /// For a reader that continues where a batch ended. A first batch after an offset gap is then not blamed
@@ -130,7 +138,7 @@ impl Checker {
             return Err(jump.at);
         }
         // In formats 0 and 1 the header has the last offset.
-        let rises = self.is_first || header.magic < 2 || header.base >= self.next;
+        let rises = header.magic < 2 || header.base >= if self.is_first { self.start } else { self.next };
         if !rises || header.last < self.next || header.last >= self.end {
             return Err(self.here());
         }

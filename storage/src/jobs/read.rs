@@ -23,7 +23,7 @@ pub fn valid_batches(disk: &dyn Disk, range: &ReadRange, from: Offset) -> io::Re
     let len = read_full(range.file.get(disk)?, &mut bytes, range.position)?;
     let (batches, following) = bytes[..len].split_at(len.min(range.len as usize));
     let end = Offset(range.segment.base.0.saturating_add(range.segment_span.into()));
-    let mut checker = Checker::new(0, from, end).continuing();
+    let mut checker = Checker::new(0, from, end).in_segment(range.segment.base).continuing();
     let corrupt = checker.take(batches).and_then(|()| checker.confirm(following)).err();
     bytes.truncate(corrupt.map_or(checker.position(), |it| it.position) as usize);
     Ok(ValidBatches { bytes, ends_at_corruption: corrupt.is_some() })

@@ -98,6 +98,25 @@ fn an_internal_read_keeps_the_batch_between_a_gap_and_a_lowered_base_offset() {
 }
 
 #[test]
+fn a_read_from_the_gap_before_a_segment_rejects_a_batch_that_begins_in_that_gap() {
+    let (disk, config) = (MemDisk::default(), LogConfig { recent_batches_max: 1, ..LogConfig::default() });
+    let file = Path::new("/data/t-0/00000000000000000012.log");
+    create_partition(&disk, Path::new(DIR), None, Offset(12)).unwrap();
+    disk.put(file, batches([12, 15]));
+    let (loaded, _) = open_log(&disk, Path::new(DIR), &options(&config, false, Offset(18))).unwrap();
+    let mut log = log_of(loaded, &config);
+    for base in [8, 11, 12] {
+        disk.put(file, batches([base, 15]));
+        log.close_files(true);
+        let Ok(Located::Range(range)) = log.locate(Offset(12), 1 << 20, Offset(18), false) else {
+            panic!("the first batch needs no look-up");
+        };
+        let valid = valid_batches(&disk, &range, Offset(9)).unwrap();
+        assert_eq!((valid.bytes.is_empty(), valid.ends_at_corruption), (base < 12, base < 12), "{base}");
+    }
+}
+
+#[test]
 fn a_corrupt_header_does_not_affect_reads_of_later_offsets() {
     let valid = valid();
     for (what, bytes) in flips() {

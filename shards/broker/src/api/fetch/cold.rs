@@ -65,7 +65,7 @@ impl ColdRange {
             sent: plan.position,
             end: plan.position + u64::from(len),
             first_len: plan.first_len,
-            checker: Checker::new(plan.position, from, end),
+            checker: Checker::new(plan.position, from, end).in_segment(plan.segment.base),
             pieces: VecDeque::new(),
             is_truncated: false,
         })
