@@ -369,11 +369,12 @@ fn a_follower_whose_corrupt_batch_is_only_remote_restores_its_producer_state() {
     assert!(marks.contains_key("a follower begins in the remote tier"));
 }
 
+/// With both replicas down, the broker without a replica deletes them.
 #[test]
-fn objects_of_a_deleted_topic_remain_only_if_every_replica_missed_the_deletion() {
-    assert_eq!(objects_left_by_deletion(&[1]), 0);
-    assert_eq!(objects_left_by_deletion(&[2]), 0);
-    assert_ne!(objects_left_by_deletion(&[1, 2]), 0);
+fn objects_of_a_deleted_topic_are_removed_whichever_replicas_are_down() {
+    for stopped in [&[1][..], &[2], &[1, 2]] {
+        assert_eq!(objects_left_by_deletion(stopped), 0, "{stopped:?}");
+    }
 }
 
 /// Deletes a tiered topic with replicas on brokers 1 and 2 while the `stopped` brokers are down.
