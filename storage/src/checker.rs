@@ -60,7 +60,7 @@ pub struct CorruptBatch {
 }
 
 impl Checker {
-    /// Starts at `position`, with the batch that contains `from`. All batches must end below `end`.
+    /// Starts at `position`, with a batch that begins at `from` or later. All batches must end below `end`.
     #[must_use]
     pub fn new(position: u64, from: Offset, end: Offset) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl Checker {
             next: from,
             end,
             is_first: true,
-            start: Offset(i64::MIN),
+            start: from,
             first_floor: Offset::ZERO,
             head: [0; HEADER_BYTES],
             filled: 0,
@@ -78,7 +78,8 @@ impl Checker {
         }
     }
 
-    /// No batch may begin before the segment's base offset, even if the requested offset is in a gap there.
+    /// For a `from` that a client chose. The first batch may begin before it, but not before the segment's
+    /// base offset, even if `from` is in a gap there.
     #[must_use]
     pub fn in_segment(self, base: Offset) -> Self {
         Self { start: base, next: self.next.max(base), ..self }
@@ -291,6 +292,15 @@ mod tests {
             );
             assert_eq!(validate(&with_gap), Ok(()));
         }
+    }
+
+    #[test]
+    fn the_first_batch_begins_early_only_within_a_given_segment() {
+        let (bytes, starts) = batches();
+        let take = |mut checker: Checker| checker.take(&bytes[starts[1]..]).is_ok();
+        let from = |offset| Checker::new(0, Offset(offset), Offset(20));
+        assert!(take(from(11)) && take(from(12).in_segment(Offset(11))));
+        assert!(!take(from(12)) && !take(from(11).in_segment(Offset(12))));
     }
 
     #[test]

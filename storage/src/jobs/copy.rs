@@ -40,7 +40,7 @@ pub enum CheckResult {
 impl SegmentCheck {
     #[must_use]
     pub fn new(closed: &ClosedSegment) -> Box<Self> {
-        let checker = Checker::new(0, closed.base, closed.end).in_segment(closed.base);
+        let checker = Checker::new(0, closed.base, closed.end);
         Box::new(Self {
             log: closed.log.clone(),
             size_bytes: closed.size_bytes,

@@ -12,7 +12,6 @@ use std::path::Path;
 use super::perform::{ignore_missing, missing_as_none};
 use super::unsynced::never_retried;
 use super::walk::Walk;
-use crate::batch::Header;
 use crate::checker::Checker;
 use crate::file::{Disk, OpenMode, read_full};
 use crate::log::Hole;
@@ -113,10 +112,8 @@ fn maybe_rewrite(disk: &dyn Disk, path: &Path, hole: Hole) -> io::Result<bool> {
     let mut bytes = vec![0; size as usize];
     let read = read_full(&*file, &mut bytes, position)?;
     let mut checker = Checker::new(position, hole.from, hole.end);
-    let is_intact = checker.take(&bytes[..read]).is_ok()
-        && checker.position() == u64::from(hole.position_end)
-        // The checker lets its first batch begin early, which here is a corrupt base offset.
-        && Header::parse(&bytes).is_ok_and(|first| first.base >= hole.from);
+    let is_intact =
+        checker.take(&bytes[..read]).is_ok() && checker.position() == u64::from(hole.position_end);
     if is_intact {
         file.write_at(&bytes, position)?;
         file.sync_data().map_err(never_retried)?;

@@ -126,7 +126,8 @@ fn a_corrupt_header_does_not_affect_reads_of_later_offsets() {
             log.close_files(true);
             let fetch = |log: &mut Log| read_range(log, &disk, Offset(from), 1 << 20, true).expect(&what);
             let (mut got, _, (segment, position)) = fetch(&mut log);
-            if let Err(corrupt) = Checker::new(position.into(), Offset(from), log.end()).take(&got) {
+            let mut checker = Checker::new(position.into(), Offset(from), log.end()).in_segment(segment.base);
+            if let Err(corrupt) = checker.take(&got) {
                 let work = log.scan_corruption(segment, corrupt.position as u32, corrupt.from).unwrap();
                 log.mark_hole(scan_corruption(&disk, &work).unwrap().expect(&what));
                 got = fetch(&mut log).0;

@@ -165,7 +165,8 @@ fn sequential_cold_reads_need_no_index_lookup() {
             Located::Range(range) => {
                 let mut bytes = vec![0; range.len as usize];
                 read_full(range.file.get(&disk).unwrap(), &mut bytes, range.position).unwrap();
-                let mut checker = Checker::new(range.position, offset, log.end());
+                let mut checker =
+                    Checker::new(range.position, offset, log.end()).in_segment(range.segment.base);
                 checker.take(&bytes).unwrap();
                 let Some(spot) = checker.spot(range.segment) else { break };
                 log.learn(&Outcome::Found(spot));

@@ -373,9 +373,10 @@ impl SharePartition {
     }
 }
 
-/// The batches before the first with a wrong CRC or base offset.
+/// The batches before the first with a wrong CRC or base offset. The remote read has checked the first
+/// batch against its segment.
 fn valid_prefix(bytes: &[u8], from: Offset) -> &[u8] {
-    let mut checker = Checker::new(0, from, Offset(i64::MAX));
+    let mut checker = Checker::new(0, from, Offset(i64::MAX)).in_segment(Offset::ZERO);
     let end = checker.take(bytes).map_or_else(|corrupt| corrupt.position, |()| checker.position());
     &bytes[..end as usize]
 }
