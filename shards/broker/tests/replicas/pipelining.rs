@@ -226,7 +226,7 @@ fn held_produces_fail_at_their_timeout_or_without_a_leader_that_responds() {
             rig.pass(ms);
             assert_eq!(responses(&mut rig, &sent), expected, "{timeout_ms}");
         }
-        assert_eq!(rig.lines("no new leader confirmed the pending produces"), 1);
+        assert_eq!(rig.lines("pending produces are unconfirmed"), 1);
     }
 
     let (mut rig, sent) = replaced(30_000);
@@ -250,6 +250,17 @@ fn a_leader_that_is_elected_again_acknowledges_the_produces_that_it_holds() {
     rig.apply(&[partition_in(7, 1, 0, &ALL, &[1], 1)]);
     rig.pass(10);
     assert_eq!(responses(&mut rig, &sent), "0@0 0@1 0@2");
+}
+
+#[test]
+fn a_produce_that_is_committed_just_before_its_deadline_is_acknowledged() {
+    for elected_after_ms in (700..870).step_by(10) {
+        let (mut rig, sent) = replaced(1_000);
+        rig.pass(elected_after_ms);
+        rig.apply(&[partition_in(7, 1, 0, &ALL, &[1], 1)]);
+        rig.pass(300);
+        assert_eq!(responses(&mut rig, &sent), "0@0 0@1 0@2", "{elected_after_ms}");
+    }
 }
 
 #[test]

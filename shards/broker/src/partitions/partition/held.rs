@@ -125,7 +125,6 @@ impl Partitions {
         let is_closing = self.are_closing();
         let mut queries = Vec::new();
         for key in Vec::from_iter(self.replication.held.partitions.keys().copied()) {
-            self.fail_held(now, node, key, now, effects);
             let all = &mut self.replication.held;
             let Some(held) = all.partitions.get_mut(&key) else { continue };
             if held.until.is_none() {
@@ -157,6 +156,8 @@ impl Partitions {
                 (Some(image), None) if image.leader == own && image.isr.len() > 1 => {}
                 _ => self.fail_held(now, node, key, Mono::NEVER, effects),
             }
+            // Last, since this broker's own log may just have confirmed them.
+            self.fail_held(now, node, key, now, effects);
         }
         let all = &mut self.replication.held;
         let pause_ms = (now.since(all.last_held_at).as_millis() as i64 / 8).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
@@ -215,7 +216,7 @@ impl Partitions {
             self.replication.held.partitions.remove(&key);
         }
         if let Some(name) = node.topic(key.topic).map(|topic| DirName::current(&topic.name, key.partition)) {
-            let what = "no new leader confirmed the pending produces; their retries may be duplicates";
+            let what = "pending produces are unconfirmed after a leader change; retries may be duplicates";
             node.log_limiter.log(now, effects, Level::Info, what, || {
                 vec![("partition", name), ("count", produces.len().to_string())]
             });
