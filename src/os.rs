@@ -1,5 +1,5 @@
 //! Safe wrappers for system calls that the standard library lacks: record locks, signal masks, sending a
-//! signal, host names, allocator settings. Also the wall clock and a random seed.
+//! signal, host names, allocator settings. Also the wall clock, a random seed and file stamps.
 //!
 //! Invariant: every function is safe to call from any thread, with any argument.
 
@@ -10,7 +10,16 @@ use std::io::{self, Read};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// The change time and the size. The change time also moves when an unreadable file gets its owner or mode.
+pub type Stamp = Option<(i64, i64, u64)>;
+
+pub fn stamp_of(path: impl AsRef<Path>) -> Stamp {
+    path.as_ref().metadata().map(|it| (it.ctime(), it.ctime_nsec(), it.len())).ok()
+}
 
 /// Replaces this process with the same program and other arguments. It uses the path that it was executed by,
 /// from which the kernel takes the process's name. Unlike `Command::exec`, a failure changes nothing.

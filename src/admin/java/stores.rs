@@ -2,11 +2,10 @@
 //! listeners. As in a JVM, only the exporter's stores are read again.
 
 use crate::log;
+use crate::os::{Stamp, stamp_of};
 use metadata::config::{Props, properties};
 use shards::{ListenerTls, Notice};
 use std::io::Read;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -100,15 +99,11 @@ pub async fn reload_on_change(tls: Arc<ListenerTls>) {
     }
 }
 
-/// The change time and the size. The change time also moves when an unreadable file gets its owner or mode.
-type Stamp = Option<(i64, i64, u64)>;
-
 /// Returns the stamps for the next call.
 fn maybe_reload(tls: &ListenerTls, before: Option<&[Stamp]>) -> Vec<Stamp> {
     let context = tls.context();
     let settings = context.settings();
-    let stamp = |path: &Path| path.metadata().map(|it| (it.ctime(), it.ctime_nsec(), it.len())).ok();
-    let stamps: Vec<Stamp> = settings.files().map(stamp).collect();
+    let stamps: Vec<Stamp> = settings.files().map(stamp_of).collect();
     if before.is_some_and(|before| before != stamps) {
         match tls::Context::load(settings).and_then(|it| it.accept().map(|_| it)) {
             Ok(context) => tls.replace(context),
@@ -150,6 +145,7 @@ pub fn switch(option: &str, value: Option<&str>, default: bool) -> Result<bool, 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::path::Path;
 
     #[test]
     fn changed_key_store_is_reloaded_unless_it_is_invalid() {

@@ -21,12 +21,12 @@ use crate::metrics::jar::Jar;
 use crate::metrics::mbeans::{MBean, Snapshot};
 use crate::metrics::prometheus::{self, Families, Family, line};
 use crate::metrics::table::TABLE;
+use crate::os::{Stamp, stamp_of};
 use config::{Config, NEWEST};
 use http_server::HttpServer;
 use metadata::config::Props;
 use scrape::{Cache, Error, Scrape};
 use std::io::Read;
-use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
@@ -58,9 +58,6 @@ struct Rules {
     /// An error is logged once while it lasts.
     last_error: Option<Error>,
 }
-
-/// The change time and the size. The change time also moves when an unreadable file gets its owner or mode.
-type Stamp = Option<(i64, i64, u64)>;
 
 /// `jar` is the path of the agent's file. An error starts with `FILE:LINE`.
 pub fn load(file: &str, jar: &str) -> Result<Exporter, String> {
@@ -248,10 +245,6 @@ fn add_process(beans: &[MBean], families: &mut Families) {
         let Family { series, .. } = families.at((*name).to_owned(), prometheus::kind_of(metric), metric.help);
         line(series, name, "", &prometheus::labels_of(metric, &[], &[]), value / per_second);
     }
-}
-
-fn stamp_of(file: &str) -> Stamp {
-    std::fs::metadata(file).map(|it| (it.ctime(), it.ctime_nsec(), it.len())).ok()
 }
 
 fn read(file: &str) -> Result<Node, String> {
