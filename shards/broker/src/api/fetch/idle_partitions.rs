@@ -38,8 +38,8 @@ use crate::partitions::reads::Fired;
 /// The shortest time between two sweeps, unless `replica.lag.time.max.ms` is very short.
 const SWEEP_MS: i64 = 500;
 const SWEEP_MS_MAX: i64 = 8_000;
-/// After a sweep, a session rests for a millisecond per this many partitions. That is about fifty times as
-/// long as the sweep takes.
+/// After a sweep, a session rests for a millisecond per this many partitions, so that sweeps take a
+/// bounded share of the shard.
 const SWEPT_PER_REST_MS: i64 = 10;
 /// For this long after the broker becomes a leader, follower fetches wait at most `EXPEDITED_WAIT_MS`.
 pub const EXPEDITE_MS: i64 = 1_000;

@@ -100,7 +100,8 @@ impl Partitions {
         self.on_unwritable(now, node, key, 0, IoFailure::NotFound, effects);
     }
 
-    /// Takes a replica offline whose files cannot be used any more. The rest of its log dir goes on.
+    /// Takes a replica offline whose files cannot be used any more. The rest of its log dir goes on,
+    /// unless the partition is replicated and the metadata has no directory assignments.
     pub(in crate::partitions) fn take_offline(
         &mut self,
         node: &mut Node,
