@@ -140,8 +140,7 @@ fn a_start_that_fails_to_recover_a_log_leaves_the_torn_tail_to_the_next() {
         let mut rig = node(own_metadata_dir);
         tear(&mut rig);
         rig.is_rebooted = true;
-        rig.fail_always(Kind::Change, "t-0");
-        rig.restart_unready();
+        rig.restart_failing(Kind::Change, "t-0");
         rig.until("loaded logs", |rig| rig.running().logs_open);
         rig.heal();
         rig.restart();
@@ -165,8 +164,8 @@ fn corruption_after_the_recovery_from_a_power_loss_is_a_hole() {
 fn a_start_on_a_full_disk_does_not_hide_the_next_power_loss() {
     let mut rig = node(false);
     rig.stop();
-    rig.fail_always(Kind::Write, ".lock");
-    rig.restart();
+    rig.restart_failing(Kind::Write, ".lock");
+    rig.until_ready();
     rig.heal();
     tear(&mut rig);
     reboot(&mut rig);

@@ -22,6 +22,7 @@ use storage::jobs::dir::remove_clean_shutdown;
 use crate::assemble::Shape;
 use crate::dice::Dice;
 use crate::disk::{Crash, SimDisk};
+use crate::faults::Kind;
 use crate::net::Net;
 use crate::node::files::Hold;
 use crate::node::{Cast, RunningNode, Seen};
@@ -189,6 +190,15 @@ impl Rig {
         self.start();
     }
 
+    /// Like [`Rig::restart_unready`], with a fault as of [`Rig::fail_always`]. A restart clears earlier ones.
+    pub fn restart_failing(&mut self, kind: Kind, name: &str) {
+        self.hold = self.running().hold;
+        self.stage.end(Crash::Process);
+        self.fail_always(kind, name);
+        self.start();
+        self.until("a failed operation", |rig| rig.stage.disk.faults_met() > 0);
+    }
+
     /// Starts a clean shutdown.
     pub fn begin_stop(&mut self) {
         let Stage { node, queue, .. } = &mut self.stage;
@@ -286,7 +296,7 @@ impl Rig {
         panic!("a minute is over, and still not: {what}");
     }
 
-    fn until_ready(&mut self) {
+    pub fn until_ready(&mut self) {
         self.until("it is ready", |rig| rig.running().ready);
     }
 
