@@ -4,13 +4,14 @@
 //! Members keep their ids and partitions. Pending requests to the old group get REBALANCE_IN_PROGRESS.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::ErrorCode;
 use protocol::client::consumer_protocol_subscription::TopicPartition as Owned;
 use protocol::client::join_group::JoinGroupRequestProtocol;
 use protocol::group::consumer_group_member_metadata::{ClassicMemberMetadata, ClassicProtocol};
 use protocol::group::group_metadata::{GroupMetadataKey, GroupMetadataValue, MemberMetadata};
-use protocol::{ErrorCode, Uuid};
 
 use super::assignor::Partitions;
 use super::group::Group;
@@ -31,7 +32,7 @@ pub struct Upgrade {
     records: Vec<Record>,
     /// Member ids and session timeouts.
     members: Vec<(String, i32)>,
-    /// The classic group had partitions left to assign, which the new group must do.
+    /// The classic group had partitions left to assign or to revoke, which the new group must do.
     pub is_rebalancing: bool,
 }
 
@@ -84,28 +85,35 @@ pub fn plan_upgrade(
                 );
             }
         };
-        let Some((info, owned)) = info(member, group.protocol.as_deref()) else {
+        let Some((info, claim)) = info(member, group.protocol.as_deref()) else {
             return reject("the embedded consumer protocol is malformed");
         };
+        claims.push((targets.len(), claim));
         infos.push((id, info));
         targets.push((id, target));
-        claims.push(owned);
     }
-    let is_stable = group.state == classic::State::Stable;
-    let partitions = |(_, target): &(_, Partitions)| -> Vec<(Uuid, i32)> {
-        let topics = target.iter();
-        topics.flat_map(|(topic, indexes)| indexes.iter().map(|index| (*topic, *index))).collect()
-    };
-    let assigned: BTreeSet<(Uuid, i32)> = targets.iter().flat_map(partitions).collect();
-    for ((_, target), owned) in targets.iter_mut().zip(claims) {
-        // A member owns the partitions from its JoinGroup until it gets an assignment. A cooperative member
-        // also owns those that it must revoke, which are only reassigned in the next generation.
-        for owned in owned {
+    // Kafka cannot load a group in which two members have the same partition in one epoch.
+    let mut assigned = BTreeSet::new();
+    let mut is_settled = group.state == classic::State::Stable;
+    for (_, target) in &mut targets {
+        target.retain(|topic, indexes| {
+            let count = indexes.len();
+            indexes.retain(|index| assigned.insert((*topic, *index)));
+            is_settled &= indexes.len() == count;
+            !indexes.is_empty()
+        });
+    }
+    // A member owns the partitions from its JoinGroup until it gets an assignment. A cooperative member also
+    // owns those that it must revoke, which are only reassigned in the next generation. A member that has
+    // missed a generation also names partitions that others have by now.
+    let mut taken = assigned.clone();
+    claims.sort_by_key(|(_, claim)| Reverse(claim.generation));
+    for (member, claim) in claims {
+        for owned in claim.owned {
             let Some(topic) = world.topics.named(&owned.topic) else { continue };
-            let is_kept = |index: &i32| !is_stable || !assigned.contains(&(topic.id, *index));
-            let kept: Vec<i32> = owned.partitions.into_iter().filter(is_kept).collect();
-            if !kept.is_empty() {
-                target.entry(topic.id).or_default().extend(kept);
+            let existing = owned.partitions.into_iter().filter(|index| (0..topic.partitions).contains(index));
+            for index in existing.filter(|index| taken.insert((topic.id, *index))) {
+                targets[member].1.entry(topic.id).or_default().insert(index);
             }
         }
     }
@@ -120,7 +128,7 @@ pub fn plan_upgrade(
     let is_assigned =
         |topic: &Topic| (0..topic.partitions).all(|index| assigned.contains(&(topic.id, index)));
     let mut wanted = upgraded.subscribed_topics().filter_map(|name| world.topics.named(name));
-    let is_rebalancing = !is_stable || !wanted.all(|topic| is_assigned(&topic));
+    let is_rebalancing = !is_settled || !wanted.all(|topic| is_assigned(&topic));
     let hash = Hashes::default().of(upgraded.subscribed_topics(), world.topics);
     records.push(member::epoch_record(name, Some((generation, hash))));
     records.extend(targets.iter().map(|(id, target)| member::target_record(name, id, Some(target))));
@@ -180,8 +188,14 @@ fn target(assignment: &[u8], topics: &dyn Topics) -> Result<Partitions, Unusable
     Ok(assignment.assigned_partitions.into_iter().filter_map(topic).collect())
 }
 
+/// The partitions that a member says it owns, and as of which generation.
+struct Claim {
+    owned: Vec<Owned<'static>>,
+    generation: i32,
+}
+
 /// A classic member's metadata and owned partitions, from its JoinGroup.
-fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo, Vec<Owned<'static>>)> {
+fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo, Claim)> {
     // A group has no protocol before its first generation.
     let is_selected = |known: &&JoinGroupRequestProtocol<'_>| protocol.is_none_or(|name| known.name == name);
     let subscribed = member.protocols.iter().find(is_selected)?;
@@ -196,7 +210,7 @@ fn info(member: &classic::Member, protocol: Option<&str>) -> Option<(MemberInfo,
         classic_member_metadata: Some(classic_metadata(member.session_timeout_ms, &member.protocols)),
         ..member::empty_info()
     };
-    Some((info, subscription.owned_partitions))
+    Some((info, Claim { owned: subscription.owned_partitions, generation: subscription.generation_id }))
 }
 
 pub fn classic_metadata(

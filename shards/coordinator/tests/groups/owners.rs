@@ -2,7 +2,73 @@
 
 use expect_test::expect;
 
-use crate::script::check;
+use crate::script::{Host, check};
+
+/// The partitions that `a` and `b` have once a KIP-848 member has converted the group of `script`.
+fn owned_after_upgrade(script: &str) -> [String; 2] {
+    let mut host = Host::new(1);
+    host.run_all("topic t 3\na join g v=3 topics=t\nwait 10000\na sync g a=t:0+1+2\nb join g v=3 topics=t");
+    host.run_all(script);
+    let written = host.run_all("z beat g");
+    ["a-", "b-"].map(|member| {
+        let record = format!("CurrentMemberAssignment (group_id=g member_id={member}");
+        let line = written.lines().find(|line| line.contains(&record)).expect(&written);
+        let partitions = line.split_once(" partitions=[").and_then(|(_, rest)| rest.split_once(']'));
+        partitions.unwrap_or_default().0.to_owned()
+    })
+}
+
+/// `a` misses its SyncGroup response, and rejoins with `t:1`, which `b` has by then.
+#[test]
+fn upgrade_in_a_rebalance_leaves_an_assigned_partition_to_its_member() {
+    let owned = owned_after_upgrade(
+        "a join g topics=t
+         a sync g a=t:0+2 b=t:1
+         a join g topics=t owns=t:0+1+2 since=1",
+    );
+    assert_eq!(owned, ["0, 2", "1"]);
+}
+
+/// The join of `c` interrupts the rebalance before the leader assigns, which discards all assignments.
+#[test]
+fn upgrade_gives_a_partition_that_two_members_name_to_that_of_the_later_generation() {
+    for (a, b, expected) in [(1, 2, ["0", "1, 2"]), (2, 1, ["0, 1", "2"])] {
+        let owned = owned_after_upgrade(&format!(
+            "a join g topics=t
+             a sync g
+             a join g topics=t owns=t:0+1 since={a}
+             b join g topics=t owns=t:1+2 since={b}
+             c join g v=3 topics=t"
+        ));
+        assert_eq!(owned, expected);
+    }
+}
+
+#[test]
+fn upgrade_gives_a_partition_that_the_leader_assigned_twice_to_one_member() {
+    assert_eq!(owned_after_upgrade("a join g topics=t\na sync g a=t:0+1 b=t:1+2"), ["0, 1", "2"]);
+}
+
+/// Replacing a static member starts no rebalance of its own.
+#[test]
+fn member_that_loses_a_partition_in_an_upgrade_is_told_to_rejoin() {
+    let mut host = Host::new(1);
+    host.run_all(
+        "topic t 2
+         a join g v=3 topics=t
+         b join g v=3 topics=t
+         c join g as=x topics=t
+         wait 10000
+         a sync g a=t:0+1 b=t:1
+         z beat g as=x",
+    );
+    assert!(host.run_all("b heartbeat g").contains("REBALANCE_IN_PROGRESS"), "{}", host.shown());
+}
+
+#[test]
+fn upgrade_ignores_a_named_partition_that_does_not_exist() {
+    assert_eq!(owned_after_upgrade("a join g topics=t owns=t:2+7\na sync g a=t:0 b=t:1"), ["0, 2", "1"]);
+}
 
 /// `a` owns `t:1` until it rejoins; the leader has not reassigned the partition yet.
 #[test]

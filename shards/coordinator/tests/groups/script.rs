@@ -4,8 +4,8 @@
 //! `NAME VERB GROUP key=value ...` sends a request from client NAME, with the member id and generation of its
 //! last response. `id=` and `gen=` override them, `v=` is the version, `as=` an instance id, and `reason=`
 //! the KIP-800 reason.
-//! - `join`: `speaks=range+sticky`, `type=`, `topics=a+b` with `owns=t:0+1`, or `says=text`, `session=`,
-//!   `rebalance=` in milliseconds
+//! - `join`: `speaks=range+sticky`, `type=`, `topics=a+b` with `owns=t:0+1` and its generation `since=`, or
+//!   `says=text`, `session=`, `rebalance=` in milliseconds
 //! - `sync`: `NAME=assignment ...`, where `t:0+1` is a consumer protocol assignment
 //! - `heartbeat`, `leave` (`NAME ...` for others too)
 //! - `commit`: `topic:partition=offset ...`, `metadata=`, `retention=`; `fetch` (`stable=yes`), `drop`:
@@ -531,9 +531,11 @@ impl Host {
                         .map(|index| index.parse().expect("a partition"))
                         .collect(),
                 });
-                let subscription_version: i16 = owned.is_some().into();
+                let subscription_version: i16 =
+                    if get("since").is_some() { 2 } else { owned.is_some().into() };
                 let subscription = ConsumerProtocolSubscription {
                     owned_partitions: owned.into_iter().collect(),
+                    generation_id: number("since", -1),
                     topics: get("topics")
                         .into_iter()
                         .flat_map(|all| all.split('+'))

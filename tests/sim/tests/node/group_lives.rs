@@ -32,3 +32,9 @@ fn seeded_groups_stabilize_and_keep_committed_offsets() {
     ];
     assert!(count < 10 || !deferred.contains(&0), "a sliced or deferred path is not reached: {deferred:?}");
 }
+
+/// A static member misses a generation, and the group is upgraded while that member rejoins.
+#[test]
+fn upgrade_beside_a_member_of_an_earlier_generation_gives_no_partition_two_owners() {
+    assert!(groups::run(189_220_797_139_459).assignments > 0);
+}
