@@ -137,12 +137,11 @@ cargo_test() (
   }
   grep -q '^running [1-9]' "$output" || { echo "no test ran"; exit 1; }
 )
-# crate_test CRATE [ARGUMENT...]: all tests of tests/CRATE, unless the arguments begin with --test.
+# crate_test CRATE [ARGUMENT...]: all test programs of tests/CRATE, unless the arguments begin with --test.
 crate_test() {
   local crate=$1 path targets=()
   shift
   if [ "${1:-}" != --test ]; then
-    targets=(--lib)
     for path in "tests/$crate"/tests/*/main.rs; do targets+=(--test "$(basename "${path%/*}")"); done
   fi
   cargo_test -p "$crate" -p corelog "${targets[@]}" "$@"
@@ -216,9 +215,11 @@ short_part() {
     test)
       want weed
       # Selected with the others, loom would change the features of shared dependencies, and so rebuild the workspace.
-      local status=0
+      local status=0 excluded=(--exclude={it,sim,races,differential})
+      # Plain tests/run leaves these to CI, since they have many lines for few tests.
+      [ -z "${IS_OFFLINE:-}" ] || excluded+=(--exclude={perf,compat,appliance})
       # No crate has a doc test, and looking for them compiles each once more.
-      cargo_test --tests --workspace --exclude it --exclude sim --exclude races --exclude differential -- --skip instructions || status=1
+      cargo_test --tests --workspace "${excluded[@]}" -- --skip instructions || status=1
       # Its variant of regex-automata is not worth optimising.
       cargo_test --config profile.dev.package.regex-automata.opt-level=0 -p races -p corelog --test protocols && return $status;;
     # The long parts run these, which are the slowest without optimisation.

@@ -1,6 +1,6 @@
 //! Generates `docs/reference/metrics.md` from the table of metrics, and fails when the page is out of date.
 //!
-//! `UPDATE_EXPECT=1 cargo test --bin corelog metrics::reference` rewrites the page.
+//! `UPDATE_EXPECT=1 cargo test -p corelog metrics::reference` rewrites the page.
 
 use crate::metrics::table::TABLE;
 use crate::metrics::{names, prometheus};
@@ -10,7 +10,7 @@ use std::fmt::Write;
 const INTRODUCTION: &str = "\
 # Metrics reference
 
-<!-- Generated from src/metrics/table/mod.rs: UPDATE_EXPECT=1 cargo test --bin corelog metrics::reference -->
+<!-- Generated from src/metrics/table/mod.rs: UPDATE_EXPECT=1 cargo test -p corelog metrics::reference -->
 
 The admin listener and the metrics listener serve these metrics at `/metrics` for Prometheus, and as MBeans at `/jolokia/`.
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 /// From the top down.
 const FLOORS: &[&str] = &[
-    "main", "cli", "commands", "start", "node", "format", "settings", "admin", "metrics", "services", "view",
-    "args", "output", "log", "os", "build", "commit",
+    "main", "lib", "cli", "commands", "start", "node", "format", "settings", "admin", "metrics", "services",
+    "view", "args", "output", "log", "os", "build", "commit",
 ];
 const LOOSE_FILES_COUNT_MAX: usize = 8;
 /// Tests included.
@@ -78,7 +78,7 @@ fn an_upward_import_is_found_in_each_form() {
         ("admin/mod.rs", "use super::settings;", 1),
         ("admin/java/mod.rs", "use super::listener;\nuse super::super::node;", 1),
         ("os.rs", "use crate::log;", 1),
-        // Through an import of `main.rs`.
+        // Through an import of `lib.rs`.
         ("view/mod.rs", "use crate::Command;\nuse crate::*;", 2),
         ("view/mod.rs", "#[cfg(test)]\nmod tests {\n    use crate::settings;\n}", 0),
         ("attic/mod.rs", "", 1),

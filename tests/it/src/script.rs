@@ -132,7 +132,7 @@ fn run(line: &str, input: &str, runner: &Runner) -> String {
 }
 
 /// Replaces `meaning` with `word`, except where a port is part of a longer number.
-fn named(line: &str, meaning: &str, word: &str) -> String {
+pub fn named(line: &str, meaning: &str, word: &str) -> String {
     let (mut out, mut rest) = (String::new(), line);
     while let Some(at) = rest.find(meaning) {
         let (before, behind) = (&rest[..at], &rest[at + meaning.len()..]);
@@ -188,15 +188,4 @@ pub fn difference(expected: &str, actual: &str) -> String {
         lines.iter().skip(at.saturating_sub(3)).take(12).map(|l| format!("  {l}\n")).collect::<String>()
     };
     format!("differs at line {}\nexpected:\n{}\nactual:\n{}", at + 1, show(&want), show(&have))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::named;
-
-    #[test]
-    fn a_port_inside_a_longer_number_is_not_replaced() {
-        let line = "max=2147483639 at localhost:21474, 21474";
-        assert_eq!(named(line, "21474", "PORT"), "max=2147483639 at localhost:PORT, PORT");
-    }
 }

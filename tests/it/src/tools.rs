@@ -158,27 +158,3 @@ fn numbers(text: &str) -> String {
     }
     out
 }
-
-#[cfg(test)]
-mod tests {
-    use super::plain;
-
-    #[test]
-    fn option_sets_are_sorted() {
-        let line = |set: &str| plain(&format!("Option [delete] takes one of these options: {set}"));
-        assert_eq!(line("[all-groups], [group]"), line("[group], [all-groups]"));
-    }
-
-    #[test]
-    fn producer_throughput_is_masked() {
-        let line = |speed: &str| {
-            format!(
-                "1500 steady state records sent, {speed} records/sec ({speed} MB/sec), 0.3 ms avg latency, 1 ms 99.9th."
-            )
-        };
-        assert_eq!(plain(&line("Infinity")), plain(&line("9375.5")));
-        let data = |speed: &str| format!("{{\"name\":\"tool_data\",\"avg_throughput\":{speed}}}");
-        assert_eq!(plain(&data("\"Infinity\"")), plain(&data("83.3")));
-        assert_eq!(plain("In steady state."), None);
-    }
-}

@@ -87,3 +87,28 @@ fn a_rejected_streams_reset_deletes_no_internal_topic() {
     node.tool(&format!("{reset} --group stopped --input-topic words --delete-all-internal-topics"));
     it::cluster::eventually("an accepted reset deletes them", || (count() == 2).then_some(()));
 }
+
+#[test]
+fn option_sets_are_sorted() {
+    let line = |set: &str| plain(&format!("Option [delete] takes one of these options: {set}"));
+    assert_eq!(line("[all-groups], [group]"), line("[group], [all-groups]"));
+}
+
+#[test]
+fn producer_throughput_is_masked() {
+    let line = |speed: &str| {
+        format!(
+            "1500 steady state records sent, {speed} records/sec ({speed} MB/sec), 0.3 ms avg latency, 1 ms 99.9th."
+        )
+    };
+    assert_eq!(plain(&line("Infinity")), plain(&line("9375.5")));
+    let data = |speed: &str| format!("{{\"name\":\"tool_data\",\"avg_throughput\":{speed}}}");
+    assert_eq!(plain(&data("\"Infinity\"")), plain(&data("83.3")));
+    assert_eq!(plain("In steady state."), None);
+}
+
+#[test]
+fn a_port_inside_a_longer_number_is_not_replaced() {
+    let line = "max=2147483639 at localhost:21474, 21474";
+    assert_eq!(script::named(line, "21474", "PORT"), "max=2147483639 at localhost:PORT, PORT");
+}

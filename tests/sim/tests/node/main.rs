@@ -4,6 +4,8 @@ mod coordinators;
 mod crashes;
 mod directories;
 mod group_lives;
+mod network_model;
+mod offset_model;
 mod security;
 mod seeds;
 mod settings;
