@@ -42,7 +42,7 @@ pub fn suites() -> Result<Vec<Suite>, String> {
     let (connect, others) = saved(None)?.into_iter().partition(|(group, _)| group == CONNECT);
     rows.push(row(
         "The same on one node",
-        "One node stands in for every cluster. [By test](kafka-tests.md).",
+        "One node stands in for every cluster. [By group](kafka-tests.md).",
         others,
     ));
     rows.push(row(
@@ -68,43 +68,19 @@ pub fn clusters() -> Result<String, String> {
 
 pub fn one_node() -> Result<String, String> {
     let groups = saved(None)?;
-    let mut text = String::from(
+    let text = String::from(
         "# Kafka's own tests on one node\n\n\
          Apache Kafka 4.4.0 publishes its integration tests. They run unchanged against a Corelog process. This page is generated\n\
          by `compat pages` ([testing.md](../testing.md)); [compatibility.md](../compatibility.md) has the summary.\n\n\
          - **passes**: as on Apache Kafka.\n\
-         - **fails**: passes on Apache Kafka and not here, with the reason.\n\
+         - **fails**: passes on Apache Kafka and not here. [suites.md](suites.md) has the reasons.\n\
          - **looks inside**: needs an object in Kafka's own JVM, or also fails on an Apache Kafka that runs outside the test.\n\
          - **left out**: needs several nodes, or skips itself.\n\n\
          One node stands in for every cluster here. For several, see [kafka-tests-cluster.md](kafka-tests-cluster.md).\n\
-         Only tests that were run are listed. Where it can, the harness replaces a test's own principal builder with settings\n\
-         that give the same principals.\n\n",
+         [The saved results](../../tests/compat/results/kafka-tests.txt) list every test that has run, with its outcome.\n\
+         Where it can, the harness replaces a test's own principal builder with settings that give the same principals.\n\n",
     );
-    text += &totals(&groups);
-    let mut put = |line: String| text.push_str(&(line + "\n"));
-    for (group, results) in &groups {
-        put(format!("\n## {group}"));
-        let tests: Vec<_> =
-            results.iter().filter_map(|(name, outcome)| Some((name.split_once('#')?, outcome))).collect();
-        for tests in tests.chunk_by(|((a, _), _), ((b, _), _)| a == b) {
-            put(format!("\n### {}\n", tests[0].0.0));
-            let (passed, others): (Vec<_>, Vec<_>) =
-                tests.iter().copied().partition(|(_, outcome)| outcome.word == Word::Pass);
-            if !passed.is_empty() {
-                let passed: Vec<String> = passed.iter().map(|((_, test), _)| format!("`{test}`")).collect();
-                put(format!("Passes: {}.\n", passed.join(", ")));
-            }
-            for ((_, test), outcome) in others {
-                let what = match outcome.word {
-                    Word::Fail | Word::ExpectedFail => "fails",
-                    Word::Inside => "looks inside",
-                    _ => "left out",
-                };
-                put(format!("- `{test}` {what}: {}", outcome.reason));
-            }
-        }
-    }
-    Ok(text)
+    Ok(text + &totals(&groups))
 }
 
 fn totals(groups: &Groups) -> String {
