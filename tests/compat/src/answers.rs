@@ -1,8 +1,9 @@
 //! Compares responses with those recorded from Apache Kafka 4.4.0; see `answers/README.md`.
 
 use crate::cases::python;
+use crate::here;
+use crate::host::kafka_up;
 use crate::report::Report;
-use crate::{here, peer};
 use it::node::{Node, SHARE_STATE_ON_ONE_NODE};
 use std::process::Command;
 
@@ -82,11 +83,10 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     if words == ["record"] {
         for list in lists {
             with_settings(list, &[], |settings| {
-                peer::with_kafka(&mut report, settings, |report, node| {
-                    report.check(&format!("the answers to {list} are recorded"), || {
-                        call(node, list, &["--record"])
-                    });
-                })
+                let node = kafka_up(settings);
+                report.check(&format!("the answers to {list} are recorded"), || {
+                    call(&node, list, &["--record"])
+                });
             });
         }
         return report.close();

@@ -6,8 +6,7 @@
 //! minute to the next. `BENCH_SECONDS` shortens the rounds.
 
 use crate::exchange::output_text;
-use crate::here;
-use crate::host::{Broker, Host};
+use crate::host::{Broker, Host, KAFKA_VERSION, kafka_tool};
 use crate::report::Report;
 use it::process::Process;
 use std::io::{BufRead, BufReader};
@@ -25,16 +24,14 @@ const PRODUCER_CONFIGS: [&str; 4] =
 /// Returns how many checks failed.
 pub fn run(is_full: bool) -> u32 {
     let mut report = Report::new("bench");
-    let mut host = Host::format(Broker::KAFKA, "bench", &[]);
-    if report.check("Apache Kafka starts", || host.start().map(|()| String::new())) {
-        report.check("groups, transactions and compression lose nothing", || {
+    let host = Host::up(Broker::KAFKA, "bench", &[]);
+    report.check("groups, transactions and compression lose nothing", || {
             let options = "--rate 200 --duration 3s --warmup 0 --set consumerPerSubscription=2 --transaction-ms 100 \
                            --command-property compression.type=zstd";
             Ok(format!("{} records", figure(&bench(&host, options)?, "Acknowledged")?))
         });
-        if is_full {
-            report.check("the maximum rate is within 5 % of kafka-producer-perf-test's", || compare(&host));
-        }
+    if is_full {
+        report.check("the maximum rate is within 5 % of kafka-producer-perf-test's", || compare(&host));
     }
     report.close()
 }
@@ -75,12 +72,12 @@ fn start_kafka_tool(host: &Host) -> Result<(Process, Receiver<(Instant, f64)>), 
         .and_then(|mut admin| admin.create_topic("perf", 1, 1, &TOPIC_CONFIGS))
         .map_err(|error| error.to_string())?;
     let line = format!(
-        "tool producer-perf-test --bootstrap-server {} --topic perf --throughput -1 --record-size 1024 \
+        "producer-perf-test --bootstrap-server {} --topic perf --throughput -1 --record-size 1024 \
          --num-records 100000000 --reporting-interval 250 --command-property {}",
         host.address(),
         PRODUCER_CONFIGS.join(" ")
     );
-    let mut command = Command::new(here().join("peer/kafka"));
+    let mut command = kafka_tool(KAFKA_VERSION);
     // The peer's tools otherwise run without the optimizing compiler.
     command.env("JVM_OPTS", "-XX:TieredStopAtLevel=4").args(line.split_whitespace()).stdout(Stdio::piped());
     let mut tool = Process::start(&mut command);

@@ -23,7 +23,7 @@ pub fn history(
 ) -> Result<String, String> {
     let [port] = free_ports::<1>();
     let advertised = format!("PLAINTEXT://127.0.0.1:{port}");
-    let mut host = Host::up(broker, program, &[("advertised.listeners", &advertised)])?;
+    let mut host = Host::up(broker, program, &[("advertised.listeners", &advertised)]);
     let proxy = Proxy::start(port, host.address(), may_be_late).map_err(|e| e.to_string())?;
     let words = [format!("127.0.0.1:{port}"), transactions.to_string()];
     let finished = run_program(program, &words, &mut host, Some(Kills::new(broker, UPTIME)))?;

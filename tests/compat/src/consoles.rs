@@ -19,7 +19,7 @@ pub fn run(words: &[&str]) -> u32 {
     let program = here().join("clients/run").display().to_string();
     for name in CONSOLES.iter().filter(|name| only.is_empty() || only.contains(name)) {
         report.check(name, || {
-            let host = Host::up(broker, "consoles", &[("corelog.shards", "4"), ("broker.rack", "north")])?;
+            let host = Host::up(broker, "consoles", &[("corelog.shards", "4"), ("broker.rack", "north")]);
             let folder = host.node().folder();
             let words = it::tools::words(host.node(), folder);
             let runner = Runner { program: &["timeout", "600", &program], folder, words: &words, plain };

@@ -70,7 +70,7 @@ fn scraped() -> Result<(Prometheus, Vec<(Host, Connection)>), String> {
     for broker in [Broker::Corelog, Broker::KAFKA] {
         let mut host = Host::format(broker, "dashboards", &[("corelog.admin.listener", &ours.to_string())]);
         host.jvm_options = Some(agent.clone());
-        host.start()?;
+        host.start();
         host.create_topic(TOPIC, 3)?;
         let connection = write_and_read(&host).map_err(|e| e.to_string())?;
         hosts.push((host, connection));

@@ -1,17 +1,27 @@
 //! Corelog and Kafka take turns on one log dir. Each serves the other's records and respects its lock, and
 //! `kafka-dump-log` finds no error in Corelog's files.
 
+mod ledgers;
+
 use crate::clients::{self, now_ms};
-use crate::here;
+use crate::host::{Jvm, KAFKA_VERSION, kafka_server, kafka_tool, start_kafka};
 use crate::report::Report;
+use it::ledger::ProducerState;
 use it::node::{Node, free_ports};
-use it::probe;
+use it::{lacks, probe};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const COUNT: u32 = 2_000;
+/// Small segments force rolls, and the session of a killed broker expires quickly.
+const SETTINGS: [(&str, &str); 4] = [
+    ("log.segment.bytes", "1048576"),
+    ("log.index.interval.bytes", "512"),
+    ("broker.session.timeout.ms", "1500"),
+    ("broker.heartbeat.interval.ms", "500"),
+];
 
 /// Output of `kafka-dump-log` that indicates a corrupt file.
 const DUMP_ERRORS: [&str; 8] = [
@@ -25,69 +35,84 @@ const DUMP_ERRORS: [&str; 8] = [
     "out of order",
 ];
 
-/// Runs with clean shutdowns, and if `is_full` also with kill -9. Returns how many checks failed.
+/// Runs with clean shutdowns and with kill -9. Real clients take part in the kills only if `is_full`. Returns
+/// how many checks failed.
 pub fn run(is_full: bool) -> u32 {
     let mut report = Report::new("exchange");
     if !report.check("programs are built", || clients::build(&["librdkafka", "java"])) {
         return report.close();
     }
-    for how in ["clean stop"].into_iter().chain(is_full.then_some("kill -9")) {
-        let mut node = Node::up("exchange", &[]);
-        let time = now_ms();
-        let is_clean = how == "clean stop";
-        report.check(&format!("{how}: written here"), || write(&node, "here", time));
-        end(&mut node, is_clean);
-        let tail = if is_clean { Tail::Whole } else { Tail::MayBeTorn };
-        report.check(&format!("{how}: the dump has no complaint"), || dump(&node, tail));
-        // Creates the marker file that Corelog leaves for a hole, which is a corrupt offset range in a
-        // replica's log.
-        let mark = node.data().join("here-none-0/00000000000000000001.hole.deleted");
-        std::fs::write(&mark, b"").ok();
-        let is_marked = mark.exists();
-        report.check(&format!("{how}: Kafka starts on the directory"), || {
-            kafka(&["start"], &node).map(|_| String::new())
-        });
-        report.check(&format!("{how}: Kafka serves what was written here"), || read(&node, "here", time));
-        report.check(&format!("{how}: Kafka removes the mark of a hole"), || {
-            match (is_marked, mark.exists()) {
-                (true, false) => Ok(String::new()),
-                seen => Err(format!("it was there, and is there: {seen:?}")),
-            }
-        });
-        report.check(&format!("{how}: written by Kafka"), || write(&node, "there", time));
-        report.check(&format!("{how}: refuses a directory Kafka has"), || {
-            check_lock_error(&node, Command::new(it::binary()).arg("start"))
-        });
-        let stop: &[&str] = if is_clean { &["stop"] } else { &["stop", "--kill"] };
-        report.check(&format!("{how}: Kafka ends"), || kafka(stop, &node).map(|_| String::new()));
-        node.start();
-        node.wait_until_it_serves();
-        report.check(&format!("{how}: serves what Kafka wrote"), || read(&node, "there", time));
-        report.check(&format!("{how}: still serves what it wrote itself"), || read(&node, "here", time));
-        report.check(&format!("{how}: goes on writing"), || {
-            write(&node, "again", time).and_then(|_| read(&node, "again", time))
-        });
-        end(&mut node, true);
-        report.check(&format!("{how}: the dump still has no complaint"), || dump(&node, Tail::Whole));
+    for is_clean in [true, false] {
+        take_turns(&mut report, is_clean, is_clean || is_full);
     }
     // This needs a separate node. If the metadata log shares a log dir, Kafka writes to it before taking the
     // lock, even while another Kafka runs there.
     let node = Node::up("exchange", &[]);
     report.check("Kafka refuses a directory in use", || {
-        let peer = here().join("peer/kafka");
+        let kafka = kafka_server(KAFKA_VERSION, Jvm::Small);
         check_lock_error(
             &node,
-            Command::new("timeout").arg("60").arg(peer).args(["tool", "run-class", "kafka.Kafka"]),
+            Command::new("timeout").arg("60").arg(kafka.get_program()).args(kafka.get_args()),
         )
     });
     report.close()
 }
 
-fn end(node: &mut Node, is_clean: bool) {
+/// Corelog, Kafka and Corelog again each read what is there, and then write until they are stopped or killed.
+fn take_turns(report: &mut Report, is_clean: bool, has_clients: bool) {
+    let how = if is_clean { "clean stop" } else { "kill -9" };
+    let mut check = |title: &str, check: &mut dyn FnMut() -> Result<String, String>| {
+        report.check(&format!("{how}: {title}"), check);
+    };
+    let time = now_ms();
+    let by_clients = |step: fn(&Node, &str, i64) -> Result<String, String>, node: &Node, word: &str| {
+        if has_clients { step(node, word, time).map(drop) } else { Ok(()) }
+    };
+    let mut node = Node::up("exchange", &SETTINGS);
+    let mut ledgers = ledgers::open(&node);
+    check("written here", &mut || {
+        by_clients(write, &node, "here").and(ledgers::write(&mut ledgers, &mut node, is_clean))
+    });
+    let tail = if is_clean { Tail::Whole } else { Tail::MayBeTorn };
+    check("the dump has no complaint", &mut || dump(&node, tail));
+    // Creates the marker file that Corelog leaves for a hole, which is a corrupt offset range in a replica's
+    // log.
+    let mark = node.data().join("t-0/00000000000000000001.hole.deleted");
+    std::fs::write(&mark, b"").expect("the folder is writable");
+
+    start_kafka(KAFKA_VERSION, &mut node, |_| {});
+    check("Kafka serves what was written here", &mut || {
+        let read_back = ledgers::read(&mut ledgers, &node, ProducerState::SinceTheSnapshot);
+        by_clients(read, &node, "here").and(read_back)
+    });
+    check("Kafka removes the mark of a hole", &mut || {
+        if mark.exists() { Err("it is still there".into()) } else { Ok(String::new()) }
+    });
+    check("refuses a directory Kafka has", &mut || {
+        check_lock_error(&node, Command::new(it::binary()).arg("start"))
+    });
+    check("written by Kafka", &mut || {
+        by_clients(write, &node, "there").and(ledgers::write(&mut ledgers, &mut node, is_clean))
+    });
+
+    let kafkas_log_end = node.log().len();
+    node.start();
+    node.wait_until_it_serves();
+    check("serves what Kafka wrote, and what it wrote itself", &mut || {
+        let read_back = ledgers::read(&mut ledgers, &node, ProducerState::AllInFlight);
+        by_clients(read, &node, "there").and(by_clients(read, &node, "here")).and(read_back)
+    });
+    check("goes on writing", &mut || {
+        let again = by_clients(write, &node, "again").and_then(|()| by_clients(read, &node, "again"));
+        again.and(ledgers::write(&mut ledgers, &mut node, true))
+    });
+    check("the dump still has no complaint", &mut || dump(&node, Tail::Whole));
     if is_clean {
-        node.stop();
-    } else {
-        node.kill();
+        check("nothing had to be repaired", &mut || {
+            let log = node.log().split_off(kafkas_log_end);
+            let found = ["repaired log", "recovered log"].into_iter().find(|text| !lacks(&log, text));
+            found.map_or(Ok(String::new()), |text| Err(text.to_owned()))
+        });
     }
 }
 
@@ -113,12 +138,6 @@ fn read(node: &Node, word: &str, time: i64) -> Result<String, String> {
 /// Returns the log end offset once the partition has a leader.
 fn settled_end(node: &Node, topic: &str) -> Option<i64> {
     it::cluster::poll(Duration::from_secs(20), || probe::end_offset(node.address(), topic))
-}
-
-pub fn kafka(words: &[&str], node: &Node) -> Result<String, String> {
-    let mut command = Command::new(here().join("peer/kafka"));
-    command.arg(words[0]).arg(node.properties()).args(&words[1..]);
-    output_text(command.output().map_err(|e| e.to_string())?)
 }
 
 /// Returns stdout and stderr, as an error if the program failed.
@@ -160,7 +179,7 @@ pub enum Tail {
 }
 
 /// Runs `kafka-dump-log` on every segment, index and snapshot, including those of the metadata log.
-pub fn dump(node: &Node, tail: Tail) -> Result<String, String> {
+fn dump(node: &Node, tail: Tail) -> Result<String, String> {
     dump_dirs(&[node.data()], tail, &[])
 }
 
@@ -183,11 +202,8 @@ pub fn dump_dirs(dirs: &[PathBuf], tail: Tail, compacted: &[&str]) -> Result<Str
         let list: Vec<String> = files.iter().map(|p| p.display().to_string()).collect();
         // An argument has at most 128 KiB.
         let texts = list.chunks(1000).map(|list| {
-            let mut command = Command::new(here().join("peer/kafka"));
-            command
-                .args(["tool", "dump-log", "--deep-iteration"])
-                .args(more)
-                .args(["--files", &list.join(",")]);
+            let mut command = kafka_tool(KAFKA_VERSION);
+            command.args(["dump-log", "--deep-iteration"]).args(more).args(["--files", &list.join(",")]);
             output_text(command.output().map_err(|e| e.to_string())?)
         });
         texts.collect()

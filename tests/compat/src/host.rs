@@ -1,12 +1,18 @@
 //! Runs a node as Corelog or Apache Kafka, so that the same test works on both.
+//!
+//! Only this file formats and starts Kafka's nodes. Each is a child process, which `Node::stop` and
+//! `Node::kill` end, as does dropping the `Node`.
 
-use crate::exchange::{kafka, output_text};
 use crate::here;
-use it::node::Node;
+use it::node::{CLUSTER_ID, Node};
 use it::probe;
 use std::net::SocketAddr;
 use std::process::Command;
 use std::time::{Duration, Instant};
+
+/// The version that Corelog is compared with.
+pub const KAFKA_VERSION: &str = "4.4.0";
+const KAFKA_START_MAX: Duration = Duration::from_secs(240);
 
 /// The implementation that a node runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,16 +25,14 @@ pub enum Broker {
 }
 
 impl Broker {
-    /// The Kafka version that Corelog is compared with.
-    pub const KAFKA: Self = Self::Kafka("4.4.0");
+    pub const KAFKA: Self = Self::Kafka(KAFKA_VERSION);
 
     /// Starts the node's process without waiting for it. `Node::stop` and `Node::kill` end it.
     pub fn start(self, node: &mut Node) {
         let mut command;
         match (self, std::env::var_os("CORELOG_EARLIER")) {
             (Self::Kafka(version), _) => {
-                command = kafka_tool(version);
-                command.args(["run-class", "kafka.Kafka"]).env("LEVEL", "INFO");
+                command = kafka_server(version, Jvm::Small);
                 // Each of the ten remote log readers can keep a direct buffer of `fetch.max.bytes`.
                 command.env("JVM_OPTS", "-XX:MaxDirectMemorySize=1g");
             }
@@ -43,27 +47,87 @@ impl Broker {
     }
 }
 
+/// The options of a Kafka node's JVM.
+#[derive(Debug, Clone, Copy)]
+pub enum Jvm {
+    /// A small heap and only the C1 compiler, which is cheapest for a run of seconds.
+    Small,
+    /// The collector and the compilers of Kafka's own start script.
+    Production,
+}
+
+/// Returns the command of `peer/kafka`, which fetches this Kafka version on its first use.
+pub fn kafka_script(version: &str) -> Command {
+    let mut command = Command::new(here().join("peer/kafka"));
+    command.env("KAFKA_VERSION", version);
+    command
+}
+
 /// Returns the command that runs a tool of this Kafka version.
 pub fn kafka_tool(version: &str) -> Command {
-    let mut command = Command::new(here().join("peer/kafka"));
-    command.arg("tool").env("KAFKA_VERSION", version).env("TOOL_HEAP", "384m");
+    let mut command = kafka_script(version);
+    command.arg("tool").env("TOOL_HEAP", "384m");
     command
+}
+
+/// Returns the command that runs a node. Its next argument is the properties file.
+pub fn kafka_server(version: &str, jvm: Jvm) -> Command {
+    let mut command;
+    match jvm {
+        Jvm::Small => {
+            command = kafka_tool(version);
+            command.args(["run-class", "kafka.Kafka"]).env("LEVEL", "INFO");
+        }
+        Jvm::Production => {
+            command = kafka_script(version);
+            command.arg("run");
+        }
+    }
+    command
+}
+
+/// Replaces the node's log dir by one that Kafka's storage tool has formatted.
+pub fn format_with_kafka(version: &str, node: &Node, options: &[&str]) {
+    std::fs::remove_dir_all(node.data()).expect("it was formatted");
+    let mut format = kafka_tool(version);
+    format.args(["storage", "format", "-t", CLUSTER_ID, "-c"]).arg(node.properties()).args(options);
+    let done = format.output().expect("the script runs");
+    assert!(done.status.success(), "{done:?}");
+}
+
+/// Starts Kafka on the node's properties, and waits until it serves. `prepare` can add variables and
+/// `--override` arguments.
+pub fn start_kafka(version: &str, node: &mut Node, prepare: impl FnOnce(&mut Command)) {
+    // A download does not count against the start.
+    let fetched = kafka_script(version).arg("classpath").output().expect("the script runs");
+    assert!(fetched.status.success(), "{fetched:?}");
+    let mut command = kafka_server(version, Jvm::Production);
+    command.arg(node.properties());
+    node.start_program(command, prepare);
+    node.wait_at_most(KAFKA_START_MAX, "Kafka serves", |node| probe::serves(node.address()));
+}
+
+/// Starts Kafka on a directory that the tested binary has formatted.
+pub fn kafka_up(settings: &[(&str, &str)]) -> Node {
+    let mut node = Node::format("peer", settings);
+    start_kafka(KAFKA_VERSION, &mut node, |_| {});
+    node
 }
 
 /// A single node that is killed on drop.
 pub struct Host {
     node: Node,
     broker: Broker,
-    is_up: bool,
     /// JVM options for Apache Kafka, which apply from its next start.
     pub jvm_options: Option<String>,
 }
 
 impl Host {
     /// Formats a directory and starts the broker on it.
-    pub fn up(broker: Broker, word: &str, settings: &[(&str, &str)]) -> Result<Host, String> {
+    pub fn up(broker: Broker, word: &str, settings: &[(&str, &str)]) -> Host {
         let mut host = Host::format(broker, word, settings);
-        host.start().map(|()| host)
+        host.start();
+        host
     }
 
     /// Formats the log dir without starting the broker.
@@ -80,35 +144,24 @@ impl Host {
             ("offsets.topic.num.partitions", "8"),
             ("transaction.state.log.num.partitions", "8"),
         ];
-        Host { node: Node::format(word, &[&own, settings].concat()), broker, is_up: false, jvm_options: None }
+        Host { node: Node::format(word, &[&own, settings].concat()), broker, jvm_options: None }
     }
 
-    pub fn start(&mut self) -> Result<(), String> {
+    pub fn start(&mut self) {
         match self.broker {
             Broker::Corelog | Broker::Earlier => {
                 self.broker.start(&mut self.node);
                 self.node.wait_until_it_serves();
             }
-            Broker::Kafka(_) => {
-                let mut command = Command::new(here().join("peer/kafka"));
+            Broker::Kafka(version) => start_kafka(version, &mut self.node, |command| {
                 command.envs(self.jvm_options.iter().map(|options| ("JVM_OPTS", options)));
-                output_text(
-                    command.arg("start").arg(self.node.properties()).output().map_err(|e| e.to_string())?,
-                )?;
-            }
+            }),
         }
-        self.is_up = true;
-        Ok(())
     }
 
     /// Sends SIGKILL.
-    pub fn kill(&mut self) -> Result<(), String> {
-        self.is_up = false;
-        match self.broker {
-            Broker::Corelog | Broker::Earlier => self.node.kill(),
-            Broker::Kafka(_) => drop(kafka(&["stop", "--kill"], &self.node)?),
-        }
-        Ok(())
+    pub fn kill(&mut self) {
+        self.node.kill();
     }
 
     pub fn node(&self) -> &Node {
@@ -145,22 +198,12 @@ impl Kills {
     }
 
     /// Kills and restarts the node once it has run for `uptime`.
-    pub fn maybe_kill(&mut self, host: &mut Host) -> Result<(), String> {
+    pub fn maybe_kill(&mut self, host: &mut Host) {
         if self.started.is_some_and(|started| started.elapsed() > self.uptime) {
-            host.kill()?;
-            host.start()?;
+            host.kill();
+            host.start();
             self.count += 1;
             self.started = Some(Instant::now());
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Host {
-    fn drop(&mut self) {
-        if self.is_up {
-            // Kafka runs detached, so dropping the `Node` would not end it.
-            let _ = self.kill();
         }
     }
 }

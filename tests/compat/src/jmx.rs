@@ -3,7 +3,7 @@
 
 use crate::exchange::output_text;
 use crate::here;
-use crate::host::kafka_tool;
+use crate::host::{KAFKA_VERSION, kafka_tool};
 use crate::report::Report;
 use client::{Connection, ProduceOptions};
 use it::node::{Node, free_ports};
@@ -94,7 +94,7 @@ fn start(port: u16, options: &str) -> Node {
 }
 
 fn jmx_tool(port: u16, arguments: &[&str], java_options: &str) -> Result<String, String> {
-    let mut command = kafka_tool("4.4.0");
+    let mut command = kafka_tool(KAFKA_VERSION);
     command.env("JVM_OPTS", java_options).args(["jmx", "--jmx-url", &url(port), "--object-name", MESSAGES]);
     command.args(["--one-time", "true", "--report-format", "properties"]).args(arguments);
     output(command)

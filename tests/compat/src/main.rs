@@ -13,10 +13,8 @@
 //!   compat smoke    kcat and every client library, each step of their smoke programs; `smoke scram` and
 //!                   `smoke mtls` over TLS
 //!   compat suites   the test suites of franz-go, librdkafka and sarama on clusters; `suites kafka` on Kafka
-//!   compat exchange one directory used by Kafka and the binary in turn; `exchange turns` runs it and
-//!                   `books` with both clean stops and kills
-//!   compat books    the same with a ledger of every record, on either side killed in the middle of writing;
-//!                   part of `exchange`
+//!   compat exchange one directory used by Kafka and the binary in turn, stopped or killed in the middle of
+//!                   writing, with a ledger of every record; `exchange turns` has real clients in the kills too
 //!   compat rounds   the same under a workload by seed, stopped or killed, with Kafka 4.4, 4.0, 3.9 and 3.6;
 //!                   part of `exchange --full`
 //!   compat past     replicas that Kafka 4.4 and 3.9 have aged by seed are taken over; part of `exchange
@@ -54,7 +52,6 @@
 mod agents;
 mod answers;
 mod bench;
-mod books;
 mod cases;
 mod client_history;
 mod clients;
@@ -70,7 +67,6 @@ mod kafka_tests;
 mod mechanisms;
 mod migrate;
 mod pages;
-mod peer;
 mod programs;
 mod proxy;
 mod quotas;
@@ -118,11 +114,7 @@ fn main() -> ExitCode {
         ["smoke", only @ ..] => smoke::run(only, is_full),
         ["suites", only @ ..] => suites::run(only),
         ["exchange"] if is_full => {
-            exchange::run(true)
-                + books::run(true)
-                + untouched::run()
-                + rounds::run(&[], is_full)
-                + rounds::past::run(&[])
+            exchange::run(true) + untouched::run() + rounds::run(&[], is_full) + rounds::past::run(&[])
         }
         ["mechanisms"] => mechanisms::run(),
         ["migrate", only @ ..] => migrate::run(only),
@@ -130,11 +122,10 @@ fn main() -> ExitCode {
         ["share-streams", only @ ..] => share_streams::run(only),
         ["tiered", only @ ..] => tiered::run(only, is_full),
         ["untouched"] => untouched::run(),
-        ["exchange"] => exchange::run(false) + books::run(false) + tiered::run(&["handover"], false),
-        ["exchange", "turns"] => exchange::run(true) + books::run(true),
+        ["exchange"] => exchange::run(false) + tiered::run(&["handover"], false),
+        ["exchange", "turns"] | ["books"] => exchange::run(true),
         ["bench"] => bench::run(is_full),
         ["past", only @ ..] => rounds::past::run(only),
-        ["books"] => books::run(true),
         ["rounds", only @ ..] => rounds::run(only, is_full),
         ["kafka-tests", only @ ..] => kafka_tests::run(only),
         ["pages"] => print_error(results::publish(|| Ok(()))),
@@ -162,7 +153,7 @@ fn main() -> ExitCode {
         ["node", what, folder] => return detached::command(what, folder.as_ref()),
         _ => {
             eprintln!(
-                "compat cases|answers|clients|rejections|consoles|dashboards|jmx|quotas|bench|smoke|suites|exchange|books|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], compat pages, compat record SUITE, or compat node start|stop|kill FOLDER"
+                "compat cases|answers|clients|rejections|consoles|dashboards|jmx|quotas|bench|smoke|suites|exchange|rounds|past|untouched|share-streams|tiered|tools|transactions|programs|cluster|soak|secured|migrate|kafka-tests [--full] [NAME...], compat pages, compat record SUITE, or compat node start|stop|kill FOLDER"
             );
             return ExitCode::from(2);
         }

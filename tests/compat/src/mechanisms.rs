@@ -6,6 +6,7 @@
 //! directions. A PLAINTEXT listener serves the set-up.
 
 use crate::here;
+use crate::host::{KAFKA_VERSION, kafka_tool, start_kafka};
 use crate::report::Report;
 use it::cluster::{BOTH, Cluster, Voters, corelog, eventually};
 use it::kdc::Kdc;
@@ -25,19 +26,9 @@ pub fn run() -> u32 {
     let mut cluster = Cluster::format("mechanisms", &[BOTH, BOTH], Voters::Static, &[]);
     cluster.ids().for_each(|id| secure(&cluster[id], &kdc));
     cluster[2].start_with(|command| _ = command.env("KAFKA_OPTS", options(&kdc)));
-    let file = cluster[1].properties().display().to_string();
-    let kafka = |words: &[&str]| {
-        output(Command::new(here().join("peer/kafka")).args(words), &kdc).map(|_| String::new())
-    };
-    if report.check("Kafka and Corelog form a quorum over OAUTHBEARER", || kafka(&["start", &file])) {
-        let checks = std::panic::AssertUnwindSafe(|| check_clients(&mut report, &cluster, &kdc));
-        let outcome = std::panic::catch_unwind(checks);
-        cluster[2].kill();
-        report.check("Kafka stops", || {
-            kafka(&["stop", &file, "--kill"])
-                .and(outcome.map(|()| String::new()).map_err(|_| "see above".into()))
-        });
-    }
+    start_kafka(KAFKA_VERSION, &mut cluster[1], |command| use_kdc(command, &kdc));
+    check_clients(&mut report, &cluster, &kdc);
+    drop(cluster);
     report.check("librdkafka logs in with an unsecured token, which is the only kind that kcat has", || {
         let entry = format!("{OAUTH}LoginModule required;");
         let node = Node::up(
@@ -123,8 +114,7 @@ fn check_clients(report: &mut Report, cluster: &Cluster, kdc: &Kdc) {
              partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner\n"
         );
         let config = kdc.folder.file("app.properties", &properties);
-        let mut java = Command::new(here().join("peer/kafka"));
-        java.arg("tool");
+        let java = kafka_tool(KAFKA_VERSION);
         for (name, mut command) in
             [("kafka-clients", java), ("corelog console-producer", Command::new(it::binary()))]
         {
@@ -168,10 +158,14 @@ fn has(text: String, part: &str) -> Result<String, String> {
     if text.contains(part) { Ok(String::new()) } else { Err(format!("{text:?} lacks {part:?}")) }
 }
 
-fn output(command: &mut Command, kdc: &Kdc) -> Result<String, String> {
+fn use_kdc(command: &mut Command, kdc: &Kdc) {
     command.env("KAFKA_OPTS", options(kdc)).env("JAVA_TOOL_OPTIONS", options(kdc));
-    let done =
-        command.env("KRB5_CONFIG", kdc.path("krb5.conf")).output().map_err(|error| error.to_string())?;
+    command.env("KRB5_CONFIG", kdc.path("krb5.conf"));
+}
+
+fn output(command: &mut Command, kdc: &Kdc) -> Result<String, String> {
+    use_kdc(command, kdc);
+    let done = command.output().map_err(|error| error.to_string())?;
     let stdout = String::from_utf8_lossy(&done.stdout).into_owned();
     if done.status.success() { Ok(stdout) } else { Err(stdout + &String::from_utf8_lossy(&done.stderr)) }
 }

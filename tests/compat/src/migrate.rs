@@ -3,12 +3,12 @@
 
 use crate::exchange::output_text;
 use crate::here;
-use crate::host::kafka_tool;
+use crate::host::{format_with_kafka, kafka_script, kafka_tool};
 use crate::report::Report;
 use client::{Connection, ProduceOptions};
 use it::cluster::{BOTH, BROKER, CONTROLLER, Cluster, Voters, corelog, poll};
 use it::folder::Folder;
-use it::node::{CLUSTER_ID, Node, free_ports};
+use it::node::{Node, free_ports};
 use it::probe;
 use it::process::Process;
 use protocol::records::BatchBuilder;
@@ -64,8 +64,8 @@ pub fn run(only: &[&str]) -> u32 {
 
 impl Kafka {
     fn fetch(release: &'static str, version: &'static str, classes: &Path) -> Result<Self, String> {
-        let mut peer = Command::new(here().join("peer/kafka"));
-        let jars = run_to_end(peer.arg("classpath").env("KAFKA_VERSION", version).env("PEER_ARCHIVE", "no"))?;
+        let mut peer = kafka_script(version);
+        let jars = run_to_end(peer.arg("classpath").env("PEER_ARCHIVE", "no"))?;
         let jars = jars.lines().next().unwrap_or_default();
         let mut javac = Command::new("javac");
         run_to_end(
@@ -92,9 +92,7 @@ impl Kafka {
         // Kafka 3.6 rejects an advertised controller listener.
         let kept: Vec<&str> = text.lines().filter(|line| !line.starts_with("advertised.listeners")).collect();
         node.folder().file("server.properties", &(kept.join("\n") + "\n"));
-        std::fs::remove_dir_all(node.data()).map_err(|error| error.to_string())?;
-        let mut format = kafka_tool(self.version);
-        run_to_end(format.args(["storage", "format", "-t", CLUSTER_ID, "-c"]).arg(node.properties()))?;
+        format_with_kafka(self.version, node, &[]);
         node.folder().file("server.properties", &format!("{}\n{settings}", kept.join("\n")));
         let mut java = self.java(options);
         java.arg("kafka.Kafka").arg(node.properties());

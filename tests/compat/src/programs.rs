@@ -157,9 +157,9 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
 impl Program {
     fn run(&self, broker: Broker, inputs: [&str; 2]) -> Result<String, String> {
         let settings = if self.more.contains(&"streams") { SHORT_STREAMS_SESSIONS } else { &[] };
-        let mut host = Host::up(broker, self.name, settings)?;
+        let mut host = Host::up(broker, self.name, settings);
         let other =
-            if self.more.contains(&OTHER) { Some(Host::up(Broker::KAFKA, "other", &[])?) } else { None };
+            if self.more.contains(&OTHER) { Some(Host::up(Broker::KAFKA, "other", &[])) } else { None };
         let mut words = vec![host.address().to_string()];
         for word in self.more {
             let other = other.as_ref().filter(|_| *word == OTHER);
@@ -192,7 +192,10 @@ pub fn run_program(
     mut kills: Option<Kills>,
 ) -> Result<ProgramResult, String> {
     let running = RunningProgram::start(name, words, &[])?;
-    let finished = running.finish(|| kills.as_mut().map_or(Ok(()), |kills| kills.maybe_kill(host)))?;
+    let finished = running.finish(|| {
+        kills.iter_mut().for_each(|kills| kills.maybe_kill(host));
+        Ok(())
+    })?;
     Ok(ProgramResult { kills: kills.map_or(0, |kills| kills.count), ..finished })
 }
 

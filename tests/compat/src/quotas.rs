@@ -101,7 +101,7 @@ fn verdict(holds: bool, text: String) -> Result<String, String> {
 fn side_by_side(samples: &str) -> Result<[ClientSamples; 2], String> {
     let settings = [("corelog.shards", &*SHARDS.to_string()), ("quota.window.num", samples)];
     let up = |broker| {
-        let host = Host::up(broker, "quotas", &settings)?;
+        let host = Host::up(broker, "quotas", &settings);
         host.create_topic(TOPIC, SHARDS).map(|()| host)
     };
     let hosts = [up(Broker::Corelog)?, up(Broker::KAFKA)?];

@@ -6,6 +6,7 @@
 //! directions. A PLAINTEXT listener serves the set-up.
 
 use crate::here;
+use crate::host::{KAFKA_VERSION, kafka_tool, start_kafka};
 use crate::report::Report;
 use it::cluster::{BOTH, Cluster, Voters, corelog, eventually};
 use it::node::Node;
@@ -20,16 +21,8 @@ pub fn run() -> u32 {
     let mut cluster = Cluster::format("secured", &[BOTH, BOTH], Voters::Static, &[]);
     cluster.ids().for_each(|id| secure(&cluster[id]));
     cluster[2].start();
-    let file = cluster[1].properties().display().to_string();
-    if report.check("Kafka and Corelog form a quorum over mutual TLS", || kafka(&["start", &file], None)) {
-        let checks = std::panic::AssertUnwindSafe(|| check_clients(&mut report, &cluster));
-        let outcome = std::panic::catch_unwind(checks);
-        cluster[2].kill();
-        report.check("Kafka stops", || {
-            kafka(&["stop", &file, "--kill"], None)
-                .and(outcome.map(|()| String::new()).map_err(|_| "see above".into()))
-        });
-    }
+    start_kafka(KAFKA_VERSION, &mut cluster[1], |_| {});
+    check_clients(&mut report, &cluster);
     report.close()
 }
 
@@ -95,7 +88,6 @@ fn check_clients(report: &mut Report, cluster: &Cluster) {
         );
         let config = folder.file("app.properties", &properties).display().to_string();
         let words = [
-            "tool",
             "console-producer",
             "--bootstrap-server",
             &bootstrap,
@@ -104,7 +96,9 @@ fn check_clients(report: &mut Report, cluster: &Cluster) {
             "--command-config",
             &config,
         ];
-        kafka(&words, Some(&folder.file("input", &"record\n".repeat(100))))
+        let input = std::fs::File::open(folder.file("input", &"record\n".repeat(100)));
+        output(kafka_tool(KAFKA_VERSION).args(words).stdin(input.map_err(|error| error.to_string())?))
+            .map(|_| String::new())
     });
     let kcat = |user: &str, partition: &str| {
         let settings = format!(
@@ -128,14 +122,6 @@ fn check_clients(report: &mut Report, cluster: &Cluster) {
         Err(error) if error.contains("Topic authorization failed") => Ok(String::new()),
         other => Err(format!("{other:?}")),
     });
-}
-
-fn kafka(words: &[&str], input: Option<&std::path::Path>) -> Result<String, String> {
-    let mut command = Command::new(here().join("peer/kafka"));
-    if let Some(path) = input {
-        command.stdin(std::fs::File::open(path).map_err(|error| error.to_string())?);
-    }
-    output(command.args(words)).map(|_| String::new())
 }
 
 fn output(command: &mut Command) -> Result<String, String> {

@@ -5,8 +5,9 @@
 //! binary's own tools are compared with the same lines by the test `tools` of `it`, and on an Apache Kafka by
 //! `compat tools ours`, which is part of `--full`.
 
+use crate::host::{KAFKA_VERSION, kafka_script, kafka_up};
 use crate::report::Report;
-use crate::{here, peer, tools_cluster};
+use crate::tools_cluster;
 use it::folder::Folder;
 use it::node::Node;
 use it::script::{self, Runner};
@@ -40,7 +41,7 @@ const LONG: [&str; 12] = [
 /// Runs the scripts of `tools/`, or those named. Returns how many differ.
 pub fn run(words: &[&str], is_full: bool) -> u32 {
     let mut report = Report::new("tools");
-    let kafka = here().join("peer/kafka").display().to_string();
+    let kafka = kafka_script(KAFKA_VERSION).get_program().display().to_string();
     let kafkas = ["timeout", "60", &kafka, "tool"];
     let all = it::tools::scripts();
     let all_but = |others: &[&str]| -> Vec<&str> {
@@ -52,9 +53,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     if let ["cluster"] | ["record", "cluster"] = words {
         tools_cluster::run(&mut report, &kafka, words.len() == 2);
     } else if let ["record", only @ ..] = words {
-        peer::with_kafka(&mut report, &NODE, |report, node| {
-            scripts(report, only, &kafkas, node, Mode::Record)
-        });
+        scripts(&mut report, only, &kafkas, &kafka_up(&NODE), Mode::Record);
     } else if words != ["ours"] {
         let node = Node::up("tools", &NODE);
         let usual = all_but(if is_full { &[] } else { &LONG });
@@ -62,9 +61,7 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
     }
     if words == ["ours"] || words.is_empty() && is_full {
         let ours = ["timeout", "60", "sh", "-c", DISPATCH, &it::binary().display().to_string()];
-        peer::with_kafka(&mut report, &NODE, |report, node| {
-            scripts(report, &all_but(&[]), &ours, node, Mode::OnKafka)
-        });
+        scripts(&mut report, &all_but(&[]), &ours, &kafka_up(&NODE), Mode::OnKafka);
     }
     if is_full && words.is_empty() {
         tools_cluster::run(&mut report, &kafka, false);

@@ -32,17 +32,14 @@ pub fn run(words: &[&str], is_full: bool) -> u32 {
 
 /// Ten thousand transactions of four producers.
 fn history(broker: Broker, protocol: Protocol) -> Result<String, String> {
-    let mut host = Host::up(broker, "history", &[])?;
+    let mut host = Host::up(broker, "history", &[]);
     host.create_topic("t", 4)?;
     let plan = Plan { protocol, topic: "t", partitions: 4, producers: 4, transactions: 2500, seed: 1 };
-    let (mut kills, mut trouble) = (Kills::new(broker, Duration::from_secs(3)), Ok(()));
+    let mut kills = Kills::new(broker, Duration::from_secs(3));
     let events = transactions::run(host.address(), &plan, || {
         std::thread::sleep(Duration::from_millis(20));
-        if trouble.is_ok() {
-            trouble = kills.maybe_kill(&mut host);
-        }
+        kills.maybe_kill(&mut host);
     });
-    trouble?;
     let found = history::check(&events);
     if found.is_empty() {
         return Ok(format!("{} events, {} kills", events.len(), kills.count));

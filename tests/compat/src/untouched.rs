@@ -2,12 +2,11 @@
 //! and share groups before and after Corelog has had its directory, and has written the metadata snapshot
 //! that Kafka starts from.
 
-use crate::exchange::{kafka, output_text};
-use crate::here;
+use crate::exchange::output_text;
+use crate::host::{KAFKA_VERSION, kafka_tool, start_kafka};
 use crate::report::Report;
 use it::node::Node;
 use std::path::PathBuf;
-use std::process::Command;
 
 const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
@@ -25,9 +24,9 @@ pub fn run() -> u32 {
     let mut node = it::archive::unpacked("static-clean");
     let mut before = Vec::new();
     report.check("Kafka makes a token and describes what it has", || {
-        before = with_kafka(&node, || {
-            tool(&node, "delegation-tokens --create --max-life-time-period -1")?;
-            describe(&node)
+        before = with_kafka(&mut node, |node| {
+            tool(node, "delegation-tokens --create --max-life-time-period -1")?;
+            describe(node)
         })?;
         Ok(format!("{} lines", before.len()))
     });
@@ -43,7 +42,7 @@ pub fn run() -> u32 {
     node.wait_until("there is a new snapshot", |node| newest_snapshot(node) > kafkas);
     assert!(node.stop().success());
     report.check("Kafka describes the same after Corelog's turn", || {
-        let after = with_kafka(&node, || describe(&node))?;
+        let after = with_kafka(&mut node, describe)?;
         if after == before {
             Ok(String::new())
         } else {
@@ -59,7 +58,7 @@ fn newest_snapshot(node: &Node) -> Option<PathBuf> {
 }
 
 /// Runs `work` while Kafka is up, with an authorizer and with SASL, which delegation tokens need.
-fn with_kafka<T>(node: &Node, work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+fn with_kafka<T>(node: &mut Node, work: impl FnOnce(&Node) -> Result<T, String>) -> Result<T, String> {
     let clients = format!("PLAINTEXT://{},SASL://{}", node.address(), node.external());
     let settings = [
         &format!("listeners={clients},CONTROLLER://{}", node.controller()),
@@ -72,18 +71,18 @@ fn with_kafka<T>(node: &Node, work: impl FnOnce() -> Result<T, String>) -> Resul
         "super.users=User:ANONYMOUS;User:owner",
     ];
     let overrides = settings.into_iter().flat_map(|setting| ["--override", setting]);
-    let start: Vec<&str> = ["start", "--timeout", "240", "--"].into_iter().chain(overrides).collect();
-    let result = kafka(&start, node).and_then(|_| work());
-    let stopped = kafka(&["stop"], node);
-    result.and_then(|value| stopped.map(|_| value))
+    start_kafka(KAFKA_VERSION, node, |command| _ = command.args(overrides));
+    let result = work(node);
+    node.stop();
+    result
 }
 
 fn tool(node: &Node, words: &str) -> Result<String, String> {
     let login = format!(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={LOGIN} username=owner password=word;\n"
     );
-    let mut command = Command::new(here().join("peer/kafka"));
-    command.env("LEVEL", "OFF").arg("tool").args(words.split(' '));
+    let mut command = kafka_tool(KAFKA_VERSION);
+    command.env("LEVEL", "OFF").args(words.split(' '));
     command.args(["--bootstrap-server", &node.external().to_string()]);
     command.arg("--command-config").arg(node.folder().file("client.properties", &login));
     output_text(command.output().map_err(|e| e.to_string())?)

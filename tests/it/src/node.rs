@@ -185,7 +185,11 @@ impl Node {
 
     /// Waits for a condition. Panics with the log's tail if the process exits or 30 seconds pass.
     pub fn wait_until(&mut self, what: &str, holds: impl Fn(&Node) -> bool) {
-        let end = Instant::now() + Duration::from_secs(30);
+        self.wait_at_most(Duration::from_secs(30), what, holds);
+    }
+
+    pub fn wait_at_most(&mut self, limit: Duration, what: &str, holds: impl Fn(&Node) -> bool) {
+        let end = Instant::now() + limit;
         while !holds(self) {
             let gone = self.child.as_mut().and_then(|c| c.try_wait().ok().flatten());
             if gone.is_some() || Instant::now() > end {

@@ -8,7 +8,7 @@ use super::denied::DeniedClients;
 use super::evidence::Evidence;
 use super::security;
 use crate::client_history;
-use crate::host::{Broker, kafka_tool};
+use crate::host::{Broker, format_with_kafka};
 use crate::programs::RunningProgram;
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, eventually};
 use std::collections::BTreeMap;
@@ -170,11 +170,7 @@ impl Deployment {
             node.folder().file("server.properties", &(text + "controller.quorum.auto.join.enable=true\n"));
         }
         if let (Broker::Kafka(version), Voters::Static) = (self.program(id), voters) {
-            std::fs::remove_dir_all(node.data()).expect("it was formatted");
-            let mut format = kafka_tool(version);
-            format.args(["storage", "format", "-t", it::node::CLUSTER_ID, "-c"]).arg(node.properties());
-            let done = format.output().expect("the script runs");
-            assert!(done.status.success(), "{done:?}");
+            format_with_kafka(version, node, &[]);
         }
     }
 

@@ -1,8 +1,7 @@
 //! Starts Kafka or Corelog from the same properties, Corelog through a `kafka-server-start.sh` link. Also
 //! checks the log output and the files that each leaves.
 
-use crate::here;
-use crate::host::Broker;
+use crate::host::{Broker, Jvm, format_with_kafka, kafka_server};
 use it::node::Node;
 use it::process::Process;
 use it::{lacks, probe};
@@ -19,27 +18,17 @@ pub struct BrokerProcess {
     log: PathBuf,
 }
 
-/// Runs Kafka with only the C1 compiler, which is cheapest for a run of seconds.
-fn kafka_tool(version: &str) -> Command {
-    let mut command = Command::new(here().join("peer/kafka"));
-    command.env("KAFKA_VERSION", version).arg("tool");
-    command.env("JVM_OPTS", "-Xms256m -XX:CompileThresholdScaling=8 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote");
-    command
-}
+/// These shorten the start of a JVM.
+const JVM_OPTIONS: &str =
+    "-Xms256m -XX:CompileThresholdScaling=8 -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote";
 
 /// Creates a stopped node whose log dir was formatted by Kafka's storage tool.
 pub fn format(version: &str, settings: &[(&str, &str)], is_standalone: bool) -> Node {
     let format = if is_standalone { Node::format_standalone } else { Node::format };
     let node = format("rounds", settings);
-    fs::remove_dir_all(node.data()).expect("the file is writable");
-    let mut format = kafka_tool(version);
-    format.args(["storage", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c"]).arg(node.properties());
-    format.args(is_standalone.then_some("--standalone"));
-    for command in [&mut format, Command::new(it::binary()).arg("link-tools").arg(node.folder().join("bin"))]
-    {
-        let done = command.output().expect("it runs");
-        assert!(done.status.success(), "{command:?}: {done:?}");
-    }
+    format_with_kafka(version, &node, is_standalone.then_some("--standalone").as_slice());
+    let linked = Command::new(it::binary()).arg("link-tools").arg(node.folder().join("bin")).output();
+    assert!(linked.as_ref().is_ok_and(|done| done.status.success()), "{linked:?}");
     node
 }
 
@@ -47,8 +36,8 @@ impl BrokerProcess {
     pub fn start(side: Broker, node: &Node, log_name: &str) -> BrokerProcess {
         let mut command = match side {
             Broker::Kafka(version) => {
-                let mut command = kafka_tool(version);
-                command.env("LEVEL", "INFO").args(["run-class", "kafka.Kafka"]);
+                let mut command = kafka_server(version, Jvm::Small);
+                command.env("JVM_OPTS", JVM_OPTIONS);
                 command
             }
             Broker::Corelog | Broker::Earlier => {

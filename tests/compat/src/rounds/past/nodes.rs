@@ -1,9 +1,9 @@
 //! Three brokers with two log dirs each and a controller, which all run Kafka or all run Corelog.
 
-use crate::host::{Broker, kafka_tool};
+use crate::host::{Broker, format_with_kafka};
 use crate::rounds::Client;
 use it::cluster::{BROKER, CONTROLLER, Cluster, Voters, partitions, poll};
-use it::node::{CLUSTER_ID, Node};
+use it::node::Node;
 use it::probe;
 use protocol::Offset;
 use std::path::PathBuf;
@@ -60,11 +60,7 @@ impl Nodes {
                     .join("\n");
             }
             node.folder().file("server.properties", &text);
-            std::fs::remove_dir_all(node.data()).expect("it was formatted");
-            let mut format = kafka_tool(version);
-            format.args(["storage", "format", "-t", CLUSTER_ID, "-c"]).arg(node.properties());
-            let done = format.output().expect("the script runs");
-            assert!(done.status.success(), "{done:?}");
+            format_with_kafka(version, node, &[]);
         }
         let mut nodes = Self { cluster, program: Broker::Kafka(version) };
         nodes.start_all();
