@@ -84,7 +84,7 @@ const FEATURES: [Line; 10] = [
     ("Produce p99 beside tiering", "tiered", &[("produces", "p99_ms", " ms")]),
     ("Memory per remote segment", "tiered", &[("remote segment", "resident_bytes", " B")]),
 ];
-const SCALE: [Line; 11] = [
+const SCALE: [Line; 12] = [
     (
         "Empty node: start; memory",
         "side-by-side",
@@ -123,6 +123,15 @@ const SCALE: [Line; 11] = [
             ("small", "ring.requests_per_s", ""),
             ("small", "epoll.requests_per_s", ""),
             ("small", "glommio.requests_per_s", ""),
+        ],
+    ),
+    (
+        "The same with one request in flight",
+        "runtimes",
+        &[
+            ("single", "ring.requests_per_s", ""),
+            ("single", "epoll.requests_per_s", ""),
+            ("single", "glommio.requests_per_s", ""),
         ],
     ),
 ];

@@ -177,8 +177,11 @@ impl<'a> Side<'a> {
         pauses::is_hosts(self.figure(name), self.figure(&format!("probe_{name}")))
     }
 
+    /// No event halves the p99, so a quiet p99 of over twice the event's is a disturbance too.
     fn was_disturbed_while_quiet(self) -> bool {
-        pauses::is_disturbed(self.figure("quiet_p50_ms"), self.figure("quiet_p99_ms"))
+        let quiet_p99_ms = self.figure("quiet_p99_ms");
+        pauses::is_disturbed(self.figure("quiet_p50_ms"), quiet_p99_ms)
+            || quiet_p99_ms > 2.0 * self.figure("p99_ms")
     }
 
     /// The slow requests of all rounds by phase, the commonest cause first.
@@ -344,6 +347,12 @@ mod tests {
         for (event, server, round, is_shown) in [
             (Event::Reassign, Server::Corelog, quiet(1.0), true),
             (Event::Reassign, Server::Corelog, quiet(53.0), false),
+            (
+                Event::Scrub,
+                Server::Corelog,
+                json!({ "quiet_p50_ms": 1, "quiet_p99_ms": 4, "p99_ms": 1.5 }),
+                false,
+            ),
             (Event::Stutter, Server::Kafka, quiet(31.0), false),
             (Event::Follower, Server::Corelog, quiet(53.0), true),
             (Event::Roll, Server::Kafka, json!({ "p999_ms": 900, "overloaded": true }), false),
