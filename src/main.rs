@@ -1,4 +1,4 @@
-//! The `corelog` binary. Its code is a library, which Cargo starts to compile before the other crates have finished.
+//! The `corelog` binary. Its code is a library, which can compile before the other crates are finished.
 
 fn main() -> std::process::ExitCode {
     // SAFETY: no other thread has started.
