@@ -10,7 +10,7 @@ use crate::config::RaftConfig;
 use crate::control;
 use crate::log::LogState;
 use crate::quorum_state::{self, Election, QuorumStateError};
-use crate::types::SnapshotId;
+use crate::types::{LogPosition, SnapshotId};
 
 /// A defect in the log or a snapshot that prevents startup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -92,7 +92,18 @@ impl Recovery {
         Ok(())
     }
 
-    /// Loads batches. The caller must pass the whole log, in order.
+    /// Stands for batches of one epoch up to `position`, which the newest snapshot covers. Their control
+    /// records are not needed, since the snapshot has the voters.
+    pub fn covered_batches(&mut self, position: LogPosition) -> Result<(), RecoveryError> {
+        let is_covered = self.log.latest_snapshot().is_some_and(|id| position.end <= id.end);
+        if !is_covered || position.end <= self.log.end || position.epoch < self.log.batches_epoch() {
+            return Err(RecoveryError::BadLog { end: self.log.end });
+        }
+        self.log.append(position.epoch, position.end);
+        Ok(())
+    }
+
+    /// Loads batches. The caller must pass the rest of the log, in order.
     pub fn batches(&mut self, bytes: &[u8]) -> Result<(), RecoveryError> {
         for batch in Batches::new(bytes) {
             match batch {

@@ -7,6 +7,7 @@
 
 pub mod archive;
 pub mod balancing;
+pub mod clock;
 pub mod cluster;
 pub mod end_txn;
 pub mod folder;
@@ -18,6 +19,7 @@ pub mod lease;
 pub mod ledger;
 pub mod load;
 pub mod members;
+pub mod metadata_log;
 pub mod mount;
 pub mod node;
 pub mod ports;

@@ -5,7 +5,7 @@ use metadata::image::Image;
 use protocol::Offset;
 use raft::message::Response;
 use raft::snapshot::SnapshotFile;
-use raft::{RaftEffect, RequestToken, SnapshotId, SyncToken};
+use raft::{LogPosition, RaftEffect, RequestToken, SnapshotId, SyncToken};
 use storage::Loaded;
 use storage::jobs::open::OpenReport;
 use storage::lookup::Outcome;
@@ -60,10 +60,18 @@ pub struct StoredMetadata {
     /// The old log end offset, if it was before the end of the newest snapshot. The log restarts after the
     /// snapshot.
     pub lost_from: Option<Offset>,
-    /// The segments, concatenated, starting after the last hole that the newest snapshot covers.
-    pub log: Bytes,
-    /// The first offset in `log`.
-    pub log_from: Offset,
+    pub log: StoredLog,
+}
+
+/// The metadata log, after the last hole that the newest snapshot covers.
+pub struct StoredLog {
+    /// The first offset.
+    pub from: Offset,
+    /// The end of each leader epoch among the batches that the newest snapshot covers. Their records are not
+    /// kept, since nothing replays them.
+    pub covered: Vec<LogPosition>,
+    /// The batches after those.
+    pub rest: Bytes,
 }
 
 pub enum RaftWorkResult {

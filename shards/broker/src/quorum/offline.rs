@@ -11,17 +11,20 @@ use protocol::records::Batches;
 use protocol::{Offset, Timestamp};
 use raft::SnapshotId;
 use raft::snapshot::{self, FileKind};
-use storage::{Disk, names};
+use storage::jobs::walk::{Step, Walk};
+use storage::{Disk, OpenMode, names};
 
 use super::recovery::{apply, image_of};
-use super::store::FILE_BYTES_MAX;
+use super::store::{FILE_BYTES_MAX, read_range};
 
-/// The newest whole snapshot and all segments.
+/// The newest whole snapshot and the batches after it.
 #[derive(Default)]
 pub struct Found {
     snapshot: Option<(SnapshotId, Vec<u8>)>,
-    /// Each with the base offset in its file name.
+    /// The rest of each segment, with the offset at which that should begin.
     segments: Vec<(Offset, Vec<u8>)>,
+    /// Whether the log begins with batches that the snapshot covers.
+    has_covered: bool,
 }
 
 impl Found {
@@ -47,17 +50,27 @@ impl Found {
             let is_whole = snapshot::read(&bytes).is_ok_and(|contents| contents.is_complete);
             snapshot = is_whole.then_some((id, bytes));
         }
-        // The names are numbers of the same length.
-        let mut segments: Vec<&str> = entries.iter().map(|entry| entry.name.as_str()).collect();
-        segments.retain(|name| name.ends_with(names::LOG));
-        segments.sort_unstable();
+        let mut found = Self { snapshot, ..Self::default() };
+        let snapshot_end = found.snapshot_end();
         let base = |name: &str| Offset(name.split('.').next().and_then(|it| it.parse().ok()).unwrap_or(0));
-        let segments =
-            segments.into_iter().map(|name| Ok((base(name), read(name)?))).collect::<io::Result<Vec<_>>>()?;
-        Ok(Self { snapshot, segments })
+        let segments = entries.iter().filter(|entry| entry.name.ends_with(names::LOG));
+        let mut segments: Vec<_> = segments.map(|entry| (base(&entry.name), &entry.name)).collect();
+        segments.sort_unstable();
+        let first = segments.partition_point(|(base, _)| *base <= snapshot_end).saturating_sub(1);
+        found.has_covered = first > 0;
+        for &(base, name) in &segments[first..] {
+            let file = disk.open(&path.join(name), OpenMode::Read)?;
+            let size = file.len()?;
+            let (position, next) = skip_covered(Walk::new(&*file, 0, size), base, snapshot_end)?;
+            let mut rest = Vec::new();
+            read_range(&*file, position..size, &mut rest)?;
+            found.has_covered |= position > 0;
+            found.segments.push((next, rest));
+        }
+        Ok(found)
     }
 
-    /// The raw bytes of the snapshot and the segments.
+    /// The raw bytes of the snapshot and the batches after it.
     pub fn bytes(&self) -> impl Iterator<Item = &[u8]> {
         let segments = self.segments.iter().map(|(_, bytes)| bytes);
         self.snapshot.iter().map(|(_, bytes)| bytes).chain(segments).map(Vec::as_slice)
@@ -70,7 +83,7 @@ impl Found {
             .segments
             .iter()
             .find_map(|(base, segment)| Some(Batches::new(segment).next()?.ok()?.base_offset().max(*base)));
-        first.is_some_and(|first| first > self.snapshot_end())
+        !self.has_covered && first.is_some_and(|first| first > self.snapshot_end())
     }
 
     /// Replays as much metadata as possible. Returns the image and the error that stopped the replay, if any.
@@ -117,4 +130,26 @@ impl Found {
         }
         Ok(())
     }
+}
+
+/// Returns the position and offset of the first batch of a segment that the snapshot does not cover. Like
+/// recovery, it skips corruption that the snapshot covers.
+fn skip_covered(mut walk: Walk<'_>, base: Offset, snapshot_end: Offset) -> io::Result<(u64, Offset)> {
+    let (mut position, mut next) = (0, base);
+    while next < snapshot_end {
+        let after = match walk.next_whole()? {
+            Step::End => None,
+            Step::Batch { header, bytes, .. } if header.crc_matches(bytes) => {
+                let count = header.last.0 - header.base.0 + 1;
+                Some((walk.position(), Offset(next.0.saturating_add(count))))
+            }
+            Step::Batch { .. } | Step::Bad => {
+                walk.find_after(position, next, Offset(i64::MAX))?.map(|(at, header)| (at, header.base))
+            }
+        };
+        let Some(after) = after.filter(|(_, offset)| *offset <= snapshot_end) else { break };
+        (position, next) = after;
+        walk.seek(position);
+    }
+    Ok((position, next))
 }

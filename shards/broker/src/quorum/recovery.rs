@@ -170,14 +170,17 @@ impl Quorum {
             replay.set_kraft_version(contents.kraft_version);
         }
         recovery
-            .log_start(found.log_from)
+            .log_start(found.log.from)
             .map_err(|error| format!("the metadata log does not match its snapshots: {error}"))?;
-        recovery.batches(&found.log).map_err(|error| format!("the metadata log cannot be read: {error}"))?;
+        (found.log.covered.iter().try_for_each(|position| recovery.covered_batches(*position)))
+            .and_then(|()| recovery.batches(&found.log.rest))
+            .map_err(|error| format!("the metadata log cannot be read: {error}"))?;
+        let is_used = recovery.log_end() > Offset::ZERO;
         let mut unapplied = VecDeque::new();
         let mut at = 0;
-        for batch in Batches::new(&found.log) {
+        for batch in Batches::new(&found.log.rest) {
             let batch = batch.map_err(|error| format!("the metadata log cannot be read: {error}"))?;
-            let bytes = found.log.slice(at..at + batch.total_len());
+            let bytes = found.log.rest.slice(at..at + batch.total_len());
             at += batch.total_len();
             if batch.next_offset() > applied {
                 unapplied.push_back(UnappliedBatch { end: batch.next_offset(), bytes, proposed_at: None });
@@ -189,7 +192,7 @@ impl Quorum {
         let me = config.key();
         let raft = Raft::start(config, raft_rng, recovery, now, &mut self.raft_effects);
         if !self.identity.raft.has_other_bootstrap_servers() {
-            check_voters(raft.voters(), me, found.log_from > Offset::ZERO || !found.log.is_empty())?;
+            check_voters(raft.voters(), me, is_used)?;
         }
         if self.identity.raft.controller
             && raft.kraft_version() == 0

@@ -4,17 +4,19 @@
 //! These blocking functions run in jobs and contain no policy.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
-use crate::messages::quorum::StoredMetadata;
+use crate::messages::quorum::{StoredLog, StoredMetadata};
 use bytes::Bytes;
 use protocol::records::BatchView;
-use protocol::{Now, Offset, Timestamp, Uuid};
-use raft::SnapshotId;
+use protocol::{LeaderEpoch, Now, Offset, Timestamp, Uuid};
 use raft::control::{self, Control};
 use raft::snapshot::{self, FileKind, SnapshotFile};
+use raft::{LogPosition, SnapshotId};
+use storage::jobs::walk::{Step, Walk};
 use storage::jobs::{dir, open, unsynced};
-use storage::{Disk, Loaded, LogConfig, OpenMode, names};
+use storage::{Disk, File, Loaded, LogConfig, OpenMode, names};
 
 /// The file with the quorum's vote and epoch.
 pub const QUORUM_STATE: &str = "quorum-state";
@@ -101,21 +103,7 @@ pub fn find(
     if last_run.unsynced {
         write_again(disk, path, &loaded)?;
     }
-    let (mut log, mut log_from) = (Vec::new(), loaded.log_start);
-    for segment in &loaded.segments {
-        if segment.tip.size == 0 {
-            continue;
-        }
-        let bytes = disk.read_all(&names::segment_path(path, segment.base, names::LOG), FILE_BYTES_MAX)?;
-        let mut valid = bytes.get(..segment.tip.size as usize).unwrap_or(&bytes);
-        let covered = loaded.holes.iter().rfind(|hole| hole.segment == segment.base && hole.end <= start);
-        if let Some(hole) = covered {
-            log.clear();
-            log_from = hole.end;
-            valid = valid.get(hole.position_end as usize..).unwrap_or_default();
-        }
-        log.extend_from_slice(valid);
-    }
+    let log = read_log(disk, path, &loaded, start)?;
     let state = path.join(QUORUM_STATE);
     let quorum_state = match disk.read_all(&state, 1 << 20) {
         Ok(text) => Some(text),
@@ -124,17 +112,60 @@ pub fn find(
     };
     // This must happen before the log preallocates the free space.
     disk.refill_reserve(path);
-    Ok(StoredMetadata {
-        loaded,
-        report,
-        quorum_state,
-        older,
-        newest,
-        damaged,
-        lost_from,
-        log: Bytes::from(log),
-        log_from,
-    })
+    Ok(StoredMetadata { loaded, report, quorum_state, older, newest, damaged, lost_from, log })
+}
+
+/// Scans the batches before `snapshot_end`, and reads the others. A batch that is out of order also ends the
+/// scan, so that recovery reports it.
+fn read_log(disk: &dyn Disk, path: &Path, loaded: &Loaded, snapshot_end: Offset) -> io::Result<StoredLog> {
+    let (mut from, mut covered, mut rest) = (loaded.log_start, Vec::<LogPosition>::new(), Vec::new());
+    for segment in loaded.segments.iter().filter(|segment| segment.tip.size > 0) {
+        let file = disk.open(&names::segment_path(path, segment.base, names::LOG), OpenMode::Read)?;
+        let size = u64::from(segment.tip.size);
+        let mut position = 0;
+        let hole = loaded.holes.iter().rfind(|hole| hole.segment == segment.base && hole.end <= snapshot_end);
+        if let Some(hole) = hole {
+            covered.clear();
+            rest.clear();
+            from = hole.end;
+            position = u64::from(hole.position_end);
+        }
+        let mut walk = Walk::new(&*file, position, size);
+        while rest.is_empty()
+            && let Step::Batch { header, .. } = walk.next_header_after(0)?
+        {
+            let end = header.last.plus(1);
+            if end > from {
+                let last =
+                    covered.last().copied().unwrap_or(LogPosition { epoch: LeaderEpoch::NONE, end: from });
+                if end > snapshot_end
+                    || header.magic != 2
+                    || header.base != last.end
+                    || header.epoch < last.epoch
+                {
+                    break;
+                }
+                covered.pop_if(|last| last.epoch == header.epoch);
+                covered.push(LogPosition { epoch: header.epoch, end });
+            }
+            position = walk.position();
+        }
+        read_range(&*file, position..size, &mut rest)?;
+    }
+    Ok(StoredLog { from, covered, rest: Bytes::from(rest) })
+}
+
+/// Appends as much of the byte range as the file has.
+pub(super) fn read_range(file: &dyn File, range: Range<u64>, bytes: &mut Vec<u8>) -> io::Result<()> {
+    let (before, size) = (bytes.len(), range.end.saturating_sub(range.start));
+    if size > FILE_BYTES_MAX {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "file is larger than it may be"));
+    }
+    bytes.reserve_exact(size as usize);
+    bytes.resize(before + size as usize, 0);
+    let read = storage::file::read_full(file, &mut bytes[before..], range.start)?;
+    bytes.truncate(before + read);
+    Ok(())
 }
 
 /// Takes the newest snapshot out of `whole`. If it is corrupt or incomplete and the log still has its

@@ -95,3 +95,26 @@ fn an_offline_replay_stops_at_a_corrupt_base_offset_unless_a_snapshot_covers_it(
     assert_eq!(replay([5, 2, 7]), (1, true));
     assert_eq!(replay([5, 6, 9]), (2, true));
 }
+
+#[test]
+fn an_offline_read_keeps_no_batch_that_the_snapshot_covers_and_skips_corruption_among_them() {
+    let topic = |id: u8| [Record::Topic { name: format!("t{id}").into(), id: Uuid([id; 16]) }];
+    let batches =
+        |ids: std::ops::Range<u8>| ids.flat_map(|id| segment(id.into(), &topic(id)).1).collect::<Vec<_>>();
+    let (name, covering) = snapshot(20, &topic(1));
+    for corrupt_at in [None, Some(batches(10..12).len() + 30), Some(batches(10..20).len() - 1)] {
+        let (disk, dir) = (SimDisk::new(1), Path::new("/m"));
+        disk.create_dir(dir).expect("the disk has space");
+        let mut second = batches(10..22);
+        corrupt_at.into_iter().for_each(|at| second[at] ^= 1);
+        let log = |base: i64| format!("{base:020}.log");
+        for (name, bytes) in [(&name, &covering), (&log(0), &batches(0..10)), (&log(10), &second)] {
+            let file = disk.open(&dir.join(name), OpenMode::Create).expect("the disk has space");
+            file.write_at(bytes, 0).expect("the disk has space");
+        }
+        let found = Found::read(&disk, dir).expect("it can be read");
+        assert!(found.bytes().eq([&covering[..], &batches(20..22)]), "{corrupt_at:?}");
+        let (image, error) = found.image();
+        assert_eq!((image.topics_from("").count(), error, found.lacks_beginning()), (3, None, false));
+    }
+}

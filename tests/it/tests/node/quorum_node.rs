@@ -2,6 +2,7 @@
 
 use client::Connection;
 use it::folder::Folder;
+use it::metadata_log;
 use it::node::Node;
 use protocol::client::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, RequestPartitionData, RequestTopicData,
@@ -105,6 +106,30 @@ fn killed_node_restarts_from_periodic_metadata_snapshots() {
     let mut connection = connect(node.address());
     let response = connection.metadata(Some(&["t"])).expect("a response");
     assert_eq!(response.topics[0].partitions.len(), 3);
+}
+
+#[test]
+fn a_start_does_not_hold_the_metadata_log_that_a_snapshot_covers() {
+    const LOG_BYTES: u64 = 32 << 20;
+    let mut node =
+        Node::up("long-log", &[("corelog.shards", "1"), ("metadata.log.max.snapshot.interval.ms", "1000")]);
+    let first_peak = node.resident_bytes_peak();
+    connect(node.address()).create_topic("t", 1, 1, &[]).expect("it is created");
+    node.wait_for_leaders("t", 1);
+    metadata_log::wait_for_snapshot(&node, || {});
+    node.kill();
+    metadata_log::append_no_ops(
+        &node,
+        metadata_log::last_batch(&node).1.plus(1024),
+        LOG_BYTES as usize / 1024,
+    );
+    for after in ["a kill", "a clean stop"] {
+        node.start();
+        node.wait_for_leaders("t", 1);
+        let peak = node.resident_bytes_peak();
+        assert!(peak < first_peak + LOG_BYTES / 2, "{peak} bytes after {after}, and {first_peak} at first");
+        assert!(node.stop().success());
+    }
 }
 
 #[test]
