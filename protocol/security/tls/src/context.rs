@@ -1,12 +1,12 @@
 //! A TLS context: the loaded key store, trust store and rules from which sessions are created. Reloading the
 //! stores creates a new context, so sessions of the old context cannot be resumed.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use rustls::client::{ResolvesClientCert, Resumption};
-use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::crypto::{CipherSuiteCommon, CryptoProvider, aws_lc_rs};
 use rustls::pki_types::ServerName;
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -14,7 +14,7 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{
     ClientConfig, ClientConnection, ServerConfig, ServerConnection, SignatureAlgorithm, SignatureScheme,
 };
-use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion, Tls12CipherSuite};
 use x509_parser::prelude::{FromDer, X509Name};
 
 use crate::jvm;
@@ -241,11 +241,34 @@ impl ResolvesClientCert for Keys {
     }
 }
 
+/// AWS-LC's algorithms, without a limit on the records of a TLS 1.2 connection.
+///
+/// rustls uses an AES-GCM key for 2^24 records, which is 4.7 hours at 1,000 responses a second. TLS 1.3 then
+/// updates the key. TLS 1.2 cannot, so rustls would close the connection; the JDK keeps it open.
+#[must_use]
+pub fn crypto_provider() -> CryptoProvider {
+    static UNLIMITED: LazyLock<Vec<Tls12CipherSuite>> = LazyLock::new(|| {
+        let unlimited = |suite: &SupportedCipherSuite| {
+            let SupportedCipherSuite::Tls12(suite) = *suite else { return None };
+            let common = CipherSuiteCommon { confidentiality_limit: u64::MAX, ..suite.common };
+            Some(Tls12CipherSuite { common, ..*suite })
+        };
+        aws_lc_rs::ALL_CIPHER_SUITES.iter().filter_map(unlimited).collect()
+    });
+    let mut provider = aws_lc_rs::default_provider();
+    for suite in &mut provider.cipher_suites {
+        if let Some(unlimited) = UNLIMITED.iter().find(|it| it.common.suite == suite.suite()) {
+            *suite = SupportedCipherSuite::Tls12(unlimited);
+        }
+    }
+    provider
+}
+
 fn provider(
     settings: &Settings,
     ignored: &mut Vec<String>,
 ) -> Result<(Arc<CryptoProvider>, Vec<&'static SupportedProtocolVersion>), String> {
-    let mut provider = aws_lc_rs::default_provider();
+    let mut provider = crypto_provider();
     let suites = provider.cipher_suites.iter().map(|it| (suite_name(it), *it));
     provider.cipher_suites = choose("ssl.cipher.suites", &settings.cipher_suites, suites.collect(), ignored)?;
     let versions = [&TLS13, &TLS12].map(|it| (version_name(it), it)).to_vec();
@@ -316,5 +339,34 @@ fn trust(settings: &Settings) -> Result<Trust, String> {
     match certificates.iter().position(|der| parse(der).is_err()) {
         Some(at) => Err(format!("{}: certificate {} is malformed", stores::origin(store), at + 1)),
         None => Ok(Trust { certificates, ..trust }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// rustls takes the limit of a connection from its negotiated suite, so no records need to be sent.
+    #[test]
+    fn tls_1_2_has_no_record_limit_on_either_side_and_tls_1_3_still_updates_its_keys() {
+        let limits = |suites: Option<&str>| {
+            let store = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/server.pem");
+            let get = |key: &str| match key {
+                "ssl.keystore.location" | "ssl.truststore.location" => Some(store),
+                "ssl.cipher.suites" => suites,
+                _ => None,
+            };
+            let context = Context::load(&Settings::of_listener(&get, "A", false).unwrap()).unwrap();
+            let server = context.server.as_ref().unwrap().crypto_provider();
+            let both = server.cipher_suites.iter().chain(&context.client.crypto_provider().cipher_suites);
+            let is_limited = |suite: &SupportedCipherSuite| match suite {
+                SupportedCipherSuite::Tls12(suite) => suite.common.confidentiality_limit < u64::MAX,
+                SupportedCipherSuite::Tls13(suite) => suite.common.confidentiality_limit < u64::MAX,
+            };
+            (both.clone().count(), both.filter(|suite| is_limited(suite)).map(suite_name).collect::<Vec<_>>())
+        };
+        let updated = ["TLS_AES_256_GCM_SHA384", "TLS_AES_128_GCM_SHA256"].repeat(2);
+        assert_eq!(limits(None), (18, updated.into_iter().map(String::from).collect()));
+        assert_eq!(limits(Some("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")), (2, Vec::new()));
     }
 }

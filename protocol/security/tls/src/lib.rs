@@ -23,7 +23,7 @@ mod stores;
 mod verdicts;
 mod verifier;
 
-pub use context::Context;
+pub use context::{Context, crypto_provider};
 pub use session::Session;
 pub use settings::{CRL_LOCATION, ClientAuth, Settings};
 pub use stores::private_key;
