@@ -60,12 +60,14 @@ fn a_saved_plan_runs_as_it_was_printed_unless_it_is_outdated() {
     let path = cluster[1].folder().join("plan.json").display().to_string();
     create("t", "1,1,1,1");
     assert!(balance(format!("--save-plan {path}"), 0).contains("LOG-DIR"));
-    create("hot", "1");
-    assert!(balance(format!("--execute --plan {path}"), 1).contains("topic hot is new"));
+    cluster.tool("topics", "--delete --topic t").unwrap();
+    create("t", "1,1,1,1");
+    assert!(balance(format!("--execute --plan {path}"), 1).contains("topic t has changed"));
     let properties = cluster[1].properties().display();
     assert!(balance(format!("--save-plan {properties}"), 1).contains("is not a saved plan"));
 
     let printed = balance(format!("--save-plan {path}"), 0);
+    create("hot", "1");
     let done = balance(format!("--execute --plan {path}"), 0);
     assert!(done.ends_with("The saved plan is carried out.\n"), "{done}");
     for (index, now) in

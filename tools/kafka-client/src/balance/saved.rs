@@ -3,8 +3,10 @@
 //!
 //! Invariants:
 //! - A run of a saved plan makes no move that is not in it.
-//! - It begins only if nothing has changed but what its own moves change, and all of those left can start. So
-//!   an interrupted run continues.
+//! - It begins only if the brokers and its own partitions have not changed, other than by its moves, and all
+//!   of the moves left can start. So an interrupted run continues.
+//! - Other topics and partitions may have come, gone or moved, since each move is checked for free space. They
+//!   may not be moving now, since that check does not count their pending copies.
 
 use super::moves::{self, name, targets};
 use super::snapshot::Snapshot;
@@ -22,7 +24,7 @@ pub struct SavedPlan {
     pub moves: Vec<Move>,
     /// More moves were expected after these.
     pub is_partial: bool,
-    /// Each broker, topic and partition, with a description that changes if the plan is outdated.
+    /// Each broker, topic and partition, with a description that changes when it does.
     pub(super) basis: BTreeMap<String, String>,
 }
 
@@ -96,15 +98,32 @@ impl SavedPlan {
         let started = self.moves.iter().filter(|planned| has_started(planned, snapshot));
         let started: BTreeSet<String> = started.map(|planned| subject(&name(planned))).collect();
         let now = basis(snapshot);
-        let subjects: BTreeSet<&String> = self.basis.keys().chain(now.keys()).collect();
+        let brokers = self.basis.keys().chain(now.keys()).filter(|subject| subject.starts_with("broker "));
+        let mut subjects: BTreeSet<String> = brokers.cloned().collect();
+        for planned in &self.moves {
+            subjects.extend([format!("topic {}", planned.topic), subject(&name(planned))]);
+        }
         let change = |subject: &String| match (self.basis.get(subject), now.get(subject)) {
             (before, now) if before == now || started.contains(subject) => None,
             (Some(before), Some(now)) => Some(format!("{subject} has changed from ({before}) to ({now})")),
             (Some(_), None) => Some(format!("{subject} is gone")),
             (None, _) => Some(format!("{subject} is new")),
         };
-        subjects.into_iter().filter_map(change).map(|line| line.escape_debug().to_string()).collect()
+        let others = moving(snapshot).filter(|subject| !subjects.contains(subject));
+        let lines = subjects.iter().filter_map(change).chain(others.map(|it| format!("{it} is being moved")));
+        lines.map(|line| line.escape_debug().to_string()).collect()
     }
+}
+
+/// The partitions that are being reassigned, or copied to another log dir.
+fn moving(snapshot: &Snapshot) -> impl Iterator<Item = String> {
+    let partitions =
+        snapshot.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |now| (topic, now)));
+    partitions.filter_map(|(topic, now)| {
+        let name = (topic.name.clone(), now.index);
+        let has_future_log = now.replicas.iter().any(|id| snapshot.future_log(*id, &name).is_some());
+        (has_future_log || snapshot.reassignments.contains_key(&name)).then(|| subject(&name))
+    })
 }
 
 fn subject(name: &PartitionName) -> String {

@@ -1,6 +1,7 @@
 //! Saving a plan, and running exactly that.
 
 use super::*;
+use crate::cluster::Partition;
 use planner::Move;
 
 fn save(fake: &mut Fake) -> SavedPlan {
@@ -66,17 +67,54 @@ fn a_saved_plan_is_refused_if_the_cluster_has_changed_or_a_move_no_longer_fits()
         assert!(error.message().contains(why) && fake.write_count == 0, "{}", error.message());
     };
     refuses(
-        |fake| drop(fake.start(&("c".into(), 0), &[1, 3])),
-        "partition c-0 has changed from (1,2) to (1,3,2)",
+        |fake| (0..4).for_each(|index| drop(fake.start(&("a.b".into(), index), &[4, 3]))),
+        "has changed from (",
     );
-    refuses(|fake| fake.create("c", [vec![1, 2], vec![3, 4]]), "topic c has changed");
-    refuses(|fake| fake.create("d", [vec![1]]), "partition d-0 is new");
-    refuses(|fake| fake.delete("c"), "topic c is gone");
+    refuses(
+        |fake| fake.create("a.b", (0..4).map(|n| vec![n % 3 + 1, (n + 1) % 3 + 1])),
+        "topic a.b has changed",
+    );
+    refuses(|fake| fake.delete("a.b"), "is gone");
+    refuses(
+        |fake| {
+            fake.create("d", [vec![1]]);
+            fake.start(&("d".into(), 0), &[4]);
+        },
+        "partition d-0 is being moved",
+    );
     refuses(|fake| fake.set_running(5, true), "broker 5 is new");
     refuses(|fake| fake.set_running(2, false), "broker 2 has changed from (up, log dir /data) to (down)");
     refuses(|fake| fake.spare_brokers = [1].into(), "log dir /spare");
     refuses(|fake| fake.full_brokers = [4].into(), "no longer fits into /data on broker 4 within 80%");
     refuses(|fake| fake.partition_bytes = 400 * MIB, "no longer fits");
+}
+
+#[test]
+fn a_saved_plan_runs_after_changes_to_topics_and_partitions_that_it_does_not_move() {
+    let changes: [fn(&mut Fake); 5] = [
+        |fake| fake.create("d", [vec![1]]),
+        |fake| fake.delete("c"),
+        |fake| fake.create("c", [vec![2, 3]]),
+        |fake| {
+            let partitions = &mut fake.image.topics.get_mut("a.b").unwrap().partitions;
+            partitions.push(Partition { index: 4, ..partitions[0].clone() });
+        },
+        |fake| {
+            fake.start(&("c".into(), 0), &[2, 3]);
+            (0..10).for_each(|_| fake.tick());
+        },
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        let mut fake = Fake::new(3);
+        fake.create("c", [vec![1, 2]]);
+        let mut saved = save(&mut fake);
+        saved.moves.retain(|planned| planned.topic == "a.b");
+        change(&mut fake);
+        fake.tick();
+        let status = finish(&mut fake, &mut following(&saved));
+        assert_eq!((&status.state, started(&status).len()), (&State::Done, saved.moves.len()), "{number}");
+        assert!(!saved.moves.is_empty());
+    }
 }
 
 #[test]

@@ -66,8 +66,8 @@ pub static BALANCE: Tool = tool(
         Opt::text(
             &["plan"],
             "file",
-            "Check this saved plan, and with --execute make exactly its moves. Fails if assignments, brokers or \
-             log dirs have changed, or a move no longer fits.",
+            "Check this saved plan, and with --execute make exactly its moves. Fails if its partitions, the \
+             brokers or their log dirs have changed, or a move no longer fits.",
         ),
         Opt::flag(
             &["cancel"],
