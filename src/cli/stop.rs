@@ -1,4 +1,7 @@
-//! `kafka-server-stop.sh`: finds the running nodes of this binary and sends them SIGTERM.
+//! `corelog stop` and `kafka-server-stop.sh`: find the running nodes of this binary and send them SIGTERM.
+//!
+//! `corelog stop` then waits for their exit, because a Kafka that starts earlier writes to the metadata log
+//! before it checks the lock. The script returns at once, as Kafka's does.
 //!
 //! A node is a process of this user that runs this executable, or its predecessor: an upgrade replaces the
 //! file, moves it, or redirects a link. Nodes can be selected by node id or process roles, which come from
@@ -16,14 +19,16 @@ use crate::{os, output, settings};
 use metadata::config::relations::NodeConfig;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 pub const HELP: &str = "\
 Stop the nodes that run on this machine
 
 Usage: corelog stop [--node-id N] [--process-role ROLE]
 
-Sends SIGTERM to every node that runs this executable as this user, and returns without waiting for the
-controlled shutdown. Run by root as kafka-server-stop.sh, it also stops the nodes of other users.
+Sends SIGTERM to every node that runs this executable as this user, and waits up to 330 seconds for them to
+exit. A node that still runs then is named on standard error. As kafka-server-stop.sh it does not wait, and root
+also stops the nodes of other users.
 
 Options:
   --node-id N          Stop only the node with this node.id
@@ -31,6 +36,10 @@ Options:
 
 Exit code: 0 if a node was signalled, 1 if none was found.
 ";
+
+/// The 5 minutes of a controlled shutdown, and time to close the logs.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(330);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Selects the nodes to stop; all of them by default.
 #[derive(Debug, Default, PartialEq)]
@@ -55,7 +64,7 @@ pub fn parse(words: &[String]) -> Result<StopFilter, Exit> {
     Ok(wanted)
 }
 
-/// Sends SIGTERM to the selected nodes and prints each. The exit code is 1 if there is none.
+/// Sends SIGTERM to the selected nodes and waits for their exit. The exit code is 1 if there is none.
 pub fn run(wanted: &StopFilter) -> u8 {
     let Some((own, _)) = read_process("self") else {
         output::print_error("corelog: cannot tell which executable this is");
@@ -63,7 +72,10 @@ pub fn run(wanted: &StopFilter) -> u8 {
     };
     let mut count = 0;
     let mut code = 0;
-    for process in running(&own).into_iter().filter(|process| process.is_wanted(wanted)) {
+    let mut signalled = Vec::new();
+    for process in
+        running(&own).into_iter().filter(|process| process.is_wanted(wanted) && process.is_running())
+    {
         count += 1;
         if let Err(e) = os::terminate(process.pid) {
             output::print_error(&format!("corelog: process {}: {e}", process.pid));
@@ -75,6 +87,7 @@ pub fn run(wanted: &StopFilter) -> u8 {
                 process.pid,
                 process.origin()
             )));
+            signalled.push(process);
         }
     }
     if count == 0 {
@@ -85,11 +98,47 @@ pub fn run(wanted: &StopFilter) -> u8 {
         };
         return output::print(&none, 1);
     }
+    if !own.is_stop_script {
+        for process in wait_for_exit(signalled, EXIT_TIMEOUT) {
+            let line = format!("corelog: process {} ({}) is still running", process.pid, process.origin());
+            output::print_error(&output::visible(&line));
+        }
+    }
     code
+}
+
+/// Returns the processes that have not exited in time. It does not wait for process 1, whose exit ends the
+/// container and would kill this command.
+fn wait_for_exit(mut processes: Vec<Process>, timeout: Duration) -> Vec<Process> {
+    let deadline = Instant::now() + timeout;
+    while processes.iter().any(|process| process.pid != 1) && Instant::now() < deadline {
+        std::thread::sleep(POLL_INTERVAL);
+        processes.retain(Process::is_running);
+    }
+    processes
+}
+
+/// When the process started, in clock ticks since the boot. `None` if it has exited.
+fn start_time(pid: i32) -> Option<u64> {
+    start_time_in(&String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/stat")).ok()?))
+}
+
+/// Parses `/proc/PID/stat`. A zombie has exited only once its other threads have, since they hold its files
+/// and their locks.
+fn start_time_in(stat: &str) -> Option<u64> {
+    // The name is in parentheses, and may contain any character.
+    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let (state, thread_count) = (fields[0], *fields.get(17)?);
+    if matches!((state, thread_count), ("Z" | "X", "0" | "1")) {
+        return None;
+    }
+    fields.get(19)?.parse().ok()
 }
 
 struct Process {
     pid: i32,
+    /// Tells it from a later process with the same pid.
+    start_time: u64,
     /// The working directory.
     folder: PathBuf,
     /// One of the commands that start a node.
@@ -97,6 +146,10 @@ struct Process {
 }
 
 impl Process {
+    fn is_running(&self) -> bool {
+        start_time(self.pid) == Some(self.start_time)
+    }
+
     fn origin(&self) -> String {
         match &self.command {
             Command::Start { file, .. } => self.folder.join(file).display().to_string(),
@@ -146,6 +199,7 @@ fn running(own: &Program) -> Vec<Process> {
 
 /// `None` if the process is not a node, or has exited.
 fn node(pid: i32, own: &Program) -> Option<Process> {
+    let start_time = start_time(pid)?;
     let (program, words) = read_process(&pid.to_string())?;
     if !own.may_stop(&program) {
         return None;
@@ -154,7 +208,7 @@ fn node(pid: i32, own: &Program) -> Option<Process> {
     let name = words.next()?;
     let command = cli::parse(&name, words).ok()?;
     matches!(command, Command::Start { .. } | Command::Develop(_) | Command::StartFromEnv(_))
-        .then_some(Process { pid, folder: program.folder, command })
+        .then_some(Process { pid, start_time, folder: program.folder, command })
 }
 
 /// A process's executable and user.
@@ -253,11 +307,45 @@ mod tests {
         let command =
             cli::parse("corelog", ["start", "--from-env", "/dev/null"].map(str::to_owned).into_iter())
                 .unwrap();
-        let node = Process { pid: child.id() as i32, folder: "/".into(), command };
+        let node = Process { pid: child.id() as i32, start_time: 0, folder: "/".into(), command };
         let found = ["1", "7"]
             .map(|id| node.is_wanted(&StopFilter { node_id: Some(id.to_owned()), process_role: None }));
         child.wait().unwrap();
         assert_eq!(found, [false, true]);
+    }
+
+    #[test]
+    fn the_wait_returns_only_processes_that_still_run_and_not_a_zombie_or_a_reused_pid() {
+        let cat = || std::process::Command::new("cat").stdin(std::process::Stdio::piped()).spawn().unwrap();
+        let mut children = [cat(), cat()];
+        let [running, killed] = children.each_ref().map(|child| child.id() as i32);
+        let process = |pid, earlier_by| Process {
+            pid,
+            start_time: start_time(pid).unwrap() - earlier_by,
+            folder: "/".into(),
+            command: Command::Stop(StopFilter::default()),
+        };
+        let left =
+            |processes, timeout| Vec::from_iter(wait_for_exit(processes, timeout).iter().map(|it| it.pid));
+        let gone = vec![process(killed, 0), process(running, 1)];
+        children[1].kill().unwrap();
+        assert!(left(gone, EXIT_TIMEOUT).is_empty());
+        assert_eq!(left(vec![process(running, 1), process(running, 0)], POLL_INTERVAL), [running]);
+        let init = Process { pid: 1, ..process(running, 0) };
+        assert_eq!(left(vec![init], EXIT_TIMEOUT), [1]);
+        for mut child in children {
+            child.wait().unwrap();
+        }
+    }
+
+    #[test]
+    fn a_zombie_runs_until_its_last_thread_has_exited() {
+        let stat = |state, threads| {
+            start_time_in(&format!(
+                "7 (a) Z (b) {state} 1 7 7 0 -1 4 0 0 0 0 3 2 0 0 20 0 {threads} 0 4711 0 0"
+            ))
+        };
+        assert_eq!([stat('S', 1), stat('Z', 2), stat('Z', 1)], [Some(4711), Some(4711), None]);
     }
 
     #[test]

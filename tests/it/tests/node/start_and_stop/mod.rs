@@ -4,6 +4,7 @@ mod manual;
 mod migrate;
 mod operators;
 mod retention_hold;
+mod way_back;
 
 use it::binary;
 use it::folder::Folder;
