@@ -80,7 +80,8 @@ impl Epochs {
         if self.entries.last().is_some_and(|last| last.epoch == epoch && start >= last.start) {
             return false;
         }
-        self.entries.retain(|entry| entry.epoch < epoch && entry.start < start);
+        let kept_count = self.entries.partition_point(|entry| entry.epoch < epoch && entry.start < start);
+        self.entries.truncate(kept_count);
         self.entries.push(EpochStart { epoch, start });
         self.changes += 1;
         true

@@ -160,6 +160,16 @@ impl<E: Entry> Index<E> {
         }
     }
 
+    /// Frees the buffer of an index that gets no more entries.
+    pub fn shrink_to_fit(&mut self) {
+        self.tail.shrink_to_fit();
+    }
+
+    #[cfg(test)]
+    pub(crate) fn buffer_capacity(&self) -> usize {
+        self.tail.capacity()
+    }
+
     /// Bytes of the entries from `persisted` on, up to the `count`th entry of the index.
     #[must_use]
     pub fn unwritten(&self, base: Offset, count: u32) -> Vec<u8> {

@@ -549,7 +549,7 @@ fn load_segments(
     for gap in segments.holes.iter().filter(|hole| !hole.has_bytes()) {
         hole_marks::maybe_add(disk, files, options, gap)?;
     }
-    files.bases.retain(|base| segments.loaded.iter().any(|opened| opened.segment.base == *base));
+    files.bases = segments.loaded.iter().map(|opened| opened.segment.base).collect();
     Ok(Some(segments))
 }
 

@@ -185,7 +185,7 @@ pub struct Log {
     producers: Producers,
     snapshot_at: Offset,
     /// Deleted segments whose files may not have been renamed yet.
-    pending_deletes: Vec<Offset>,
+    pending_deletes: BTreeSet<Offset>,
     /// Producer snapshots of planned rolls, by the new segment's base.
     snapshots: VecDeque<(Offset, Vec<u8>)>,
     epochs: Epochs,
@@ -243,7 +243,7 @@ impl Log {
             cached_locations: VecDeque::new(),
             producers,
             snapshot_at,
-            pending_deletes: Vec::new(),
+            pending_deletes: BTreeSet::new(),
             snapshots: VecDeque::new(),
             epochs,
             epochs_enqueued,

@@ -118,6 +118,8 @@ impl Log {
             segment.stage = Stage::Finished;
             segment.complete = Some(segment.written);
             segment.allocated = u64::from(segment.written.size);
+            segment.index.shrink_to_fit();
+            segment.timeindex.shrink_to_fit();
         }
         let next = self.segments.iter().find(|segment| segment.stage != Stage::Finished);
         let durable = next.map_or(self.end, |next| next.base.min(self.end));
@@ -289,5 +291,40 @@ fn sidecars(segment: &Segment, end: Offset, last: bool) -> SidecarWrite {
         },
         last,
         entries: (written.index_entries, written.time_entries, aborted),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::records::BatchBuilder;
+    use protocol::{LeaderEpoch, Mono, Rng, Timestamp};
+
+    use super::*;
+    use crate::batch::BatchInfo;
+    use crate::producers::Origin;
+    use crate::{Loaded, LogConfig};
+
+    #[test]
+    fn a_finished_segment_keeps_no_index_buffers() {
+        let now = Now { mono: Mono(0), wall: Timestamp(0) };
+        let config = LogConfig { index_interval_bytes: 1, ..LogConfig::default() };
+        let loaded = Loaded::empty("t-0".into(), Offset::ZERO, &config, now.wall);
+        let mut log = Log::new(loaded, config, now, Rng::new(1));
+        for number in 0..100 {
+            let mut batch = BatchBuilder::new(Offset::ZERO);
+            batch.append(Timestamp(number), None, Some(b"v"), []);
+            let mut batch = batch.finish();
+            let info = BatchInfo::parse(&batch).unwrap();
+            log.plan_append(now, LeaderEpoch(0), Origin::Client, &mut batch, &info).unwrap();
+            log.written(Offset(number + 1));
+        }
+        let capacities = |log: &Log| {
+            [log.segments[0].index.buffer_capacity(), log.segments[0].timeindex.buffer_capacity()]
+        };
+        assert!(log.roll(now));
+        assert!(capacities(&log).iter().all(|count| *count >= 99));
+        let Some(Work::Finish(finish)) = log.next_work() else { panic!("a rolled segment is finished") };
+        log.finished(&finish);
+        assert_eq!(capacities(&log), [0, 0]);
     }
 }

@@ -244,12 +244,12 @@ impl Log {
                 segment.base
             })
             .collect();
+        let first = self.segments.front().expect("the active segment was rolled before its deletion").base;
         self.work.retain(|work| match work {
-            Work::Finish(finish) => !bases.contains(&finish.segment),
-            Work::Sidecars(write) => !bases.contains(&write.segment),
+            Work::Finish(finish) => finish.segment >= first,
+            Work::Sidecars(write) => write.segment >= first,
             Work::Epochs { .. } | Work::Delete(_) => true,
         });
-        let first = self.segments.front().expect("the active segment was rolled before its deletion").base;
         self.enqueue_delete(bases, begin);
         if remote.is_some() {
             self.holes.retain(|hole| hole.end > first);
@@ -276,7 +276,9 @@ impl Log {
 
     /// Records that the files of deleted segments have been renamed.
     pub fn deleted(&mut self, segments: &DeleteSegments) {
-        self.pending_deletes.retain(|base| !segments.bases.contains(base));
+        for base in &segments.bases {
+            self.pending_deletes.remove(base);
+        }
     }
 
     /// Each deletion repeats the earlier ones that may have failed, so a newer segment is never renamed
@@ -284,7 +286,7 @@ impl Log {
     fn enqueue_delete(&mut self, bases: Vec<Offset>, begin: Option<(PathBuf, Piece)>) {
         let delay_ms = self.config.file_delete_delay_ms;
         self.pending_deletes.extend(bases);
-        let bases = self.pending_deletes.clone();
+        let bases = self.pending_deletes.iter().copied().collect();
         self.work.push_back(Work::Delete(DeleteSegments { dir: self.dir.clone(), bases, delay_ms, begin }));
     }
 }
