@@ -291,7 +291,7 @@ long_part() {
       # With fewer than 500 rough seeds, the rarest events need not occur.
       count ROUGH_SEEDS 500 1000; count CALM_SEEDS 40 100; count TWICE_SEEDS 40 200
       count ROT_SEEDS 100 100; count HUNG_SEEDS 100 100; count STUCK_SEEDS 5 5
-      count CUT_SEEDS 12 30; count SLICED_SEEDS 40 100; count REPLACED_SEEDS 100 500
+      count CUT_SEEDS 12 30; count SLICED_SEEDS 40 100; count REPLACED_SEEDS 100 500; count REMOVED_SEEDS 100 300
       lives --test cluster -- --skip={failover,on_off,share,tiered,full_days,balancing,bugs}::;;
     sim:failover) count FAILOVER_SEEDS 12 12; lives --test cluster failover::;;
     sim:on-off) count MODES_SEEDS 160 800; lives --test cluster on_off::;;
@@ -307,7 +307,7 @@ long_part() {
     it:limits) LIMITS_FULL=1 it --test hostile limits::;;
     it:group-crash) count GROUP_CRASH_SECONDS 60 600; it --test node group_crash::;;
     it:faults) CLUSTER_FULL=1 it --test cluster -- --skip={balancing,slow_requests,planted_causes,full::accidents}::;;
-    it:accidents) count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
+    it:accidents) need python3 java mvn; count ACCIDENTS_SEEDS 40 200; CLUSTER_FULL=1 it --test cluster full::accidents::;;
     it:slow-requests) CLUSTER_FULL=1 it --test cluster slow_requests::;;
     it:balancing) CLUSTER_FULL=1 it --test cluster balancing::;;
     it:kills-*) count CLUSTER_KILLS 50 500; CLUSTER_SEED=${2#kills-} it --test cluster kills_of_leaders;;

@@ -30,6 +30,8 @@ pub struct LogConfig {
     pub delete: bool,
     /// Whether the log is known to be or have been compacted. Any other log may have offset gaps too.
     pub has_gaps: bool,
+    /// Whether the oldest records can be live, as in a compacted or internal topic.
+    pub has_live_start: bool,
     /// How long a deleted file stays under its `.deleted` name (`file.delete.delay.ms`).
     pub file_delete_delay_ms: i64,
     /// Whether a new segment is allocated in full (`preallocate`). Kafka extends the file with zeros; this
@@ -76,6 +78,7 @@ impl Default for LogConfig {
             max_message_bytes: 1_048_588,
             delete: true,
             has_gaps: false,
+            has_live_start: false,
             file_delete_delay_ms: 60_000,
             preallocate: false,
             reserve_bytes: 0,

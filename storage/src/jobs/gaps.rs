@@ -40,23 +40,37 @@ pub(super) fn is_lost(files: &Files, rules: &OpenRules, gap: &Hole) -> bool {
         || (!is_compacted && files.entries.iter().any(|it| is_orphan(&it.name)))
 }
 
-/// The log start offset of a replicated log whose oldest `.log` files were removed. As the leader it would
-/// otherwise make its followers delete those records too.
+/// The offsets of the oldest `.log` files, if those were removed. `start` is the checkpointed log start
+/// offset.
 ///
-/// Retention truncates the leader epochs and leaves no index, and Kafka removes orphans and marks at startup.
-pub(super) fn lost_start(
+/// Retention leaves no index and truncates the leader epochs, and Kafka removes orphans at startup. The
+/// leader epochs of a tiered log also cover its remote segments.
+pub(super) fn removed_start(
     files: &Files,
     rules: &OpenRules,
     epochs: Option<&Epochs>,
     start: Offset,
-) -> Option<Offset> {
-    let (from, first) = (epochs?.entries().first()?.start.max(start), *files.bases.first()?);
-    let is_left = |suffix| has_file_in(files, suffix, Offset::ZERO..first);
-    (rules.is_replicated
-        && rules.config.tiering.is_none()
-        && from < first
-        && (is_left(names::INDEX) || is_left(names::LOST)))
-    .then_some(from)
+) -> Option<Range<Offset>> {
+    let first = *files.bases.first()?;
+    let orphan = files.entries.iter().find_map(|it| names::offset_of(&it.name, names::INDEX));
+    let by_epochs = epochs.and_then(|it| it.entries().first()).map(|it| it.start);
+    let by_epochs = by_epochs.filter(|_| rules.config.tiering.is_none());
+    let from = match orphan.filter(|base| *base < first) {
+        Some(base) => by_epochs.unwrap_or(base),
+        None => by_epochs.filter(|_| is_synced(rules, first))?,
+    };
+    Some(from.max(start)..first).filter(|it| !it.is_empty() && !files.is_metadata_log())
+}
+
+/// Whether removed records that end at `end` stay a hole for now: another replica or the remote tier may have
+/// to supply them, or a power loss may have torn the log there.
+pub(super) fn keeps_start(rules: &OpenRules, end: Offset) -> bool {
+    rules.config.tiering.is_some()
+        || (rules.is_replicated && (rules.config.has_live_start || !is_synced(rules, end)))
+}
+
+fn is_synced(rules: &OpenRules, end: Offset) -> bool {
+    rules.clean || end <= rules.recovery_point
 }
 
 fn has_file_in(files: &Files, suffix: &str, offsets: Range<Offset>) -> bool {

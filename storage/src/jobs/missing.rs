@@ -29,6 +29,8 @@ const LENGTH_AT: u64 = 8;
 pub struct Findings {
     /// The partition directory was gone, and was created again.
     pub is_dir_new: bool,
+    /// All segments or `partition.metadata` were gone, so the aim was not to remove old records.
+    pub is_wiped: bool,
     pub segments: Vec<(SegmentId, Finding)>,
 }
 
@@ -36,6 +38,8 @@ pub struct Findings {
 pub enum Finding {
     /// This replica has lost these records.
     Lost(Hole),
+    /// The same, for a file that is absent or empty.
+    Removed(Hole),
     /// The file was written again from its descriptor.
     Restored,
     /// Only the descriptor has the records. They can be restored once the segment is finished, and the disk
@@ -64,11 +68,14 @@ pub fn check(
     suspect: Option<SegmentId>,
 ) -> io::Result<Findings> {
     let listed = missing_as_none(disk.list(&check.dir))?;
-    let mut findings = Findings { is_dir_new: listed.is_none(), segments: Vec::new() };
+    let is_dir_new = listed.is_none();
     let listed = listed.map_or_else(|| create_again(disk, &check.dir).map(|()| Vec::new()), Ok)?;
     let len_of = |name: &str| {
         listed.binary_search_by(|entry| entry.name.as_str().cmp(name)).ok().map(|at| listed[at].len)
     };
+    let is_wiped = len_of(names::PARTITION_METADATA).is_none()
+        || !listed.iter().any(|entry| entry.len > 0 && entry.name.ends_with(names::LOG));
+    let mut findings = Findings { is_dir_new, is_wiped, segments: Vec::new() };
     if len_of(names::PARTITION_METADATA).is_none() {
         dir::write_partition_metadata(disk, &check.dir, topic_id)?;
     }
@@ -86,7 +93,13 @@ pub fn check(
             Some(open) if is_short && is_unlinked(disk, segment, open)? => {
                 Some(restore(disk, segment, open)?)
             }
-            _ if len.is_none() => Some(Finding::Lost(give_up(disk, &check.dir, segment)?)),
+            _ if len <= Some(0) => {
+                // Appends, syncs and the roll need a file. So does a wiped log, or the next startup would
+                // take its oldest segments for removed, and not fetch them again.
+                let needs_file = (len.is_none() && !segment.is_finished)
+                    || (is_wiped && segment.is_finished && findings.segments.is_empty());
+                Some(Finding::Removed(give_up(disk, &check.dir, segment, needs_file)?))
+            }
             _ if is_short || suspect == Some(segment.id) => {
                 first_hole(disk, &check.dir, segment)?.map(Finding::Lost)
             }
@@ -139,13 +152,12 @@ fn restore(disk: &dyn Disk, segment: &ExpectedSegment, open: &dyn File) -> io::R
     }
 }
 
-/// Records the loss of a whole segment. One that is not finished gets a sparse file, since appends, syncs and
-/// the roll need one.
-fn give_up(disk: &dyn Disk, dir: &Path, segment: &ExpectedSegment) -> io::Result<Hole> {
+/// Records the loss of a whole segment. If it `needs_file`, it gets a sparse one.
+fn give_up(disk: &dyn Disk, dir: &Path, segment: &ExpectedSegment, needs_file: bool) -> io::Result<Hole> {
     let base = segment.id.base;
     let gap = Hole { from: base, end: segment.end, segment: base, position: 0, position_end: 0 };
     hole_marks::add(disk, dir, &gap)?;
-    if !segment.is_finished {
+    if needs_file {
         replace(disk, segment, |file| file.set_len(segment.size.into()))?;
     }
     Ok(Hole { position_end: segment.size, ..gap })

@@ -70,6 +70,8 @@ pub struct OpenReport {
     /// The offset range that the checkpointed log start offset removed although `leader-epoch-checkpoint`
     /// still covered it. Either the broker crashed between writing the two files, or one of them is corrupt.
     pub unconfirmed_start: Option<(Offset, Offset)>,
+    /// The offset range of the oldest `.log` files, which were removed. The log starts after it.
+    pub removed_start: Option<(Offset, Offset)>,
     /// The checkpointed log start offset, if it was impossible and therefore ignored.
     pub ignored_start: Option<Offset>,
     /// `leader-epoch-checkpoint` was missing or unreadable and was rebuilt from the batches.
@@ -86,7 +88,7 @@ impl OpenReport {
     pub fn is_harmless(&self) -> bool {
         let is_intact = self.distrusted.is_empty() && self.dropped.is_empty() && !self.epochs_rebuilt;
         let has_lost_records = self.lost_below_recovery_point || self.restarted || self.torn_end.is_some();
-        is_intact && !has_lost_records && self.ignored_start.is_none()
+        is_intact && !has_lost_records && self.ignored_start.is_none() && self.removed_start.is_none()
     }
 }
 
@@ -118,6 +120,9 @@ impl fmt::Display for OpenReport {
         }
         if let Some((from, end)) = self.unconfirmed_start {
             findings.push(format!("log start raised from {} to {} by its checkpoint alone", from.0, end.0));
+        }
+        if let Some((from, end)) = self.removed_start {
+            findings.push(format!("log start raised from {from} to {end}: the oldest segments are gone"));
         }
         if let Some(start) = self.ignored_start {
             findings
@@ -262,14 +267,17 @@ fn open(
     let mut report = OpenReport::default();
     let mut epochs = read_epochs(disk, &files)?;
     let start = checked_start(options, &files, epochs.as_ref(), &mut report);
-    let lost_start = gaps::lost_start(&files, options, epochs.as_ref(), start);
-    if let Some(from) = lost_start.filter(|_| options.clean || !interrupted) {
-        // An empty segment, and the mark that makes the gap after it a hole.
-        for suffix in [names::LOST, names::LOG] {
-            disk.open(&names::segment_path(dir, from, suffix), OpenMode::Create)?;
-            disk.sync_dir(dir)?;
+    let removed = gaps::removed_start(&files, options, epochs.as_ref(), start);
+    match removed.filter(|_| options.clean || !interrupted) {
+        Some(removed) if gaps::keeps_start(options, removed.end) => {
+            // An empty segment, and the mark that makes the gap after it a hole.
+            for suffix in [names::LOST, names::LOG] {
+                disk.open(&names::segment_path(dir, removed.start, suffix), OpenMode::Create)?;
+                disk.sync_dir(dir)?;
+            }
+            files = Files::list(disk, dir)?;
         }
-        files = Files::list(disk, dir)?;
+        removed => report.removed_start = removed.map(|it| (it.start, it.end)),
     }
     let mut orphans = orphans(&files);
     // Segments below the log start offset were being deleted. A power loss may have brought them back,
@@ -537,14 +545,6 @@ fn load_segments(
         let from = before.end;
         segments.holes.retain(|hole| hole.from != from);
         segments.loaded.pop();
-    }
-    // An emptied first segment has no timestamps, and must not hold up the retention of the later ones.
-    if let [first, next, ..] = &mut segments.loaded[..]
-        && first.segment.tip.size == 0
-        && next.segment.tip.max_timestamp.0 >= 0
-        && segments.holes.iter().any(|hole| hole.segment == first.segment.base)
-    {
-        first.segment.modified = first.segment.modified.min(next.segment.tip.max_timestamp);
     }
     for gap in segments.holes.iter().filter(|hole| !hole.has_bytes()) {
         hole_marks::maybe_add(disk, files, options, gap)?;

@@ -250,6 +250,7 @@ pub fn run_lookup(disk: &dyn Disk, lookup: &mut Lookup) -> io::Result<Outcome> {
 /// or length may be detected only after its batch, and the hole is then the batch before the given position.
 pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Option<Hole>> {
     let file = work.file.get(disk)?;
+    empty_as_missing(file)?;
     let (mut position, upto) = (u64::from(work.position), u64::from(work.upto));
     let mut walk = Walk::new(file, 0, upto);
     let mut expected = work.segment.base;
@@ -292,6 +293,11 @@ pub fn scan_corruption(disk: &dyn Disk, work: &CorruptionScan) -> io::Result<Opt
         position: position as u32,
         position_end: next.map_or(work.upto, |(at, _)| at as u32),
     }))
+}
+
+/// A segment that was emptied from outside is not corrupt. `jobs::missing` handles it like a removed one.
+pub(super) fn empty_as_missing(file: &dyn File) -> io::Result<()> {
+    if file.len()? == 0 { Err(ErrorKind::NotFound.into()) } else { Ok(()) }
 }
 
 pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {

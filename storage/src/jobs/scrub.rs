@@ -9,7 +9,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use super::perform::{ignore_missing, missing_as_none};
+use super::perform::{empty_as_missing, ignore_missing, missing_as_none};
 use super::unsynced::never_retried;
 use super::walk::Walk;
 use crate::checker::Checker;
@@ -45,6 +45,9 @@ pub enum Corruption {
 pub fn check(disk: &dyn Disk, range: &ScrubRange, is_trusted: bool) -> io::Result<Checked> {
     let file = disk.open_uncached(&range.path)?;
     let (mut cursor, size) = (range.cursor, range.cursor.segment_size);
+    if size > 0 && range.holes.is_empty() {
+        empty_as_missing(&*file)?;
+    }
     let mut walk = Walk::new(&*file, 0, size.into());
     let is_inside = |cursor: Cursor| cursor.position < size && cursor.next < range.segment_end;
     let mut corruption = None;

@@ -1,9 +1,11 @@
 //! Plans the checks for segment files that were removed, truncated or replaced from outside while the log is
-//! open. `jobs::missing` performs them.
+//! open. `jobs::missing` performs them. Also knows whether the oldest files are among those.
 //!
 //! Invariant: compaction, moves and patches do not change the files during a full check.
 
-use super::Log;
+use protocol::Offset;
+
+use super::{Hole, Log};
 use crate::segment::{SegmentId, Stage};
 use crate::work::{ExpectedSegment, FileCheck, OpenSegment};
 
@@ -11,6 +13,44 @@ use crate::work::{ExpectedSegment, FileCheck, OpenSegment};
 const OPEN_SEGMENTS_MAX: usize = 16;
 
 impl Log {
+    /// The end of the holes at the local log start offset whose files are absent or empty.
+    #[must_use]
+    pub fn removed_end(&self) -> Option<Offset> {
+        self.holes.first()?;
+        let (mut reached, mut end) = (self.local_start(), None);
+        for at in self.segment_index(reached)?..self.segments.len() {
+            let segment = &self.segments[at];
+            if segment.base > reached {
+                break;
+            }
+            if segment.removed_end > reached {
+                (reached, end) = (segment.removed_end, Some(segment.removed_end));
+            } else if segment.written.size == 0 {
+                // Compaction has emptied it.
+                reached = self.segments.get(at + 1).map_or(reached, |next| next.base);
+            }
+        }
+        end
+    }
+
+    /// Records that the records of `hole` were lost because their segment's file is absent or empty.
+    pub fn mark_removed(&mut self, hole: Hole) {
+        if let Some(segment) = self.segment_mut(hole.segment) {
+            segment.removed_end = segment.removed_end.max(hole.end);
+        }
+    }
+
+    /// Finds the emptied files of a log that was just opened. A follower that skips its leader's corrupt
+    /// first batch has an empty segment too, but no leader epoch for it.
+    pub(super) fn mark_emptied(&mut self) {
+        for hole in self.holes.clone() {
+            let is_empty = self.segment_mut(hole.segment).is_some_and(|it| it.written.size == 0);
+            if is_empty && self.epochs.epoch_for(hole.end.plus(-1)).is_some() {
+                self.mark_removed(hole);
+            }
+        }
+    }
+
     /// Until the next call, [`Self::close_files`] keeps the files of these segments of a working log open.
     pub fn set_unlinked(&mut self, segments: impl IntoIterator<Item = SegmentId>) {
         self.unlinked = segments.into_iter().collect();

@@ -283,6 +283,7 @@ impl Log {
         active.complete = loaded.active_complete.then_some(active.written);
         log.written_segment = active.base;
         log.high_watermark = log.local_start();
+        log.mark_emptied();
         log.maybe_drop_remote();
         log
     }

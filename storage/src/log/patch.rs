@@ -6,6 +6,8 @@
 
 use std::path::PathBuf;
 
+use protocol::Offset;
+
 use super::{Hole, Log};
 use crate::batch::Header;
 use crate::segment::Stage;
@@ -55,6 +57,7 @@ impl Log {
         self.new_holes.retain(|new| *new != hole);
         if is_filled {
             self.holes.retain(|known| *known != hole);
+            self.segment_mut(hole.segment).into_iter().for_each(|it| it.removed_end = Offset::NONE);
             self.cached_locations.clear();
         }
     }

@@ -66,6 +66,12 @@ impl Log {
         }
     }
 
+    /// Deletes the oldest segments whose files were removed and that have a finished copy.
+    pub fn delete_removed_copies(&mut self, now: Now, remote: &RemoteLog) {
+        let end = self.removed_end();
+        self.delete_while(now, Some(remote), |_, next| next.is_some() && next <= end);
+    }
+
     /// The log start offset that results from dropping the closed local segments that breach `retention.ms`
     /// or `retention.bytes`, whether or not they were copied to remote storage. `remote` is the index of
     /// remote segments, if it is loaded.
@@ -166,7 +172,8 @@ impl Log {
         self.files_new = true;
     }
 
-    fn delete_below_start(&mut self, now: Now) -> usize {
+    /// Deletes the segments below the log start offset, and returns their number.
+    pub fn delete_below_start(&mut self, now: Now) -> usize {
         let start = self.log_start;
         self.delete_while(now, None, |_, next| next.is_some_and(|base| base <= start))
     }

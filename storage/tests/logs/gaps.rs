@@ -170,3 +170,16 @@ fn a_gap_after_a_segment_that_was_never_synced_is_a_hole() {
         assert_eq!(holes(&open(&disk, is_clean, false).0), [(2, 5)]);
     }
 }
+
+#[test]
+fn removed_oldest_segments_are_reported_except_in_the_metadata_log() {
+    for (dir, expected) in [(DIR, Some((Offset(0), Offset(3)))), ("/data/__cluster_metadata-0", None)] {
+        let (disk, dir) = (MemDisk::default(), Path::new(dir));
+        disk.create_dir(dir).unwrap();
+        disk.write_atomic(&names::segment_path(dir, Offset(0), names::INDEX), &[]).unwrap();
+        disk.write_atomic(&names::segment_path(dir, Offset(3), names::LOG), &batches(&[3])).unwrap();
+        let rules = crate::support::options(&LogConfig::default(), true, Offset(4));
+        let (loaded, report) = open_log(&disk, dir, &OpenRules { is_replicated: true, ..rules }).unwrap();
+        assert_eq!((report.removed_start, loaded.log_start, loaded.holes), (expected, Offset(3), Vec::new()));
+    }
+}

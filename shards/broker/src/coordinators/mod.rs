@@ -525,6 +525,10 @@ impl Coordinators {
         let Some(host) = self.hosts.get_mut(&key) else { return };
         let State::Loading(load) = &mut host.state else { return };
         if !load.is_busy {
+            if turn.partitions.awaits_start(turn.node, key, load.next) {
+                // Without the oldest records, groups would reset offsets that another replica still has.
+                return self.arm(turn, key, turn.now.mono.after_ms(100));
+            }
             // If the log has been closed, a notification follows.
             let Some(next) = turn.partitions.readable_from(key, load.next) else { return };
             load.next = next;

@@ -9,9 +9,8 @@ use crate::node::{Node, TopicEntry};
 
 pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
     let config = &topic.config;
-    let is_tiered = config.remote_storage_enable
-        && !metadata::topics::is_internal(&topic.name)
-        && &*topic.name != METADATA_TOPIC;
+    let is_internal = metadata::topics::is_internal(&topic.name) || &*topic.name == METADATA_TOPIC;
+    let is_tiered = config.remote_storage_enable && !is_internal;
     let or_total = |local, total| if local == -2 { total } else { local };
     let tiering = is_tiered.then(|| Tiering {
         is_copying: !config.remote_log_copy_disable && node.identity.config.remote_log.is_some(),
@@ -31,6 +30,7 @@ pub(super) fn log_config(topic: &TopicEntry, node: &Node) -> LogConfig {
         max_message_bytes: config.max_message_bytes as u32,
         delete: config.is_deleted(),
         has_gaps: config.is_compacted(),
+        has_live_start: config.is_compacted() || is_internal,
         file_delete_delay_ms: config.file_delete_delay_ms,
         preallocate: config.preallocate,
         reserve_bytes: if &*topic.name == METADATA_TOPIC { remote::METADATA_RESERVE_BYTES } else { 0 },

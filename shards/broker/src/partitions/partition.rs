@@ -119,6 +119,9 @@ pub struct Partition {
     pub in_doubt: Map<ProducerId, Offset>,
     /// Stays set until the log has no hole.
     pub has_resigned_for_hole: bool,
+    /// The oldest files are gone with the rest of the log, or while this replica led. So it fetches their
+    /// records again, whatever the topic (`removed_start`).
+    pub(super) refetches_start: bool,
     /// Whether the partition is in `Partitions::dirty`.
     pub dirty: bool,
     pub(super) schedule: ScheduleState,
@@ -169,6 +172,7 @@ impl Partition {
             producers_dropped: 0,
             in_doubt: Map::default(),
             has_resigned_for_hole: false,
+            refetches_start: false,
             dirty: false,
             schedule: ScheduleState::default(),
             idle,

@@ -13,6 +13,7 @@ use sim::assemble::Shape;
 use sim::disk::Crash;
 use sim::faults::Kind;
 use sim::rig::Rig;
+use storage::Disk;
 use storage::remote::records::{Change, METADATA_TOPIC, SegmentRecord};
 use storage::store::StoreError;
 
@@ -570,4 +571,28 @@ fn a_local_segment_that_the_metadata_no_longer_lists_is_copied_again() {
     alter(&mut rig, &[("local.retention.bytes", "1")]);
     rig.pass(ROUNDS_MS);
     assert_eq!((offsets_from(&mut rig, 0), local(&rig)), (vec![0, 1, 2, 3, 4], vec![4]));
+}
+
+#[test]
+fn removed_segments_move_the_log_start_only_if_remote_storage_lacks_them() {
+    for (lag_ms, start) in [("0", 0), ("1000000", 2)] {
+        for is_running in [false, true] {
+            let mut rig = tiered(&[("remote.copy.lag.ms", lag_ms)]);
+            for base in 0..2 {
+                rig.disk().remove_file(&rig.path(&format!("t-0/{base:020}.log"))).unwrap();
+            }
+            if is_running {
+                rig.request_and_wait(11, &fetch_from(0, 1 << 20));
+            } else {
+                rig.restart();
+            }
+            for lines_count in [1, 0] {
+                rig.pass(3 * ROUNDS_MS);
+                assert_eq!((log_start(&mut rig), local(&rig)), (start, vec![2, 3, 4]), "{is_running}");
+                assert_eq!(offsets_from(&mut rig, start), Vec::from_iter(start..5));
+                assert_eq!(rig.lines("the oldest segment files were removed"), lines_count);
+                rig.restart();
+            }
+        }
+    }
 }

@@ -13,20 +13,20 @@ use storage::Disk;
 use storage::jobs::dir::write_partition_metadata;
 
 use crate::resigning::{reported, state};
-use crate::script::{Pair, batches, broker_of, code, fetch, isr, log, produce, row, set, write};
+use crate::script::{batches, broker_of, code, fetch, isr, log, produce, row, set, write};
 
 const LOST: &str = "segment file was removed or truncated";
 
-fn segment(base: i64) -> String {
+pub fn segment(base: i64) -> String {
     format!("t-0/{base:020}.log")
 }
 
-fn remove(rig: &Rig, base: i64) {
+pub fn remove(rig: &Rig, base: i64) {
     rig.disk().remove_file(&rig.path(&segment(base))).expect("it is there");
 }
 
 /// Broker 1 leads, with the segments 0, 2 and 4, and is the only in-sync replica.
-fn leader(replicas: &[i32]) -> Rig {
+pub fn leader(replicas: &[i32]) -> Rig {
     let mut rig = broker_of(1, Shape::with(&[]), replicas, 1);
     rig.register();
     rig.apply(&[set("internal.segment.bytes", "150"), isr(&[1])]);
@@ -35,18 +35,18 @@ fn leader(replicas: &[i32]) -> Rig {
 }
 
 /// A restart leaves no file open.
-fn restart(rig: &mut Rig) {
+pub fn restart(rig: &mut Rig) {
     rig.close();
     rig.restart_after(Crash::Process);
     rig.join();
 }
 
-fn errors<const N: usize>(rig: &mut Rig, offsets: [i64; N]) -> [i16; N] {
+pub fn errors<const N: usize>(rig: &mut Rig, offsets: [i64; N]) -> [i16; N] {
     offsets.map(|offset| row(rig, &fetch(offset)).error_code)
 }
 
 /// What `cluster status` is told: the first offsets of holes, and the causes of offline replicas.
-fn described(rig: &mut Rig) -> Vec<String> {
+pub fn described(rig: &mut Rig) -> Vec<String> {
     let request = DescribeLogDirsRequest { topics: None, include_holes: true, ..Default::default() };
     let dir = rig.request(4, &request).results.remove(0);
     let holes = dir.topics.iter().flat_map(|it| &it.partitions).filter(|it| it.first_hole_offset >= 0);
@@ -94,10 +94,12 @@ fn produce_works_again_after_the_closed_active_segment_or_its_directory_is_remov
         assert_eq!(code(&mut rig, sent), Some(56));
         rig.pass(1_000);
         write(&mut rig, "f");
-        assert_eq!(errors(&mut rig, [4, 5]), [56, 0]);
+        // Without any older record, the log starts later.
+        let expected = if is_whole_dir { [1, 0] } else { [56, 0] };
+        assert_eq!(errors(&mut rig, [4, 5]), expected);
         assert_eq!(rig.lines(LOST), if is_whole_dir { 3 } else { 1 });
         restart(&mut rig);
-        assert_eq!(errors(&mut rig, [4, 5]), [56, 0]);
+        assert_eq!(errors(&mut rig, [4, 5]), expected);
     }
 }
 
@@ -168,19 +170,6 @@ fn without_directory_assignments_an_offline_replica_fails_its_log_dir_only_if_th
 }
 
 #[test]
-fn a_follower_fetches_its_oldest_segment_again_if_that_was_removed_while_it_was_stopped() {
-    let mut pair = Pair::new(&[]);
-    pair.apply(&[set("internal.segment.bytes", "150")]);
-    write(&mut pair.one, "a b c d e");
-    pair.agree_on("0@5 1@5 2@5 3@5 4@5");
-    pair.elect(1, 6);
-    pair.two.close();
-    remove(&pair.two, 0);
-    pair.restart_two(Crash::Process);
-    pair.agree_on("0@5 1@5 2@5 3@5 4@5");
-}
-
-#[test]
 fn an_eligible_replica_that_lost_its_last_segment_waits_for_another_to_lead() {
     let mut rig = leader(&[1, 2]);
     let own = rig.running().identity.dirs[0].id;
@@ -220,5 +209,19 @@ fn a_partition_whose_directory_another_topic_has_is_reported_and_retried() {
     assert_eq!(
         (described(&mut rig), rig.read(&format!("T-0/{:020}.log", 0))),
         (Vec::new(), Some(Vec::new()))
+    );
+}
+
+#[test]
+fn a_log_that_was_copied_to_a_new_log_dir_is_named_if_its_partition_has_no_leader() {
+    let mut rig = leader(&[1, 2]);
+    rig.apply(&[state(6, &[], -1, |it| it.directories[0] = uuid(77))]);
+    rig.close();
+    rig.disk().remove_file(&rig.path("recovery-point-offset-checkpoint")).expect("it is there");
+    rig.restart_after(Crash::Process);
+    rig.join();
+    assert_eq!(
+        rig.lines("assigned log dir is not in log.dirs, and the log in another one may be outdated"),
+        1
     );
 }

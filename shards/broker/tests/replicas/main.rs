@@ -10,6 +10,7 @@ mod heavy;
 mod leader;
 mod leaders_hole;
 mod pipelining;
+mod removed_start;
 mod repair;
 mod resigning;
 mod script;

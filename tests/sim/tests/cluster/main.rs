@@ -21,6 +21,7 @@ mod on_off;
 mod openings;
 mod outages;
 mod plan;
+mod removed;
 mod replaced;
 mod share;
 mod shrink;

@@ -32,6 +32,7 @@ use crate::node::{LogDir, Node};
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::maintenance::moves::Moves;
 use crate::partitions::partition::Partition;
+use crate::partitions::replication::removed_start::{REMOVED, STARTS_LATER};
 use crate::partitions::{Operation, Partitions, hole_fields, log_config};
 
 /// How long to wait before a log that found its log dir full is opened again.
@@ -339,7 +340,8 @@ impl Partitions {
                     log.restore_cleaned(cleaned);
                 }
                 let hw = log_dir.high_watermark(&topic.name, key.partition).filter(|_| entry.found.is_some());
-                log.restore_high_watermark(hw.unwrap_or_default());
+                // As in Kafka, the high watermark is not below the first remaining segment.
+                log.restore_high_watermark(hw.max(log.removed_end()).unwrap_or_default());
                 let (name, config) = (Arc::clone(&topic.name), Arc::clone(&topic.config));
                 let mut partition = Box::new(Partition::new(key, name, dir_index, log, config));
                 partition.subscribers = self.subscribers.get(&key).cloned().unwrap_or_default();
@@ -358,13 +360,17 @@ impl Partitions {
                 (entry.found, entry.tries_count) = (None, 0);
                 self.count_in(key, Some(dir_index));
                 Schedule::mark_changed(self, key);
+                self.check_start(now, node, key, effects);
                 self.apply_role(now, node, key, effects);
                 // The leader epoch for the log message is known only after `apply_role`.
                 if let Some(ReplicaState::Open(partition) | ReplicaState::Truncating(partition)) =
                     self.entries.get(&key).map(|entry| &entry.state)
                 {
                     for hole in partition.log.holes() {
-                        let what = "found corrupt batches; fetches of these offsets fail";
+                        let what = match Some(hole.end) <= partition.log.removed_end() {
+                            true => REMOVED,
+                            false => "found corrupt batches; fetches of these offsets fail",
+                        };
                         effects.log(Level::Error, what, hole_fields(partition, hole));
                     }
                 }
@@ -561,6 +567,10 @@ fn log_recovery(
             what,
             vec![field.clone(), epoch(), ("from", from.0.to_string()), ("to", end.0.to_string())],
         );
+    }
+    if let Some((from, to)) = report.as_mut().and_then(|report| report.removed_start.take()) {
+        let fields = vec![field.clone(), epoch(), ("from", from.to_string()), ("to", to.to_string())];
+        effects.log(Level::Error, STARTS_LATER, fields);
     }
     if let Some(report) = report.filter(|report| *report != OpenReport::default()) {
         let (level, message) = match report.is_harmless() {

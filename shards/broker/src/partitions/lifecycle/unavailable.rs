@@ -191,17 +191,24 @@ impl Partitions {
         is_whole: bool,
         effects: &mut Effects,
     ) {
-        let is_replicated =
-            node.image.partition(key.topic, key.partition).is_some_and(|it| it.replicas.len() > 1);
-        let absent =
-            self.absent_dir(node, key).filter(|_| is_whole && is_replicated && is_electable(node, key));
-        let (Some(absent), Some(partition)) = (absent, self.get(key)) else {
+        let image = node.image.partition(key.topic, key.partition).filter(|it| it.replicas.len() > 1);
+        let absent = self.absent_dir(node, key).zip(image);
+        let (Some((absent, image)), Some(partition)) = (absent, self.get(key)) else {
             return self.report_dir(node, key, dir);
         };
-        let message = "assigned log dir is not in log.dirs; using the log that another one has";
+        let has_records = partition.log.end() > Offset::ZERO;
         let fields = vec![partition.name_field(), ("directory.id", absent.to_string()), self.dir_field(dir)];
-        effects.log(Level::Warn, message, fields);
-        report_lost(node, key);
+        if is_whole && is_electable(node, key) {
+            let message = "assigned log dir is not in log.dirs; using the log that another one has";
+            effects.log(Level::Warn, message, fields);
+            return report_lost(node, key);
+        }
+        if has_records && !image.has_leader() {
+            let message = "assigned log dir is not in log.dirs, and the log in another one may be outdated; \
+                           the partition has no leader, and may need an unclean election";
+            effects.log(Level::Warn, message, fields);
+        }
+        self.report_dir(node, key, dir);
     }
 
     pub(in crate::partitions) fn is_unavailable(&self, key: PartitionKey) -> bool {

@@ -2,8 +2,9 @@
 //!
 //! A read or write that finds no file starts a full check of its log. Open files fail neither, so each
 //! checkpoint round looks at those of the logs that are not idle. Lost records become holes, for which a
-//! leader resigns and which a follower fetches again. A file that is still open is written again. Until that
-//! succeeds it stays open, and each checkpoint round repeats the full check.
+//! leader resigns and which a follower fetches again; for the oldest, see `replication/removed_start.rs`. A
+//! file that is still open is written again, since Kafka goes on serving it. Until that succeeds it stays
+//! open, and each checkpoint round repeats the full check.
 //!
 //! Invariant: the log rolls away from a damaged active segment, so that appends go to a file with a name.
 
@@ -21,6 +22,7 @@ use crate::node::Node;
 use crate::partitions::lifecycle::Entry;
 use crate::partitions::maintenance::Schedule;
 use crate::partitions::partition::Role;
+use crate::partitions::replication::removed_start::REMOVED;
 use crate::partitions::{Operation, Partitions, Retry, hole_fields};
 
 impl Partitions {
@@ -119,13 +121,16 @@ impl Partitions {
             let known_count = partition.log.holes().len();
             let fields = |base: Offset| vec![partition.name_field(), ("segment", base.to_string())];
             match finding {
-                Finding::Lost(hole) => {
+                Finding::Lost(hole) | Finding::Removed(hole) => {
                     partition.log.mark_hole(hole);
+                    if matches!(finding, Finding::Removed(_)) {
+                        partition.log.mark_removed(hole);
+                        partition.refetches_start |= findings.is_wiped;
+                    }
                     partition.log.mark_unchecked(segment);
                     if partition.log.holes().len() > known_count {
-                        let message = "segment file was removed or truncated; fetches of these offsets fail";
                         node.log_limiter
-                            .log(now.mono, effects, Level::Error, message, || hole_fields(partition, &hole));
+                            .log(now.mono, effects, Level::Error, REMOVED, || hole_fields(partition, &hole));
                     }
                 }
                 Finding::Restored => {
@@ -154,7 +159,7 @@ impl Partitions {
             self.idle.close_later(partition.log.close_files(false));
         }
         if has_new_hole {
-            self.maybe_resign_for_holes(now, node, key, effects);
+            self.check_start(now, node, key, effects);
         }
         Schedule::mark_changed(self, key);
         self.work(node, key, effects);

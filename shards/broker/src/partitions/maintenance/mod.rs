@@ -304,7 +304,8 @@ impl Schedule {
             // Entries for a stuck shard would pile up in its channel.
             let is_postponed = node.is_stuck(partitions.identity.dir_owner(partition.dir));
             let has_unlinked = partition.role != Role::Offline && partition.log.has_unlinked();
-            partition.schedule.is_changed = is_awake || is_postponed || has_unlinked;
+            let is_undecided = partition.role != Role::Offline && partition.has_undecided_hole();
+            partition.schedule.is_changed = is_awake || is_postponed || has_unlinked || is_undecided;
             if partition.schedule.is_changed {
                 partitions.schedule.changed.push(*key);
             }
@@ -322,6 +323,9 @@ impl Schedule {
             }
             if has_unlinked {
                 partitions.maybe_check_files(node, *key, None, effects);
+            }
+            if is_undecided {
+                partitions.check_start(now, node, *key, effects);
             }
         }
         for (dir, entries) in (0u16..).zip(by_dir) {

@@ -410,7 +410,7 @@ impl Partition {
         if self.following.truncation.is_some() || self.following.restore.is_some() || self.log.is_held() {
             return Readiness::Paused;
         }
-        let log_start = self.log.log_start();
+        let log_start = self.first_readable();
         if self.is_unwritable {
             let (offset, last_epoch, hw) = (BEYOND, leader_epoch, Offset::NONE);
             return Readiness::Ready(Position { leader_epoch, offset, last_epoch, log_start, hw });

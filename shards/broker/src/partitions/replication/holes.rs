@@ -19,7 +19,7 @@
 use bytes::BytesMut;
 use protocol::client::fetch::PartitionData;
 use protocol::records::BatchBuilder;
-use protocol::{ErrorCode, LeaderEpoch, Now, Offset};
+use protocol::{BrokerId, ErrorCode, LeaderEpoch, Now, Offset};
 use storage::batch::{BatchInfo, Broken, HEADER_BYTES, Header};
 use storage::jobs::scrub;
 use storage::log::Hole;
@@ -211,7 +211,7 @@ impl Partitions {
         let (Role::Leader(epoch), end) = (partition.role, partition.log.planned_end()) else { return };
         if partition.skip_holes(offset) < end
             || partition.is_rolling_back
-            || !partition.isr.maybe_skip_hole(end, None)
+            || !partition.maybe_skip_hole(end, None)
         {
             return;
         }
@@ -242,8 +242,8 @@ impl Partition {
         if let Some(id) = follower.filter(|_| !self.is_past_own_hole(params)) {
             self.isr.on_fetch_at_hole(id, end);
         }
-        let may_skip = end < self.log.end() && self.isr.maybe_skip_hole(end, follower);
-        let mut step = match self.error_for_repair(params, may_skip) {
+        let may_skip = end < self.log.end() && self.maybe_skip_hole(end, follower);
+        let mut step = match Self::error_for_repair(params, may_skip) {
             Some(error) => FetchStep::Done(FetchResult { error, ..self.empty_result(false) }),
             None if may_skip => {
                 // The fetch was checked for divergence at its own offset.
@@ -263,17 +263,22 @@ impl Partition {
     /// The error that tells a repairing follower that its fetch offset is in a hole of this leader. Unlike
     /// other errors it comes with the high watermark. `may_skip` means that no electable replica has the
     /// records.
-    fn error_for_repair(&self, params: &FetchParams, may_skip: bool) -> Option<ErrorCode> {
-        if !matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE) {
-            return None;
-        }
-        if may_skip {
-            // The follower would take the gap for compaction, and discard its own copy of these records.
-            return Some(ErrorCode::CorruptMessage);
-        }
-        // A follower that has these records rejoins the ISR, so that this leader can be spared and repaired.
-        // One that lacks them too stays out at first, so that a third replica is elected.
-        (self.is_past_own_hole(params) || self.has_resigned_for_hole).then_some(ErrorCode::KafkaStorageError)
+    fn error_for_repair(params: &FetchParams, may_skip: bool) -> Option<ErrorCode> {
+        // CORRUPT_MESSAGE keeps the follower from taking the gap for compaction, and discarding its own copy.
+        // After the other error it rejoins the ISR, with the records or with the same hole.
+        matches!(params.by, FetchedBy::Follower(it) if it.hw == Offset::NONE).then_some(if may_skip {
+            ErrorCode::CorruptMessage
+        } else {
+            ErrorCode::KafkaStorageError
+        })
+    }
+
+    /// A follower that `min.insync.replicas` needs never fetches from its hole, so nothing shows that it
+    /// lacks the records. If the leadership has come back, it had its chance to serve them.
+    fn maybe_skip_hole(&mut self, end: Offset, fetcher: Option<BrokerId>) -> bool {
+        let is_futile =
+            self.has_resigned_for_hole && !self.is_unwritable && self.isr.members.len() == self.min_isr();
+        self.isr.maybe_skip_hole(end, fetcher, is_futile)
     }
 
     /// Whether a fetch is that of a repairing follower which has the records, and only compares them.
@@ -300,7 +305,8 @@ impl Partition {
     /// `min.insync.replicas` or may have just joined the ISR, unless the repair began while it was out of
     /// sync.
     pub(super) fn hole_to_fill(&self, node: &Node) -> Option<Hole> {
-        let from = self.following.holes_from.max(self.log.log_start());
+        self.log.holes().first()?;
+        let from = self.following.holes_from.max(self.given_up_end().unwrap_or(self.log.log_start()));
         let hole = self.log.holes().iter().find(|hole| hole.end > from.max(hole.from))?;
         let image = node.image.partition(self.key.topic, self.key.partition)?;
         if self.following.repair_delay_rounds > 0 || self.must_postpone_repair(node) {

@@ -150,6 +150,7 @@ impl Partitions {
         }
         if is_in_hole {
             self.maybe_append_behind_hole(now, key, params.offset);
+            Schedule::mark_changed(self, key);
         }
         result
     }
@@ -224,6 +225,9 @@ impl Partitions {
             Err(_) => return true,
         }
         self.settle_leader(now, node, key);
+        if self.get(key).is_some_and(|it| !it.isr.passed_over.is_empty()) {
+            self.maybe_resign_for_holes(now, node, key, effects);
+        }
         false
     }
 
@@ -300,6 +304,7 @@ impl Partition {
             });
             let reason = match has_lost {
                 true => "follower lacks committed records",
+                false if !self.isr.passed_over.is_empty() => "follower has the leader's hole too",
                 false if self.isr.is_dropping_slow => "follower is slow (corelog.failover=fast)",
                 false if self.is_unwritable => "follower lacks records of a leader that cannot write",
                 false => "follower not caught up within replica.lag.time.max.ms",

@@ -1,12 +1,14 @@
 //! What replication means for a shard's logs. `leading` and `isr` are the leader's side; `following`,
 //! `truncation`, `restore` and `holes` the follower's; `throttle` limits both; `unwritable` takes a replica
-//! out of the ISR; `slow` finds slow brokers. The requests to other nodes are sent by `replicas`.
+//! out of the ISR; `slow` finds slow brokers; `removed_start` handles removed old segments. The requests to
+//! other nodes are sent by `replicas`.
 
 mod corrupt_leaders;
 pub mod following;
 mod holes;
 pub mod isr;
 pub(super) mod leading;
+pub(super) mod removed_start;
 pub mod restore;
 pub mod slow;
 pub mod throttle;

@@ -5,7 +5,12 @@
 //! record, and the untouched partition goes on. All that must hold again after a rolling restart, which makes
 //! the damaged replica lead if it is in sync.
 //!
+//! The exception is an oldest segment that is absent or empty. The node must log that its log starts later,
+//! and the records of that segment may then go on every replica, as on Kafka.
+//!
 //! `ACCIDENTS_SEEDS` sets the number of seeds, and `ACCIDENTS_FROM` the first.
+
+mod every_node;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,6 +31,7 @@ use protocol::{Offset, Rng, Timestamp};
 use crate::accidents::{copy, segments};
 
 const MINUTE: Duration = Duration::from_secs(60);
+const STARTS_LATER: &str = "the log starts later";
 const SETTINGS: [(&str, &str); 9] = [
     ("min.insync.replicas", "2"),
     ("corelog.shards", "1"),
@@ -121,6 +127,16 @@ fn run(accident: Accident, victim: i32) {
     wait_for_segments(segments(&older.join("t-0")).len() + 3);
     cluster.wait_for("t", "all are in sync", |it| it.isr.len() == 3);
 
+    let second = segments(&data.join("t-0"))[1].file_stem().and_then(|it| it.to_str()?.parse().ok());
+    let may_start_later = matches!(
+        accident,
+        Accident::Files(Target::OldestSegment, Action::Remove | Action::Empty | Action::Rename, _)
+    );
+    let kept_from =
+        |cluster: &Cluster| match may_start_later && cluster[victim].times_logged(STARTS_LATER) > 0 {
+            true => Offset(second.expect("a segment is named after its base offset")),
+            false => Offset::ZERO,
+        };
     let others: Vec<i32> = (1..=3).filter(|id| *id != victim).collect();
     match (accident, &disks) {
         (Accident::Files(target, action, state), _) => {
@@ -147,14 +163,16 @@ fn run(accident: Accident, victim: i32) {
     }
     let judge = |cluster: &Cluster| {
         assert!(untouched.makes_progress(MINUTE), "the untouched partition has stopped");
-        let is_served = || damaged.makes_progress(Duration::from_secs(2)) && damaged.is_served(cluster);
+        let is_served = || {
+            damaged.makes_progress(Duration::from_secs(2)) && damaged.is_served(cluster, kept_from(cluster))
+        };
         // A replica is named while it is being repaired too, so the repair gets some time first.
         let served = || poll(MINUTE / 6, || is_served().then_some("served"));
         let outcome = poll(MINUTE, || served().or_else(|| is_named(cluster, victim).then_some("named")));
         println!("  {}", outcome.expect("the partition is neither served nor named"));
         for id in &others {
             let dir = cluster[*id].data().join("t-0");
-            let acknowledged = damaged.acknowledged();
+            let acknowledged = damaged.acknowledged().split_off(&kept_from(cluster));
             let has_all = || stored(&dir).is_some_and(|stored| has_all(&stored, &acknowledged));
             assert!(
                 poll(MINUTE, || has_all().then_some(())).is_some(),
@@ -357,11 +375,11 @@ impl Producer {
         poll(within, || (count() > before + 1).then_some(())).is_some()
     }
 
-    /// Whether a new consumer of partition 0 gets every record that is acknowledged so far.
-    fn is_served(&self, cluster: &Cluster) -> bool {
-        let (acknowledged, nodes) = (self.acknowledged(), cluster.brokers());
+    /// Whether a new consumer of partition 0 gets every record from `start` on that is acknowledged so far.
+    fn is_served(&self, cluster: &Cluster, start: Offset) -> bool {
+        let (acknowledged, nodes) = (self.acknowledged().split_off(&start), cluster.brokers());
         let Some(mut connection) = (0..3).find_map(|at| leader(&nodes, at, 0)) else { return false };
-        let (mut fetched, mut next) = (BTreeMap::new(), Offset(0));
+        let (mut fetched, mut next) = (BTreeMap::new(), start);
         while acknowledged.last_key_value().is_some_and(|(last, _)| next <= *last) {
             let options = FetchOptions { max_wait_ms: 0, ..FetchOptions::default() };
             let Some(found) =

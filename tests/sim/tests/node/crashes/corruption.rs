@@ -17,6 +17,7 @@ use super::simulation::{self, BRIEF, Scale, Simulation};
 use super::{Counts, EACH, promises, reader};
 
 const PAGE_BYTES: usize = 4096;
+const STARTS_LATER: &str = "the oldest segment files were removed or emptied";
 
 /// Runs the corruption cases of one seed and counts them.
 pub fn damage_often(seed: u64) -> Counts {
@@ -201,6 +202,11 @@ fn check(topic: &Topic, moment: &Moment, touched: &BTreeSet<i64>, rig: &mut Rig,
         let is_logged = rig.lines("raised log start offset to its checkpoint") > 0;
         let highest = topic.starts_at(moment).pop_last();
         assert!(Some(seen.start) <= highest || is_logged, "{shown}: {name} starts at {}", seen.start);
+    } else if touched.last().is_some_and(|last| *last < seen.start) && rig.lines(STARTS_LATER) > 0 {
+        // The oldest file was emptied. The log starts after it, and keeps all other records.
+        let skipped =
+            required.iter().filter(|offset| Some(*offset) > touched.last() && **offset < seen.start);
+        assert_eq!(skipped.count(), 0, "{shown}: {name} starts at {}", seen.start);
     } else {
         promises::check_start(topic, moment, &seen);
     }
