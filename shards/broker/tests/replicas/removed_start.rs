@@ -193,7 +193,9 @@ fn a_running_leader_hands_over_to_the_replica_that_has_the_records() {
     assert_eq!(proposed(&mut rig).expect("broker 2 must not be elected").1, "1@1 3@3");
     rig.apply(&[isr(&[1, 3])]);
     report(&mut rig, 2, 2);
-    assert_eq!((reported(&mut rig, 6_000), errors(&mut rig, [0])), (Some(directory::LOST), [56]));
+    assert!(proposed(&mut rig).is_none(), "broker 2 stays out meanwhile");
+    assert!((0..60).any(|_| reported(&mut rig, 100) == Some(directory::LOST)), "the leader resigns");
+    assert_eq!(errors(&mut rig, [0]), [56]);
 }
 
 #[test]

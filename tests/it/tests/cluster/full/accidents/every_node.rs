@@ -193,7 +193,8 @@ fn leader(cluster: &Cluster, topic: &str) -> Option<(Connection, usize)> {
     // The callers poll.
     std::thread::sleep(Duration::from_millis(100));
     let connect = |id: i32| Connection::connect(cluster[id].address(), "accidents", MINUTE / 4).ok();
-    let topics = connect(1)?.metadata(None).ok()?.topics;
+    let mut first = connect(1)?;
+    let topics = first.metadata(None).ok()?.topics;
     let row = topics.into_iter().find(|it| it.name.as_deref() == Some(topic))?.partitions.pop()?;
     Some((connect(Some(row.leader_id).filter(|id| *id > 0)?)?, row.isr_nodes.len()))
 }
