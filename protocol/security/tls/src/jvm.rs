@@ -178,7 +178,7 @@ pub fn words(variable: &str, options: &str) -> Vec<String> {
 }
 
 /// Parses the `-D` options of an environment variable.
-fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
+pub(crate) fn properties(variable: &str, options: &str) -> BTreeMap<String, String> {
     let words = words(variable, options);
     let pairs = words.iter().filter_map(|word| word.strip_prefix("-D")?.split_once('='));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()

@@ -14,6 +14,7 @@ mod path;
 pub mod principal;
 #[cfg(test)]
 mod properties;
+pub mod proxy;
 mod replacement;
 mod session;
 mod settings;
