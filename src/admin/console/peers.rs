@@ -142,6 +142,7 @@ impl Transport {
         let get =
             |key: &str| (key == "ssl.truststore.certificates" && !trusted.is_empty()).then_some(&*trusted);
         let mut client = Client::new(&tls::Settings::of_client(&get)?)?;
+        client.proxy_rules = tls::proxy::Rules::Direct;
         (client.connect_timeout, client.timeout, client.body_size_max) =
             (TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
         Ok(Arc::clone(&slot.insert((trusted, Arc::new(client))).1))

@@ -14,7 +14,9 @@ pub struct Client {
 impl Client {
     pub fn new(url: &str, tls: &tls::Settings, user: Option<(&str, &str)>) -> Result<Self, String> {
         let basic = |(name, password)| format!("Basic {}", STANDARD.encode(format!("{name}:{password}")));
-        Ok(Self { http: tls::http::Client::new(tls)?, url: url.to_owned(), authorization: user.map(basic) })
+        let mut http = tls::http::Client::new(tls)?;
+        http.proxy_rules = tls::proxy::Rules::Direct;
+        Ok(Self { http, url: url.to_owned(), authorization: user.map(basic) })
     }
 
     fn request(&self, body: &Value) -> Result<Value, String> {
@@ -22,7 +24,7 @@ impl Client {
         headers.extend(self.authorization.as_deref().map(|value| ("authorization", value)));
         let response = self.http.post(&self.url, &headers, body.to_string().as_bytes())?;
         if response.status != 200 {
-            return Err(format!("HTTP status {}", response.status));
+            return Err(format!("{}: HTTP status {}", self.http.server(&self.url), response.status));
         }
         let mut result: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         match result["status"].as_u64() {

@@ -51,6 +51,7 @@ impl Credentials {
     pub fn new(mut props: Props, certificate: Option<&str>) -> Result<Self, String> {
         kafka_client::providers::resolve(&mut props).map_err(|error| error.message)?;
         let mut client = Client::new(&tls::Settings::of_client(&|key| props.get(key).map(String::as_str))?)?;
+        client.proxy_rules = tls::proxy::Rules::Direct;
         (client.connect_timeout, client.timeout, client.body_size_max) =
             (CONNECT_TIMEOUT, TIMEOUT, RESPONSE_SIZE_MAX);
         let read = |path: &str| std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"));

@@ -106,7 +106,9 @@ pub fn run(args: &Args) -> u8 {
 fn probe(address: SocketAddr, path: &str) -> io::Result<()> {
     let (mut stream, mut response) = (TcpStream::connect_timeout(&address, PROBE_TIMEOUT)?, String::new());
     stream.set_read_timeout(Some(PROBE_TIMEOUT))?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
+    stream.write_all(
+        format!("GET {path} HTTP/1.0\r\nUser-Agent: {}\r\n\r\n", tls::proxy::USER_AGENT).as_bytes(),
+    )?;
     stream.read_to_string(&mut response)?;
     match response.split(' ').nth(1) {
         Some("204") => Ok(()),

@@ -132,7 +132,7 @@ impl<'a> Load<'a> {
             let headers = Vec::from_iter(server.headers.iter().map(|(name, value)| (*name, value.as_str())));
             failure = match client.get(&format!("{}{path}", server.url), &headers) {
                 Ok(Response { status: status @ (408 | 429 | 502..), .. }) => {
-                    unavailable(&format!("it returned HTTP {status}"))
+                    unavailable(&format!("{} returned HTTP {status}", client.server(&server.url)))
                 }
                 // One schema can cause this, and must not keep the others from loading.
                 Ok(Response { status: 500, .. }) => self.unusable("the registry returned HTTP 500"),

@@ -1,14 +1,16 @@
-//! A blocking HTTP/1.1 client, with or without TLS, for identity providers, the Kubernetes API and the
-//! web console. It must not run on a shard.
+//! A blocking HTTP/1.1 client, with or without TLS, for identity providers, schema registries, the
+//! Kubernetes API and the web console. It must not run on a shard.
 //!
-//! Each request has a connection of its own. Redirects are not followed, and no proxy is used.
+//! Each request has a connection of its own. Redirects are not followed. Through a proxy, an `https`
+//! request uses a CONNECT tunnel, and an `http` request is forwarded.
 //!
 //! Invariants:
 //! - after the host name is resolved, a request takes at most `connect_timeout` for each address plus
 //!   `timeout`;
-//! - an error names the host and the cause, and never the path, a header or a body.
+//! - an error names the host, the proxy, the step and the cause, and never the path, a header or a body.
 
 use std::error::Error;
+use std::fmt;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -19,18 +21,22 @@ use ureq_proto::client::{Call, RecvResponseResult, SendRequestResult};
 use ureq_proto::http::header::{RETRY_AFTER, SET_COOKIE};
 use ureq_proto::http::{Method, Request, Uri};
 
+use crate::proxy::{Proxies, Proxy, Rules, USER_AGENT};
 use crate::{Context, Session, Settings};
 
 const BUFFER_SIZE: usize = 16 << 10;
 /// The maximum bytes that are received and not yet parsed, which bounds response headers and chunk headers.
 const UNPARSED_SIZE_MAX: usize = 64 << 10;
 const TRUNCATED: &str = "the connection was closed before the end of the response";
+const PROXY_LOGIN: &str = "the proxy needs a valid user and password (HTTP status 407)";
 
 #[derive(Debug)]
 pub struct Client {
     context: Context,
+    pub proxy_rules: Rules,
+    pub proxies: &'static Proxies,
     pub connect_timeout: Duration,
-    /// For the TLS handshake, the request and the whole response together.
+    /// For the proxy's tunnel, the TLS handshake, the request and the whole response together.
     pub timeout: Duration,
     pub body_size_max: usize,
     /// Over TLS, a body without a length is complete only after `close_notify` (RFC 9112, 9.8), which some
@@ -55,14 +61,27 @@ pub struct Failure {
     pub is_transient: bool,
 }
 
+/// Where a request goes.
+struct Route {
+    uri: Uri,
+    /// An IPv6 address has brackets.
+    host: String,
+    port: u16,
+    has_tls: bool,
+    proxy: Option<Proxy>,
+}
+
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
 impl Client {
-    /// Loads the stores. Both timeouts are 10 s, and a body has at most 4 MiB.
+    /// Loads the stores. Both timeouts are 10 s, a body has at most 4 MiB, and the JDK's rules choose the
+    /// proxy.
     pub fn new(settings: &Settings) -> Result<Self, String> {
         let timeout = Duration::from_secs(10);
         Ok(Self {
             context: Context::load(settings)?,
+            proxy_rules: Rules::Jdk,
+            proxies: Proxies::of_process(),
             connect_timeout: timeout,
             timeout,
             body_size_max: 4 << 20,
@@ -87,6 +106,22 @@ impl Client {
         self.request(Method::DELETE, url, headers, None).map_err(|failure| failure.message)
     }
 
+    /// Names the URL's host, port and proxy, for a message about a response.
+    #[must_use]
+    pub fn server(&self, url: &str) -> String {
+        self.route(url).map_or_else(str::to_owned, |route| route.to_string())
+    }
+
+    fn route(&self, url: &str) -> Result<Route, &'static str> {
+        let uri: Uri = url.parse().map_err(|_| "the URL is malformed")?;
+        let (host, has_tls) = match (uri.host(), uri.scheme_str()) {
+            (Some(host), Some(scheme @ ("http" | "https"))) => (host.to_owned(), scheme == "https"),
+            _ => return Err("the URL does not start with http:// or https://"),
+        };
+        let proxy = self.proxies.for_url(self.proxy_rules, url);
+        Ok(Route { port: port(&uri, has_tls)?, uri, host, has_tls, proxy })
+    }
+
     fn request(
         &self,
         method: Method,
@@ -94,38 +129,55 @@ impl Client {
         headers: &[(&str, &str)],
         body: Option<&[u8]>,
     ) -> Result<Response, Failure> {
-        let invalid = |message: &str| Failure { message: message.into(), is_transient: false };
-        let uri: Uri = url.parse().map_err(|_| invalid("the URL is malformed"))?;
-        let (host, has_tls) = match (uri.host(), uri.scheme_str()) {
-            (Some(host), Some(scheme @ ("http" | "https"))) => (host, scheme == "https"),
-            _ => return Err(invalid("the URL does not start with http:// or https://")),
-        };
-        let port = port(&uri, has_tls).map_err(invalid)?;
+        let route = self.route(url).map_err(|it| Failure { message: it.into(), is_transient: false })?;
+        let mut step = "encoding the request";
         let exchange = || {
-            let (request, call) = encode(method, &uri, headers, body)?;
-            let mut stream = self.connect(host, port, has_tls)?;
+            let (request, call) = encode(method, &route, headers, body)?;
+            let mut stream = self.connect(&route, &mut step)?;
+            step = "sending the request";
             stream.send(&request)?;
-            self.receive(call, &mut stream)
+            step = "reading the response";
+            let response = self.receive(call, &mut stream)?;
+            if response.status == 407 && route.proxy.is_some() && !route.has_tls {
+                step = "forwarding the request";
+                return Err(PROXY_LOGIN.into());
+            }
+            Outcome::Ok(response)
         };
-        exchange().map_err(|cause| Failure {
-            message: format!("{host}:{port}: {cause}"),
+        let outcome = exchange();
+        outcome.map_err(|cause| Failure {
+            message: format!("{route}: {step} failed: {cause}"),
             is_transient: cause
                 .downcast_ref::<io::Error>()
                 .is_some_and(|it| it.kind() != ErrorKind::InvalidData),
         })
     }
 
-    fn connect(&self, host: &str, port: u16, has_tls: bool) -> Outcome<Stream> {
+    /// Sets `step` to what it is doing, for the error message.
+    fn connect(&self, route: &Route, step: &mut &'static str) -> Outcome<Stream> {
+        let (first_hop, [resolving, connecting]) = match &route.proxy {
+            Some(proxy) => ((&*proxy.host, proxy.port), ["resolving the proxy", "connecting to the proxy"]),
+            None => ((route.host.trim_matches(['[', ']']), route.port), ["resolving the host", "connecting"]),
+        };
+        *step = resolving;
+        let addresses = first_hop.to_socket_addrs()?;
+        *step = connecting;
         let mut socket = Err(ErrorKind::AddrNotAvailable.into());
-        for address in (host.trim_matches(['[', ']']), port).to_socket_addrs()? {
+        for address in addresses {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, self.connect_timeout));
         }
         let mut socket = Socket { socket: socket?, began: Instant::now(), timeout: self.timeout };
-        let mut session = has_tls.then(|| self.context.connect(host)).transpose()?;
-        if let Some(session) = &mut session {
-            session.handshake(&mut socket)?;
+        if !route.has_tls {
+            return Ok(Stream { socket, session: None, input: Vec::new() });
         }
-        Ok(Stream { socket, session, input: Vec::new() })
+        if let Some(proxy) = &route.proxy {
+            *step = "CONNECT";
+            tunnel(&mut socket, route, proxy)?;
+        }
+        *step = "the TLS handshake";
+        let mut session = self.context.connect(&route.host)?;
+        session.handshake(&mut socket)?;
+        Ok(Stream { socket, session: Some(session), input: Vec::new() })
     }
 
     fn receive(&self, mut call: Call<RecvResponse>, stream: &mut Stream) -> Outcome<Response> {
@@ -166,6 +218,45 @@ impl Client {
     }
 }
 
+impl fmt::Display for Route {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}:{}", self.host, self.port)?;
+        self.proxy.as_ref().map_or(Ok(()), |proxy| write!(out, " via proxy {proxy}"))
+    }
+}
+
+/// Asks the proxy for a tunnel to the route's server.
+fn tunnel(socket: &mut Socket, Route { host, port, .. }: &Route, proxy: &Proxy) -> Outcome<()> {
+    let authorization = proxy.authorization().map(|it| format!("Proxy-Authorization: {it}\r\n"));
+    let request = format!(
+        "CONNECT {host}:{port} HTTP/1.1\r\nHost: {host}:{port}\r\nUser-Agent: {USER_AGENT}\r\n{}\r\n",
+        authorization.unwrap_or_default()
+    );
+    socket.write_all(request.as_bytes())?;
+    // Any byte after the head belongs to TLS, so none may be read ahead.
+    let mut head = Vec::new();
+    while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
+        if head.len() > UNPARSED_SIZE_MAX {
+            return Err("the response's headers are too large".into());
+        }
+        let mut byte = [0];
+        socket.read_exact(&mut byte).map_err(|error| match error.kind() {
+            ErrorKind::UnexpectedEof => io::Error::new(ErrorKind::UnexpectedEof, TRUNCATED),
+            _ => error,
+        })?;
+        head.extend(byte);
+    }
+    let head = String::from_utf8_lossy(&head);
+    let status = head.strip_prefix("HTTP/").and_then(|it| it.split_whitespace().nth(1)?.parse::<u16>().ok());
+    match status.ok_or("the response is not HTTP")? {
+        200..300 => Ok(()),
+        407 => Err(PROXY_LOGIN.into()),
+        // An I/O error counts as transient.
+        status @ (408 | 429 | 500..) => Err(io::Error::other(format!("HTTP status {status}")).into()),
+        status => Err(format!("HTTP status {status}").into()),
+    }
+}
+
 /// Returns the URL's port. `Uri` treats a port that is not a 16-bit number as absent, which would send the
 /// credentials to the default port.
 fn port(uri: &Uri, has_tls: bool) -> Result<u16, &'static str> {
@@ -180,12 +271,18 @@ fn port(uri: &Uri, has_tls: bool) -> Result<u16, &'static str> {
 /// The request's bytes, and the parser of its response.
 fn encode(
     method: Method,
-    uri: &Uri,
+    route: &Route,
     headers: &[(&str, &str)],
     body: Option<&[u8]>,
 ) -> Outcome<(Vec<u8>, Call<RecvResponse>)> {
     const UNENCODABLE: &str = "the request cannot be encoded";
-    let mut request = Request::builder().method(method).uri(uri).header("connection", "close");
+    let target_index = method.as_str().len() + 1;
+    let mut request = Request::builder().method(method).uri(&route.uri);
+    request = request.header("connection", "close").header("user-agent", USER_AGENT);
+    let forwarder = route.proxy.as_ref().filter(|_| !route.has_tls);
+    if let Some(authorization) = forwarder.and_then(Proxy::authorization) {
+        request = request.header("proxy-authorization", authorization);
+    }
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
@@ -197,6 +294,11 @@ fn encode(
     while !call.can_proceed() {
         let size = call.write(&mut buffer)?;
         bytes.extend_from_slice(&buffer[..size]);
+    }
+    if forwarder.is_some() {
+        // A proxy needs the absolute form of the target (RFC 9112, 3.2.2).
+        let port = if route.port == 80 { String::new() } else { format!(":{}", route.port) };
+        bytes.splice(target_index..target_index, format!("http://{}{port}", route.host).into_bytes());
     }
     let call = match (call.proceed()?, body) {
         (Some(SendRequestResult::RecvResponse(call)), _) => call,

@@ -21,12 +21,13 @@ const NON_PROXY_HOSTS: &str = "http.nonProxyHosts";
 /// The JDK adds these to `http.nonProxyHosts`, unless that property is set and empty.
 const JDK_NON_PROXY_HOSTS: &str = "localhost|127.*|[::1]|0.0.0.0|[::0]";
 /// The environment variables that move instance metadata or container credentials to another address.
-const CREDENTIAL_ADDRESSES: [&str; 7] = [
+const CREDENTIAL_ADDRESSES: [&str; 8] = [
     "AWS_CONTAINER_CREDENTIALS_FULL_URI",
     "AWS_EC2_METADATA_SERVICE_ENDPOINT",
     "AZURE_POD_IDENTITY_AUTHORITY_HOST",
     "GCE_METADATA_HOST",
     "GCE_METADATA_IP",
+    "GCE_METADATA_ROOT",
     "IDENTITY_ENDPOINT",
     "MSI_ENDPOINT",
 ];
@@ -61,14 +62,21 @@ pub struct Proxy {
 
 /// The system properties and environment variables from which proxies are chosen.
 pub struct Proxies {
-    properties: BTreeMap<String, String>,
-    variables: BTreeMap<String, String>,
+    pub properties: BTreeMap<String, String>,
+    pub variables: BTreeMap<String, String>,
 }
 
 /// The proxy for `url` under this process's environment; `None` to connect directly.
 #[must_use]
 pub fn for_url(rules: Rules, url: &str) -> Option<Proxy> {
     Proxies::of_process().for_url(rules, url)
+}
+
+/// Whether a system property is one of those that choose an HTTP proxy.
+#[must_use]
+pub fn is_property(name: &str) -> bool {
+    let suffix = ["https.proxy", "http.proxy", "proxy"].into_iter().find_map(|it| name.strip_prefix(it));
+    name == NON_PROXY_HOSTS || matches!(suffix, Some("Host" | "Port" | "User" | "Password"))
 }
 
 impl Proxy {
@@ -95,6 +103,13 @@ impl fmt::Display for Proxy {
 impl fmt::Debug for Proxy {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, out)
+    }
+}
+
+/// Shows no value, since the environment has secrets.
+impl fmt::Debug for Proxies {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Proxies").finish_non_exhaustive()
     }
 }
 
@@ -287,4 +302,90 @@ fn percent_decode(text: &str) -> Vec<u8> {
         bytes.extend_from_slice(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
     }
     bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Rules::*;
+    use super::*;
+
+    /// `variables` are separated by `;`. An item that starts with `-D` is the value of `KAFKA_OPTS`.
+    fn choose(rules: Rules, variables: &str, url: &str) -> Option<Proxy> {
+        let pair = |it: &str| {
+            let (name, value) =
+                if it.starts_with("-D") { ("KAFKA_OPTS", it) } else { it.split_once('=').unwrap() };
+            (name.to_owned(), value.to_owned())
+        };
+        Proxies::new(variables.split(';').map(pair).collect()).for_url(rules, url)
+    }
+
+    #[test]
+    fn each_java_client_has_its_own_proxy_settings() {
+        const BOTH: &str = "-Dhttps.proxyHost=s -Dhttps.proxyPort=1 -Dhttp.proxyHost=p -Dhttp.proxyPort=2";
+        const VARIABLES: &str = "HTTPS_PROXY=http://vs:3;HTTP_PROXY=http://vp:4/";
+        for (rules, variables, url, expected) in [
+            (Jdk, BOTH, "https://a/x", "s:1"),
+            (Jdk, BOTH, "http://a/x", "p:2"),
+            (Google, BOTH, "https://a", "s:1"),
+            (Direct, BOTH, "https://a", ""),
+            (Jdk, "-Dhttp.proxyHost=p", "https://a", ""),
+            (Jdk, "-DproxyHost=[::2]", "https://a", "[::2]:443"),
+            (
+                Jdk,
+                "JAVA_TOOL_OPTIONS=-Dhttp.proxyHost=p -Dhttp.proxyPort=2;-Dhttp.proxyHost=q",
+                "http://a",
+                "q:2",
+            ),
+            (Jdk, VARIABLES, "https://a", ""),
+            (Jdk, BOTH, "https://127.0.0.1:9", ""),
+            (Jdk, &format!("{BOTH} -Dhttp.nonProxyHosts=b"), "https://[::1]", ""),
+            (Jdk, &format!("{BOTH} -Dhttp.nonProxyHosts="), "https://localhost", "s:1"),
+            (Jdk, &format!("{BOTH} -Dhttp.nonProxyHosts=b|*.Corp"), "https://a.CORP", ""),
+            (Jdk, &format!("{BOTH} -Dhttp.nonProxyHosts=*.corp|corp*x"), "https://corp", "s:1"),
+            (Aws, BOTH, "https://localhost", "p:2"),
+            (Aws, "-Dhttps.proxyHost=s -Dhttps.proxyPort=1;HTTPS_PROXY=http://vs:3", "https://a", ""),
+            (Aws, VARIABLES, "https://a", "vp:4"),
+            (Aws, &format!("{VARIABLES};-Dhttp.proxyHost=p"), "https://a", ""),
+            (Aws, &format!("{VARIABLES};no_proxy=b,s3.*.com"), "https://s3.eu.com", ""),
+            (Azure, BOTH, "http://a", "s:1"),
+            (Azure, VARIABLES, "https://a", ""),
+            (Azure, &format!("{VARIABLES};{BOTH} -Djava.net.useSystemProxies=true"), "https://a", "vs:3"),
+            (Azure, &format!("{BOTH} -Dhttp.nonProxyHosts=.net"), "https://a.net", ""),
+            (Kubernetes, VARIABLES, "https://10.96.0.1", "vs:3"),
+            (Kubernetes, &format!("{VARIABLES};NO_PROXY=a, 10.96.0.0/12"), "https://10.97.0.1", ""),
+            (Kubernetes, &format!("{VARIABLES};NO_PROXY=.svc"), "https://kubernetes.default.svc", ""),
+            (Kubernetes, BOTH, "https://a", "s:1"),
+        ] {
+            let chosen = choose(rules, variables, url).map(|proxy| proxy.to_string());
+            assert_eq!(chosen.unwrap_or_default(), expected, "{rules:?} {variables} {url}");
+        }
+    }
+
+    #[test]
+    fn instance_metadata_and_container_credentials_never_have_a_proxy() {
+        let variables = "-Dhttp.proxyHost=p -Dhttp.proxyPort=2 -Dhttp.nonProxyHosts=;GCE_METADATA_HOST=gce:8;\
+                         AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1:7/v1";
+        for rules in [Jdk, Aws, Google, Azure, Kubernetes] {
+            let has_proxy = |host: &str| choose(rules, variables, &format!("http://{host}/x")).is_some();
+            for host in
+                ["169.254.169.254", "[fd00:ec2::23]", "metadata.google.internal", "gce:8", "127.0.0.1:7"]
+            {
+                assert!(!has_proxy(host), "{rules:?} {host}");
+            }
+            assert!(has_proxy("127.0.0.1:6"));
+        }
+    }
+
+    #[test]
+    fn a_proxys_password_is_sent_and_never_shown() {
+        for variables in [
+            "HTTP_PROXY=http://user:p%40ss%@p:2",
+            "-Dhttp.proxyHost=p -Dhttp.proxyPort=2 -Dhttp.proxyUser=user -Dhttp.proxyPassword=p@ss%",
+        ] {
+            let proxy = choose(Aws, variables, "https://a").unwrap();
+            assert_eq!(proxy.authorization().unwrap(), format!("Basic {}", STANDARD.encode("user:p@ss%")));
+            assert_eq!(format!("{proxy} {proxy:?}"), "p:2 p:2");
+        }
+        assert_eq!(choose(Jdk, "-Dhttp.proxyHost=http://a:b@p", "http://a").unwrap().to_string(), "p:80");
+    }
 }

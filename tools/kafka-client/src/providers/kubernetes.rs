@@ -95,7 +95,9 @@ fn fetch(kind: Kind, path: &str, retry_time: Duration) -> Result<Props, String> 
     let resource = if kind == Kind::Secret { "secrets" } else { "configmaps" };
     let url = format!("{server}/api/v1/namespaces/{namespace}/{resource}/{name}");
     let headers = [("authorization", &*format!("Bearer {token}")), ("accept", "application/json")];
-    let (client, began) = (Client::new(&settings)?, Instant::now());
+    let mut client = Client::new(&settings)?;
+    client.proxy_rules = tls::proxy::Rules::Kubernetes;
+    let began = Instant::now();
     let mut backoff = BACKOFF_MIN;
     let response = loop {
         let result = client.try_get(&url, &headers);
@@ -110,7 +112,7 @@ fn fetch(kind: Kind, path: &str, retry_time: Duration) -> Result<Props, String> 
         401 => Err("the API server rejected the token (HTTP 401)".into()),
         403 => Err("the service account may not get it (HTTP 403)".into()),
         404 => Err("it does not exist (HTTP 404)".into()),
-        status => Err(format!("the API server responded with HTTP {status}")),
+        status => Err(format!("{}: the API server responded with HTTP {status}", client.server(&url))),
     }
 }
 

@@ -1,11 +1,12 @@
 //! The HTTP client against a server on loopback that sends fixed bytes.
 
 use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tls::http::Client;
+use tls::proxy::Proxies;
 use tls::{Context, Settings};
 
 fn settings(key: &str, file: &str) -> Settings {
@@ -88,6 +89,7 @@ fn a_failure_names_its_cause_and_not_the_path() {
         ("http", "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nhe", "closed before the end"),
         ("http", "HTTP/1.1 200", "closed before the end"),
         ("https", "", "not issued by a CA in the trust store"),
+        ("https", "", "the TLS handshake failed: "),
     ] {
         let error = client.get(&serve(scheme, response).0, &[]).err().unwrap();
         assert!(error.contains(cause) && !error.contains("secret"), "{error}");
@@ -97,4 +99,69 @@ fn a_failure_names_its_cause_and_not_the_path() {
     client.timeout = Duration::from_millis(50);
     assert!(client.get(&url, &[]).is_err_and(|error| error.ends_with("timed out")));
     assert!(client.get(&url, &[("a", "b\r\nc: d")]).is_err_and(|error| error.contains("header value")));
+}
+
+/// A client whose requests go to the proxy at `port`, as the user `u` with the password `secret`.
+fn client_behind(port: u16) -> Client {
+    let options = format!(
+        "-DproxyHost=127.0.0.1 -DproxyPort={port} -DproxyUser=u -DproxyPassword=secret -Dhttp.nonProxyHosts="
+    );
+    let mut client = client("ca.crt");
+    client.proxies = Box::leak(Box::new(Proxies::new([("KAFKA_OPTS".to_owned(), options)].into())));
+    client
+}
+
+fn port_of(url: &str) -> u16 {
+    url.split([':', '/']).nth(4).unwrap().parse().unwrap()
+}
+
+#[test]
+fn an_https_request_goes_through_a_tunnel_and_the_server_sees_no_proxy_password() {
+    let (url, server) = serve("https", "HTTP/1.0 200 OK\r\n\r\nhello");
+    let (listener, port) = (TcpListener::bind("127.0.0.1:0").unwrap(), port_of(&url));
+    let client = client_behind(listener.local_addr().unwrap().port());
+    let proxy = std::thread::spawn(move || {
+        let (near, mut head) = (listener.accept().unwrap().0, [0; 4096]);
+        let size = (&near).read(&mut head).unwrap();
+        let far = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        (&near).write_all(b"HTTP/1.0 200 Connection established\r\nVia: a\r\n\r\n").unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| std::io::copy(&mut &near, &mut &far));
+            let _ = std::io::copy(&mut &far, &mut &near);
+        });
+        String::from_utf8_lossy(&head[..size]).into_owned()
+    });
+    assert_eq!(client.get(&url, &[]).unwrap().body, b"hello");
+    let (head, request) = (proxy.join().unwrap(), server.join().unwrap().unwrap());
+    assert!(head.starts_with(&format!("CONNECT 127.0.0.1:{port} HTTP/1.1\r\n")), "{head}");
+    assert!(head.contains("Proxy-Authorization: Basic dTpzZWNyZXQ=\r\n") && head.contains("User-Agent: "));
+    assert!(request.starts_with("GET /path?secret ") && !request.contains("proxy"), "{request}");
+}
+
+#[test]
+fn an_http_request_reaches_the_proxy_with_its_whole_url() {
+    let (proxy_url, proxy) = serve("http", "HTTP/1.0 200 OK\r\n\r\n");
+    client_behind(port_of(&proxy_url)).post("http://127.0.0.1:1/a?b", &[], b"c").unwrap();
+    let request = proxy.join().unwrap().unwrap();
+    assert!(request.starts_with("POST http://127.0.0.1:1/a?b HTTP/1.1\r\n"), "{request}");
+    assert!(request.contains("proxy-authorization: Basic dTpzZWNyZXQ=\r\n"), "{request}");
+}
+
+#[test]
+fn a_proxys_failure_names_the_server_the_proxy_and_the_step() {
+    let login = "failed: the proxy needs a valid user and password (HTTP status 407)";
+    for (scheme, response, cause, is_transient) in [
+        ("https", "HTTP/1.1 403 No\r\n\r\n", "CONNECT failed: HTTP status 403", false),
+        ("https", "HTTP/1.1 503 No\r\n\r\n", "CONNECT failed: HTTP status 503", true),
+        ("https", "SSH-2.0\n\n", "CONNECT failed: the response is not HTTP", false),
+        ("https", "HTTP/1.1 200", "closed before the end of the response", true),
+        ("https", "HTTP/1.1 407 No\r\n\r\n", login, false),
+        ("http", "HTTP/1.1 407 No\r\n\r\n", login, false),
+    ] {
+        let port = port_of(&serve("http", response).0);
+        let failure = client_behind(port).try_get(&format!("{scheme}://127.0.0.1:1/"), &[]).err().unwrap();
+        let message = failure.message;
+        assert!(message.starts_with(&format!("127.0.0.1:1 via proxy 127.0.0.1:{port}: ")), "{message}");
+        assert!(message.ends_with(cause) && failure.is_transient == is_transient, "{message}");
+    }
 }
