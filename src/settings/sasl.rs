@@ -13,18 +13,21 @@ use crate::log;
 
 /// Validates the OAUTHBEARER and GSSAPI settings, reading only local files.
 pub fn check(config: &StaticConfig) -> Result<(), String> {
-    prepare(config, |registry, _, spec| registry.check_server(spec)).map(drop)
+    prepare(config, |registry, _, spec| registry.check_server(spec), Registry::check_client).map(drop)
 }
 
-/// Starts the SASL mechanisms, and fetches the OAUTHBEARER signing keys (JWKS).
+/// Starts the SASL mechanisms, and fetches the OAUTHBEARER signing keys (JWKS). The node's own tokens are
+/// fetched in the background.
 pub fn start(config: &mut StaticConfig) -> Result<(), String> {
-    config.mechanisms = Mechanisms(Some(Arc::new(prepare(config, Registry::start_server)?)));
+    config.mechanisms =
+        Mechanisms(Some(Arc::new(prepare(config, Registry::start_server, Registry::start_client)?)));
     Ok(())
 }
 
 fn prepare(
     config: &StaticConfig,
     prepare_server: fn(&Registry, &str, &Spec) -> Result<(), String>,
+    prepare_client: fn(&Registry, &Spec) -> Result<(), String>,
 ) -> Result<Registry, String> {
     let mut sasl = SaslConfig::read(config.originals(), &config.node, config.jaas.as_deref())?;
     sasl.add_remote_log(config.originals(), config)?;
@@ -41,8 +44,7 @@ fn prepare(
         [("brokers", &sasl.inter_broker), ("controllers", &sasl.controller), ("brokers", &sasl.remote_log)];
     for (peers, method) in logins {
         if let Some(Method::External(spec)) = method {
-            registry
-                .check_client(spec)
+            prepare_client(&registry, spec)
                 .map_err(|cause| format!("{} login to {peers}: {cause}", spec.mechanism))?;
         }
     }

@@ -68,6 +68,14 @@ impl Registry {
         }
     }
 
+    /// Starts to fetch a client's first token, so that its first login need not wait for the provider.
+    pub fn start_client(&self, spec: &Spec) -> Result<(), String> {
+        match self.initiator(spec)? {
+            Initiator::OAuth(initiator) => initiator.start(),
+            Initiator::Kerberos(_) => Ok(()),
+        }
+    }
+
     fn acceptor(&self, spec: &Spec) -> Result<Acceptor, String> {
         let options = Options { spec, environment: &self.environment };
         cached(&self.acceptors, spec, || {

@@ -19,7 +19,8 @@ pub struct Endpoint {
     url: String,
     /// `None` for a `file:` URL.
     client: Option<Client>,
-    has_accept_header: bool,
+    /// The `Accept` header.
+    accept: Option<&'static str>,
 }
 
 /// The retry policy for a request that got no response or a retriable error response.
@@ -55,7 +56,13 @@ impl Endpoint {
         if endpoint.is_file() {
             return Err(format!("{key} must start with http:// or https://"));
         }
-        Ok(Self { has_accept_header: options.flag("oauth.include.accept.header", true)?, ..endpoint })
+        let has_accept_header = options.flag("oauth.include.accept.header", true)?;
+        Ok(Self { accept: endpoint.accept.filter(|_| has_accept_header), ..endpoint })
+    }
+
+    /// Also accepts the media type of RFC 7517, which is the only one that the Kubernetes API server offers.
+    pub fn for_jwks(self) -> Self {
+        Self { accept: self.accept.and(Some("application/json, application/jwk-set+json, */*")), ..self }
     }
 
     fn new(
@@ -65,7 +72,7 @@ impl Endpoint {
         ssl_prefix: &str,
         (connect_timeout, timeout): (Duration, Duration),
     ) -> Result<Self, String> {
-        let mut endpoint = Self { key, url: url.to_owned(), client: None, has_accept_header: true };
+        let mut endpoint = Self { key, url: url.to_owned(), client: None, accept: Some("application/json") };
         if url.starts_with("http://") || url.starts_with("https://") {
             let settings = tls::Settings::of_client(&|name| options.raw(&format!("{ssl_prefix}{name}")));
             let client = settings.and_then(|settings| Client::new(&settings));
@@ -94,7 +101,7 @@ impl Endpoint {
         };
         let mut headers =
             Vec::from_iter(request.authorization.as_deref().map(|value| ("authorization", value)));
-        headers.extend(self.has_accept_header.then_some(("accept", "application/json")));
+        headers.extend(self.accept.map(|value| ("accept", value)));
         let form: Vec<String> =
             request.form.iter().map(|(name, value)| format!("{name}={}", escape(value))).collect();
         headers.extend(form.first().map(|_| ("content-type", "application/x-www-form-urlencoded")));
@@ -109,7 +116,12 @@ impl Endpoint {
                 Ok(response) if matches!(response.status, 200 | 201) => return Ok(response.body),
                 Ok(response) => (
                     matches!(response.status, 408 | 429 | 500..),
-                    format!("HTTP status {}{}", response.status, error_code(&response.body)),
+                    format!(
+                        "{}: HTTP status {}{}",
+                        client.server(&self.url),
+                        response.status,
+                        error_code(&response.body)
+                    ),
                 ),
                 Err(cause) => (true, cause),
             };
@@ -166,6 +178,11 @@ pub fn read_text(key: &str, path: &str) -> Result<String, String> {
 /// The value of an `Authorization` header.
 pub fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
+}
+
+/// The same for a token endpoint, which decodes both parts (RFC 6749, 2.3.1).
+pub fn escaped_basic(client_id: &str, secret: &str) -> String {
+    basic(&escape(client_id), &escape(secret))
 }
 
 /// As in `application/x-www-form-urlencoded`.

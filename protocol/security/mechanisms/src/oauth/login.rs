@@ -1,46 +1,30 @@
 //! The client's side of OAUTHBEARER: where the token comes from, with Kafka's login handlers or Strimzi's.
-//!
-//! A token from an endpoint serves all connections until `sasl.login.refresh.window.factor` of its lifetime
-//! has passed. If a new token cannot be fetched, the old token is used until it expires. A refresh has a
-//! thread of its own, so a slow provider holds up no login for long while there is a valid token.
-
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use security::sasl::classes::{self, KAFKA_LOGIN, STRIMZI_LOGIN};
 use security::sasl::external::Client;
 use serde_json::{Value, json};
 
 use super::assertion::Assertion;
-use super::endpoint::{self, Endpoint, Request, Retries, basic, escape};
-use super::jwt::{self, Jwt};
+use super::endpoint::{self, Endpoint, Request, Retries, basic, escaped_basic};
+use super::jwt;
 use super::message::{Initial, is_extension, is_token};
+use super::refresh::{self, Fetched, Tokens};
 use super::strimzi;
 use crate::options::Options;
-use crate::{Warn, lock, now_ms};
+use crate::{Warn, now_ms};
 
 const JWT_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-/// After a failed token fetch, new connections reuse its result for this long instead of fetching again.
-const FAILURE_PAUSE_MS: i64 = 1_000;
-/// How long logins wait for a token refresh, counted from its start, while the previous token is still valid.
-/// A connection between nodes sends no requests meanwhile, so this is well below the quorum's timeouts.
-const REFRESH_WAIT: Duration = Duration::from_millis(500);
 
 pub struct Initiator {
     source: Source,
     extensions: Vec<(String, String)>,
-    refresh_factor: f64,
-    pub(super) refresh_wait: Duration,
-    warn: Warn,
-    cached: Mutex<Cached>,
 }
 
 enum Source {
     Unsecured { claims: Value, lifetime_s: i64 },
     Given(Credential),
     File(Endpoint),
-    Grant(Arc<Grant>),
+    Grant(Tokens),
 }
 
 /// A request to the token endpoint.
@@ -60,24 +44,6 @@ pub(super) enum Credential {
     Assertion(Assertion),
 }
 
-struct Cached {
-    token: Result<String, String>,
-    refresh_at_ms: i64,
-    expires_at_ms: i64,
-    refresh: Option<Refresh>,
-}
-
-/// A token, and its `expires_in`.
-type Fetched = Result<(String, Option<i64>), String>;
-
-/// A token fetch whose result has not been consumed by a login yet.
-struct Refresh {
-    began: Instant,
-    began_at_ms: i64,
-    /// Receives the result of the fetch and its duration.
-    result: Receiver<(Fetched, Duration)>,
-}
-
 enum Exchange {
     Start(Vec<u8>),
     Sent,
@@ -87,9 +53,22 @@ enum Exchange {
 
 impl Initiator {
     pub fn new(options: Options<'_>, warn: Warn) -> Result<Self, String> {
+        let refresh_factor = options.number("sasl.login.refresh.window.factor", 0.8)?;
+        if !(0.5..=1.0).contains(&refresh_factor) {
+            return Err("sasl.login.refresh.window.factor must be between 0.5 and 1".into());
+        }
+        let refreshed = |grant: Grant| {
+            Source::Grant(Tokens::new(refresh::Source {
+                lifetime_ms_max: grant.lifetime_ms_max,
+                fetch: Box::new(move || grant.fetch()),
+                now_ms: Box::new(now_ms),
+                refresh_factor,
+                warn,
+            }))
+        };
         let (source, prefix) = match options.get("sasl.login.callback.handler.class") {
-            Some(KAFKA_LOGIN) => (kafka(options)?, "extension_"),
-            Some(STRIMZI_LOGIN) => (of_strimzi(options)?, "oauth.sasl.extension."),
+            Some(KAFKA_LOGIN) => (kafka(options, refreshed)?, "extension_"),
+            Some(STRIMZI_LOGIN) => (of_strimzi(options, refreshed)?, "oauth.sasl.extension."),
             _ => (unsecured(options)?, "unsecuredLoginExtension_"),
         };
         let mut extensions = Vec::new();
@@ -99,28 +78,16 @@ impl Initiator {
             }
             extensions.push((name.to_owned(), value.to_owned()));
         }
-        let refresh_factor = options.number("sasl.login.refresh.window.factor", 0.8)?;
-        if !(0.5..=1.0).contains(&refresh_factor) {
-            return Err("sasl.login.refresh.window.factor must be between 0.5 and 1".into());
-        }
-        let cached = Cached {
-            token: Err(String::new()),
-            refresh_at_ms: i64::MIN,
-            expires_at_ms: i64::MIN,
-            refresh: None,
-        };
-        Ok(Self {
-            source,
-            extensions,
-            refresh_factor,
-            refresh_wait: REFRESH_WAIT,
-            warn,
-            cached: Mutex::new(cached),
-        })
+        Ok(Self { source, extensions })
+    }
+
+    /// Starts to fetch the first token, and does not wait for it.
+    pub fn start(&self) -> Result<(), String> {
+        if let Source::Grant(tokens) = &self.source { tokens.start() } else { Ok(()) }
     }
 
     pub fn exchange(&self) -> Result<Box<dyn Client>, String> {
-        let token = self.token(now_ms)?;
+        let token = self.token()?;
         if !is_token(&token) {
             return Err("the access token is empty or has characters that RFC 6750 does not allow".into());
         }
@@ -129,75 +96,22 @@ impl Initiator {
         Ok(Box::new(Exchange::Start(Initial { authorization_id: None, token: &token, extensions }.encode())))
     }
 
-    pub(super) fn token(&self, now_ms: impl Fn() -> i64) -> Result<String, String> {
-        let grant = match &self.source {
+    pub(super) fn token(&self) -> Result<String, String> {
+        match &self.source {
             Source::Unsecured { claims, lifetime_s } => {
                 // `iat` is rounded down to whole seconds, so that a server that allows no clock skew does not
                 // see it as being in the future.
                 let (mut claims, now_ms) = (claims.clone(), now_ms());
                 (claims["iat"], claims["exp"]) =
                     (json!(now_ms / 1000), json!((now_ms + lifetime_s * 1000) as f64 / 1000.0));
-                return Ok(jwt::unsigned(&json!({"alg": "none"}), &claims) + ".");
+                Ok(jwt::unsigned(&json!({"alg": "none"}), &claims) + ".")
             }
-            Source::Given(token) => return token.get(),
+            Source::Given(token) => token.get(),
             Source::File(file) => {
-                return Ok(String::from_utf8_lossy(&file.fetch(&Request::default())?).trim().to_owned());
+                Ok(String::from_utf8_lossy(&file.fetch(&Request::default())?).trim().to_owned())
             }
-            Source::Grant(grant) => grant,
-        };
-        let mut cached = lock(&self.cached);
-        self.finish_refresh(grant, &mut cached, &now_ms);
-        if cached.refresh.is_none() && now_ms() >= cached.refresh_at_ms {
-            cached.refresh = Some(Refresh::start(Arc::clone(grant), now_ms()));
-            self.finish_refresh(grant, &mut cached, &now_ms);
+            Source::Grant(tokens) => tokens.get(),
         }
-        cached.token.clone()
-    }
-
-    /// Takes the result of a refresh, unless it is late and the previous token is still valid.
-    fn finish_refresh(&self, grant: &Grant, cached: &mut Cached, now_ms: &impl Fn() -> i64) {
-        let Some(refresh) = cached.refresh.take() else { return };
-        let result =
-            match refresh.result.recv_timeout(self.refresh_wait.saturating_sub(refresh.began.elapsed())) {
-                Err(RecvTimeoutError::Timeout) if now_ms() < cached.expires_at_ms => {
-                    cached.refresh = Some(refresh);
-                    return;
-                }
-                result => result.or_else(|_| refresh.result.recv()),
-            };
-        let (fetched, took) = result
-            .unwrap_or_else(|_| (Err("failed to start a thread to fetch the token".into()), Duration::ZERO));
-        // The fetch may have completed long before this login consumes its result, so use its actual end
-        // time.
-        let ended_at_ms = now_ms().min(refresh.began_at_ms + took.as_millis() as i64);
-        cached.refresh_at_ms = ended_at_ms + FAILURE_PAUSE_MS;
-        match fetched {
-            Ok((token, expires_in_s)) => {
-                let claimed = Jwt::parse(&token).ok().and_then(|it| jwt::time_ms(&it.claims, "exp").ok()?);
-                let lifetime_ms = claimed
-                    .map(|at| at.saturating_sub(ended_at_ms))
-                    .or(expires_in_s.map(|s| s.saturating_mul(1000)));
-                let lifetime_ms = lifetime_ms.unwrap_or(0).clamp(0, grant.lifetime_ms_max);
-                cached.token = Ok(token);
-                cached.refresh_at_ms =
-                    ended_at_ms.saturating_add((lifetime_ms as f64 * self.refresh_factor) as i64);
-                cached.expires_at_ms = ended_at_ms.saturating_add(lifetime_ms);
-            }
-            Err(cause) if now_ms() < cached.expires_at_ms => {
-                (self.warn)("failed to refresh the access token; using the previous one", &cause);
-            }
-            Err(cause) => cached.token = Err(cause),
-        }
-    }
-}
-
-impl Refresh {
-    fn start(grant: Arc<Grant>, began_at_ms: i64) -> Self {
-        let (began, (sender, result)) = (Instant::now(), channel());
-        let fetch = move || _ = sender.send((grant.fetch(), began.elapsed()));
-        // If the thread cannot be started, the sender is dropped, and the receiver gets an error.
-        let _ = std::thread::Builder::new().name("oauth-refresh".into()).spawn(fetch);
-        Self { began, began_at_ms, result }
     }
 }
 
@@ -272,7 +186,7 @@ fn unsecured(options: Options<'_>) -> Result<Source, String> {
     })
 }
 
-fn kafka(options: Options<'_>) -> Result<Source, String> {
+fn kafka(options: Options<'_>, refreshed: impl Fn(Grant) -> Source) -> Result<Source, String> {
     const ASSERTION_FILE: &str = "sasl.oauthbearer.assertion.file";
     let class = |key: &str, known: &[&'static str]| {
         let Some(class) = options.get(key) else { return Ok(known[0]) };
@@ -315,16 +229,15 @@ fn kafka(options: Options<'_>) -> Result<Source, String> {
         let (id, secret) =
             (id?, either("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?);
         let is_escaped = options.flag("sasl.oauthbearer.header.urlencode", false)?;
-        authorization =
-            Some(if is_escaped { basic(&escape(id), &escape(secret)) } else { basic(id, secret) });
+        authorization = Some(if is_escaped { escaped_basic(id, secret) } else { basic(id, secret) });
     }
     form.extend(either("sasl.oauthbearer.scope", "scope").map(|scope| text("scope", scope)));
     let retries =
         Retries::of_kafka(options, "sasl.login.retry.backoff.ms", "sasl.login.retry.backoff.max.ms")?;
-    Ok(Source::Grant(Arc::new(Grant { endpoint, authorization, form, retries, lifetime_ms_max: i64::MAX })))
+    Ok(refreshed(Grant { endpoint, authorization, form, retries, lifetime_ms_max: i64::MAX }))
 }
 
-fn of_strimzi(options: Options<'_>) -> Result<Source, String> {
+fn of_strimzi(options: Options<'_>, refreshed: impl Fn(Grant) -> Source) -> Result<Source, String> {
     if let Some(token) = Credential::of_strimzi(options, "oauth.access.token", "oauth.access.token.location")
     {
         return Ok(Source::Given(token));
@@ -359,11 +272,11 @@ fn of_strimzi(options: Options<'_>) -> Result<Source, String> {
     form.extend(strimzi::scope_and_audience(options).into_iter().map(|(name, value)| text(name, value)));
     let lifetime_s_max =
         Some(options.number::<i64>("oauth.max.token.expiry.seconds", -1)?).filter(|max| *max > 0);
-    Ok(Source::Grant(Arc::new(Grant {
+    Ok(refreshed(Grant {
         endpoint,
-        authorization: secret.map(|secret| basic(id, secret)),
+        authorization: secret.map(|secret| escaped_basic(id, secret)),
         form,
         retries: Retries::of_strimzi(options)?,
         lifetime_ms_max: lifetime_s_max.map_or(i64::MAX, |max| max.saturating_mul(1000)),
-    })))
+    }))
 }

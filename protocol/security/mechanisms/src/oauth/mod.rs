@@ -9,6 +9,7 @@ pub mod jwt;
 mod keys;
 pub(crate) mod login;
 pub mod message;
+mod refresh;
 pub(crate) mod server;
 mod signature;
 mod strimzi;

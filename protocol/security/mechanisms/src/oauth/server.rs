@@ -232,7 +232,7 @@ fn kafka(options: Options<'_>, warn: Warn) -> Result<(Proof, Rules), String> {
         has_numeric_users: false,
         users: vec![UserClaim::new(options.get("sasl.oauthbearer.sub.claim.name").unwrap_or("sub"))],
     };
-    let endpoint = Endpoint::of_kafka(options, "sasl.oauthbearer.jwks.endpoint.url")?;
+    let endpoint = Endpoint::of_kafka(options, "sasl.oauthbearer.jwks.endpoint.url")?.for_jwks();
     let refresh_ms = options.number("sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000)?;
     let source = Source {
         // A file is read for every authentication.

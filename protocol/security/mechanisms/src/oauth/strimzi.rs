@@ -7,7 +7,7 @@ use security::sasl::classes::STRIMZI_PRINCIPAL_BUILDER;
 use serde_json::Value;
 
 use super::claims::{Rules, UserClaim};
-use super::endpoint::{Endpoint, Request, Retries, basic, escape};
+use super::endpoint::{Endpoint, Request, Retries, basic, escape, escaped_basic};
 use super::filter::Filter;
 use super::keys::{Keys, Source};
 use super::login::Credential;
@@ -128,7 +128,7 @@ fn jwks(options: Options<'_>, authorization: Authorization) -> Result<Source, St
     }
     let ignores_use = options.flag("oauth.jwks.ignore.key.use", false)?;
     Ok(Source {
-        endpoint: Endpoint::of_strimzi(options, JWKS)?,
+        endpoint: Endpoint::of_strimzi(options, JWKS)?.for_jwks(),
         authorization: Some(authorization),
         accepts_use: if ignores_use { |_| true } else { |usage| usage == Some("sig") },
         refresh,
@@ -250,13 +250,13 @@ impl OverPlain {
             if is_token(token) { validate(token) } else { Err("the token is malformed".into()) }
         };
         let token = match (&self.endpoint, password.strip_prefix("$accessToken:")) {
-            // HTTP Basic authentication splits at the first colon, so the provider would treat the client id
-            // `a:b` as the client `a`.
-            (Some(_), None) if name.contains(':') => return Err("the client id contains a colon".into()),
             (Some(endpoint), None) => {
                 let form = self.form.iter().map(|(name, value)| (*name, value.as_str())).collect();
-                let request =
-                    Request { authorization: Some(basic(name, password)), form, retries: self.retries };
+                let request = Request {
+                    authorization: Some(escaped_basic(name, password)),
+                    form,
+                    retries: self.retries,
+                };
                 let (user, expires_at_ms) = validate(&endpoint.fetch_token(&request)?.0)?;
                 return Ok((if self.has_principal_builder { user } else { name.to_owned() }, expires_at_ms));
             }

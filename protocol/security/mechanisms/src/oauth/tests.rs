@@ -65,6 +65,10 @@ impl Provider {
         Self { url, state }
     }
 
+    fn address(&self) -> &str {
+        self.url.split('/').nth(2).unwrap()
+    }
+
     fn respond(&self, status: u16, body: &str) {
         let mut state = self.state.lock().unwrap();
         (state.0, state.1) = (status, body.to_owned());
@@ -102,9 +106,7 @@ fn acceptor(settings: &str) -> Result<Arc<Acceptor>, String> {
 }
 
 fn initiator(settings: &str) -> Result<Initiator, String> {
-    let mut initiator = with(settings, |options| Initiator::new(options, |_, _| ()))?;
-    initiator.refresh_wait = Duration::from_secs(60);
-    Ok(initiator)
+    with(settings, |options| Initiator::new(options, |_, _| ()))
 }
 
 fn kafka(url: &str) -> String {
@@ -230,7 +232,8 @@ fn unusable_oauthbearer_settings_are_rejected_with_their_cause() {
         assert!(error.contains(cause), "{error}");
     }
     provider.respond(503, "");
-    assert!(acceptor(&jwks).is_err_and(|error| error == "oauth.jwks.endpoint.uri: HTTP status 503"));
+    let expected = format!("oauth.jwks.endpoint.uri: {}: HTTP status 503", provider.address());
+    assert_eq!(acceptor(&jwks).err(), Some(expected));
     let started = acceptor(&format!("{jwks} oauth.fail.fast=false")).unwrap();
     assert_eq!(verdict(&started, EC_TOKEN), "the JWKS could not be fetched");
 }
@@ -422,14 +425,15 @@ fn plain_takes_a_client_secret_or_an_access_token() {
     let settings = format!("{base} oauth.token.endpoint.uri={}", tokens.url);
     assert_eq!(user(&settings, "alice", &format!("$accessToken:{EC_TOKEN}")), "alice");
     assert_eq!(user(&settings, "a", "b"), "a");
-    assert_eq!(user(&settings, "a:b", "c"), "the client id contains a colon");
     assert_eq!(
         user(&format!("{settings} principal.builder.class={STRIMZI_PRINCIPAL_BUILDER}"), "a", "b"),
         "alice"
     );
     assert!(tokens.requests().iter().all(|request| request.contains("Basic YTpi\r\n")));
     tokens.respond(401, r#"{"error":"invalid_client","error_description":"secret"}"#);
-    assert_eq!(user(&settings, "a", "b"), "oauth.token.endpoint.uri: HTTP status 401 (invalid_client)");
+    let expected =
+        format!("oauth.token.endpoint.uri: {}: HTTP status 401 (invalid_client)", tokens.address());
+    assert_eq!(user(&settings, "a", "b"), expected);
 }
 
 #[test]
@@ -474,7 +478,7 @@ fn each_login_handler_sends_its_grant() {
         provider.url
     );
     let request = |settings: String| {
-        assert_eq!(initiator(&settings).unwrap().token(|| NOW_MS).as_deref(), Ok("t"));
+        assert_eq!(initiator(&settings).unwrap().token().as_deref(), Ok("t"));
         provider.requests().concat()
     };
     let assertion = format!("jwt-bearer&client_assertion={EC_TOKEN}");
@@ -522,37 +526,28 @@ fn each_login_handler_sends_its_grant() {
 }
 
 #[test]
-fn an_access_token_is_reused_until_it_expires_if_its_refresh_fails() {
-    let provider = Provider::start(r#"{"access_token":"first","expires_in":100}"#);
-    let settings =
-        format!("oauth.token.endpoint.uri={} oauth.client.id=a oauth.client.secret=b", provider.url);
-    let initiator =
-        initiator(&format!("sasl.login.callback.handler.class={STRIMZI_LOGIN} {settings}")).unwrap();
-    let at = |seconds: i64| (initiator.token(|| seconds * 1000).ok(), provider.requests().len());
-    let first = Some("first".to_owned());
-    assert_eq!([at(0), at(79)], [(first.clone(), 1), (first.clone(), 0)]);
-    provider.respond(500, "");
-    assert_eq!([at(80), at(80), at(100)], [(first.clone(), 1), (first, 0), (None, 1)]);
-    provider.respond(200, r#"{"access_token":"second"}"#);
-    assert_eq!(at(101), (Some("second".into()), 1));
+fn strimzis_handlers_escape_the_client_id_and_secret_for_the_token_endpoint() {
+    let (keys, tokens) =
+        (Provider::start(EC_KEYS), Provider::start(&json!({"access_token": EC_TOKEN}).to_string()));
+    let endpoints = format!("oauth.jwks.endpoint.uri={} oauth.token.endpoint.uri={}", keys.url, tokens.url);
+    let login = format!("sasl.login.callback.handler.class={STRIMZI_LOGIN} {endpoints}");
+    initiator(&format!("{login} oauth.client.id=urn:a oauth.client.secret=b+%/=")).unwrap().token().unwrap();
+    let plain = strimzi(&format!("sasl.server.callback.handler.class={STRIMZI_PLAIN_VALIDATOR} {endpoints}"));
+    assert!(acceptor(&plain).unwrap().exchange().step(b"\0urn:a\0b+%/=").is_ok());
+    let header = format!("authorization: {}\r\n", super::endpoint::basic("urn%3Aa", "b%2B%25%2F%3D"));
+    let requests = tokens.requests();
+    assert!(requests.len() == 2 && requests.iter().all(|it| it.contains(&header)), "{requests:?}");
 }
 
 #[test]
-fn a_valid_token_serves_while_its_refresh_hangs() {
-    let provider = Provider::start(r#"{"access_token":"first","expires_in":100}"#);
-    let mut initiator = initiator(&format!(
-        "sasl.login.callback.handler.class={STRIMZI_LOGIN} oauth.token.endpoint.uri={} oauth.client.id=a oauth.client.secret=b",
-        provider.url
-    ))
-    .unwrap();
-    initiator.refresh_wait = Duration::ZERO;
-    let at = |seconds: i64| initiator.token(|| seconds * 1000).unwrap();
-    assert_eq!(at(0), "first");
-    provider.respond(200, r#"{"access_token":"second","expires_in":100}"#);
-    let silence = provider.state.lock().unwrap();
-    assert_eq!([at(80), at(99)], ["first"; 2]);
-    drop(silence);
-    assert_eq!((at(100), provider.requests().len()), ("second".into(), 2));
+fn a_jwks_request_has_a_user_agent_and_accepts_the_media_type_of_key_sets() {
+    let provider = Provider::start(EC_KEYS);
+    for settings in [kafka(&provider.url), strimzi(&format!("oauth.jwks.endpoint.uri={}", provider.url))] {
+        acceptor(&settings).unwrap();
+        let request = provider.requests().concat();
+        assert!(request.contains("user-agent: corelog/"), "{request}");
+        assert!(request.contains("accept: application/json, application/jwk-set+json, */*"), "{request}");
+    }
 }
 
 #[test]
