@@ -16,7 +16,7 @@ use schema_registry::{Lookups, SchemaRegistry};
 use security::sasl::Mechanism;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 const VERIFIED_AGE_MAX: Duration = Duration::from_secs(2);
@@ -48,6 +48,7 @@ pub(crate) struct User {
     /// `None` for a token, whose principal may come from any of its claims.
     pub principal: Option<String>,
     has_certificate: bool,
+    token_expires_at: Option<SystemTime>,
     home: Home,
     /// The client that others are forked from. It holds the credentials and never connects.
     template: Mutex<Cluster>,
@@ -76,6 +77,7 @@ impl User {
             |mechanism: Mechanism| props.get("sasl.mechanism").is_some_and(|it| it == mechanism.name());
         let has_token = uses(Mechanism::OAuthBearer) || (home.has_oauth_over_plain && uses(Mechanism::Plain));
         let principal = (!has_token).then(|| format!("User:{}", name.as_deref().unwrap_or("ANONYMOUS")));
+        let token_expires_at = crate::login::token_expiry(&props);
         let mut template = Cluster::new(bootstrap, false, props).map_err(|exception| {
             let cause = exception.cause.as_deref().unwrap_or(&exception).message();
             Failure::unavailable(format!("The console cannot connect to {bootstrap}: {cause}"))
@@ -85,6 +87,7 @@ impl User {
             name,
             principal,
             has_certificate,
+            token_expires_at,
             home: home.clone(),
             template: Mutex::new(template),
             idle: Mutex::default(),
@@ -94,9 +97,19 @@ impl User {
         })
     }
 
+    /// Within the allowed clock skew, a broker accepts an expired token and closes the connection at its
+    /// first request. That would look like an outage.
+    pub fn check_expiry(&self) -> Result<(), Failure> {
+        if self.token_expires_at.is_some_and(|at| at <= SystemTime::now()) {
+            return Err(Failure::new(Kind::Unauthenticated, "The token has expired."));
+        }
+        Ok(())
+    }
+
     /// Authenticates again, because brokers keep the connections of a revoked user open. A read may rely on
     /// a recent result. Fails only if the broker rejects the credentials.
     pub fn verify(&self, method: Method) -> Result<(), Failure> {
+        self.check_expiry()?;
         let mut verified_at = lock(&self.verified_at);
         if method == Method::Get && verified_at.elapsed() < VERIFIED_AGE_MAX {
             return Ok(());

@@ -8,9 +8,11 @@ use crate::config::Listener;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use metadata::config::Props;
+use security::jaas::Entry;
 use security::sasl::Mechanism;
 use security::sasl::classes::STRIMZI_LOGIN;
 use serde_json::Value;
+use std::time::{Duration, SystemTime};
 
 /// Stands for a client certificate in the list of mechanisms.
 pub const CERTIFICATE: &str = "SSL";
@@ -102,17 +104,26 @@ fn has_token_in_environment() -> bool {
     })
 }
 
+/// When the token among a client's properties expires; `None` without a JWT.
+pub fn token_expiry(props: &Props) -> Option<SystemTime> {
+    let entry = Entry::parse(props.get("sasl.jaas.config")?).ok()?;
+    let token = str::from_utf8(entry.options.get("oauth.access.token")?.expose()).ok()?;
+    let seconds = claims_of(token)?["exp"].as_f64()?;
+    SystemTime::UNIX_EPOCH.checked_add(Duration::try_from_secs_f64(seconds).ok()?)
+}
+
 /// For display only: the broker validates the token and derives the principal.
 fn subject_of(token: &str) -> Option<String> {
-    let claims: Value =
-        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
-    claims["sub"].as_str().map(str::to_owned)
+    claims_of(token)?["sub"].as_str().map(str::to_owned)
+}
+
+fn claims_of(token: &str) -> Option<Value> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?.trim_end_matches('=')).ok()?).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use security::jaas::Entry;
     use serde_json::json;
 
     #[test]

@@ -205,7 +205,11 @@ impl Console {
             (_, session) => session.as_ref().map(|session| Access::new(Arc::clone(&session.user))),
         };
         let verified = job.session.as_ref().map_or(Ok(()), |session| session.user.verify(job.call.method));
-        let result = verified.and_then(|()| self.dispatch(job, access.as_mut()));
+        let mut result = verified.and_then(|()| self.dispatch(job, access.as_mut()));
+        if let (Err(Failure { kind: Kind::Unavailable, .. }), Some(session)) = (&result, &job.session) {
+            // The token may have expired during the call.
+            result = session.user.check_expiry().and(result);
+        }
         if job.call.method != Method::Get {
             self.log_change(job, &result);
         }
@@ -291,6 +295,7 @@ impl Console {
             Failure::new(Kind::Unauthenticated, message)
         })?;
         let user = self.user(Some(name), listener, credentials)?;
+        user.check_expiry()?;
         Access::new(Arc::clone(&user)).cluster().id()?;
         Ok(user)
     }

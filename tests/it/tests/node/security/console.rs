@@ -364,6 +364,26 @@ fn console_sign_in_accepts_a_bearer_token_unless_the_node_sets_oauth_access_toke
 }
 
 #[test]
+fn a_console_session_ends_with_its_token_although_the_listener_allows_clock_skew() {
+    let entry = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required \
+                 unsecuredValidatorAllowableClockSkewMs=\"600000\";";
+    let settings = [
+        ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+        ("listener.name.external.oauthbearer.sasl.jaas.config", entry),
+    ];
+    let (_node, browser) = up("SASL_PLAINTEXT", &settings);
+    let expires_at = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() + 6;
+    let [header, claims] = [json!({"alg": "none"}), json!({"sub": "alice", "exp": expires_at})]
+        .map(|it| URL_SAFE_NO_PAD.encode(it.to_string()));
+    let form = json!({"mechanism": "OAUTHBEARER", "token": format!("{header}.{claims}.")});
+    let alice = browser.sign_in(&form);
+    let failure = eventually("a call fails", || Some(alice.get("topics")).filter(|it| it.status != 200));
+    assert_eq!(failure.error(), "401 unauthenticated");
+    assert_eq!(alice.get("session").json()["state"], "signed_out");
+    assert_eq!(browser.post_session(&form).error(), "401 unauthenticated");
+}
+
+#[test]
 fn with_optional_client_certificates_the_console_shows_nothing() {
     let (store, ca) = (data("server.pem"), data("ca.crt"));
     let settings = [
