@@ -6,7 +6,7 @@
 
 use crate::args::{self, Exit, Reader};
 use crate::settings::verdict::Verdict;
-use crate::settings::{self, Settings, config_warnings};
+use crate::settings::{self, Settings, config_warnings, network};
 use crate::{output, start};
 use std::fmt::Write as _;
 
@@ -91,6 +91,14 @@ fn report(settings: &Settings, overrides: &[(String, String)]) -> (String, u8) {
         notices.without_authorizer.iter().map(|key| row(key, None)).collect(),
     );
     section("No effect in Corelog (ignored)", notices.tuning.iter().map(|key| row(key, None)).collect());
+    let ignored = network::ignored(settings.config.originals(), tls::proxy::Proxies::of_process());
+    if !ignored.is_empty() {
+        report += "Settings of the JVM or of a cloud's SDK without effect (ignored):\n";
+    }
+    for network::Ignored { name, hint } in ignored {
+        let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+        let _ = writeln!(report, "  environment: {}{hint}", output::visible(&name));
+    }
     report += &settings.java_report();
     report.extend(crate::commands::migrate::defaults_notice(&settings.config));
     if let Some(cause) = crate::services::cruise_control::config_error(&settings.config) {

@@ -206,4 +206,5 @@ fn report_ineffective(settings: &Settings) {
         );
     }
     environment::report(settings);
+    crate::settings::network::report(settings.config.originals());
 }

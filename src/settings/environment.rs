@@ -8,8 +8,8 @@ use crate::log;
 use crate::settings::Settings;
 use std::collections::BTreeMap;
 
-pub const JAVA_OPTIONS_HINT: &str = "there is no JVM; only the options for JMX, the JMX exporter, Jolokia and \
-    javax.net.ssl.trustStore*, and the SASL options in KAFKA_OPTS, are read";
+pub const JAVA_OPTIONS_HINT: &str = "there is no JVM; only the options for JMX, the JMX exporter, Jolokia, HTTP \
+    proxies and javax.net.ssl.trustStore*, and the SASL options in KAFKA_OPTS, are read";
 
 /// What a variable was meant to configure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -72,10 +72,12 @@ pub fn are_all_read(java_options: &str) -> bool {
     java_options.split_whitespace().all(is_read)
 }
 
-/// Whether a variable only names or configures the JMX port and the ports of the agents.
+/// Whether a variable only names or configures the JMX port, the ports of the agents and HTTP proxies.
 pub fn is_for_java_ports(name: &str, value: &str) -> bool {
     // `kafka-run-class.sh` takes these three from the start of `EXTRA_ARGS`.
-    let is_known = |word| options::is_read(word) || ["-name", "kafkaServer", "-loggc"].contains(&word);
+    let is_known = |word| {
+        options::is_read(word) || is_for_proxy(word) || ["-name", "kafkaServer", "-loggc"].contains(&word)
+    };
     match name {
         "JMX_PORT" => true,
         "KAFKA_JMX_OPTS" => value.split_whitespace().all(|word| word.starts_with("-D") || is_known(word)),
@@ -112,7 +114,14 @@ fn is_read(option: &str) -> bool {
         "-Dorg.apache.kafka.sasl.oauthbearer.allowed.",
         "-Doauth.",
     ];
-    prefixes.iter().any(|prefix| option.starts_with(prefix)) || options::is_read(option)
+    prefixes.iter().any(|prefix| option.starts_with(prefix))
+        || options::is_read(option)
+        || is_for_proxy(option)
+}
+
+fn is_for_proxy(option: &str) -> bool {
+    let property = option.strip_prefix("-D").and_then(|it| it.split_once('='));
+    property.is_some_and(|(name, _)| tls::proxy::is_property(name))
 }
 
 #[cfg(test)]
@@ -135,6 +144,8 @@ mod tests {
             ("KAFKA_CFG_NODE_ID", "7", Some(Purpose::Config)),
             ("CLUSTER_ID", "abc", Some(Purpose::Config)),
             ("KAFKA_OPTS", "-Djava.security.krb5.conf=x -Doauth.client.id=y", None),
+            ("KAFKA_OPTS", "-Dhttps.proxyHost=a -Dhttp.nonProxyHosts=", None),
+            ("EXTRA_ARGS", "-Dhttp.proxyPort=1", None),
             ("JMX_PORT", "", None),
             ("KAFKA_HOME", "/opt/kafka", None),
             ("KAFKA_PORT", "tcp://service:9092", None),

@@ -20,7 +20,8 @@ use protocol::{ApiKey, Reader};
 use super::{TIMEOUT, connect, log_so_far, started, wait_for_line};
 
 pub const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
-const VALIDATOR: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+pub const VALIDATOR: &str =
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
 const LOGIN: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
 const JAAS: &str = "listener.name.external.oauthbearer.sasl.jaas.config";
 pub const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/security/mechanisms/tests/data");

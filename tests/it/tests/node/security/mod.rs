@@ -5,6 +5,7 @@ mod cluster;
 mod console;
 mod cruise_control;
 mod dynamic;
+mod identity_provider;
 mod java_ports;
 mod lag;
 mod local;
