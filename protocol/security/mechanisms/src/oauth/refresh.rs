@@ -1,5 +1,5 @@
-//! The access token that all logins of one client share. A dedicated thread fetches the next token in time for
-//! it to arrive after `sasl.login.refresh.window.factor` of the current one's lifetime.
+//! The access token that all logins of one client share. A dedicated thread fetches the next token
+//! in time for it to arrive after `sasl.login.refresh.window.factor` of the current one's lifetime.
 //!
 //! Invariants:
 //! - a login never waits for a fetch while there is a valid token;

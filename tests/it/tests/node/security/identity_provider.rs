@@ -131,5 +131,5 @@ fn a_node_refreshes_its_token_without_a_login_and_links_log_in_while_the_refresh
     cluster.ids().for_each(|id| wait_for_line(&mut cluster[id], &["msg=ready"]));
     sockets.extend(cluster.ids().map(|_| requests.recv_timeout(2 * TIMEOUT).expect("a refresh").1));
     // Broker 2 forwards this request to the controller on a new link.
-    cluster.connect(cluster[2].address()).unwrap().create_topic("t", 1, 2, &[]).unwrap();
+    super::connect_to(cluster[2].address().port(), "").unwrap().create_topic("t", 1, 2, &[]).unwrap();
 }
