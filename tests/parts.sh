@@ -16,7 +16,7 @@ CPU_BOUND="fmt lint test sim clippy fuzz seeds"
 NEEDS_BUILD="cases smoke clients exchange it cluster tools transactions programs secured mechanisms consoles answers container budgets
   packages browser"
 # These have only long parts, which run when they are named or with --full.
-LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system"
+LONG_ONLY="strimzi prometheus jmx quotas suites kafka-tests appliance bench memory year soak migrate system services"
 SYSTEM_PARTS=$(awk '/^[a-z]/ && $1 != "skip" && $1 != "xfail" && !seen[$1]++ { print "system:" $1 }' tests/system/methods.txt)
 # These judge rates or pauses, so they run last and alone.
 NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:duplicates cluster:slow-requests
@@ -25,7 +25,7 @@ NEEDS_QUIET="quotas:all bench:agreement soak:healthy cluster:on-off cluster:dupl
 # are here whole, and Kafka's suites as a sample. The others repeat these, or test what seldom changes.
 RELEASE_PASS="sim:* cluster:* exchange:* migrate:* soak:* appliance:* bench:* quotas:* packages:debian
   it:group-crash it:faults it:kills-* it:queue it:balancing it:slow-requests it:accidents
-  clients:java clients:librdkafka clients:franz clients:sarama clients:rejections
+  clients:java clients:librdkafka clients:franz clients:sarama clients:rejections services:*
   cases:slow answers:all smoke:scram transactions:all programs:pipeline programs:streams programs:connect
   tools:ours tools:cluster container:all strimzi:switch browser:all prometheus:all jmx:clients suites:kgo
   kafka-tests:own-cluster kafka-tests:own-produce-fetch kafka-tests:own-transactions kafka-tests:own-quorum
@@ -84,6 +84,7 @@ long_parts() {
     container:all \
     strimzi:{pod,cluster,switch} \
     browser:{all,scale} \
+    services:keycloak \
     prometheus:all jmx:clients quotas:all \
     bench:{kafka,agreement} \
     memory:remote-index \
@@ -275,6 +276,9 @@ long_part() {
     appliance) need qemu-system-x86_64 apt-get cpio depmod mcopy mkfs.fat sfdisk xz zstd; build || return;;
     suites) need python3 go cc c++ make java javac mvn ip; build || return;;
     clients | smoke) need python3 node npm go java javac mvn; build || return;;
+    services)
+      unshare -Urn true 2> /dev/null || skip needs network namespaces
+      need ip openssl; build || return;;
     system)
       [ -n "${KAFKA_CHECKOUT:-}" ] || skip "needs a checkout of Kafka's 4.4 branch in KAFKA_CHECKOUT"
       unshare --net --pid --mount --fork true 2> /dev/null || skip needs root and namespaces
@@ -385,6 +389,11 @@ long_part() {
       need_mounts
       count SOAK_SECONDS 600 1500; compat soak;;
     quotas:*) compat quotas;;
+    services:keycloak)
+      need python3 java javac mvn keycloak
+      local python
+      python=$(tests/compat/peer/clients python) && tests/compat/peer/kafka fetch &&
+        unshare -Urn sh -c 'ip link set lo up && exec "$@"' sh "${python#PY=}" tests/services/keycloak "$BINARY";;
     system:*)
       local options=(--part "$2")
       [ "${NIGHTLY:-}" != 1 ] || options+=(--matrix)

@@ -25,6 +25,7 @@ debian_package() {
     dpkg-deb | dpkg-shlibdeps) echo dpkg-dev;;
     qemu-system-x86_64) echo qemu-system-x86 ovmf;;
     depmod) echo kmod;;
+    keycloak) ;;
     mcopy) echo mtools;;
     mkfs.fat) echo dosfstools;;
     mkfs.ext4) echo e2fsprogs;;
@@ -67,6 +68,18 @@ fetch_debian() {
   write_launcher "$1" "$root/$2" "$(printf 'export LD_LIBRARY_PATH=%q' "${libraries%:}")" "${@:3}"
 }
 
+# fetch_keycloak VERSION: also runs its build step, which would otherwise slow down every start.
+fetch_keycloak() {
+  local home=$TOOLS/keycloak-$1 archive=$TOOLS/keycloak-quarkus-dist-$1.tar.gz
+  local options="-Xmx700m -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
+  # Keycloak would look for SSSD on the host's D-Bus, which a network namespace does not hide.
+  local bus=unix:path=$home/no-bus
+  (cd "$TOOLS" && mvn -q -B dependency:copy "-Dartifact=org.keycloak:keycloak-quarkus-dist:$1:tar.gz" -DoutputDirectory=.) &&
+    tar -xzf "$archive" -C "$TOOLS" --no-same-owner && rm "$archive" &&
+    JAVA_OPTS=$options DBUS_SYSTEM_BUS_ADDRESS=$bus unshare -Urn "$home/bin/kc.sh" build --db=dev-mem || return
+  write_launcher keycloak "$home/bin/kc.sh" "$(printf 'export JAVA_OPTS=%q DBUS_SYSTEM_BUS_ADDRESS=%q' "$options" "$bus")"
+}
+
 # fetch_conda NAME PACKAGE
 fetch_conda() {
   local prefix=$TOOLS/conda/$2
@@ -93,6 +106,7 @@ fetch_tool() {
     etcd) fetch_conda "$1" "$1";;
     kube-apiserver) fetch_conda "$1" kubernetes-server;;
     helm) fetch_conda "$1" kubernetes-helm;;
+    keycloak) fetch_keycloak 26.7.3;;
     *) return 1;;
   esac
 }
